@@ -180,7 +180,7 @@ mod tests {
     #[test]
     fn invalid_values_get_kafka_messages() {
         let validation_error = |key: &str, value: &str| {
-            find(Owner::Topic, key).expect("a key of Kafka's").validation_error(value)
+            find(Owner::Topic, key).expect("Kafka defines the topic key").validation_error(value)
         };
         for (key, value, reason) in [
             (
@@ -239,7 +239,8 @@ mod tests {
     #[test]
     fn every_topic_key_has_definition() {
         for key in Owner::Topic.keys() {
-            let default = find(Owner::Topic, key.name).expect("a key of Kafka's").default;
+            let default =
+                find(Owner::Topic, key.name).expect("Kafka defines the topic key").default;
             assert_eq!(default, Some(key.kafka), "{}", key.name);
         }
     }

@@ -227,7 +227,7 @@ mod tests {
 
     #[test]
     fn assigns_one_port_per_broker() {
-        let endpoints = Endpoints::new("127.0.0.1", 9092, 3).expect("it is an address");
+        let endpoints = Endpoints::new("127.0.0.1", 9092, 3).expect("the address is valid");
         assert_eq!(
             endpoints.bootstrap((1..=3).map(BrokerId)),
             "127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094"
@@ -253,16 +253,16 @@ mod tests {
 
     #[test]
     fn wildcard_listener_advertises_local_address() {
-        let endpoints = Endpoints::new("0.0.0.0", 9092, 1).expect("it is an address");
+        let endpoints = Endpoints::new("0.0.0.0", 9092, 1).expect("the address is valid");
         assert!(endpoints.is_public());
-        let local = "::ffff:10.0.0.7".parse().expect("it is an address");
+        let local = "::ffff:10.0.0.7".parse().expect("the address is valid");
         assert_eq!(endpoints.advertised(BrokerId(1), local), ("10.0.0.7".to_owned(), 9092));
     }
 
     #[test]
     fn advertises_proxy_addresses() {
         let with_advertised = |advertised: &str| {
-            let endpoints = Endpoints::new("127.0.0.1", 9092, 3).expect("it is an address");
+            let endpoints = Endpoints::new("127.0.0.1", 9092, 3).expect("the address is valid");
             endpoints.advertise(&advertised.parse()?).map_err(|error| error.to_string())
         };
         let bootstrap = |advertised: &str| {
@@ -272,9 +272,9 @@ mod tests {
         assert_eq!(bootstrap("a:1,b:2,a:3").as_deref(), Ok("a:1,b:2,a:3"));
         assert!(bootstrap("a:1,b:2").is_err_and(|reason| reason.contains("2 addresses")));
         assert!(bootstrap("a").is_err_and(|reason| reason.contains("localhost:9092")));
-        let endpoints = with_advertised("proxy:19000").expect("it is an address");
+        let endpoints = with_advertised("proxy:19000").expect("the address is valid");
         assert_eq!(
-            endpoints.advertised(BrokerId(2), "127.0.0.1".parse().expect("it is an address")),
+            endpoints.advertised(BrokerId(2), "127.0.0.1".parse().expect("the address is valid")),
             ("proxy".to_owned(), 19001)
         );
     }

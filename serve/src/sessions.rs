@@ -228,28 +228,28 @@ mod tests {
         let mut sessions = FetchSessions::default();
         let (new, _) = sessions
             .begin((0, 0), vec![cached_partition(0, 5), cached_partition(1, 7)], &[])
-            .expect("it is the first request");
+            .expect("the first request creates a session");
         assert!(sessions.includes(new, &cached_partition(0, 5).name, &fetched(9, true)));
         assert!(
             sessions.includes(new, &cached_partition(1, 7).name, &fetched(7, false)),
-            "the first answer has all partitions"
+            "the first response includes all partitions"
         );
         // Partition 0 returned records, so it moves to the end of the list.
         let (next, partitions) = sessions
             .begin((new.id(), 1), vec![cached_partition(0, 9)], &[])
-            .expect("it is the next request");
+            .expect("the request has the next session epoch");
         assert_eq!(offsets(&partitions), [(1, 7), (0, 9)]);
         assert!(
             !sessions.includes(next, &cached_partition(1, 7).name, &fetched(7, false)),
-            "nothing has changed"
+            "an unchanged partition is omitted"
         );
         assert!(
             sessions.includes(next, &cached_partition(1, 7).name, &fetched(8, false)),
-            "the high watermark has"
+            "the high watermark has changed"
         );
         let (_, partitions) = sessions
             .begin((new.id(), 2), Vec::new(), &[cached_partition(1, 7).name])
-            .expect("it is the one after");
+            .expect("the request has the next session epoch");
         assert_eq!(offsets(&partitions), [(0, 9)]);
     }
 
@@ -258,7 +258,7 @@ mod tests {
         let mut sessions = FetchSessions::default();
         let (new, _) = sessions
             .begin((0, 0), vec![cached_partition(0, 0)], &[])
-            .expect("it is the first request");
+            .expect("the first request creates a session");
         assert_eq!(
             sessions.begin((new.id(), 2), Vec::new(), &[]).err(),
             Some(code::INVALID_FETCH_SESSION_EPOCH)

@@ -118,8 +118,13 @@ mod tests {
 
     #[test]
     fn finds_book_scenarios_by_path() {
-        for entry in std::fs::read_dir("../../book/scenarios").expect("a folder of ours") {
-            let path = format!("book/scenarios/{}", entry.expect("a file").file_name().display());
+        for entry in
+            std::fs::read_dir("../../book/scenarios").expect("the scenario directory exists")
+        {
+            let path = format!(
+                "book/scenarios/{}",
+                entry.expect("the directory entry is readable").file_name().display()
+            );
             // The directory also holds a history, an input for an admin tool and the files for
             // `tribunal import`.
             let is_other = [".edn", ".json", ".properties", ".txt"]

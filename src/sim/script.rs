@@ -313,7 +313,11 @@ mod tests {
                 step => assert!(matches!(step, Some(ScriptStep::Start))),
             }
         }
-        assert!((180..220).contains(&values.len()), "{} sends in a second", values.len());
+        assert!(
+            (180..220).contains(&values.len()),
+            "unexpected rate: {} sends per second",
+            values.len()
+        );
         assert!(values.contains(&Some(Bytes::from_static(b"p1-000001..."))));
     }
 }

@@ -33,11 +33,11 @@ fn statuses(checks: &[CheckResult]) -> BTreeSet<String> {
 }
 
 fn kept(name: &str) -> Trace {
-    let file =
-        fs::File::open(format!("tests/compatibility/{name}.trace.gz")).expect("the trace is there");
+    let file = fs::File::open(format!("tests/compatibility/{name}.trace.gz"))
+        .expect("the trace file exists");
     let mut bytes = Vec::new();
-    GzDecoder::new(file).read_to_end(&mut bytes).expect("it was packed whole");
-    Trace::from_bytes(&bytes, name).expect("traces of format 1 open for ever")
+    GzDecoder::new(file).read_to_end(&mut bytes).expect("the trace file is valid gzip");
+    Trace::from_bytes(&bytes, name).expect("format 1 traces remain readable")
 }
 
 #[test]
@@ -45,13 +45,14 @@ fn old_traces_open_and_are_judged_as_they_were() {
     for name in ["lost-ack", "groups"] {
         let trace = kept(name);
         assert!(trace.is_whole(), "{name}");
-        let run = trace.run().expect("a trace begins with its run");
-        let scenario = Scenario::read(&run.text, &run.scenario).expect("and with the scenario");
+        let run = trace.run().expect("the trace starts with its run header");
+        let scenario =
+            Scenario::read(&run.text, &run.scenario).expect("the trace contains a valid scenario");
         let mut checks = Checks::new(scenario.promises());
         trace.events.iter().for_each(|event| checks.observe(event));
         let now = statuses(&checks.finish());
         let then = fs::read_to_string(format!("tests/compatibility/{name}.checks"))
-            .expect("its verdict is there");
+            .expect("the expected verdict file exists");
         // A later release may have more checks.
         let missing: Vec<&str> = then.lines().filter(|row| !now.contains(*row)).collect();
         assert!(missing.is_empty(), "{name}: {missing:?} in {now:?}");
@@ -62,7 +63,7 @@ fn old_traces_open_and_are_judged_as_they_were() {
 fn old_scenarios_and_sessions_run_and_are_met() {
     for name in ["groups", "session"] {
         let scenario = Scenario::load(Path::new(&format!("tests/compatibility/{name}.toml")))
-            .expect("what was accepted stays accepted");
+            .expect("a previously valid scenario still loads");
         let outcome = trial::hold(
             &scenario,
             &TrialOptions { host: HostKind::Plain, seed: scenario.seed, keep_trace: false },
@@ -76,11 +77,12 @@ fn old_scenarios_and_sessions_run_and_are_met() {
 fn a_program_that_runs_scenarios_still_works() {
     let (name, text) = Scenario::embedded("06-lost-ack")
         .map(|scenario| ("06-lost-ack", scenario))
-        .expect("a lesson");
-    let scenario: Scenario = text.expect("it is well formed");
+        .expect("the lesson is built in");
+    let scenario: Scenario = text.expect("the scenario is valid");
     assert_eq!((name, scenario.kind), ("06-lost-ack", ScenarioKind::Story));
-    let safe =
-        scenario.with_settings(&[("producer.p1.acks".into(), "all".into())]).expect("a setting");
+    let safe = scenario
+        .with_settings(&[("producer.p1.acks".into(), "all".into())])
+        .expect("the setting is valid");
     let hold = |scenario: &Scenario, keep_trace| {
         trial::hold(
             scenario,
@@ -93,7 +95,7 @@ fn a_program_that_runs_scenarios_still_works() {
     assert!(lost.checks.iter().any(is_violated) && !kept.checks.iter().any(is_violated));
     assert_eq!((lost.met, lost.miscounts.len(), kept.trace.is_none()), (Some(true), 0, true));
 
-    let trace = lost.trace.expect("it was kept");
+    let trace = lost.trace.expect("the run kept its trace");
     assert_eq!((trace.hash, trace.events.len() as u64), (lost.hash, lost.summary.events));
     let crash = find::next(&trace.events, Step(0), |event| {
         matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. }))
@@ -102,7 +104,7 @@ fn a_program_that_runs_scenarios_still_works() {
     assert!(!cause::why(&trace.events, crash).is_empty());
     let names: Names = trace.names();
     assert_eq!(names.process(ProcessId::Broker(BrokerId(1))), "b1");
-    let event = trace.event(crash).expect("it was found");
+    let event = trace.event(crash).expect("the trace contains the crash event");
     assert!(line::line(event, &names, &trace.events).contains("crashes"));
     assert!(trace.source(crash).is_some_and(|source| source.file.starts_with("src")));
     let course = Course::of(&trace.events);
@@ -112,7 +114,7 @@ fn a_program_that_runs_scenarios_still_works() {
 #[test]
 fn a_program_that_follows_a_run_still_works() {
     let scenario =
-        Scenario::load(Path::new("tests/compatibility/groups.toml")).expect("a scenario");
+        Scenario::load(Path::new("tests/compatibility/groups.toml")).expect("the scenario loads");
     let mut recorder = Recorder::new(false);
     let mut acked = 0;
     let summary = host::run(&scenario, &RunOptions::of(3), &mut |event: &Event, source| {
@@ -128,7 +130,7 @@ fn a_program_that_follows_a_run_still_works() {
     let _ = fork.run_to_end(&mut |event, _| rest.push(event.clone()));
     let mut ahead = rest.iter();
     let _ = session.run_to_end(&mut |event, _| {
-        assert_eq!(ahead.next(), Some(event), "a fork runs as its origin does")
+        assert_eq!(ahead.next(), Some(event), "a fork emits the same events as the original")
     });
     assert_eq!(fork.summary(), session.summary());
 
@@ -154,7 +156,7 @@ fn words_times_and_settings_are_where_they_were() {
         ("7".to_owned(), "0".to_owned())
     );
     let mut variants = Variants::default();
-    variants.set("truncation", "high-watermark").expect("a historical rule");
+    variants.set("truncation", "high-watermark").expect("the historical variant is supported");
     assert_eq!(variants.truncation, Truncation::HighWatermark);
     let _: (ProducerConfig, ConsumerConfig, TopicConfig);
     let _ = Profile::Fast;

@@ -24,29 +24,30 @@ struct Vector {
 }
 
 fn field<'a>(line: &'a Value, name: &str) -> &'a Value {
-    line.get(name).expect("the README describes the fields")
+    line.get(name).expect("the vector has the field")
 }
 
 fn text(value: &Value) -> String {
-    value.as_str().expect("a name").to_owned()
+    value.as_str().expect("the value is a JSON string").to_owned()
 }
 
 fn number(value: &Value) -> u32 {
-    u32::try_from(value.as_u64().expect("a number")).expect("a small number")
+    u32::try_from(value.as_u64().expect("the value is an unsigned integer"))
+        .expect("the number fits in a u32")
 }
 
 fn partitions(value: &Value) -> Vec<NamedPartition> {
     let parse_partition = |pair: &Value| NamedPartition {
-        topic: text(pair.get(0).expect("a topic")),
-        partition: PartitionIndex(number(pair.get(1).expect("a partition"))),
+        topic: text(pair.get(0).expect("the pair has a topic")),
+        partition: PartitionIndex(number(pair.get(1).expect("the pair has a partition"))),
     };
-    value.as_array().expect("a list").iter().map(parse_partition).collect()
+    value.as_array().expect("the partitions are a JSON array").iter().map(parse_partition).collect()
 }
 
 fn vectors(assignor: &str) -> Vec<Vector> {
     let lines = VECTORS
         .lines()
-        .map(|line| serde_json::from_str::<Value>(line).expect("one JSON object a line"));
+        .map(|line| serde_json::from_str::<Value>(line).expect("each line is valid JSON"));
     lines
         .filter(|line| text(field(line, "assignor")) == assignor)
         .map(|line| vector(&line))
@@ -54,14 +55,15 @@ fn vectors(assignor: &str) -> Vec<Vector> {
 }
 
 fn vector(line: &Value) -> Vector {
-    let entries = |name: &str| field(line, name).as_object().expect("an object").iter();
+    let entries =
+        |name: &str| field(line, name).as_object().expect("the field is a JSON object").iter();
     let member = |(id, member_json): (&String, &Value)| AssignorMember {
         member: Arc::new(id.clone()),
         instance: field(member_json, "instance").as_str().map(|name| Arc::new(name.to_owned())),
         subscription: Subscription {
             topics: field(member_json, "topics")
                 .as_array()
-                .expect("a list")
+                .expect("`topics` is a JSON array")
                 .iter()
                 .map(text)
                 .collect(),
@@ -116,12 +118,12 @@ impl Vector {
     }
 
     fn assert_complete(&self, assignment: &Assignment) {
-        assert_eq!(assignment.len(), self.members.len(), "every member is in the plan");
+        assert_eq!(assignment.len(), self.members.len(), "every member is in the assignment");
         let all_assigned: Vec<&NamedPartition> = assignment.values().flatten().collect();
         assert_eq!(
             all_assigned.len(),
             self.subscribed_partitions().len(),
-            "nothing is given twice: {assignment:?}"
+            "no partition is assigned twice: {assignment:?}"
         );
         assert_eq!(
             all_assigned.into_iter().cloned().collect::<BTreeSet<_>>(),
@@ -130,7 +132,7 @@ impl Vector {
         for (member, assigned) in assignment {
             assert!(
                 assigned.iter().all(|partition| self.subscribes_to(member, &partition.topic)),
-                "{member} wants all of {assigned:?}"
+                "{member} must subscribe to all of {assigned:?}"
             );
         }
     }
@@ -138,7 +140,7 @@ impl Vector {
     /// Counts the partitions that are taken away from members that still subscribe to them.
     fn moved_count(&self, assignment: &Assignment) -> usize {
         let revoked = |member: &AssignorMember| {
-            let kept = assignment.get(&member.member).expect("every member is in the plan");
+            let kept = assignment.get(&member.member).expect("every member is in the assignment");
             let owned = member.subscription.owned.iter();
             owned
                 .filter(|owned| {
@@ -160,7 +162,7 @@ impl Vector {
                     .iter()
                     .find(|(id, _)| id.as_str() == member)
                     .map(|(_, assigned)| assigned)
-                    .expect("a member");
+                    .expect("the member is in the assignment");
                 for next in assignment.keys().filter(|next| {
                     held.iter().any(|movable| self.subscribes_to(next, &movable.topic))
                 }) {
@@ -174,7 +176,7 @@ impl Vector {
             {
                 assert!(
                     assigned.len() <= other.len() + 1,
-                    "{donor} could give {recipient} something: {assignment:?}"
+                    "{donor} could move a partition to {recipient}: {assignment:?}"
                 );
             }
         }
@@ -203,12 +205,12 @@ impl Vector {
         };
         let recipients = self.kafka.keys().filter(|id| self.subscribes_to(id, &first.topic));
         let outcomes = recipients.map(|id| {
-            *sizes.get_mut(id.as_str()).expect("a member") += 1;
+            *sizes.get_mut(id.as_str()).expect("the member is in the assignment") += 1;
             let outcome = self.min_imbalance_with(sizes, rest);
-            *sizes.get_mut(id.as_str()).expect("a member") -= 1;
+            *sizes.get_mut(id.as_str()).expect("the member is in the assignment") -= 1;
             outcome
         });
-        outcomes.min().expect("a member subscribes to it")
+        outcomes.min().expect("some member subscribes to the topic")
     }
 }
 
@@ -224,7 +226,7 @@ fn sorted(assignment: &Assignment) -> Assignment {
 
 fn assert_matches_kafka(strategy: Assignor, count: usize) {
     let vectors = vectors(strategy.word());
-    assert_eq!(vectors.len(), count, "no line of the vectors is left out");
+    assert_eq!(vectors.len(), count, "every test vector was read");
     for vector in vectors {
         let assignment = vector.assign(strategy);
         vector.assert_complete(&assignment);
@@ -235,7 +237,7 @@ fn assert_matches_kafka(strategy: Assignor, count: usize) {
 /// Returns how many test vectors match Kafka's assignment exactly, and how many cannot be compared.
 fn compare_sticky(strategy: Assignor, count: usize) -> (usize, usize) {
     let vectors = vectors(strategy.word());
-    assert_eq!(vectors.len(), count, "no line of the vectors is left out");
+    assert_eq!(vectors.len(), count, "every test vector was read");
     let (mut same, mut incomparable) = (0, 0);
     for vector in vectors {
         let assignment = vector.assign(Assignor::Sticky);
@@ -246,12 +248,16 @@ fn compare_sticky(strategy: Assignor, count: usize) -> (usize, usize) {
             continue;
         }
         let (ours, theirs) = (imbalance(&assignment), vector.min_imbalance());
-        assert!(ours <= theirs, "Kafka's plan is more even: {assignment:?} and {:?}", vector.kafka);
+        assert!(
+            ours <= theirs,
+            "Kafka's assignment is more balanced: {assignment:?} vs. {:?}",
+            vector.kafka
+        );
         let (moved, moved_by_kafka) =
             (vector.moved_count(&assignment), vector.moved_count(&vector.kafka));
         assert!(
             moved <= moved_by_kafka || ours < theirs,
-            "Kafka moves {moved_by_kafka}, not {moved}: {assignment:?}, {:?}",
+            "Kafka moves {moved_by_kafka} partitions, not {moved}: {assignment:?}, {:?}",
             vector.kafka
         );
         same += usize::from(sorted(&vector.assign(strategy)) == sorted(&vector.kafka));
@@ -274,7 +280,7 @@ fn sticky_matches_kafka_balance_and_movement() {
     assert_eq!(
         compare_sticky(Assignor::Sticky, 75),
         (66, 8),
-        "one plan differs from Kafka's; eight deal unwanted topics"
+        "one assignment differs from Kafka's; eight include unsubscribed topics"
     );
 }
 
@@ -283,7 +289,7 @@ fn cooperative_sticky_matches_kafka_balance_and_movement() {
     assert_eq!(
         compare_sticky(Assignor::CooperativeSticky, 75),
         (71, 2),
-        "two plans differ; two deal unwanted topics"
+        "two assignments differ from Kafka's; two include unsubscribed topics"
     );
 }
 
@@ -394,7 +400,7 @@ fn optimal_cost(
         assignment.entry(member.member.clone()).or_default().pop();
         outcome
     });
-    outcomes.min().expect("a member subscribes to it")
+    outcomes.min().expect("some member subscribes to the topic")
 }
 
 /// Builds a group from generated subscriptions (one bit per topic), partition counts, and previous

@@ -85,7 +85,7 @@ fn dirtiest_log_is_cleaned_first() {
     append(&mut cluster, first, (3, 1));
     append(&mut cluster, second, (3, 1));
     cluster.run(millis(10_000));
-    assert_eq!(cleaned_logs(&cluster), [first, second], "each once");
+    assert_eq!(cleaned_logs(&cluster), [first, second], "each log is cleaned once");
     // Between two cleaner runs, one log becomes slightly dirty and the other becomes very dirty.
     append(&mut cluster, first, (2, 1));
     append(&mut cluster, second, (6, 1));
@@ -104,7 +104,7 @@ fn dead_cleaner_stops_compacting() {
         append(&mut cluster, first, (3, 3));
         cluster.run(millis(10_000));
         let count_before = cleaned_logs(&cluster).len();
-        assert!(count_before > 0, "the first log is found worth it");
+        assert!(count_before > 0, "the cleaner selects the first log");
         let second = topic(&mut cluster, 2, &COMPACTED);
         append(&mut cluster, second, (3, 1));
         cluster.run(millis(10_000));
@@ -127,7 +127,7 @@ fn retention_skips_compacted_log_if_cleaner_is_disabled() {
             .filter(|fact| matches!(fact, Fact::Log(LogFact::SegmentDeleted { .. })))
             .count()
     };
-    assert!(deleted("true") > 0, "with a cleaner they go");
+    assert!(deleted("true") > 0, "segments expire when the cleaner is enabled");
     assert_eq!(deleted("false"), 0);
 }
 
@@ -163,7 +163,7 @@ fn delete_records_rejects_internal_and_compacted_topics() {
     assert_eq!(rejection(&mut cluster, "__drafts"), Some(ErrorCode::UnknownTopicOrPartition));
     assert_eq!(rejection(&mut cluster, "t1"), None);
     set_policy(&mut cluster, "compact,delete");
-    assert_eq!(rejection(&mut cluster, "t1"), None, "what is deleted from may be deleted from");
+    assert_eq!(rejection(&mut cluster, "t1"), None, "`compact,delete` allows DeleteRecords");
     set_policy(&mut cluster, "compact");
     assert_eq!(rejection(&mut cluster, "t1"), Some(ErrorCode::PolicyViolation));
 }

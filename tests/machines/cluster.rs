@@ -48,7 +48,7 @@ fn three_brokers(min_isr: &str, truncation: Option<tribunal::config::Truncation>
     );
     cluster.run(millis(200));
     let Some(Response::CreateTopics(created)) = cluster.response(correlation) else {
-        panic!("no answer to CreateTopics")
+        panic!("no response to CreateTopics")
     };
     assert_eq!(created.topics[0].result, Ok(TopicId(1)));
     cluster
@@ -107,7 +107,7 @@ fn acks_all_waits_for_every_replica() {
         let is_replicated = cluster
             .facts_of(broker(follower))
             .any(|fact| matches!(fact, Fact::Log(LogFact::RecordsReplicated { .. })));
-        assert!(is_replicated, "b{follower} holds what was acknowledged");
+        assert!(is_replicated, "b{follower} has the acknowledged records");
     }
     let read = consume(&mut cluster, 1, 0);
     assert_eq!(read.partitions[0].batches.len(), 1);
@@ -125,7 +125,11 @@ fn isr_shrink_completes_delayed_produce() {
     cluster.run(millis(100));
     assert_eq!(produce_result(&cluster, correlation), None, "b3 is still in the ISR");
     cluster.run(millis(2_000));
-    assert_eq!(produce_result(&cluster, correlation), Some(Ok(Offset(0))), "its session has ended");
+    assert_eq!(
+        produce_result(&cluster, correlation),
+        Some(Ok(Offset(0))),
+        "b3's session has expired"
+    );
     cluster.start(broker(3));
     cluster.run(millis(3_000));
     let correlation = produce(&mut cluster, 1, "two", Acks::All);
@@ -138,7 +142,7 @@ fn isr_shrink_completes_delayed_produce() {
     assert_eq!(
         isr.collect::<Vec<_>>(),
         [2, 3],
-        "out when its session ended, in again when it had caught up"
+        "b3 leaves the ISR on session expiry and rejoins after catching up"
     );
 }
 
@@ -166,7 +170,7 @@ fn old_leader_truncates_unreplicated_records() {
     let truncated = cluster.facts_of(broker(1)).any(|fact| {
         matches!(fact, Fact::Log(LogFact::LogTruncated { from: Offset(2), to: Offset(1), .. }))
     });
-    assert!(truncated, "b1 gives up what it alone had");
+    assert!(truncated, "b1 truncates its unreplicated record");
     let third = produce(&mut cluster, leader.0, "three", Acks::All);
     cluster.run(millis(100));
     assert_eq!(produce_result(&cluster, third), Some(Ok(Offset(2))));
@@ -185,7 +189,7 @@ fn follower_truncates_to_leader_log_end_if_its_high_watermark_is_beyond_it() {
         cluster.run(millis(600));
         assert!(
             matches!(produce_result(&cluster, correlation), Some(Ok(_))),
-            "b1 is the whole ISR"
+            "b1 is the only ISR member"
         );
     }
     cluster.crash(broker(1));
@@ -200,7 +204,7 @@ fn follower_truncates_to_leader_log_end_if_its_high_watermark_is_beyond_it() {
     });
     assert!(
         truncated,
-        "its own high watermark, 3, lies beyond the leader's end, 1: the fetch is out of range"
+        "the follower truncates from its high watermark 3 to the leader's log end 1"
     );
 }
 
@@ -228,12 +232,12 @@ fn restarted_broker_waits_for_old_session_to_expire() {
     cluster.run(millis(20));
     assert!(
         cluster.response(correlation).is_none(),
-        "its port is closed before it is registered and unfenced"
+        "b2's port is closed until it is registered and unfenced"
     );
     assert_eq!(
         produce_result(&cluster, sent),
         Some(Ok(Offset(0))),
-        "it is still in the ISR, and replicates"
+        "b2 is still in the ISR and replicates"
     );
     cluster.run(millis(3_000));
     assert_eq!(leader_at(&mut cluster, 2), Some(BrokerId(1)));
@@ -249,7 +253,7 @@ fn delayed_fetch_completes_when_watermark_advances() {
     produce(&mut cluster, 1, "one", Acks::Leader);
     cluster.run(millis(20));
     let Some(Response::Fetch(read)) = cluster.response(waiting) else {
-        panic!("it is answered when the record is committed")
+        panic!("the fetch completes when the record is committed")
     };
     assert_eq!(
         (read.partitions[0].batches.len(), read.partitions[0].high_watermark),
@@ -306,7 +310,7 @@ fn acked_records_survive_crashes_and_partitions() {
             .iter()
             .filter_map(|requests| produce_result(&cluster, *requests)?.ok())
             .collect();
-        assert!(acked.len() > 10, "seed {seed}: only {} were acknowledged", acked.len());
+        assert!(acked.len() > 10, "seed {seed}: only {} records were acknowledged", acked.len());
         let leader = leader_at(&mut cluster, 1).expect("there is a leader again");
         let end = consume(&mut cluster, leader.0, 0).partitions[0].high_watermark;
         assert!(acked.iter().all(|offset| *offset < end), "seed {seed}: {acked:?} below {end}");
@@ -331,6 +335,6 @@ fn acked_records_survive_crashes_and_partitions() {
             ) => Some(isr.len()),
             _ => None,
         });
-        assert_eq!(isr.last(), Some(3), "seed {seed}: the ISR is whole again");
+        assert_eq!(isr.last(), Some(3), "seed {seed}: all replicas rejoin the ISR");
     }
 }

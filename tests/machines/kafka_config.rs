@@ -180,7 +180,7 @@ fn definitions() -> BTreeMap<(Owner, &'static str), Definition> {
         {
             assert!(
                 definitions.insert((owner, name), Definition { kind, default, range }).is_none(),
-                "{name} stands there twice"
+                "{name} is defined twice"
             );
         }
     }
@@ -220,20 +220,20 @@ fn normalize(owner: Owner, key: &str, value: &str) -> Option<String> {
 
 #[test]
 fn accepted_keys_match_key_table() {
-    assert_eq!(definitions().len(), 623, "Apache Kafka 4.3.0 defines so many");
+    assert_eq!(definitions().len(), 623, "Apache Kafka 4.3.0 defines 623 keys");
     for owner in Owner::ALL {
         let in_table: Vec<&str> = known::rows(owner).map(|row| row.name).collect();
         for name in &in_table {
             assert!(
                 !matches!(owner.lookup(name), Lookup::Unknown(_)),
-                "{name} of a {} is refused",
+                "{name} is rejected as an unknown {} key",
                 owner.as_str()
             );
         }
         let missing: Vec<&str> = owner.names().filter(|name| !in_table.contains(name)).collect();
         assert!(
             missing.is_empty(),
-            "neither Kafka's nor listed with a reason, of a {}: {missing:?}",
+            "{} keys missing from the key table: {missing:?}",
             owner.as_str()
         );
     }
@@ -261,7 +261,7 @@ fn modeled_keys_have_kafka_defaults() {
     }
     assert!(
         mismatches.is_empty(),
-        "other defaults that are not listed, or listed ones that are the same:\n{}",
+        "defaults differ but are not listed, or are listed but match:\n{}",
         mismatches.join("\n")
     );
 }
@@ -289,7 +289,7 @@ fn modeled_numbers_have_kafka_ranges() {
     }
     assert!(
         mismatches.is_empty(),
-        "other ranges that are not listed, or listed ones that are the same:\n{}",
+        "ranges differ but are not listed, or are listed but match:\n{}",
         mismatches.join("\n")
     );
 }
@@ -300,10 +300,11 @@ fn modeled_numbers_have_kafka_ranges() {
 fn broker_defaults_match_topic_defaults() {
     let definitions = definitions();
     for synonym in SYNONYMS {
-        let server =
-            definitions.get(&(Owner::Broker, synonym.server)).expect("Kafka has the server's key");
+        let server = definitions
+            .get(&(Owner::Broker, synonym.server))
+            .expect("Kafka defines the broker key");
         let topic =
-            definitions.get(&(Owner::Topic, synonym.topic)).expect("Kafka has the topic's key");
+            definitions.get(&(Owner::Topic, synonym.topic)).expect("Kafka defines the topic key");
         if server.default == "null" {
             continue;
         }

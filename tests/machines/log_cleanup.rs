@@ -30,7 +30,7 @@ fn append(log: &mut PartitionLog, records: &[(&str, Option<&str>)], cx: &mut Con
     for (key, value) in records {
         batch.append(now, Some(key.as_bytes()), value.map(str::as_bytes), &[]);
     }
-    log.append_as_leader(&batch.build(), LeaderEpoch(0), cx).expect("a good batch");
+    log.append_as_leader(&batch.build(), LeaderEpoch(0), cx).expect("the log accepts the batch");
 }
 
 type KeyValueState = BTreeMap<Bytes, Bytes>;
@@ -39,9 +39,9 @@ type KeyValueState = BTreeMap<Bytes, Bytes>;
 /// end.
 fn materialize(log: &PartitionLog, from: Offset, cx: &mut Context<'_>) -> KeyValueState {
     let mut state = KeyValueState::new();
-    for bytes in log.read(from, END, u32::MAX, cx).expect("it is in the log") {
-        for record in RecordBatch::decode(bytes).expect("sound").records {
-            let key = record.key.expect("all have one");
+    for bytes in log.read(from, END, u32::MAX, cx).expect("the offset is in the log") {
+        for record in RecordBatch::decode(bytes).expect("the batch decodes").records {
+            let key = record.key.expect("every record has a key");
             match record.value.filter(|_| record.offset >= from) {
                 Some(value) => drop(state.insert(key, value)),
                 None => drop(state.remove(&key)),
@@ -59,7 +59,8 @@ fn dirty_log(harness: &mut Harness) -> PartitionLog {
         ("min.cleanable.dirty.ratio", "0.01"),
     ]);
     harness.with_context(|cx| {
-        let mut log = PartitionLog::create(PARTITION, config, cx).expect("the disk is well");
+        let mut log =
+            PartitionLog::create(PARTITION, config, cx).expect("the test disk has no faults");
         for round in 0..12 {
             let (first, second) = (format!("k{}", round % 4), format!("k{}", (round + 1) % 3));
             let value = format!("v{round}");
@@ -69,7 +70,7 @@ fn dirty_log(harness: &mut Harness) -> PartitionLog {
                 cx,
             );
         }
-        log.flush(cx).expect("the disk is well");
+        log.flush(cx).expect("the test disk has no faults");
         log
     })
 }
@@ -78,7 +79,7 @@ fn clean(log: &mut PartitionLog, rules: CleanerRules, cx: &mut Context<'_>) -> O
     let plan = log.cleaning_candidate(log.end_offset(), cx.wall(), cx)?;
     let mut cleaning = Cleaning::begin(plan, rules, log, cx);
     loop {
-        match cleaning.step(log, cx).expect("the disk is well") {
+        match cleaning.step(log, cx).expect("the test disk has no faults") {
             Progress::Continues => {}
             other => return Some(other),
         }
@@ -119,7 +120,8 @@ fn tombstone_is_removed_only_after_delete_horizon() {
         ("delete.retention.ms", "1000"),
     ]);
     let mut log = harness.with_context(|cx| {
-        let mut log = PartitionLog::create(PARTITION, config, cx).expect("the disk is well");
+        let mut log =
+            PartitionLog::create(PARTITION, config, cx).expect("the test disk has no faults");
         append(&mut log, &[("a", Some("1"))], cx);
         append(&mut log, &[("a", None)], cx);
         append(&mut log, &[("b", Some("1"))], cx);
@@ -135,10 +137,10 @@ fn tombstone_is_removed_only_after_delete_horizon() {
         assert_eq!(progress, Some(Progress::Finished));
         let batches = harness
             .with_context(|cx| log.read(Offset::ZERO, END, u32::MAX, cx))
-            .expect("it is there");
+            .expect("the log is readable");
         let records = batches
             .into_iter()
-            .flat_map(|bytes| RecordBatch::decode(bytes).expect("sound").records);
+            .flat_map(|bytes| RecordBatch::decode(bytes).expect("the batch decodes").records);
         tombstones.push(records.filter(|record| record.value.is_none()).count());
     }
     assert_eq!(tombstones, [1, 1, 0]);
@@ -158,7 +160,7 @@ fn crash_during_compaction_loses_no_state() {
         let checkpoints = LoadState { recovery_point: Offset::ZERO, ..LoadState::default() };
         let loaded = harness
             .with_context(|cx| PartitionLog::load(PARTITION, config, checkpoints, cx))
-            .expect("it can be read");
+            .expect("the log loads");
         assert_eq!(loaded.end_offset(), end, "killed at {killed_at}");
         assert_eq!(
             harness.with_context(|cx| materialize(&loaded, Offset::ZERO, cx)),
@@ -174,15 +176,16 @@ fn crash_during_compaction_loses_no_state() {
             break;
         }
     }
-    assert!(completed > 3, "some crashes fell into a swap: {completed}");
+    assert!(completed > 3, "too few crashes interrupted a swap: {completed}");
 }
 
 #[test]
 fn retention_deletes_oldest_segment_first_and_active_segment_last() {
     let mut harness = Harness::new();
     let config = topic_config(&[("retention.ms", "1000"), ("segment.bytes", "100")]);
-    let mut log = harness
-        .with_context(|cx| PartitionLog::create(PARTITION, config, cx).expect("the disk is well"));
+    let mut log = harness.with_context(|cx| {
+        PartitionLog::create(PARTITION, config, cx).expect("the test disk has no faults")
+    });
     for ms in [0, 500, 900] {
         harness.wall_clock = Timestamp(Timestamp::RUN_START.0 + ms);
         harness.with_context(|cx| append(&mut log, &[("a", Some("1"))], cx));
@@ -192,7 +195,9 @@ fn retention_deletes_oldest_segment_first_and_active_segment_last() {
         harness.wall_clock = Timestamp(Timestamp::RUN_START.0 + ms);
         let view =
             RetentionView { high_watermark: Offset(high_watermark), by_record_time: Switch::On };
-        harness.with_context(|cx| log.delete_expired_segments(view, cx)).expect("the disk is well");
+        harness
+            .with_context(|cx| log.delete_expired_segments(view, cx))
+            .expect("the test disk has no faults");
         starts.push(log.start_offset().0);
     }
     assert_eq!(starts, [0, 1, 2, 3]);
@@ -206,7 +211,7 @@ fn retention_deletes_oldest_segment_first_and_active_segment_last() {
         })
         .collect();
     assert_eq!(reason, [RetentionReason::Time; 3]);
-    assert!(log.next_removal().is_some(), "their files stay for a while");
+    assert!(log.next_removal().is_some(), "the segment files are removed after a delay");
 }
 
 #[test]
@@ -216,7 +221,7 @@ fn disabling_compaction_aborts_cleaning() {
     let (first_dirty, size) = (log.first_dirty(), log.size_bytes());
     let plan = harness
         .with_context(|cx| log.cleaning_candidate(log.end_offset(), cx.wall(), cx))
-        .expect("it is dirty");
+        .expect("the log needs cleaning");
     let mut cleaning = harness.with_context(|cx| Cleaning::begin(plan, CLEANER_RULES, &log, cx));
     assert_eq!(
         harness.with_context(|cx| cleaning.step(&mut log, cx)).ok(),
@@ -236,7 +241,7 @@ fn truncation_aborts_cleaning() {
     let mut log = dirty_log(&mut harness);
     let plan = harness
         .with_context(|cx| log.cleaning_candidate(log.end_offset(), cx.wall(), cx))
-        .expect("it is dirty");
+        .expect("the log needs cleaning");
     let mut cleaning = harness.with_context(|cx| Cleaning::begin(plan, CLEANER_RULES, &log, cx));
     assert_eq!(
         harness.with_context(|cx| cleaning.step(&mut log, cx)).ok(),
@@ -244,7 +249,7 @@ fn truncation_aborts_cleaning() {
     );
     harness
         .with_context(|cx| log.truncate_to(Offset(4), TruncationReason::DivergingEpoch, cx))
-        .expect("the disk is well");
+        .expect("the test disk has no faults");
     harness.with_context(|cx| {
         append(&mut log, &[("k0", Some("another")), ("k1", Some("history"))], cx)
     });
@@ -264,10 +269,10 @@ fn records_appended_after_truncation_are_dirty() {
         harness.with_context(|cx| clean(&mut log, CLEANER_RULES, cx)),
         Some(Progress::Finished)
     );
-    let first_dirty = log.first_dirty().expect("it was cleaned");
+    let first_dirty = log.first_dirty().expect("the log was cleaned");
     harness
         .with_context(|cx| log.truncate_to(Offset(4), TruncationReason::DivergingEpoch, cx))
-        .expect("the disk is well");
+        .expect("the test disk has no faults");
     while log.end_offset() <= first_dirty.next() {
         harness.with_context(|cx| {
             append(&mut log, &[("k0", Some("another")), ("k1", Some("history"))], cx)
@@ -275,8 +280,11 @@ fn records_appended_after_truncation_are_dirty() {
     }
     let found = harness
         .with_context(|cx| log.cleaning_candidate(log.end_offset(), cx.wall(), cx))
-        .expect("it is dirty");
-    assert!(found.first_dirty <= Offset(4), "{found:?}, and it was cleaned to {first_dirty}");
+        .expect("the log needs cleaning");
+    assert!(
+        found.first_dirty <= Offset(4),
+        "truncation must lower the first dirty offset: {found:?}, was {first_dirty}"
+    );
 }
 
 #[test]
@@ -292,10 +300,10 @@ fn ignores_cleaner_checkpoint_past_log_end() {
         let checkpoints = LoadState { cleaned: Some(cleaned), ..LoadState::default() };
         let log = harness
             .with_context(|cx| PartitionLog::load(PARTITION, settings.clone(), checkpoints, cx))
-            .expect("its files are whole");
+            .expect("the log files are intact");
         let found = harness
             .with_context(|cx| log.cleaning_candidate(log.end_offset(), cx.wall(), cx))
-            .expect("it is dirty");
-        assert_eq!(found.first_dirty, first_dirty, "cleaned to {cleaned}, as the checkpoint says");
+            .expect("the log needs cleaning");
+        assert_eq!(found.first_dirty, first_dirty, "with the cleaner checkpoint at {cleaned}");
     }
 }

@@ -10,7 +10,8 @@ const VECTORS: &str = include_str!("../data/kafka-vectors/partitioner.jsonl");
 
 fn decode_hex(hex: &str) -> Vec<u8> {
     let digit = |byte: u8| {
-        u8::try_from(char::from(byte).to_digit(16).expect("a hex digit")).expect("a digit is small")
+        u8::try_from(char::from(byte).to_digit(16).expect("the character is a hex digit"))
+            .expect("a hex digit fits in a u8")
     };
     hex.as_bytes()
         .chunks(2)
@@ -19,22 +20,25 @@ fn decode_hex(hex: &str) -> Vec<u8> {
 }
 
 fn number(line: &Value, field: &str) -> i64 {
-    line.get(field).and_then(Value::as_i64).expect("the README describes the fields")
+    line.get(field).and_then(Value::as_i64).expect("the vector has the field")
 }
 
 #[test]
 fn key_partitions_match_kafka() {
     let mut count = 0;
     for line in VECTORS.lines() {
-        let line: Value = serde_json::from_str(line).expect("one JSON object a line");
-        let key = decode_hex(line.get("key").and_then(Value::as_str).expect("a key in hex"));
-        let partitions = u32::try_from(number(&line, "partitions")).expect("a small number");
+        let line: Value = serde_json::from_str(line).expect("each line is valid JSON");
+        let key =
+            decode_hex(line.get("key").and_then(Value::as_str).expect("`key` is a JSON string"));
+        let partitions =
+            u32::try_from(number(&line, "partitions")).expect("the partition count fits in a u32");
         assert_eq!(
             i64::from(murmur2(&key).cast_signed()),
             number(&line, "murmur2"),
             "murmur2 of {line}"
         );
-        let expected = u32::try_from(number(&line, "partition")).expect("a small number");
+        let expected =
+            u32::try_from(number(&line, "partition")).expect("the partition index fits in a u32");
         assert_eq!(
             partition_of_key(&key, partitions),
             PartitionIndex(expected),
@@ -42,7 +46,7 @@ fn key_partitions_match_kafka() {
         );
         count += 1;
     }
-    assert_eq!(count, 400, "no line of the vectors is left out");
+    assert_eq!(count, 400, "every test vector was read");
 }
 
 proptest! {

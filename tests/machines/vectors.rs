@@ -19,20 +19,22 @@ const VECTORS: &str = include_str!("../data/kafka-vectors/record-batches.jsonl")
 fn vectors() -> Vec<(Value, Bytes)> {
     let lines = VECTORS
         .lines()
-        .map(|line| serde_json::from_str::<Value>(line).expect("a JSON object a line"));
+        .map(|line| serde_json::from_str::<Value>(line).expect("each line is valid JSON"));
     lines
-        .map(|vector| (vector.clone(), hex(&vector["hex"]).expect("every line has bytes")))
+        .map(|vector| {
+            (vector.clone(), hex(&vector["hex"]).expect("every vector has a `hex` field"))
+        })
         .collect()
 }
 
 pub(super) fn hex(value: &Value) -> Option<Bytes> {
     let text = value.as_str()?;
-    let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).expect("two hex digits");
+    let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).expect("each byte is two hex digits");
     Some((0..text.len()).step_by(2).map(byte).collect())
 }
 
 fn number(value: &Value) -> i64 {
-    value.as_i64().expect("a number")
+    value.as_i64().expect("the value is an integer")
 }
 
 /// Parses a non-negative number. Kafka uses -1 to mean "none".
@@ -41,7 +43,7 @@ fn as_u64(value: &Value) -> Option<u64> {
 }
 
 fn as_u32(value: &Value) -> Option<u32> {
-    as_u64(value).map(|number| u32::try_from(number).expect("32 bits"))
+    as_u64(value).map(|number| u32::try_from(number).expect("the number fits in a u32"))
 }
 
 fn compression(value: &Value) -> Compression {
@@ -57,18 +59,18 @@ fn compression(value: &Value) -> Compression {
 
 fn records(vector: &Value) -> Vec<Record> {
     let record = |record: &Value| Record {
-        offset: Offset(as_u64(&record["offset"]).expect("an offset")),
+        offset: Offset(as_u64(&record["offset"]).expect("the record has an offset")),
         timestamp: Timestamp(number(&record["timestamp"])),
         key: hex(&record["key"]),
         value: hex(&record["value"]),
         headers: record["headers"]
             .as_array()
-            .expect("a list")
+            .expect("`headers` is a JSON array")
             .iter()
-            .map(|pair| (hex(&pair[0]).expect("a key"), hex(&pair[1])))
+            .map(|pair| (hex(&pair[0]).expect("the header has a key"), hex(&pair[1])))
             .collect(),
     };
-    vector["records"].as_array().expect("a list").iter().map(record).collect()
+    vector["records"].as_array().expect("`records` is a JSON array").iter().map(record).collect()
 }
 
 fn assert_header(header: &BatchHeader, vector: &Value) {
@@ -93,7 +95,10 @@ fn assert_header(header: &BatchHeader, vector: &Value) {
     assert_eq!(header.attributes.is_control(), vector["control"]);
     assert_eq!(header.attributes.has_delete_horizon(), !vector["delete_horizon"].is_null());
     assert_eq!(Some(header.size), as_u32(&vector["size"]));
-    assert_eq!(usize::try_from(header.count).expect("small"), records(vector).len());
+    assert_eq!(
+        usize::try_from(header.count).expect("the record count fits in a usize"),
+        records(vector).len()
+    );
 }
 
 #[test]
@@ -101,7 +106,7 @@ fn decodes_every_kafka_batch() {
     let vectors = vectors();
     assert_eq!(vectors.len(), 258);
     for (vector, bytes) in vectors {
-        let batch = RecordBatch::decode(bytes).expect("Kafka wrote it");
+        let batch = RecordBatch::decode(bytes).expect("a batch written by Kafka decodes");
         assert_header(&batch.header, &vector);
         assert_eq!(batch.records, records(&vector), "{:?}", batch.header.attributes.compression());
     }
@@ -111,7 +116,7 @@ fn decodes_every_kafka_batch() {
 fn encodes_uncompressed_batches_like_kafka() {
     let mut encoded = 0;
     for (vector, bytes) in vectors() {
-        let batch = RecordBatch::decode(bytes.clone()).expect("Kafka wrote it");
+        let batch = RecordBatch::decode(bytes.clone()).expect("a batch written by Kafka decodes");
         if batch.header.attributes.compression() == Compression::None {
             let mut records = records(&vector);
             for (record, create_time) in records.iter_mut().zip(batch.create_times()) {
@@ -129,12 +134,12 @@ fn encodes_uncompressed_batches_like_kafka() {
 fn markers_and_leader_changes_round_trip() {
     let mut seen = [0; 3];
     for (vector, bytes) in vectors() {
-        let batch = RecordBatch::decode(bytes).expect("Kafka wrote it");
+        let batch = RecordBatch::decode(bytes).expect("a batch written by Kafka decodes");
         if !batch.header.attributes.is_control() {
             continue;
         }
         let [record] = &batch.records[..] else { panic!("a control batch has one record") };
-        let control = ControlRecord::decode(record).expect("of a known type");
+        let control = ControlRecord::decode(record).expect("the control record has a known type");
         assert_eq!(Some(&control.key()[..]), record.key.as_deref());
         assert_eq!(Some(&control.value()[..]), record.value.as_deref());
         match control {
@@ -149,7 +154,7 @@ fn markers_and_leader_changes_round_trip() {
             ControlRecord::SnapshotHeader { .. }
             | ControlRecord::SnapshotFooter
             | ControlRecord::Voters { .. } => {
-                panic!("the vectors have none of these")
+                panic!("the vectors have no snapshot or voters records")
             }
             ControlRecord::LeaderChange { leader, .. } => {
                 assert_eq!(vector["leader_change"], leader);
@@ -157,8 +162,8 @@ fn markers_and_leader_changes_round_trip() {
             }
         }
     }
-    assert_eq!(seen[0] + seen[1], 12, "transaction markers");
-    assert_eq!(seen[2], 6, "leader changes");
+    assert_eq!(seen[0] + seen[1], 12, "the vectors have 12 transaction markers");
+    assert_eq!(seen[2], 6, "the vectors have 6 leader changes");
 }
 
 #[test]

@@ -10,7 +10,12 @@ use tribunal::trial::Trial;
 fn status(scenario: &Scenario, check: &str) -> Status {
     let outcome = Trial::new(scenario).keep_trace(false).run(scenario.seed);
     assert_eq!(outcome.met, Some(true), "{}: {:?}", scenario.name, outcome.checks);
-    outcome.checks.iter().find(|result| result.name == check).expect("it is in the table").status
+    outcome
+        .checks
+        .iter()
+        .find(|result| result.name == check)
+        .expect("the outcome includes the check")
+        .status
 }
 
 #[test]
@@ -20,10 +25,11 @@ fn check_fails_only_when_its_safety_mechanism_is_disabled() {
         ("../scenarios/museum/c11-coordinator-forgot.toml", "fetched-offset"),
     ];
     for (file, check) in scenarios {
-        let scenario = Scenario::load(Path::new(file)).expect("it is well formed");
+        let scenario = Scenario::load(Path::new(file)).expect("the scenario is valid");
         assert_eq!(status(&scenario, check), Status::Violated, "{file}");
         for rule in &scenario.rules {
-            let with_rule = scenario.with_settings(&rule.set).expect("a rule block's own settings");
+            let with_rule =
+                scenario.with_settings(&rule.set).expect("the rule's settings are valid");
             assert_eq!(status(&with_rule, check), Status::Ok, "{file} under {}", rule.name);
         }
     }

@@ -16,12 +16,12 @@ fn run_scenario(scenario: &Scenario) -> Outcome {
 }
 
 fn embedded_scenario(name: &str) -> Scenario {
-    let (name, text) = embedded(name).expect("it is embedded");
-    Scenario::read(text, name).expect("it is valid")
+    let (name, text) = embedded(name).expect("the scenario is built in");
+    Scenario::read(text, name).expect("the scenario is valid")
 }
 
 fn client_summary(outcome: &Outcome) -> &ClientSummary {
-    outcome.account.as_ref().expect("it was kept")
+    outcome.account.as_ref().expect("the run kept its client summary")
 }
 
 fn is_violated(check: &&CheckResult) -> bool {
@@ -66,7 +66,11 @@ fn records_count_as_lost_after_disk_loss_but_not_after_broker_crash() {
     let disk_lost = run_scenario(&orders(1, 1, "[[faults]]\nat = \"7s\"\nreplace-disk = \"b1\"\n"));
     assert_eq!(client_summary(&disk_lost).lost_records(), disk_lost.counts.acked);
     let down = run_scenario(&orders(1, 1, "[[faults]]\nat = \"7s\"\ncrash = \"b1\"\n"));
-    assert_eq!(client_summary(&down).lost_records(), 0, "they are on its disk");
+    assert_eq!(
+        client_summary(&down).lost_records(),
+        0,
+        "the records are still on the crashed broker's disk"
+    );
 }
 
 #[test]
@@ -82,7 +86,7 @@ fn summary_is_one_line_for_healthy_run_and_can_be_rebuilt_from_trace() {
     outcome
         .trace
         .as_ref()
-        .expect("it was kept")
+        .expect("the run kept its trace")
         .events
         .iter()
         .for_each(|event| checks.observe(event));
@@ -92,7 +96,8 @@ fn summary_is_one_line_for_healthy_run_and_can_be_rebuilt_from_trace() {
 #[test]
 fn reports_records_skipped_by_reset_or_never_consumed() {
     let skipped = run_scenario(&embedded_scenario("c13-new-partition"));
-    let consumer = client_summary(&skipped).readers.first().expect("there is a group");
+    let consumer =
+        client_summary(&skipped).readers.first().expect("the summary has a consumer group");
     assert!(
         consumer
             .passed_over
@@ -100,7 +105,8 @@ fn reports_records_skipped_by_reset_or_never_consumed() {
             .any(|missing| missing.records > 0 && missing.why.contains("auto.offset.reset"))
     );
     let stuck = run_scenario(&embedded_scenario("c9-stuck-group"));
-    let consumer = client_summary(&stuck).readers.first().expect("there is a group");
+    let consumer =
+        client_summary(&stuck).readers.first().expect("the summary has a consumer group");
     assert!(
         consumer.unread > 0 && consumer.without_reads.length > Duration::from_secs(10),
         "{consumer:?}"
@@ -117,9 +123,9 @@ fn counts_rejected_sends_and_write_stalls_per_client() {
             ("producer.p1.delivery.timeout.ms".into(), "4000".into()),
             ("producer.p1.request.timeout.ms".into(), "3000".into()),
         ])
-        .expect("these are settings");
+        .expect("the settings are valid");
     let outcome = run_scenario(&scenario);
-    let producer = client_summary(&outcome).producers.first().expect("there is a producer");
+    let producer = client_summary(&outcome).producers.first().expect("the summary has a producer");
     let unsuccessful: u64 = producer.failed.values().chain(producer.unknown.values()).sum();
     assert_eq!(unsuccessful, outcome.counts.failed + outcome.counts.unknown);
     assert!(
@@ -138,7 +144,7 @@ fn suggested_fix_prevents_loss() {
         let outcome = run_scenario(&scenario);
         let violated = outcome.checks.iter().find(is_violated).expect("a record is lost");
         let verdict = Verdict::from_events(
-            &outcome.trace.as_ref().expect("it was kept").events,
+            &outcome.trace.as_ref().expect("the run kept its trace").events,
             violated,
             None,
         );
@@ -148,10 +154,12 @@ fn suggested_fix_prevents_loss() {
             .lines()
             .iter()
             .find(|line| line.starts_with("  Fix "))
-            .expect("there is a hint");
+            .expect("the verdict has a `Fix` line");
         assert!(hint.contains(fix), "{verdict}");
-        let (key, value) = fix.split_once('=').expect("it is a setting");
-        let changed = scenario.with_settings(&[(key.into(), value.into())]).expect("it can be set");
+        let (key, value) = fix.split_once('=').expect("the fix has the form key=value");
+        let changed = scenario
+            .with_settings(&[(key.into(), value.into())])
+            .expect("the suggested setting is valid");
         assert_eq!(client_summary(&run_scenario(&changed)).lost_records(), 0, "{name}");
     }
 }
@@ -169,7 +177,7 @@ fn does_not_recommend_current_setting() {
     assert_eq!(client_summary(&outcome).lost_records(), outcome.counts.acked);
     for violated in outcome.checks.iter().filter(is_violated) {
         let verdict = Verdict::from_events(
-            &outcome.trace.as_ref().expect("it was kept").events,
+            &outcome.trace.as_ref().expect("the run kept its trace").events,
             violated,
             None,
         );
@@ -189,11 +197,11 @@ fn trace_contains_admin_responses() {
             + &admin_command("list-offsets orders")),
     ));
     let rows =
-        outcome.trace.as_ref().expect("it was kept").events.iter().filter_map(|event| match &event
-            .fact
-        {
-            Fact::Client(ClientFact::AdminInformed { row, .. }) => Some(row.to_string()),
-            _ => None,
+        outcome.trace.as_ref().expect("the run kept its trace").events.iter().filter_map(|event| {
+            match &event.fact {
+                Fact::Client(ClientFact::AdminInformed { row, .. }) => Some(row.to_string()),
+                _ => None,
+            }
         });
     let rows: Vec<String> = rows.collect();
     let assert_contains = |phrase: &str| {
@@ -291,7 +299,7 @@ fn reports_write_stored_after_timeout() {
     let scenario = embedded_scenario("p5-old-price");
     let outcome = run_scenario(&scenario);
     let [shop] = client_summary(&outcome).producers.as_slice() else {
-        panic!("there is one producer")
+        panic!("the summary has exactly one producer")
     };
     assert_eq!(shop.stored_late, 1);
     assert!(
@@ -302,7 +310,7 @@ fn reports_write_stored_after_timeout() {
     let expected = "1 record stored late, up to 3.4s after the producer had abandoned the attempt";
     assert!(client_summary(&outcome).to_string().contains(expected));
     let setting = ("producer.shop.enable.idempotence".to_owned(), "true".to_owned());
-    let outcome = run_scenario(&scenario.with_settings(&[setting]).expect("it is a setting"));
+    let outcome = run_scenario(&scenario.with_settings(&[setting]).expect("the setting is valid"));
     assert!(
         !client_summary(&outcome).to_string().contains("stored late"),
         "the leader recognizes the duplicate"
@@ -314,7 +322,7 @@ fn verdict_omits_ineffective_fixes() {
     for name in ["06-lost-ack", "r1-truncate-hw", "s1-power-failure"] {
         let scenario = embedded_scenario(name);
         let outcome = tribunal::run(&scenario, scenario.seed);
-        let violated = outcome.check("any-ack-durable").expect("a check");
+        let violated = outcome.check("any-ack-durable").expect("the outcome includes the check");
         let confirmed = fixes::confirm(
             Verdict::from_events(outcome.events(), violated, None),
             violated,

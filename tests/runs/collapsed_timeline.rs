@@ -28,7 +28,7 @@ fn run(file: &str) -> Run {
     let outcome = Trial::new(&scenario).run(scenario.seed);
     let violated = outcome.checks.iter().filter(|check| check.status == Status::Violated);
     let violations: Vec<Step> = violated.filter_map(|check| check.step).collect();
-    let events = outcome.trace.expect("it was kept").events;
+    let events = outcome.trace.expect("the run kept its trace").events;
     let names = Names::from_events(&events);
     let parts = fold::fold(&events, &names, &violations, LINES);
     Run { events, names, violations, parts }
@@ -136,7 +136,7 @@ fn setup_collapses_to_one_line() {
     let run = run("lessons/06-lost-ack.toml");
     let collapsed = run.collapsed_groups();
     let [setup] = collapsed.as_slice() else {
-        panic!("a story this short has only its set-up folded: {collapsed:?}")
+        panic!("expected only the setup to be collapsed: {collapsed:?}")
     };
     assert_eq!(setup.text, "setup: 3 brokers register, k1 is elected, orders is created");
     let Some(Part::Shown(first)) = run.parts.get(1) else { panic!("{:?}", run.parts.get(1)) };
@@ -152,7 +152,7 @@ fn setup_collapses_to_one_line() {
 #[test]
 fn timeline_built_incrementally_covers_each_important_event_once() {
     let run = run("lessons/06-lost-ack.toml");
-    let last = run.events.last().map(|event| event.step).expect("it has events");
+    let last = run.events.last().map(|event| event.step).expect("the run has events");
     let (mut covered, mut steps) = (None, 0);
     for until in [Step(700), Step(760), Step(900), last] {
         let violations: Vec<Step> =
@@ -167,7 +167,7 @@ fn timeline_built_incrementally_covers_each_important_event_once() {
             };
             assert!(
                 covered.is_none_or(|covered| covered < first) && last <= until,
-                "{first} to {last} between {covered:?} and {until}"
+                "steps {first} to {last} are not between {covered:?} and {until}"
             );
             steps += count;
         }
@@ -178,5 +178,5 @@ fn timeline_built_incrementally_covers_each_important_event_once() {
         .iter()
         .filter(|event| event.is_key_event() || run.violations.contains(&event.step))
         .count();
-    assert_eq!(steps, key_events, "each beat is told once");
+    assert_eq!(steps, key_events, "each key event is covered exactly once");
 }

@@ -24,20 +24,20 @@ const SEEDS: u64 = 500;
 
 #[test]
 fn detects_disabled_safety_mechanism_for_every_consumer_type() {
-    let (_, text) = embedded("readers").expect("it is embedded");
-    let (head, rest) = text.split_once("[[consumers]]").expect("it has readers");
-    let (consumers, tail) = rest.split_once("[chaos]").expect("it has faults");
+    let (_, text) = embedded("readers").expect("the scenario is built in");
+    let (head, rest) = text.split_once("[[consumers]]").expect("the scenario has consumers");
+    let (consumers, tail) = rest.split_once("[chaos]").expect("the scenario has a `[chaos]` table");
     for (consumer_kind, (rule, variant), check) in DISABLED_RULES {
         let consumer = consumers
             .split("[[consumers]]")
             .find(|consumer| consumer.contains(consumer_kind))
-            .expect("it is in the storm");
+            .expect("the scenario has a consumer of this kind");
         let chaos =
             Scenario::read(&format!("{head}[[consumers]]{consumer}[chaos]{tail}"), "readers.toml")
-                .expect("it is well formed");
+                .expect("the scenario is valid");
         let broken = chaos
             .with_settings(&[((*rule).to_owned(), (*variant).to_owned())])
-            .expect("a rule of old");
+            .expect("the rule variant exists");
         let is_found = |seed: u64| {
             let outcome = Trial::new(&broken).keep_trace(false).run(seed);
             outcome
@@ -45,7 +45,7 @@ fn detects_disabled_safety_mechanism_for_every_consumer_type() {
                 .iter()
                 .any(|result| result.name == *check && result.status == Status::Violated)
         };
-        assert!((0..SEEDS).any(is_found), "{rule}={variant} is not found by {consumer_kind}");
+        assert!((0..SEEDS).any(is_found), "no run with {consumer_kind} detects {rule}={variant}");
     }
 }
 
@@ -76,11 +76,12 @@ after = "c1 processed 20"
 crash = "b1"
 restart-after = "4s"
 "#;
-    let scenario = Scenario::read(text, "left.toml").expect("it is well formed");
+    let scenario = Scenario::read(text, "left.toml").expect("the scenario is valid");
     for seed in 1..6 {
         let outcome = Trial::new(&scenario).keep_trace(false).with_client_summary().run(seed);
-        let consumers = outcome.account.expect("it was kept").readers;
-        let longest = consumers.first().expect("there is a group").without_reads.length;
+        let consumers = outcome.account.expect("the run kept its client summary").readers;
+        let longest =
+            consumers.first().expect("the summary has a consumer group").without_reads.length;
         assert!(longest < Duration::from_secs(8), "seed {seed}: {longest:?}");
     }
 }

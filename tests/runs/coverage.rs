@@ -34,7 +34,7 @@ fn run_reports_reached_coverage_points() {
         faults = [{ at = "2s", crash = "leader(orders-0)", restart-after = "1s" }]
     "#;
     let coverage_of = |text: &str| {
-        let scenario = Scenario::read(text, "old-leader.toml").expect("it is well formed");
+        let scenario = Scenario::read(text, "old-leader.toml").expect("the scenario is valid");
         let mut coverage = Coverage::default();
         tribunal::run(&scenario, 1).events().iter().for_each(|event| coverage.observe(event));
         coverage.reached().map(|point| point.name).collect::<Vec<_>>()
@@ -56,8 +56,9 @@ fn run_reports_reached_coverage_points() {
 
 #[test]
 fn search_reports_unreached_coverage_points() {
-    let scenario =
-        Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
+    let scenario = Scenario::embedded("06-lost-ack")
+        .expect("the scenario is built in")
+        .expect("the scenario is valid");
     let batch = run_seeds(&scenario, 3..5);
     assert!(
         batch.marks.values().all(|(first, runs)| (3..5).contains(first) && (1..=2).contains(runs))
@@ -79,15 +80,18 @@ fn swarm_testing_omits_fault_types_deterministically_per_seed() {
         consumers = [{ id = "c1", assign = ["orders-0"] }, { id = "c2", count = 2, group = "g", topics = ["orders"] }]
         chaos = { until = "4s", every = "200ms", lasts = ["10ms", "500ms"], kinds = ["crash", "pause", "cut", "loss"], swarm = true }
     "#;
-    let scenario = Scenario::read(text, "swarm.toml").expect("it is well formed");
+    let scenario = Scenario::read(text, "swarm.toml").expect("the scenario is valid");
     let all: Vec<_> = (0..100).map(|seed| scenario.omissions(seed)).collect();
     assert_eq!(all, (0..100).map(|seed| scenario.omissions(seed)).collect::<Vec<_>>());
     for kind in [ChaosKind::Crash, ChaosKind::Pause, ChaosKind::Cut, ChaosKind::Loss] {
         let without = all.iter().filter(|omitted| omitted.kinds.contains(&kind)).count();
         assert!((15..60).contains(&without), "{kind:?} is missing in {without} of 100 runs");
     }
-    assert!(all.iter().all(|omitted| omitted.kinds.len() < 4), "some kind is left");
-    assert!(all.iter().any(|omitted| omitted.kinds.is_empty()), "some run has all");
+    assert!(
+        all.iter().all(|omitted| omitted.kinds.len() < 4),
+        "every run keeps at least one fault kind"
+    );
+    assert!(all.iter().any(|omitted| omitted.kinds.is_empty()), "some run keeps every fault kind");
     assert!(
         all.iter().any(|omitted| omitted.clients == ["c2"])
             && all.iter().all(|omitted| !omitted.clients.contains(&"p1".to_owned()))
@@ -95,7 +99,7 @@ fn swarm_testing_omits_fault_types_deterministically_per_seed() {
     // An omitted client does nothing, and the other clients keep their IDs.
     let seed = (0..100)
         .find(|seed| scenario.omissions(*seed).clients == ["p2"])
-        .expect("some run is without p2");
+        .expect("some run omits p2");
     let outcome = tribunal::run(&scenario, seed);
     let has =
         |number| outcome.events().iter().any(|event| event.process == ProcessId::Client(number));

@@ -10,7 +10,7 @@ fn scenario() -> Scenario {
         .topic("orders", |topic| topic.replication_factor(3))
         .producer("p1", "orders", |producer| producer.records_per_second(50))
         .build()
-        .expect("a good scenario")
+        .expect("the scenario is valid")
 }
 
 /// A check that compares each high watermark change with the cluster state before and after the
@@ -46,7 +46,7 @@ impl CustomCheck for Watermarks {
         };
         let Some(metadata) = state.metadata(*partition) else { return Ok(()) };
         self.cases += 1;
-        let last = new.previous().expect("it advanced");
+        let last = new.previous().expect("an advanced high watermark is above 0");
         let is_replicated = metadata
             .isr
             .iter()
@@ -71,12 +71,12 @@ impl CustomCheck for Watermarks {
 #[test]
 fn custom_check_sees_state_before_and_after_event() {
     let outcome = Trial::new(&scenario()).with_check(Watermarks::default).run(1);
-    let custom = outcome.check("watermarks").expect("it stands beside the others");
+    let custom = outcome.check("watermarks").expect("the outcome includes the custom check");
     assert_eq!(custom.status, Status::Ok, "{}", custom.detail);
     let outcome = Trial::new(&scenario())
         .with_check(|| Watermarks { limit: Some(20), ..Watermarks::default() })
         .run(1);
-    let custom = outcome.check("watermarks").expect("it stands beside the others");
+    let custom = outcome.check("watermarks").expect("the outcome includes the custom check");
     assert!(
         custom.status == Status::Violated
             && custom.detail.contains("above the limit")

@@ -16,8 +16,7 @@ fn hash(scenario: &Scenario, host: HostKind, seed: u64) -> u64 {
 /// build, both against `hashes.tsv` and across simulator backends.
 fn scenarios() -> impl Iterator<Item = Scenario> {
     let sampled = builtin_scenarios().step_by(8);
-    sampled
-        .map(|(name, text)| Scenario::read(text, name).expect("embedded scenarios are well formed"))
+    sampled.map(|(name, text)| Scenario::read(text, name).expect("built-in scenarios are valid"))
 }
 
 #[test]
@@ -70,23 +69,27 @@ fn fork(storm: &Scenario, at: Step) -> (u64, Scenario) {
     let mut session = Session::new(storm, &RunOptions::from_seed(7));
     assert!(
         session.run_to_step(at, &mut |event, _| event_hash.observe(event)),
-        "the run is longer than that"
+        "the run reaches the fork step"
     );
     let draft = storm
         .with_fault("at = \"1s\", crash = \"b2\", restart-after = \"900ms\"")
-        .expect("a fault as in a file");
+        .expect("the fault is valid");
     let mut forked = session.clone();
-    let injected_at =
-        forked.world_mut().inject(draft.faults.last().expect("it was added just now").clone()).1;
-    let injected_at = injected_at.expect("it strikes at a time").0;
+    let injected_at = forked
+        .world_mut()
+        .inject(draft.faults.last().expect("the scenario has the added fault").clone())
+        .1;
+    let injected_at = injected_at.expect("the injected fault has a start time").0;
     forked.run_to_end(&mut |event, _| event_hash.observe(event));
     let text = format!("at = \"{injected_at}us\", crash = \"b2\", restart-after = \"900ms\"");
-    (event_hash.0.digest(), storm.with_fault(&text).expect("a fault as in a file"))
+    (event_hash.0.digest(), storm.with_fault(&text).expect("the fault is valid"))
 }
 
 #[test]
 fn forked_run_matches_saved_scenario_on_every_runtime() {
-    let storm = Scenario::embedded("storm").expect("it is embedded").expect("it is well formed");
+    let storm = Scenario::embedded("storm")
+        .expect("the scenario is built in")
+        .expect("the scenario is valid");
     for at in [Step(12_345)] {
         let (forked, saved) = fork(&storm, at);
         assert_ne!(

@@ -36,7 +36,9 @@ fn report(outcome: &Outcome) -> (Vec<TimelineLine>, Vec<Explanation>) {
 fn excerpt_gives_same_timelines_and_explanations() {
     let names = builtin_scenarios().chain(MUSEUM.iter().copied()).map(|(name, _)| name);
     for name in sample(names, 16).chain(["06-lost-ack", "k5-wiped-voter", "c9-stuck-group"]) {
-        let scenario = Scenario::embedded(name).and_then(Result::ok).expect("a built-in scenario");
+        let scenario = Scenario::embedded(name)
+            .and_then(Result::ok)
+            .expect("the scenario is built in and valid");
         let trial = Trial::new(&scenario);
         let (whole, digest) = trial.run_with_digest(scenario.seed);
         let (excerpt, excerpt_digest) = trial.run_with_excerpt(scenario.seed, window(16));
@@ -62,7 +64,7 @@ fn idle_cluster_adds_no_events_and_runs_once() {
             consumers = [{{ id = "c1", group = "g", topics = ["o"], processing = {{ commit = "each" }} }}]"#
         );
         let (scenario, runs) =
-            (Scenario::read(&text, "idle.toml").expect("a valid scenario"), AtomicU32::new(0));
+            (Scenario::read(&text, "idle.toml").expect("the scenario is valid"), AtomicU32::new(0));
         let trial =
             Trial::new(&scenario).at_end("counted", |_| _ = runs.fetch_add(1, Ordering::Relaxed));
         let (outcome, _) = trial.run_with_excerpt(1, window(100));

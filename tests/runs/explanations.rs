@@ -71,7 +71,7 @@ fn explanation_of_loss_on_old_leader_states_when_new_leader_was_elected() {
             "{text}"
         );
     }
-    let fix = verdict.fix().expect("there is a fix");
+    let fix = verdict.fix().expect("the verdict suggests a fix");
     assert!(fix.is_confirmed && fix.settings == ["producer.shop.acks=all"], "{fix:?}");
 }
 
@@ -84,7 +84,7 @@ fn suggests_lowering_min_isr_if_it_exceeds_replication_factor() {
     );
     let (verdict, _) = explain(&scenario, "healthy");
     assert_eq!(
-        verdict.fix().expect("there is a fix").action(),
+        verdict.fix().expect("the verdict suggests a fix").action(),
         "Set topic.orders.min.insync.replicas=2"
     );
 }
@@ -95,7 +95,7 @@ fn suggested_upgrade_names_kafka_release_and_replaces_old_setting() {
     let scenario = Scenario::read(text, name)
         .and_then(|it| it.with_settings(&[("elr".to_owned(), "off".to_owned())]));
     let (verdict, _) = explain(&scenario.expect("the exhibit is valid"), "any-ack-durable");
-    let action = verdict.fix().expect("there is a fix").action();
+    let action = verdict.fix().expect("the verdict suggests a fix").action();
     assert_eq!(action, "Use Kafka 4.1 or later (KIP-966), which Tribunal simulates as elr=on");
     let command = verdict.fix_command().expect("the fix has a command");
     assert!(command.ends_with("--set elr=on") && !command.contains("elr=off"), "{command}");

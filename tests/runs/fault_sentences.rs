@@ -70,7 +70,7 @@ fn every_kind_of_scripted_fault_has_a_sentence() {
         let users = "users = [{ name = 'alice', acls = 'write topic o' }, { name = 'bob', \
                      token-lifetime = '1h' }]";
         let scenario = scenario(&format!("{users}\nfaults = [{{ {fault} }}]"));
-        scenario.describe_fault(scenario.faults.first().expect("one fault"))
+        scenario.describe_fault(scenario.faults.first().expect("the scenario has a fault"))
     };
     for kind in FAULT_KINDS {
         let row = SCRIPTED.lines().find(|row| row.starts_with(&format!("{} =", kind.key)));
@@ -87,7 +87,9 @@ fn every_kind_of_scripted_fault_has_a_sentence() {
 fn built_in_scenarios_need_no_notation() {
     let mut chaos = Vec::new();
     for (name, _) in builtin_scenarios().chain(MUSEUM.iter().copied()) {
-        let scenario = Scenario::embedded(name).and_then(Result::ok).expect("a built-in scenario");
+        let scenario = Scenario::embedded(name)
+            .and_then(Result::ok)
+            .expect("the scenario is built in and valid");
         scenario
             .faults
             .iter()

@@ -69,7 +69,7 @@ fn find_problems(scenario: &Scenario) -> Vec<String> {
 fn every_quiz_answer_is_computable_and_not_constant() {
     let mut problems = Vec::new();
     for (name, text) in tribunal_tests::sample(builtin_scenarios(), 4) {
-        let scenario = Scenario::read(text, name).expect("embedded scenarios are well formed");
+        let scenario = Scenario::read(text, name).expect("built-in scenarios are valid");
         if !scenario.guide.is_empty() {
             problems.extend(
                 find_problems(&scenario).into_iter().map(|error| format!("{name}: {error}")),
@@ -118,7 +118,7 @@ fn detects_unreachable_quiz_questions_and_constant_answers() {
 #[test]
 fn every_lesson_asks_at_least_two_questions() {
     for (name, text) in LESSONS {
-        let scenario = Scenario::read(text, name).expect("embedded scenarios are well formed");
+        let scenario = Scenario::read(text, name).expect("built-in scenarios are valid");
         let questions =
             scenario.guide.iter().filter(|guide_step| guide_step.question.is_some()).count();
         assert!(questions >= 2, "{name} asks {questions}");
@@ -128,7 +128,7 @@ fn every_lesson_asks_at_least_two_questions() {
 #[test]
 fn every_lesson_question_has_own_wording_and_feedback_for_suggested_settings() {
     for (name, text) in LESSONS {
-        let lesson = Scenario::read(text, name).expect("embedded scenarios are well formed");
+        let lesson = Scenario::read(text, name).expect("built-in scenarios are valid");
         let mut suggestions = BTreeSet::from([Vec::new()]);
         for question in lesson.guide.iter().filter_map(|stop| stop.question.as_ref()) {
             assert!(question.text.is_some(), "{name}: {question:?}");
@@ -155,14 +155,15 @@ fn every_lesson_question_has_own_wording_and_feedback_for_suggested_settings() {
 
 #[test]
 fn feedback_is_generated_for_changes_that_lesson_does_not_suggest() {
-    let lesson =
-        Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
+    let lesson = Scenario::embedded("06-lost-ack")
+        .expect("the scenario is built in")
+        .expect("the scenario is valid");
     let is_generated = |scenario: &Scenario| {
         let guide = guide(scenario, lesson.seed);
         guide
             .questions()
             .last()
-            .expect("it has questions")
+            .expect("the guide has questions")
             .answer
             .statement
             .starts_with("At the end of the run, ")
@@ -180,7 +181,9 @@ fn feedback_is_generated_for_changes_that_lesson_does_not_suggest() {
 
 #[test]
 fn tour_elects_new_leader_about_nine_seconds_after_crash() {
-    let tour = Scenario::embedded("00-tour").expect("it is embedded").expect("it is well formed");
+    let tour = Scenario::embedded("00-tour")
+        .expect("the scenario is built in")
+        .expect("the scenario is valid");
     let outcome = tribunal::run(&tour, tour.seed);
     let micros = |name: &str| {
         outcome.events().iter().rfind(|event| event.fact.name() == name).expect(name).at.0
@@ -325,14 +328,16 @@ fn quiz_grades_letter_text_or_numeric_answers_and_cites_supporting_events() {
 
 #[test]
 fn guide_does_not_affect_run_and_is_restored_when_trace_is_loaded() {
-    let with_guide =
-        Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
-    let (text, _) = with_guide.text.split_once("[[guide]]").expect("it has a guide");
-    let without_guide = Scenario::read(text, "lost-ack.toml").expect("it is a scenario without it");
+    let with_guide = Scenario::embedded("06-lost-ack")
+        .expect("the scenario is built in")
+        .expect("the scenario is valid");
+    let (text, _) = with_guide.text.split_once("[[guide]]").expect("the lesson has a guide");
+    let without_guide =
+        Scenario::read(text, "lost-ack.toml").expect("the lesson is valid without its guide");
     let (first, second) = (tribunal::run(&with_guide, 3), tribunal::run(&without_guide, 3));
     assert_eq!(first.hash, second.hash);
     let run =
-        first.trace.as_ref().and_then(|trace| trace.run()).expect("a trace begins with its run");
+        first.trace.as_ref().and_then(|trace| trace.run()).expect("the trace has a run header");
     assert!(!run.text.contains("guide"), "{}", run.text);
     assert_eq!(Scenario::from_run(run).map(|scenario| scenario.guide), Ok(with_guide.guide));
 }
@@ -355,14 +360,16 @@ fn skips_and_reports_inapplicable_guide_step() {
 #[test]
 fn guide_has_at_most_1000_steps() {
     let text = format!("{MEASURED}{}", "[[guide]]\nat = \"1s\"\ntext = \"x\"\n".repeat(1_001));
-    let error = Scenario::read(&text, "long.toml").expect_err("it is too long").to_string();
+    let error =
+        Scenario::read(&text, "long.toml").expect_err("the guide has too many stops").to_string();
     assert!(error.contains("the guide has 1001 stops, but the limit is 1,000"), "{error}");
 }
 
 #[test]
 fn questions_about_rebalance_distinguish_protocols() {
-    let scenario =
-        Scenario::embedded("10-rebalance").expect("it is embedded").expect("it is well formed");
+    let scenario = Scenario::embedded("10-rebalance")
+        .expect("the scenario is built in")
+        .expect("the scenario is valid");
     let guide = guide(&scenario, scenario.seed);
     let answers: Vec<&str> =
         guide.questions().map(|question| question.answer.right.as_str()).collect();
@@ -413,7 +420,9 @@ fn lesson_with_unknown_layer_or_partition_is_rejected() {
 
 #[test]
 fn former_client_names_work_in_settings_and_faults() {
-    let lesson = Scenario::embedded("02-grow").expect("it is embedded").expect("it is well formed");
+    let lesson = Scenario::embedded("02-grow")
+        .expect("the scenario is built in")
+        .expect("the scenario is valid");
     let set = |id: &str| {
         lesson
             .with_settings(&[(format!("consumer.{id}.metadata.max.age.ms"), "2000".to_owned())])

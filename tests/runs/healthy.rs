@@ -16,7 +16,7 @@ fn scenario(name: &str) -> Scenario {
 
 fn assert_healthy(scenario: &Scenario, seed: u64) {
     let outcome = tribunal::run(scenario, seed);
-    let healthy = outcome.check("healthy").expect("a check of this name");
+    let healthy = outcome.check("healthy").expect("the outcome includes the check");
     assert_eq!(healthy.status, Status::Ok, "{}, seed {seed}: {}", scenario.name, healthy.detail);
     let count = |predicate: fn(&ClientFact) -> bool| {
         outcome
@@ -72,11 +72,7 @@ fn last_stable_offset_is_never_below_log_start() {
         .iter()
         .filter(|event| matches!(&event.fact, Fact::Client(ClientFact::PositionSet { .. })))
         .count();
-    assert_eq!(
-        (read, lookups),
-        (1, 1),
-        "it reads the records of the transaction when that is committed"
-    );
+    assert_eq!((read, lookups), (1, 1), "the consumer reads the transaction after its commit");
 }
 
 /// A broker loses a log directory, so a `__transaction_state` partition temporarily has too few

@@ -19,7 +19,7 @@ fn storm(config: &str) -> (Vec<usize>, usize) {
     let outcome = run_text(&text, 1);
     assert_ne!(outcome.met, Some(false), "{:?}", outcome.miscounts);
     let (mut assignment_sizes, mut assignment_count, mut is_stable) = (Vec::new(), 0, false);
-    for event in &outcome.trace.as_ref().expect("it was kept").events {
+    for event in &outcome.trace.as_ref().expect("the run kept its trace").events {
         match &event.fact {
             Fact::Group(GroupFact::AssignmentDecided { assignment, .. }) => {
                 assignment_sizes =
@@ -32,7 +32,7 @@ fn storm(config: &str) -> (Vec<usize>, usize) {
             _ => {}
         }
     }
-    assert!(is_stable, "the group is at rest in the end");
+    assert!(is_stable, "the group is stable at the end");
     (assignment_sizes, assignment_count)
 }
 
@@ -40,7 +40,7 @@ fn storm(config: &str) -> (Vec<usize>, usize) {
 fn join_storm_of_classic_protocol_converges() {
     let (assignment_sizes, assignment_count) = storm("");
     assert_eq!(assignment_sizes, vec![PARTITIONS / MEMBERS; MEMBERS]);
-    assert!(assignment_count <= 6, "{assignment_count} plans for one storm");
+    assert!(assignment_count <= 6, "{assignment_count} assignments for one join storm");
 }
 
 #[test]
@@ -48,7 +48,7 @@ fn cooperative_join_storm_converges() {
     let (assignment_sizes, assignment_count) =
         storm("\"partition.assignment.strategy\" = \"cooperative-sticky\"");
     assert_eq!(assignment_sizes, vec![PARTITIONS / MEMBERS; MEMBERS]);
-    assert!(assignment_count <= 8, "{assignment_count} plans for one storm");
+    assert!(assignment_count <= 8, "{assignment_count} assignments for one join storm");
 }
 
 #[test]

@@ -53,7 +53,7 @@ fn idle_controllers_detect_stalled_disks() {
             .rfind(|event| matches!(event.fact, Fact::Raft(RaftFact::QuorumLeaderElected { .. })));
         assert!(
             elected.is_some_and(|event| event.at > Instant(20_000_000)),
-            "{run}: nobody has noticed"
+            "{run}: no quorum election followed the disk stall"
         );
     });
 }
@@ -65,7 +65,7 @@ fn topic_with_manual_assignment_is_created_once_brokers_register() {
     let scenario = Scenario::read(text, "named.toml").unwrap_or_else(|error| panic!("{error}"));
     for seed in 1..=80 {
         let outcome = Trial::new(&scenario).run(seed);
-        let events = outcome.trace.expect("it was kept").events;
+        let events = outcome.trace.expect("the run kept its trace").events;
         let is_created = |event: &Event| {
             matches!(event.fact, Fact::Controller(ControllerFact::TopicCreated { .. }))
         };
@@ -104,7 +104,7 @@ fn follower_rejoins_isr_when_leader_log_starts_mid_batch() {
             .find(|event| event.at > Instant(20_000_000) && is_full_isr(&event.fact));
         assert!(
             rejoined.is_some_and(|event| event.at < Instant(22_000_000)),
-            "{run}: b3 comes back at 20 s"
+            "{run}: b3 rejoins the ISR between 20 s and 22 s"
         );
     });
 }
@@ -131,21 +131,21 @@ fn recreated_topic_receives_pending_sends() {
         assert!(stats.longest_pause < seconds(35), "{run}: {:?}", stats.longest_pause);
         assert_eq!((stats.failed, stats.unknown), (0, 0), "{run}");
         let [first, after_recreation] = first_reads(stats, 3)[..] else {
-            panic!("{run}: two topics are read")
+            panic!("{run}: expected reads from two topics")
         };
         assert_eq!(
             (first, after_recreation),
             (0, 0),
-            "{run}: a reader of the consumer protocol begins each topic at its start"
+            "{run}: a KIP-848 consumer starts each topic at offset 0"
         );
         // A classic consumer commits an offset from the deleted topic after the topic has been
         // recreated. The consumer then starts reading at the end of the new topic.
         let [first, after_recreation] = first_reads(stats, 2)[..] else {
-            panic!("{run}: two topics are read")
+            panic!("{run}: expected reads from two topics")
         };
         assert!(
             first == 0 && after_recreation <= 24,
-            "{run}: a classic reader begins at {first} and {after_recreation}"
+            "{run}: a classic consumer starts at {first} and {after_recreation}"
         );
     });
 }
@@ -195,7 +195,7 @@ fn acks_0_producer_finds_new_leader() {
         let last_appended = stats.events.iter().filter(is_append).map(|event| event.at).max();
         assert!(
             last_appended > Some(Instant::ZERO.plus(seconds(135))),
-            "{run}: it writes to the end, not only until the leader moved"
+            "{run}: writes continue after the leader change"
         );
     });
 }
@@ -220,7 +220,7 @@ fn broker_halts_after_registration_timeout() {
     assert_eq!(
         halted,
         Some((ProcessId::Broker(BrokerId(3)), Instant::ZERO.plus(seconds(700)))),
-        "60 s after its start at 10 s"
+        "b3 halts 60 s after it starts at 10 s"
     );
 }
 
@@ -252,8 +252,9 @@ fn simultaneous_kip_848_joins_take_two_heartbeats() {
         }
         // The members join at 3 s, and Kafka assigns a partition to the last member 11 to 12 s
         // later.
-        let complete =
-            complete.unwrap_or_else(|| panic!("{run}: {} of 12 have a partition", served.len()));
+        let complete = complete.unwrap_or_else(|| {
+            panic!("{run}: only {} of 12 members have a partition", served.len())
+        });
         assert!(
             complete > Instant::ZERO.plus(seconds(120))
                 && complete < Instant::ZERO.plus(seconds(155)),
@@ -307,7 +308,7 @@ fn oversized_batch_is_split_and_reordered() {
     let mut sorted = sizes.clone();
     sorted.sort_unstable();
     assert_eq!((sorted, stats.acknowledged), (vec![1, 1, 2, 4, 4, 4, 4], 20), "{sizes:?}");
-    assert_eq!(sizes.first(), Some(&2), "the last piece fits first");
+    assert_eq!(sizes.first(), Some(&2), "the last part of the split batch is appended first");
 }
 
 #[test]
@@ -316,13 +317,13 @@ fn broker_with_stalled_disk_stays_registered() {
         let fenced = stats.events.iter().filter(|event| {
             matches!(event.fact, Fact::Controller(ControllerFact::BrokerFenced { .. }))
         });
-        assert_eq!(fenced.count(), 0, "{run}: its heartbeats go on");
+        assert_eq!(fenced.count(), 0, "{run}: the broker keeps sending heartbeats");
         assert!(
             stats.longest_pause > seconds(200),
-            "{run}: {:?}: it leads, and can write nothing",
+            "{run}: the stalled leader blocked writes for only {:?}",
             stats.longest_pause
         );
-        assert!(stats.acknowledged > 900, "{run}: it goes on when the disk does");
+        assert!(stats.acknowledged > 900, "{run}: writes resume when the disk recovers");
     });
 }
 
@@ -336,11 +337,15 @@ fn old_leader_keeps_leading_after_pause_until_it_reconnects_to_controller() {
     let scenario = Scenario::read(text, "thawed.toml").unwrap_or_else(|error| panic!("{error}"));
     for seed in SEEDS {
         let outcome = Trial::new(&scenario).run(seed);
-        let events = outcome.trace.expect("it was kept").events;
+        let events = outcome.trace.expect("the run kept its trace").events;
         let at = |predicate: fn(&Fact) -> bool| {
             let broker_events =
                 events.iter().filter(|event| event.process == ProcessId::Broker(BrokerId(1)));
-            broker_events.rev().find(|event| predicate(&event.fact)).expect("it happens once").at
+            broker_events
+                .rev()
+                .find(|event| predicate(&event.fact))
+                .expect("b1 has a matching event")
+                .at
         };
         let resumed = at(|fact| matches!(fact, Fact::World(WorldFact::ProcessResumed {})));
         let follows = at(|fact| matches!(fact, Fact::Replica(ReplicaFact::BecameFollower { .. })));

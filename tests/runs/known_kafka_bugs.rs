@@ -16,7 +16,7 @@ fn without_expectations_omitting(
     is_omitted: impl Fn(&str) -> bool,
 ) -> Scenario {
     let (name, text) =
-        embedded(scenario_name).unwrap_or_else(|| panic!("{scenario_name} is built in"));
+        embedded(scenario_name).unwrap_or_else(|| panic!("{scenario_name} is not built in"));
     let lines = text.lines().filter(|line| !line.starts_with("expect") && !is_omitted(line));
     Scenario::read(&lines.collect::<Vec<_>>().join("\n"), name)
         .unwrap_or_else(|error| panic!("{error}"))

@@ -29,7 +29,7 @@ fn rules(incidents: &[Incident]) -> Vec<&'static str> {
 }
 
 fn embedded(name: &str) -> Scenario {
-    Scenario::embedded(name).and_then(Result::ok).expect("a built-in scenario")
+    Scenario::embedded(name).and_then(Result::ok).expect("the scenario is built in and valid")
 }
 
 /// Returns a scenario that writes records at 6 s, 6.1 s and 12 s.
@@ -75,7 +75,7 @@ fn cause_and_fix_agree_with_each_exhibit() {
     ] {
         let (incidents, outcome) = losses(&embedded(name));
         assert_eq!(rules(&incidents), [rule], "{name}");
-        let incident = incidents.first().expect("one incident");
+        let incident = incidents.first().expect("the diagnosis has an incident");
         assert!(incident.fix_rows().iter().any(|(_, text)| text.contains(fix)), "{incident}");
         let check = outcome.check(if name.starts_with('k') {
             "committed-kept"
@@ -179,7 +179,7 @@ fn separate_losses_keep_their_own_times_counts_and_faults() {
         .replace("{ at = '12s'", "{ at = '9s', key = 'X' }, { at = '12s'");
     let (incidents, _) = losses(&parse_valid(&text));
     assert_eq!(rules(&incidents), ["acks-1", "deposed-leader"]);
-    let [first, second] = incidents.as_slice() else { panic!("two incidents") };
+    let [first, second] = incidents.as_slice() else { panic!("expected exactly two incidents") };
     assert_eq!(
         first.symptom,
         "Data loss: 2 acknowledged records (first: t-0, offset 0, key \"A\")"
@@ -189,8 +189,7 @@ fn separate_losses_keep_their_own_times_counts_and_faults() {
     assert_eq!(
         first.steps().len(),
         7,
-        "the cut, the send, the acknowledgment, the crash, the election, the restart and the \
-         truncation"
+        "the steps are the link failure, send, acknowledgment, crash, election, restart and truncation"
     );
     assert!(first.steps().last() < second.steps().first());
 }

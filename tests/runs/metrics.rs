@@ -19,7 +19,7 @@ fn run() -> Vec<tribunal::Event> {
                 .restart_after(Duration::from_secs(4))
         })
         .build()
-        .expect("a good scenario");
+        .expect("the scenario is valid");
     tribunal::run(&scenario, 7).events().to_vec()
 }
 
@@ -117,7 +117,7 @@ fn read_committed_lag_ends_at_last_stable_offset() {
         start = "8s"
         config = { "isolation.level" = "read_committed", "auto.offset.reset" = "earliest" }
     "#;
-    let scenario = Scenario::read(text, "held.toml").expect("a good scenario");
+    let scenario = Scenario::read(text, "held.toml").expect("the scenario is valid");
     let events = tribunal::run(&scenario, 1).events().to_vec();
     let lag = |read_committed| {
         let samples = sample_with(&events, Duration::from_secs(1), read_committed);
@@ -133,5 +133,5 @@ fn read_committed_lag_ends_at_last_stable_offset() {
     let read_committed = scenario.guarantees().read_committed;
     assert_eq!(read_committed.len(), 1);
     assert_eq!(lag(&read_committed), 0);
-    assert!(lag(&std::collections::BTreeSet::new()) > 50, "the high watermark has gone on");
+    assert!(lag(&std::collections::BTreeSet::new()) > 50, "the high watermark has advanced");
 }

@@ -9,7 +9,7 @@ use tribunal::trial::{Outcome, Trial};
 
 fn exhibits() -> Vec<(&'static str, Scenario)> {
     let read = |(name, text): &(&'static str, &'static str)| {
-        (*name, Scenario::read(text, name).expect("exhibits are well formed"))
+        (*name, Scenario::read(text, name).expect("every exhibit is valid"))
     };
     MUSEUM.iter().map(read).collect()
 }
@@ -40,7 +40,7 @@ fn every_museum_scenario_and_alternative_meets_expectations() {
         assert!(ineffective.is_empty(), "{name}: {ineffective:?}");
         for rule in &scenario.rules {
             let under_rule =
-                scenario.with_settings(&rule.set).expect("its own rules are well formed");
+                scenario.with_settings(&rule.set).expect("the rule's settings are valid");
             let outcome = run_scenario(&under_rule, scenario.seed);
             assert_eq!(
                 outcome.met,
@@ -82,10 +82,12 @@ fn partitioner_before_kip_794_sends_most_records_to_slow_broker() {
 fn partitioner_before_kip_794_ignores_long_queue_for_slow_broker() {
     let high_load = p4()
         .with_settings(&[("producer.p1.load.rate".to_owned(), "2000".to_owned())])
-        .expect("a load has a rate");
-    let counts =
-        run_scenario(&high_load.with_randomness(Randomness::Seeded).expect("luck is a word"), 1)
-            .counts;
+        .expect("the setting is valid");
+    let counts = run_scenario(
+        &high_load.with_randomness(Randomness::Seeded).expect("the randomness mode is valid"),
+        1,
+    )
+    .counts;
     assert!(
         counts.busiest_partition_sends * 10 > counts.sends * 8,
         "{} of {}",
@@ -112,7 +114,7 @@ fn record_of_hanging_transaction_is_committed_with_next_transaction() {
             "value = \"two cups\" },",
             "value = \"two cups\" }, { at = \"8.1s\", key = \"Dave\", value = \"a pan\" },",
         );
-    let scenario = Scenario::read(&continued, "t1").expect("it has three calls more");
+    let scenario = Scenario::read(&continued, "t1").expect("the extended scenario is valid");
     let outcome = run_scenario(&scenario, scenario.seed);
     let violations = violated(&outcome);
     let is_committed = "transaction 2 of shop was aborted by the application, but some of its \
@@ -132,24 +134,30 @@ fn every_museum_scenario_is_documented_and_its_expectations_fit_its_category() {
         let has_fix = scenario.rules.iter().any(|rule| rule.expect.violated.is_empty());
         match scenario.kind {
             ScenarioKind::Rule | ScenarioKind::Config => {
-                assert!(fails && has_fix, "{name} fails as written and is kept by a rule")
+                assert!(fails && has_fix, "{name} fails as written and has a rule that fixes it")
             }
-            ScenarioKind::Boundary => assert!(fails, "{name} loses something, by right"),
-            ScenarioKind::FalseAlarm => assert!(!fails, "{name} only looks wrong"),
+            ScenarioKind::Boundary => {
+                assert!(fails, "{name} is a boundary case, so it expects a violation")
+            }
+            ScenarioKind::FalseAlarm => {
+                assert!(!fails, "{name} is a false alarm, so it expects no violation")
+            }
             ScenarioKind::Measure => {}
-            ScenarioKind::Story | ScenarioKind::Chaos => panic!("{name} is no exhibit"),
+            ScenarioKind::Story | ScenarioKind::Chaos => {
+                panic!("{name} does not have an exhibit's kind")
+            }
         }
-        assert_eq!(scenario.name, name, "an exhibit is called as its file");
-        assert!(scenario.story.len() > 100, "{name} tells a story");
-        assert!(!scenario.fixed_by.is_empty(), "{name} says what ends it");
-        assert!(!scenario.sources.is_empty(), "{name} says where to read more");
+        assert_eq!(scenario.name, name, "an exhibit's name matches its file name");
+        assert!(scenario.story.len() > 100, "{name} has a full description");
+        assert!(!scenario.fixed_by.is_empty(), "{name} names its fix");
+        assert!(!scenario.sources.is_empty(), "{name} lists its sources");
     }
 }
 
 #[test]
 fn every_file_of_museum_is_embedded() {
-    for entry in std::fs::read_dir("../scenarios/museum").expect("a folder of ours") {
-        let path = entry.expect("an entry of ours").path();
+    for entry in std::fs::read_dir("../scenarios/museum").expect("the scenario directory exists") {
+        let path = entry.expect("the directory entry is readable").path();
         let stem = path.file_stem().expect("a file has a name").to_string_lossy().to_string();
         assert!(MUSEUM.iter().any(|(name, _)| *name == stem), "{stem} is not embedded");
     }

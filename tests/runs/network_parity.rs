@@ -18,7 +18,7 @@ const FAULT_TIME: &str = "38s";
 
 fn run(text: &str, seed: u64) -> Vec<Event> {
     let outcome = run_text(text, seed);
-    outcome.trace.expect("it was kept").events
+    outcome.trace.expect("the run kept its trace").events
 }
 
 /// Runs the scenario with the given faults, where `seconds` is the duration of the longest fault.
@@ -37,7 +37,10 @@ fn with_faults(faults: &[&str], seconds: u64, is_combined: bool, seed: u64) -> V
         .find(|event| matches!(event.fact, Fact::Raft(RaftFact::QuorumLeaderElected { .. })));
     let k = elected.expect("a controller is elected").process;
     let mut others = (1..=3).map(|id| ProcessId::Broker(BrokerId(id))).filter(|other| *other != k);
-    let (a, b) = (others.next().expect("there are two"), others.next().expect("there are two"));
+    let (a, b) = (
+        others.next().expect("there are two other brokers"),
+        others.next().expect("there are two other brokers"),
+    );
     let substitute_names = |fault: &str| {
         let names = [("K", k), ("A", a), ("B", b)];
         names.iter().fold(fault.to_owned(), |text, (placeholder, machine)| {
@@ -89,7 +92,7 @@ fn assert_stall_with(
     for seed in 1..=2 {
         let events = with_faults(faults, seconds, is_combined, seed);
         let tenths =
-            write_stalls(&events).into_iter().max().expect("there are writes").as_millis() / 100;
+            write_stalls(&events).into_iter().max().expect("the run has writes").as_millis() / 100;
         let tolerance = |measured: u64| (measured * 15 / 100).max(10);
         let (min, max) = (
             measured.start() - tolerance(*measured.start()).min(*measured.start()),
@@ -133,7 +136,7 @@ fn long_link_failure_stalls_writes_until_isr_shrinks() {
     let rejoined = events
         .iter()
         .find(|event| event.at > healed && is_full_isr(&event.fact))
-        .expect("the ISR is whole again");
+        .expect("the ISR is complete again");
     assert!(rejoined.at.since(healed) < Duration::from_millis(2_000), "{:?}", rejoined.at);
 }
 
@@ -195,8 +198,11 @@ fn isolated_broker_stalls_writes_until_session_or_request_timeout() {
         partition_link("A, [B, K, \"controllers\", \"idem\", \"plain\", \"c2\", \"c3\"]", 50);
     assert_stall(&[&isolation], 50, 292..=301);
     let others = write_stalls(&with_faults(&[&isolation], 50, false, 1));
-    let min = others.into_iter().min().expect("there are writes").as_millis();
-    assert!((6_000..=10_800).contains(&min), "{min} ms where it followed");
+    let min = others.into_iter().min().expect("the run has writes").as_millis();
+    assert!(
+        (6_000..=10_800).contains(&min),
+        "writes stalled for {min} ms with a follower isolated"
+    );
 }
 
 /// A client that first contacts the powered-off broker times out after
@@ -243,7 +249,7 @@ fn flapping_link_allows_some_writes() {
     assert_eq!(
         writes_during_faults(&[full_partition]),
         0,
-        "every partition has its leader or a follower behind the cut"
+        "every partition has an unreachable replica"
     );
     let flapping = writes_during_faults(&[&format!("{full_partition}\nflap-every = \"300ms\"")]);
     assert!(flapping > 20, "{flapping} writes");

@@ -18,7 +18,7 @@ fn run(kafka: &str, body: &str) -> Vec<Event> {
          brokers = 3\nkafka = \"{kafka}\"\n\n{body}"
     );
     let outcome = run_text(&text, 1);
-    outcome.trace.expect("it was kept").events
+    outcome.trace.expect("the run kept its trace").events
 }
 
 fn count(events: &[Event], predicate: impl Fn(&Fact) -> bool) -> usize {
@@ -117,7 +117,7 @@ fn voters_can_be_added_since_3_9() {
             }
             _ => None,
         });
-        result.expect("the admin gets an answer")
+        result.expect("the admin client gets a response")
     };
     assert_eq!((response("3.8"), response("3.9")), (Some(ErrorCode::UnsupportedVersion), None));
 }
@@ -142,7 +142,7 @@ fn keyless_records_switch_partition_per_batch_before_3_3() {
     let (per_batch, per_bytes) = (changes("3.2"), changes("3.3"));
     assert!(
         per_batch > 200 && per_bytes < 30,
-        "{per_batch} and {per_bytes} changes of the partition in 2,500 records"
+        "{per_batch} and {per_bytes} partition switches in 2,500 records"
     );
 }
 

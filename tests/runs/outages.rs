@@ -120,7 +120,7 @@ fn count_key_creates_producers_that_settings_and_faults_can_target() {
     let scenario = scenario
         .with_settings(&settings)
         .and_then(|it| it.with_fault(r#"at = "5s", crash = "p""#))
-        .expect("both are valid");
+        .expect("the settings and the fault are valid");
     let described = scenario
         .producers
         .iter()

@@ -37,7 +37,7 @@ kinds = ["crash", "power-off", "cut"]
 
 #[test]
 fn random_loss_becomes_inevitable_during_run() {
-    let scenario = Scenario::read(RANDOM_CRASHES, "luck.toml").expect("a good scenario");
+    let scenario = Scenario::read(RANDOM_CRASHES, "luck.toml").expect("the scenario is valid");
     let loses = |seed: &u64| {
         run(&scenario, *seed)
             .check("any-ack-durable")
@@ -45,15 +45,17 @@ fn random_loss_becomes_inevitable_during_run() {
     };
     let seed = (0..100).find(loses).expect("some seed loses a record");
     let analysis = point_of_no_return(&scenario, seed, "any-ack-durable", CONTINUATIONS)
-        .expect("this one does");
+        .expect("the seed fails the check");
     let failing: Vec<u64> = analysis.moments.iter().map(|probe| probe.failing).collect();
     // At the last fork point the failure has already happened, so every forked run fails.
     assert_eq!(failing.last(), Some(&CONTINUATIONS), "{failing:?}");
     assert!(failing.first() < Some(&(CONTINUATIONS - 1)), "{failing:?}");
-    let (last_avoidable, first_inevitable) = analysis.decided.expect("it was open");
+    let (last_avoidable, first_inevitable) =
+        analysis.decided.expect("the failure was avoidable at first");
     assert!(
         last_avoidable <= first_inevitable
-            && first_inevitable <= analysis.moments.last().expect("there are some").step
+            && first_inevitable
+                <= analysis.moments.last().expect("the analysis has fork points").step
     );
     assert_eq!(point_of_no_return(&scenario, seed, "no-such-check", CONTINUATIONS), None);
 }

@@ -22,10 +22,12 @@ fn texts(events: &[Event], record: tribunal::trace::record_history::RecordId) ->
 fn history_of_lost_record_ends_with_truncation_of_last_replica() {
     let events = events(
         &Scenario::embedded("06-lost-ack")
-            .expect("a story of the program")
-            .expect("a good scenario"),
+            .expect("the scenario is built in")
+            .expect("the scenario is valid"),
     );
-    let [lost] = with_key(&events, b"Bob")[..] else { panic!("one record has the key Bob") };
+    let [lost] = with_key(&events, b"Bob")[..] else {
+        panic!("exactly one record has the key Bob")
+    };
     let texts = texts(&events, lost);
     let expected = [
         "shop sends the record to orders-0 with acks=1 (key \"Bob\", value \"5\")",
@@ -47,14 +49,14 @@ fn history_of_consumed_record_ends_with_offset_commit() {
             consumer.group("billing").subscribe(["orders"]).config("auto.offset.reset", "earliest")
         })
         .build()
-        .expect("a good scenario");
+        .expect("the scenario is valid");
     let events = events(&scenario);
     let sent_to = events.iter().find_map(|event| match event.fact {
         Fact::Client(ClientFact::SendInvoked { partition, .. }) => Some(partition),
         _ => None,
     });
     let [record] = at_offset(&events, sent_to.expect("the producer sends"), Offset(3))[..] else {
-        panic!("one record is at offset 3")
+        panic!("exactly one record is at offset 3")
     };
     let texts = texts(&events, record);
     let expected = [
@@ -98,9 +100,9 @@ do = [
 ]
 send = [{ at = "2.1s", key = "a" }, { at = "2.2s", key = "b" }, { at = "3.1s", key = "c" }]
 "#;
-    let events = events(&Scenario::read(scenario, "transactions").expect("a valid scenario"));
+    let events = events(&Scenario::read(scenario, "transactions").expect("the scenario is valid"));
     let leader_lines = |key: &[u8]| {
-        let [record] = with_key(&events, key)[..] else { panic!("one record has the key") };
+        let [record] = with_key(&events, key)[..] else { panic!("exactly one record has the key") };
         let texts = texts(&events, record).into_iter();
         texts
             .filter(|text| text.contains("transaction"))
@@ -148,11 +150,9 @@ fn history_has_one_send_even_if_restarted_producer_reuses_send_id() {
             fault.at(Duration::from_secs(2)).crash("p1").restart_after(Duration::from_millis(500))
         })
         .build()
-        .expect("a good scenario");
+        .expect("the scenario is valid");
     let events = events(&scenario);
-    let [first, ..] = with_key(&events, b"k2")[..] else {
-        panic!("there is a record with this key")
-    };
+    let [first, ..] = with_key(&events, b"k2")[..] else { panic!("a record has the key k2") };
     let is_sent = |text: &&String| text.contains("sends the record to");
     assert_eq!(texts(&events, first).iter().filter(is_sent).count(), 1);
 }

@@ -27,7 +27,7 @@ fn read(text: &str) -> Result<Scenario, String> {
 
 #[test]
 fn rack_defaults_to_region_name() {
-    let scenario = read(TWO_REGIONS).expect("it has no mistake");
+    let scenario = read(TWO_REGIONS).expect("the scenario is valid");
     assert_eq!(scenario.cluster.racks, ["west", "east"]);
     assert_eq!(scenario.cluster.rack_of(ProcessId::Controller(1)), Some("west"));
     let rack = |scenario: &Scenario| {
@@ -36,18 +36,18 @@ fn rack_defaults_to_region_name() {
     assert_eq!(rack(&scenario).as_deref(), Some("east"));
     let moved = scenario
         .with_settings(&[("consumer.c.client.rack".to_owned(), "west".to_owned())])
-        .expect("it is a key");
+        .expect("the setting is valid");
     assert_eq!(
         (rack(&moved).as_deref(), &moved.geography),
         (Some("west"), &scenario.geography),
-        "it stays where it is"
+        "the consumer stays in its region"
     );
 }
 
 /// Returns the processes that a fault crashes and the number of links that it cuts.
 fn fault_effects(fault: &str) -> (Vec<String>, usize) {
     let scenario = read(TWO_REGIONS)
-        .expect("it has no mistake")
+        .expect("the scenario is valid")
         .with_fault(&format!("at = \"2s\", {fault}"))
         .expect(fault);
     let outcome = tribunal::run(&scenario, 1);
@@ -74,7 +74,7 @@ fn fault_targets_region_or_inter_region_link() {
     assert_eq!(
         fault_effects("power-off = \"west\"").0,
         ["b1", "k1", "shop"],
-        "a client that no region names is in the first"
+        "a client defaults to the first region"
     );
     assert_eq!(fault_effects("crash = \"region(east)\"").0, ["b2", "c-1", "c-2"]);
     assert_eq!(fault_effects("replace-disk = \"east\"").0, ["b2"], "clients have no disks");

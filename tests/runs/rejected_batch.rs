@@ -25,7 +25,7 @@ fn rejected_batch_does_not_block_abort() {
          = \"small\" }}]\n"
     );
     let outcome = run_text(&text, 1);
-    let events = outcome.trace.expect("it was kept").events;
+    let events = outcome.trace.expect("the run kept its trace").events;
     let is_aborted = |event: &&Event| {
         matches!(
             event.fact,
@@ -41,5 +41,5 @@ fn rejected_batch_does_not_block_abort() {
     let has_retry = events
         .iter()
         .any(|event| matches!(event.fact, Fact::Client(ClientFact::SendRetried { .. })));
-    assert!(has_retry, "the second record was refused once, or this test shows nothing");
+    assert!(has_retry, "the test requires a retry of the second record");
 }

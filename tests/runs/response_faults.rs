@@ -32,9 +32,9 @@ fn run(producer: &str, faults: &[&str]) -> Outcome {
 }
 
 fn message(events: &[Event], sent: Step) -> &MessageFacts {
-    match &events[usize::try_from(sent.0).expect("a step fits")].fact {
+    match &events[usize::try_from(sent.0).expect("the step fits in a usize")].fact {
         Fact::Network(NetworkFact::MessageSent { message, .. }) => message,
-        other => panic!("{other:?} is no sending"),
+        other => panic!("{other:?} is not a `MessageSent` event"),
     }
 }
 
@@ -42,8 +42,11 @@ fn message(events: &[Event], sent: Step) -> &MessageFacts {
 fn causal_chain(events: &[Event], predicate: impl Fn(&ClientFact) -> bool) -> Vec<&Event> {
     let found =
         events.iter().find(|event| matches!(&event.fact, Fact::Client(fact) if predicate(fact)));
-    let chain = cause::causal_chain(events, found.expect("it happened").step);
-    chain.into_iter().map(|step| &events[usize::try_from(step.0).expect("a step fits")]).collect()
+    let chain = cause::causal_chain(events, found.expect("the run has a matching event").step);
+    chain
+        .into_iter()
+        .map(|step| &events[usize::try_from(step.0).expect("the step fits in a usize")])
+        .collect()
 }
 
 fn count_appends(events: &[Event], before: Step) -> usize {
@@ -73,7 +76,9 @@ fn request_with_dropped_response_is_executed() {
             )
         })
         .collect();
-    let [dropped] = dropped[..] else { panic!("one answer is dropped, not {}", dropped.len()) };
+    let [dropped] = dropped[..] else {
+        panic!("expected one dropped response, got {}", dropped.len())
+    };
     let Fact::Network(NetworkFact::MessageDropped { sent, .. }) = dropped.fact else {
         unreachable!()
     };
@@ -103,7 +108,7 @@ fn rejected_request_is_not_executed_and_trace_shows_fault_as_cause() {
         }
         _ => None,
     });
-    let (step, sent, code, fault) = rejected.expect("a request is refused");
+    let (step, sent, code, fault) = rejected.expect("a request is rejected");
     assert_eq!(
         (code, fault, message(events, sent).api),
         (ErrorCode::InvalidRecord, FaultIndex(0), ApiKey::Produce)
@@ -122,7 +127,7 @@ fn rejected_request_is_not_executed_and_trace_shows_fault_as_cause() {
     });
     let acked = outcome.counts.acked;
     assert!(requests.count() >= 2 && acked > 0 && count_appends(events, step) > 0);
-    assert_eq!(outcome.counts.failed, 1, "the others go on");
+    assert_eq!(outcome.counts.failed, 1, "only one send fails");
     assert_eq!(outcome.summary.faults[0].effect.refused, 1);
 }
 
@@ -157,7 +162,9 @@ fn drop_and_delay_faults_take_effect() {
             });
             (predicate && is_late).then(|| {
                 (
-                    event.at.since(events[usize::try_from(sent.0).expect("a step fits")].at),
+                    event.at.since(
+                        events[usize::try_from(sent.0).expect("the step fits in a usize")].at,
+                    ),
                     is_dropped,
                 )
             })
@@ -170,11 +177,11 @@ fn drop_and_delay_faults_take_effect() {
         .filter(|(_, (_, is_dropped))| *is_dropped)
         .map(|(index, _)| index)
         .collect();
-    assert_eq!(dropped, [2], "the third answer, and no other");
+    assert_eq!(dropped, [2], "only the third response is dropped");
     assert_eq!(
         (outcome.counts.failed, outcome.counts.acked),
         (0, outcome.counts.sends),
-        "it is sent again, and stored once"
+        "every send is acknowledged after the retry"
     );
 }
 
@@ -236,9 +243,10 @@ fn crash_discards_delayed_responses() {
 /// A fault that the terminal UI offers for the selected response must affect only that response.
 #[test]
 fn drops_only_selected_response() {
-    let (_, text) =
-        builtin_scenarios().find(|(name, _)| *name == "06-lost-ack").expect("it is embedded");
-    let scenario = Scenario::read(text, "lost-ack").expect("it has no mistake");
+    let (_, text) = builtin_scenarios()
+        .find(|(name, _)| *name == "06-lost-ack")
+        .expect("the scenario is built in");
+    let scenario = Scenario::read(text, "lost-ack").expect("the scenario is valid");
     let before = Trial::new(&scenario).run(scenario.seed);
     let is_response = |event: &&Event| {
         matches!(
@@ -250,7 +258,7 @@ fn drops_only_selected_response() {
     let responses: Vec<&Event> = before.events().iter().filter(is_response).collect();
     assert!(responses.len() > 1);
     for response in responses {
-        let names = before.trace.as_ref().expect("it was kept").names();
+        let names = before.trace.as_ref().expect("the run kept its trace").names();
         let changes = what_if::changes(
             &scenario,
             before.events(),
@@ -261,9 +269,10 @@ fn drops_only_selected_response() {
         let change = changes
             .iter()
             .find(|change| change.text.contains("is dropped"))
-            .expect("it can be dropped");
-        let after = Trial::new(&change.argument.apply(&scenario).expect("it has no mistake"))
-            .run(scenario.seed);
+            .expect("a change drops the response");
+        let after =
+            Trial::new(&change.argument.apply(&scenario).expect("the changed scenario is valid"))
+                .run(scenario.seed);
         let dropped: Vec<_> = after
             .events()
             .iter()
@@ -275,7 +284,9 @@ fn drops_only_selected_response() {
                 }) => Some(sent),
                 _ => None,
             })
-            .map(|sent| after.events()[usize::try_from(sent.0).expect("a step fits")].at)
+            .map(|sent| {
+                after.events()[usize::try_from(sent.0).expect("the step fits in a usize")].at
+            })
             .collect();
         assert_eq!(dropped, [response.at]);
     }

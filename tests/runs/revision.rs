@@ -87,7 +87,7 @@ fn released_scenario_files_keep_their_hashes() {
             row.split('\t').collect::<Vec<_>>().try_into().expect("a row has three columns");
         let outcome = run_text(
             texts.get(file).expect("the archive has the file"),
-            seed.parse().expect("a seed"),
+            seed.parse().expect("the seed is a number"),
         );
         let mut bytes = Vec::new();
         for mut event in outcome.trace.expect("the trace is kept").events {

@@ -236,7 +236,7 @@ const CASES: &[(&str, &str, &str)] = &[
 ];
 
 fn lost_ack() -> &'static str {
-    embedded("exercises/lost-ack").map(|(_, text)| text).expect("it is embedded")
+    embedded("exercises/lost-ack").map(|(_, text)| text).expect("the scenario is built in")
 }
 
 fn with_replacement(find: &str, replace: &str) -> String {
@@ -256,29 +256,33 @@ fn errors_have_location_and_suggestion() {
             mismatches.push(format!("    ({find:?}, {replace:?}, {message:?}),"));
         }
     }
-    assert!(mismatches.is_empty(), "these say something else now:\n{}", mismatches.join("\n"));
+    assert!(mismatches.is_empty(), "these error messages have changed:\n{}", mismatches.join("\n"));
 }
 
 /// Tests the lookalike characters that word processors, web pages and some editors insert.
 #[test]
 fn reports_lookalike_characters() {
     let help = |text: &str| {
-        Scenario::read(text, "s.toml").expect_err("it is not TOML").help.unwrap_or_default()
+        Scenario::read(text, "s.toml")
+            .expect_err("the text is not valid TOML")
+            .help
+            .unwrap_or_default()
     };
     assert!(help("name = “quotes”\n").contains("`“` is a typographic quote"));
     assert!(help("name\u{a0}= \"x\"\n").contains("U+00A0"));
     let text = "name = \"wide\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n";
     let directory = std::env::temp_dir().join(format!("tribunal-utf16-{}", std::process::id()));
-    std::fs::create_dir_all(&directory).expect("a folder for the test");
+    std::fs::create_dir_all(&directory).expect("the test directory can be created");
     for (name, bytes) in [("le", u16::to_le_bytes as fn(u16) -> [u8; 2]), ("be", u16::to_be_bytes)]
     {
         let file = directory.join(format!("{name}.toml"));
         let units = std::iter::once(0xFEFF).chain(text.encode_utf16());
-        std::fs::write(&file, units.flat_map(bytes).collect::<Vec<u8>>()).expect("it is written");
+        std::fs::write(&file, units.flat_map(bytes).collect::<Vec<u8>>())
+            .expect("the test file is writable");
         assert_eq!(
             Scenario::load(&file).map(|scenario| scenario.name).map_err(|error| error.to_string()),
             Ok("wide".to_owned())
         );
     }
-    std::fs::remove_dir_all(&directory).expect("it was made above");
+    std::fs::remove_dir_all(&directory).expect("the test directory can be removed");
 }

@@ -32,7 +32,7 @@ fn times(outcome: &Outcome, predicate: impl Fn(&Event) -> bool) -> Vec<Instant> 
 }
 
 fn first(outcome: &Outcome, predicate: impl Fn(&Event) -> bool) -> Instant {
-    *times(outcome, predicate).first().expect("it happened")
+    *times(outcome, predicate).first().expect("the run has a matching event")
 }
 
 fn is_world_event(
@@ -59,7 +59,7 @@ fn restart_delay_counts_from_end_of_shutdown() {
         is_world_event(event, B1, |fact| matches!(fact, WorldFact::ProcessStarted { .. }))
     });
     assert_eq!(requested, Instant(2_000_000));
-    assert!(ended > requested, "it hands its leadership over first");
+    assert!(ended > requested, "the broker transfers leadership before it stops");
     assert_eq!(restarted.get(1), Some(&ended.plus(Duration::from_millis(700))));
     assert_eq!(
         (outcome.counts.shutdowns, outcome.counts.unclean_elections, outcome.counts.failed),
@@ -79,7 +79,11 @@ fn rolling_restart_waits_for_previous_server() {
     for event in outcome.events() {
         match &event.fact {
             Fact::World(WorldFact::ShutdownRequested {}) => {
-                assert_eq!(down, None, "{} is shut down while another is away", event.process);
+                assert_eq!(
+                    down, None,
+                    "{} is shut down while another server is down",
+                    event.process
+                );
                 down = Some(event.process);
                 order.push(event.process.to_string());
             }
@@ -98,7 +102,7 @@ fn rolling_restart_waits_for_previous_server() {
         times(&outcome, |event| matches!(event.fact, Fact::Fault(FaultFact::FaultHealed { .. })))
             .len()
             == 1,
-        "it is over"
+        "the fault heals exactly once"
     );
 }
 
@@ -129,7 +133,7 @@ fn fault_fires_after_its_trigger() {
     });
     let expected: Vec<_> =
         became_leader.first().map(|at| at.plus(Duration::from_millis(5))).into_iter().collect();
-    assert_eq!(paused, expected, "it strikes once, and only if k2 ever leads");
+    assert_eq!(paused, expected, "the fault fires once, and only if k2 becomes leader");
 }
 
 #[test]
@@ -147,7 +151,7 @@ fn latency_depends_on_rack_distance() {
                         if *whom == to && message.purpose == Purpose::Fetcher
                 )
         });
-        let sent = sent.expect("they follow each other");
+        let sent = sent.expect("the broker fetches from its peer");
         let delivered = first(&outcome, |event| {
             matches!(
                 event.fact,
@@ -156,13 +160,13 @@ fn latency_depends_on_rack_distance() {
         });
         delivered.since(sent.at)
     };
-    assert!(latency(2, 1) >= Duration::from_millis(7), "b2 and b1 stand in different racks");
+    assert!(latency(2, 1) >= Duration::from_millis(7), "b2 and b1 are in different racks");
     let by_default = first(&outcome, |event| {
         matches!(event.fact, Fact::Client(ClientFact::SendAcknowledged { .. }))
     });
     assert!(
         by_default.since(Instant(1_000_000)) >= Duration::from_millis(14),
-        "an acknowledgement waits for both followers"
+        "an acknowledgment waits for both followers"
     );
 }
 
@@ -257,7 +261,7 @@ fn scenario_overrides_release_defaults() {
                 [variants]\nprevote = \"on\"\n[[topics]]\nname = \"orders\"\n[[producers]]\n\
                 id = \"p1\"\ntopic = \"orders\"\n[[producers]]\nid = \"p2\"\ntopic = \"orders\"\n\
                 config = { \"linger.ms\" = 3 }\n";
-    let scenario = Scenario::read(text, "old.toml").expect("it is sound");
+    let scenario = Scenario::read(text, "old.toml").expect("the scenario is valid");
     let variants = scenario.variants;
     assert_eq!(
         (variants.isr_eligibility, variants.elr, variants.check_quorum),
@@ -287,12 +291,12 @@ fn combined_broker_and_controller_fail_together() {
         "[[faults]]\nat = \"2s\"\ncrash = \"controller\"\nrestart-after = \"1s\"\n[[faults]]\n\
          at = \"4.5s\"\nshutdown = \"b2\"\nrestart-after = \"300ms\"\n",
     );
-    assert!(outcome.counts.quorum_elections >= 2, "a new one leads after the first is gone");
+    assert!(outcome.counts.quorum_elections >= 2, "a new quorum leader is elected after the crash");
     assert_eq!((outcome.counts.sends, outcome.counts.acked + outcome.counts.unknown), (150, 150));
     assert_eq!((outcome.counts.shutdowns, outcome.counts.unclean_elections), (1, 0));
     let violated: Vec<_> = trial::failures(
         &Scenario::read("name = \"x\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n", "x")
-            .expect("sound"),
+            .expect("the scenario is valid"),
         &outcome.checks,
     )
     .map(|check| (check.name, check.detail.clone()))
@@ -312,9 +316,11 @@ fn cluster_with_paused_client_need_not_converge() {
             fault.at(Duration::from_secs(5)).pause("c1").resume_after(Duration::from_secs(60))
         })
         .build()
-        .expect("a good scenario");
-    let converges =
-        trial::run(&scenario, 1).check("converges").expect("a check of this name").clone();
+        .expect("the scenario is valid");
+    let converges = trial::run(&scenario, 1)
+        .check("converges")
+        .expect("the outcome includes the check")
+        .clone();
     assert_eq!(converges.status, tribunal::Status::Ok, "{}", converges.detail);
 }
 
@@ -340,10 +346,10 @@ fn varied_settings_are_sampled_from_seed() {
     ));
     let set = scenario
         .with_settings(&[("producer.p1.acks".into(), "1".into())])
-        .expect("it is a setting");
+        .expect("the setting is valid");
     assert!((0..40).all(|seed| acks_of(&set, seed) == Some(Acks::Leader)));
     let wrong = text.replace("\"1\", 0", "\"1\", 7");
-    assert!(Scenario::read(&wrong, "vary.toml").is_err(), "each value is checked");
+    assert!(Scenario::read(&wrong, "vary.toml").is_err(), "every value in `[[vary]]` is validated");
 }
 
 /// Kafka 4.3.0 writes no record for an unchanged topic setting, so the partition keeps its eligible

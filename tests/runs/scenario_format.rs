@@ -15,11 +15,11 @@ fn examples() -> Vec<(String, String)> {
     let page = fs::read_to_string(
         Path::new(env!("CARGO_MANIFEST_DIR")).join("../book/src/scenario-format.md"),
     )
-    .expect("the page is there");
+    .expect("the book page exists");
     let mut examples = Vec::new();
     for (number, block) in page.split("```toml").skip(1).enumerate() {
-        let (kind, rest) = block.split_once('\n').expect("a block has lines");
-        let (text, _) = rest.split_once("```").expect("a block ends");
+        let (kind, rest) = block.split_once('\n').expect("the code block has a newline");
+        let (text, _) = rest.split_once("```").expect("the code block has a closing fence");
         let head = if kind.trim() == "snippet" { HEAD } else { "" };
         examples.push((format!("example {number}"), format!("{head}{text}")));
     }
@@ -82,7 +82,7 @@ fn schema_accepts_everything_parser_accepts() {
     let schema = schema_value();
     let embedded = builtin_scenarios().map(|(name, text)| (name.to_owned(), text.to_owned()));
     for (name, text) in examples().into_iter().chain(embedded) {
-        let value: Value = toml::from_str(&text).expect("it is TOML");
+        let value: Value = toml::from_str(&text).expect("the text is valid TOML");
         if let Err(reason) = accepts(&schema, &value, "") {
             panic!("{name}: {reason}\n{text}");
         }
@@ -106,7 +106,7 @@ fn schema_rejects_unknown_mistyped_and_missing_keys() {
         "name = \"x\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n[expect]\n\
          counts = { everything = \"> 1\" }\n",
     ] {
-        let value: Value = toml::from_str(invalid).expect("it is TOML");
+        let value: Value = toml::from_str(invalid).expect("the text is valid TOML");
         assert!(accepts(&schema, &value, "").is_err(), "{invalid}");
         assert!(Scenario::read(invalid, "wrong").is_err(), "{invalid}");
     }
@@ -132,7 +132,7 @@ fn schema_documents_every_modeled_kafka_key() {
     let mut names = CHECKS.to_vec();
     names.sort_unstable();
     names.dedup();
-    assert_eq!(names.len(), CHECKS.len(), "no check stands twice");
+    assert_eq!(names.len(), CHECKS.len(), "check names are unique");
 }
 
 /// A scenario fragment with one consumer of each kind, for testing setting overrides.
@@ -142,7 +142,8 @@ const SETTABLE: &str = "[[topics]]\nname = \"orders\"\n[[consumers]]\nid = \"c1\
 
 /// Applies one setting and returns either the scenario or the error message with its hint.
 fn apply_setting(key: &str, value: &str) -> Result<Scenario, String> {
-    let scenario = Scenario::read(&format!("{HEAD}{SETTABLE}"), "s.toml").expect("it is one");
+    let scenario =
+        Scenario::read(&format!("{HEAD}{SETTABLE}"), "s.toml").expect("the scenario is valid");
     let set = scenario.with_settings(&[(key.to_owned(), value.to_owned())]);
     set.map_err(|error| format!("{} ({})", error.message, error.help.unwrap_or_default()))
 }
@@ -227,7 +228,7 @@ fn consumer_keys_are_settable_or_rejected_with_hint() {
         let (_, outcome) = CONSUMER_KEYS
             .iter()
             .find(|(listed, _)| listed == key)
-            .unwrap_or_else(|| panic!("may `{key}` be set?"));
+            .unwrap_or_else(|| panic!("`{key}` is missing from CONSUMER_KEYS"));
         let name = if key == "from" { "c2" } else { "c1" };
         let message = apply_setting(&format!("consumer.{name}.{key}"), outcome.unwrap_or("1"));
         match (outcome, message) {
@@ -239,7 +240,7 @@ fn consumer_keys_are_settable_or_rejected_with_hint() {
             (Err(_), Ok(_)) => panic!("{key} is set"),
         }
     }
-    assert_eq!(keys.len(), CONSUMER_KEYS.len(), "each stands there once");
+    assert_eq!(keys.len(), CONSUMER_KEYS.len(), "CONSUMER_KEYS lists each key once");
 }
 
 #[test]
@@ -263,8 +264,8 @@ fn every_modeled_kafka_key_is_settable() {
 
 #[test]
 fn application_output_settings_are_validated() {
-    let written =
-        apply_setting("consumer.c1.processing.writes.acks", "1").expect("a key of a producer");
+    let written = apply_setting("consumer.c1.processing.writes.acks", "1")
+        .expect("`writes` accepts a producer setting");
     let writes = |scenario: &Scenario, index: usize| {
         scenario.consumers.get(index).and_then(|spec| spec.setup.application.writes.clone())
     };
@@ -273,12 +274,12 @@ fn application_output_settings_are_validated() {
         Some(tribunal::event::Acks::Leader)
     );
     let added = apply_setting("consumer.c2.processing.writes.topic", "orders-0")
-        .expect("one that wrote nothing writes");
+        .expect("a setting can add an output topic");
     assert_eq!(
         writes(&added, 1).map(|writes| (writes.topic, writes.partition.is_some())),
         Some(("orders".to_owned(), true))
     );
-    let later = apply_setting("consumer.c1.start", "1s").expect("a time");
+    let later = apply_setting("consumer.c1.start", "1s").expect("`1s` is a valid start time");
     assert_eq!(later.consumers.first().map(|spec| spec.start.0), Some(1_000_000));
     for (key, value, expected) in [
         (

@@ -35,7 +35,7 @@ fn client_events(outcome: &Outcome, client: u16) -> impl Iterator<Item = &Event>
 }
 
 fn first(outcome: &Outcome, predicate: impl Fn(&Event) -> bool) -> &Event {
-    outcome.events().iter().find(|event| predicate(event)).expect("it happened")
+    outcome.events().iter().find(|event| predicate(event)).expect("the run has a matching event")
 }
 
 fn at_ms(ms: u64) -> Instant {
@@ -51,7 +51,7 @@ fn count_key_creates_consumers_with_distinct_names() {
     );
     let settings = [("consumer.c.max.poll.records", "7"), ("consumer.c-2.max.poll.records", "9")];
     let settings = settings.map(|(key, value)| (key.to_owned(), value.to_owned()));
-    let scenario = scenario.with_settings(&settings).expect("both name a process");
+    let scenario = scenario.with_settings(&settings).expect("both settings name a consumer");
     let message: Vec<_> = scenario
         .consumers
         .iter()
@@ -118,7 +118,7 @@ fn commit_mode_determines_auto_commit_setting_and_processing_guarantees() {
     assert_eq!(guaranteed, expected);
     let later = scenario
         .with_settings(&[("consumer.c4.processing.commit".to_owned(), "each".to_owned())])
-        .expect("it is one");
+        .expect("the setting is valid");
     assert_eq!(
         later.consumers.get(3).map(|consumer| consumer.setup.application.commit),
         Some(CommitMode::EachRecord)
@@ -130,7 +130,7 @@ fn commit_mode_determines_auto_commit_setting_and_processing_guarantees() {
             .values()
             .nth(3)
             .is_some_and(|processing| processing.at_least_once),
-        "now all of g3 promise it"
+        "all members of g3 now guarantee at-least-once"
     );
 }
 
@@ -149,7 +149,8 @@ fn load_can_send_old_timestamps() {
         .collect();
     assert!(sent.len() > 100);
     for (at, timestamp) in &sent {
-        let now = Timestamp::RUN_START.0 + i64::try_from(at.0 / 1_000).expect("a short run");
+        let now =
+            Timestamp::RUN_START.0 + i64::try_from(at.0 / 1_000).expect("the time fits in an i64");
         assert!(
             (7_199_000..=7_200_010).contains(&(now - timestamp.0)),
             "{} ms old",
@@ -260,7 +261,7 @@ fn trace_links_each_processed_record_to_poll_that_returned_it() {
             .events()
             .iter()
             .find(|other| other.step == event.trail.cause)
-            .expect("it has a cause")
+            .expect("the event has a cause")
     };
     let mut processed = 0;
     for event in client_events(&outcome, 2) {
@@ -336,7 +337,7 @@ fn fault_targets_coordinator_and_partition_owner() {
     let successors = loaded
         .filter(|event| matches!(event.fact, Fact::Group(GroupFact::CoordinatorLoaded { .. })))
         .count();
-    assert!(successors > 0, "a successor takes the groups over");
+    assert!(successors > 0, "a new coordinator loads the groups");
     assert_eq!(outcome.met, Some(true));
 }
 
@@ -454,10 +455,7 @@ fn admin_describes_groups_and_resets_empty_ones() {
         });
     let stored: Vec<_> = stored.collect();
     let total: u64 = stored.iter().take(2).map(|(_, offset)| offset.0).sum();
-    assert_eq!(
-        total, outcome.counts.acked,
-        "both ends: an offset beyond the end is brought within the log"
-    );
+    assert_eq!(total, outcome.counts.acked, "an offset past the log end is clamped to the end");
     assert_eq!(stored.get(2..), Some([(1, Offset::ZERO)].as_slice()));
 }
 
@@ -473,7 +471,12 @@ fn fault_can_be_triggered_by_record_count_or_group_state() {
     let has_forty = outcome.events().iter().find(|event| {
         if let Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, new, .. }) =
             &event.fact
-            && outcome.trace.as_ref().expect("it was kept").names().topic(partition.topic)
+            && outcome
+                .trace
+                .as_ref()
+                .expect("the run kept its trace")
+                .names()
+                .topic(partition.topic)
                 == "orders"
         {
             ends.insert(*partition, new.0);
@@ -493,7 +496,7 @@ fn fault_can_be_triggered_by_record_count_or_group_state() {
         )
     });
     let after = |event: &Event| event.at.plus(Duration(1));
-    let mut expected = vec![after(has_forty.expect("they were sent")), after(rebalance)];
+    let mut expected = vec![after(has_forty.expect("40 records were committed")), after(rebalance)];
     expected.sort();
-    assert_eq!(injected, expected, "nobody is in the group `payments`");
+    assert_eq!(injected, expected, "the fault for the empty group `payments` never fires");
 }

@@ -15,7 +15,9 @@ use tribunal::scenario::{
 use tribunal::time::{Duration, Instant};
 
 fn lost_ack() -> Scenario {
-    Scenario::embedded("exercises/lost-ack").expect("it is embedded").expect("it is sound")
+    Scenario::embedded("exercises/lost-ack")
+        .expect("the scenario is built in")
+        .expect("the scenario is valid")
 }
 
 fn set(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
@@ -29,7 +31,9 @@ fn parses_lost_ack_scenario() {
     assert_eq!(scenario.heal_time, Duration::from_secs(15));
     let names: Vec<_> = scenario.processes().into_iter().map(|(_, name)| name).collect();
     assert_eq!(names, ["b1", "b2", "b3", "k1", "p1", "c1", "admin"]);
-    let [producer] = &scenario.producers[..] else { panic!("one producer") };
+    let [producer] = &scenario.producers[..] else {
+        panic!("the scenario has exactly one producer")
+    };
     assert_eq!(producer.setup.process, ProcessId::Client(1));
     assert_eq!(producer.setup.config.acks, Acks::Leader);
     assert_eq!(
@@ -66,7 +70,7 @@ fn overrides_apply_to_their_targets() {
         ("log.roll.hours", "2"),
         ("producer.id.expiration.check.interval.ms", "5"),
     ]);
-    let scenario = lost_ack().with_settings(&settings).expect("all are settings");
+    let scenario = lost_ack().with_settings(&settings).expect("the settings are valid");
     assert_eq!(scenario.variants.truncation, Truncation::HighWatermark);
     assert_eq!(
         scenario.producers.first().map(|producer| producer.setup.config.acks),
@@ -98,12 +102,12 @@ fn overrides_topic_size_and_producer_load() {
         ("producer.p1.load.rate", "20"),
         ("producer.p1.load.from", "2.5s"),
     ]);
-    let scenario = lost_ack().with_settings(&settings).expect("all are settings");
-    let topic = scenario.topics.first().expect("one is listed");
+    let scenario = lost_ack().with_settings(&settings).expect("the settings are valid");
+    let topic = scenario.topics.first().expect("the scenario has a topic");
     assert_eq!((topic.partitions, topic.replication_factor), (4, 2));
-    let producer = scenario.producers.first().expect("one is listed");
+    let producer = scenario.producers.first().expect("the scenario has a producer");
     assert_eq!(producer.start, Instant(300_000));
-    let load = producer.load.as_ref().expect("it has one now");
+    let load = producer.load.as_ref().expect("the settings gave the producer a load");
     assert_eq!(
         (load.rate, load.from, load.until, load.keys),
         (20, Instant(2_500_000), Instant(4_000_000), 16)
@@ -176,24 +180,24 @@ fn invalid_setting_error_points_at_input() {
 #[test]
 fn added_fault_survives_reparsing() {
     let settings = set(&[("producer.p1.acks", "all")]);
-    let before = lost_ack().with_settings(&settings).expect("a setting");
+    let before = lost_ack().with_settings(&settings).expect("the setting is valid");
     let scenario = before
         .with_fault(r#"at = "1.5s", power-off = "b2", restart-after = "1s""#)
-        .expect("a fault");
-    let added = scenario.faults.last().expect("it is there");
+        .expect("the fault is valid");
+    let added = scenario.faults.last().expect("the scenario has the added fault");
     assert_eq!(added.text, "1.5s power off b2, restart after 1s");
     assert_eq!(added.when, When::At(Instant(1_500_000)));
     let b2 = Target::Process(ProcessId::Broker(BrokerId(2)));
     assert_eq!(added.action, FaultAction::Crash { targets: vec![b2], kind: CrashKind::Power });
     assert_eq!(scenario.settings, settings);
     let reparsed = Scenario::read(&scenario.text, "again.toml")
-        .expect("the text alone makes the run")
+        .expect("the scenario's text is valid by itself")
         .with_settings(&settings)
-        .expect("settings");
+        .expect("the settings are valid");
     assert_eq!(reparsed.faults, scenario.faults);
     let nested =
         before.with_fault(r#" after = "p1 ack 1", loss = { from = ["b1", "b2"], to = "p1", percent = 12.5 }, heal = "never" "#);
-    let nested = nested.expect("tables and lists are copied as written");
+    let nested = nested.expect("a fault can have nested tables and lists");
     assert_eq!(
         nested.faults.last().map(|fault| fault.text.as_str()),
         Some("after p1 ack 1: lose 12.5% of b1+b2 -> p1, never healed")
@@ -234,10 +238,10 @@ fn invalid_fault_error_points_at_input() {
 fn rejects_adding_fault_to_inline_list() {
     let text = "name = \"x\"\nduration = \"4s\"\nfaults = [{ at = \"1s\", crash = \"b1\" }]\n\
                 [cluster]\nbrokers = 1\n";
-    let scenario = Scenario::read(text, "x.toml").expect("a list is a list of tables");
+    let scenario = Scenario::read(text, "x.toml").expect("an inline list of faults is valid");
     let error = scenario
         .with_fault(r#"at = "2s", restart = "b1""#)
-        .expect_err("TOML does not extend lists");
+        .expect_err("an inline list cannot be extended");
     assert_eq!(
         error.help.as_deref(),
         Some("to add an entry, rewrite the inline list as [[faults]] tables")
@@ -248,7 +252,7 @@ fn rejects_adding_fault_to_inline_list() {
 fn overrides_of_random_choices_round_trip_through_text() {
     let scenario = lost_ack();
     let broker = |id| ProcessId::Broker(BrokerId(id));
-    let pin = scenario.pin("loss b2->b3 fetch-response #17 = drop").expect("a pin");
+    let pin = scenario.pin("loss b2->b3 fetch-response #17 = drop").expect("the pin is valid");
     let subject = Subject::message(broker(2), broker(3), 1, true);
     assert_eq!(pin, Pin { kind: ChoiceKind::Loss, subject, nth: 17, answer: 1 });
     for text in [
@@ -264,7 +268,8 @@ fn overrides_of_random_choices_round_trip_through_text() {
         let pin = scenario.pin(text).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(scenario.pin_text(&pin), text);
     }
-    let pinned = scenario.with_pin("loss b2->b3 fetch-response #17 = drop").expect("a pin");
+    let pinned =
+        scenario.with_pin("loss b2->b3 fetch-response #17 = drop").expect("the pin is valid");
     assert_eq!(pinned.pins, [pin]);
     for (invalid, message) in [
         ("", "`` does not specify an outcome"),
@@ -287,13 +292,14 @@ fn overrides_of_random_choices_round_trip_through_text() {
 #[test]
 fn rejects_non_scenario_files_with_clear_error() {
     let temp_dir = std::env::temp_dir().join(format!("tribunal-scenario-{}", std::process::id()));
-    fs::create_dir_all(&temp_dir).expect("a folder for the test");
+    fs::create_dir_all(&temp_dir).expect("the test directory can be created");
     let message = |name: &str, bytes: Option<&[u8]>| {
         let path: PathBuf = temp_dir.join(name);
         if let Some(bytes) = bytes {
-            fs::write(&path, bytes).expect("a file for the test");
+            fs::write(&path, bytes).expect("the test file is writable");
         }
-        let error = Scenario::load(&path).expect_err("it is no scenario").to_string();
+        let error =
+            Scenario::load(&path).expect_err("the file is not a valid scenario").to_string();
         error.replace(&path.display().to_string(), name)
     };
     let empty = "empty.toml: the file is empty (a scenario requires at least `name`, `duration` \
@@ -301,7 +307,8 @@ fn rejects_non_scenario_files_with_clear_error() {
     assert_eq!(message("empty.toml", Some(b"")), empty);
     assert_eq!(message("empty.toml", Some(b" \n\n")), empty);
     assert_eq!(message("missing.toml", None), "missing.toml: no such file");
-    let directory = Scenario::load(&temp_dir).expect_err("a directory").message;
+    let directory =
+        Scenario::load(&temp_dir).expect_err("a directory is not a scenario file").message;
     assert_eq!(directory, "expected a TOML file, but this path is a directory");
     assert_eq!(
         message("large.toml", Some(&vec![b'#'; 50 << 20])),
@@ -311,14 +318,14 @@ fn rejects_non_scenario_files_with_clear_error() {
         message("binary.toml", Some(b"name = \"\xff\"")),
         "binary.toml: the file is not UTF-8 text: byte 8 is invalid"
     );
-    fs::remove_dir_all(&temp_dir).expect("the test's own folder");
+    fs::remove_dir_all(&temp_dir).expect("the test directory can be removed");
 }
 
 fn mutated() -> impl Strategy<Value = String> {
     let text = builtin_scenarios()
         .next()
         .map(|(_, text)| text)
-        .expect("one scenario is embedded")
+        .expect("there is a built-in scenario")
         .to_owned();
     let piece = prop_oneof![
         "\\PC{0,8}",

@@ -96,16 +96,16 @@ fn fields_edited_in_code_are_kept_when_settings_faults_or_seed_change() {
         "[[faults]]\nat = \"1s\"\ncrash = \"b1\"\n[[vary]]\nsetting = \"producer.p1.acks\"\n\
          values = [1]\n",
     )
-    .expect("valid");
+    .expect("the scenario is valid");
     assert!(edited.matches_text());
     (edited.duration, edited.faults) = (Duration::from_secs(9), Vec::new());
     let changed = edited
         .with_settings(&[("topic.orders.partitions".to_owned(), "3".to_owned())])
-        .expect("a valid setting");
+        .expect("the setting is valid");
     let changed = changed.with_fault(
         "at = \"2s\", loss.from = \"b1\", loss.to = \"b2\", loss.percent = 1.50, heal = \"never\"",
     );
-    let changed = changed.and_then(|changed| changed.with_seed(7)).expect("a valid fault");
+    let changed = changed.and_then(|changed| changed.with_seed(7)).expect("the fault is valid");
     let sampled = changed.for_seed(1);
     let faults: Vec<&str> = sampled.faults.iter().map(|fault| fault.text.as_str()).collect();
     assert_eq!(
@@ -126,8 +126,8 @@ fn live_session_escapes_special_characters_and_rejects_invalid_faults() {
     };
     live.send_with("orders", &[("client.id".to_owned(), special_chars.to_owned())], &record)
         .expect("any string can be sent");
-    live.fault("cut=['b1',\n['b2']] # comment", Some("heal-after")).expect("a valid fault");
-    let scenario = live.scenario().expect("a valid session");
+    live.fault("cut=['b1',\n['b2']] # comment", Some("heal-after")).expect("the fault is valid");
+    let scenario = live.scenario().expect("the session forms a valid scenario");
     assert_eq!(Scenario::read(&live.save(), "session").as_ref(), Ok(&scenario));
     let keys: Vec<_> = scenario
         .producers
@@ -139,7 +139,7 @@ fn live_session_escapes_special_characters_and_rejects_invalid_faults() {
 
     assert_eq!(
         live.inject(Document::from_entry("crash", special_chars), None)
-            .expect_err("no process")
+            .expect_err("the process is unknown")
             .message,
         format!("unknown process `{special_chars}`")
     );

@@ -12,7 +12,7 @@ fn run_scenario(scenario: &Scenario) -> Outcome {
 fn scenarios_meet_expectations_and_all_faults_fire() {
     for (name, text) in builtin_scenarios().chain(FOUND.iter().chain(EXERCISES).copied()) {
         let outcome =
-            run_scenario(&Scenario::read(text, name).expect("embedded scenarios are well formed"));
+            run_scenario(&Scenario::read(text, name).expect("built-in scenarios are valid"));
         let violated = outcome.checks.iter().filter(|check| check.status.as_str() == "violated");
         let violated: Vec<_> = violated.map(|check| (check.name, &check.detail)).collect();
         assert_eq!(outcome.met, Some(true), "{name}: violated {violated:#?}");
@@ -31,10 +31,10 @@ fn scenarios_meet_expectations_and_all_faults_fire() {
 fn use_case_fails_if_feature_that_it_relies_on_is_disabled() {
     let mut switched_off = 0;
     for (name, text) in USE_CASES {
-        let scenario = Scenario::read(text, name).expect("embedded scenarios are well formed");
+        let scenario = Scenario::read(text, name).expect("built-in scenarios are valid");
         for rule in &scenario.rules {
             let mut without =
-                scenario.with_settings(&rule.set).expect("its own rules are well formed");
+                scenario.with_settings(&rule.set).expect("the rule's settings are valid");
             // use the scenario's expected result, not the one from its `[[rules]]` entry
             without.settings.clear();
             let outcome = run_scenario(&without);
@@ -54,8 +54,8 @@ fn use_case_fails_if_feature_that_it_relies_on_is_disabled() {
 #[test]
 fn every_scenario_file_is_embedded() {
     for directory in ["../scenarios/lessons", "../scenarios/use-cases", "../scenarios/chaos"] {
-        for entry in std::fs::read_dir(directory).expect("a folder of ours") {
-            let path = entry.expect("an entry of ours").path();
+        for entry in std::fs::read_dir(directory).expect("the scenario directory exists") {
+            let path = entry.expect("the directory entry is readable").path();
             let stem = path.file_stem().expect("a file has a name").to_string_lossy().to_string();
             assert!(builtin_scenarios().any(|(name, _)| name == stem), "{stem} is not embedded");
         }

@@ -62,7 +62,7 @@ fn first_rejection(outcome: &Outcome) -> Option<&Event> {
 fn rejection_is_explained_by(outcome: &Outcome, predicate: impl Fn(&Fact) -> bool) -> bool {
     let chain = cause::causal_chain(
         outcome.events(),
-        first_rejection(outcome).expect("somebody is refused").step,
+        first_rejection(outcome).expect("a client is rejected").step,
     );
     outcome.events().iter().any(|event| predicate(&event.fact) && chain.contains(&event.step))
 }
@@ -76,7 +76,7 @@ fn minimal_acls_allow_all_clients() {
     let outcome = run("", &[]);
     assert_eq!((acked_and_processed(&outcome), first_rejection(&outcome)), ((10, 10), None));
     for name in ["no-read-without-right", "refused-write-not-stored"] {
-        assert_eq!(outcome.check(name).expect("it is a check").status, Status::Ok);
+        assert_eq!(outcome.check(name).expect("the outcome includes the check").status, Status::Ok);
     }
 }
 
@@ -215,7 +215,7 @@ fn outage_of_identity_provider_matters_only_if_it_outlasts_token() {
     let outage = |end: &str| {
         let shop = SHOP.replace(r#"name = "shop", "#, r#"name = "shop", token-lifetime = "4s", "#);
         let text = format!(r#"{shop}faults = [{{ at = "3s", token-outage = "shop", {end} }}]"#);
-        Trial::new(&Scenario::read(&text, "shop.toml").expect("it is valid")).run(1)
+        Trial::new(&Scenario::read(&text, "shop.toml").expect("the scenario is valid")).run(1)
     };
     let short = outage(r#"heal-after = "900ms""#);
     assert_eq!(
@@ -285,7 +285,8 @@ fn invalid_token_settings_are_rejected() {
     ] {
         let text =
             SHOP.replace(r#"name = "shop", "#, &format!(r#"name = "shop", {keys} "#)) + extra;
-        let error = Scenario::read(&text, "shop.toml").expect_err("it is invalid").to_string();
+        let error =
+            Scenario::read(&text, "shop.toml").expect_err("the scenario is invalid").to_string();
         assert!(error.contains(expected), "{error}");
     }
 }

@@ -290,7 +290,7 @@ fn group_settings_are_validated_as_in_kafka() {
 fn new_coordinator_waits_before_retrying_share_state_initialization() {
     let scenario = Scenario::embedded("found/late-share-initialization")
         .expect("the scenario is built in")
-        .expect("it is valid");
+        .expect("the scenario is valid");
     let outcome = Trial::new(&scenario).run(scenario.seed);
     let requests = outcome
         .events()

@@ -9,25 +9,26 @@ use tribunal::{Duration, Outcome, Scenario, Status, Trial, run, run_seeds};
 use tribunal_tests::parse_valid;
 
 fn embedded(name: &str) -> Scenario {
-    Scenario::embedded(name).expect("a story of the program").expect("a good scenario")
+    Scenario::embedded(name).expect("the scenario is built in").expect("the scenario is valid")
 }
 
 #[test]
 fn data_loss_under_random_faults_shrinks_to_small_reproducible_scenario() {
     let chaos = embedded("storm-plain")
         .with_settings(&[("truncation".to_owned(), "high-watermark".to_owned())])
-        .expect("an old rule");
+        .expect("the rule variant exists");
     let batch = run_seeds(&chaos, 1..2);
     let failure = batch
         .failures
         .iter()
         .find(|failure| failure.check == "acks-all-durable")
         .expect("this seed loses a record");
-    let shrunk = failure.shrink(&chaos).expect("it fails");
+    let shrunk = failure.shrink(&chaos).expect("the failure can be shrunk");
     assert!(shrunk.size.events * 20 < shrunk.before, "{:?}", shrunk.size);
     assert!(shrunk.size.faults <= 4 && shrunk.size.clients == 1, "{}", shrunk.scenario.text);
     // The shrunk scenario's text must be enough to reproduce the failure.
-    let reparsed = Scenario::read(&shrunk.scenario.text, "small.toml").expect("its own text");
+    let reparsed = Scenario::read(&shrunk.scenario.text, "small.toml")
+        .expect("the shrunk scenario's text is valid");
     let outcome = run(&reparsed, reparsed.seed);
     assert_eq!(outcome.check("acks-all-durable").map(|check| check.status), Some(Status::Violated));
     assert_eq!(outcome.met, Some(true));
@@ -39,7 +40,7 @@ fn shrinks_data_loss_and_stalls_that_violate_no_guarantee() {
     let scenario = embedded("06-lost-ack");
     let shrunk =
         shrink(&scenario, scenario.seed, &Goal::lost(), &mut |_| ControlFlow::Continue(()))
-            .expect("it loses a record");
+            .expect("the run loses a record");
     assert!(
         shrunk.size.events * 2 < shrunk.before && shrunk.size.faults <= 2,
         "{}",
@@ -65,7 +66,7 @@ fn shrinking_rejects_passing_run_and_keeps_best_result_if_stopped() {
         left -= 1;
         if left == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
-    let shrunk = shrunk.expect("it loses a record");
+    let shrunk = shrunk.expect("the run loses a record");
     let outcome = run(&shrunk.scenario, shrunk.scenario.seed);
     assert_eq!(outcome.check("any-ack-durable").map(|check| check.status), Some(Status::Violated));
 }
@@ -160,7 +161,8 @@ fn shrunk_scenario_lists_violated_advisory_check_as_expected() {
 #[test]
 fn shrunk_scenario_reproduces_failure_with_seed_near_u64_max() {
     let scenario = parse_valid(&format!("seed = {:#x}{ONE_RECORD}{DROPPED_RESPONSE}", u64::MAX));
-    let seeded = scenario.with_randomness(Randomness::Seeded).expect("the mode is valid");
+    let seeded =
+        scenario.with_randomness(Randomness::Seeded).expect("the randomness mode is valid");
     let shrunk = shrink_nothing(&seeded, u64::MAX - 1, &Goal::Twice);
     assert!(rerun(&shrunk).stored_again > 0, "{}", shrunk.scenario.text);
     assert!(

@@ -101,14 +101,18 @@ fn only_runtime_modules_use_threads_and_system_clocks() {
     let without_harmless =
         |line: &str| line.replace("std::time::Duration", "").replace("std::thread::panicking", "");
     uses.retain(|line| patterns.iter().any(|pattern| without_harmless(line).contains(pattern)));
-    assert!(uses.is_empty(), "only hosts may use these:\n{}", uses.join("\n"));
+    assert!(
+        uses.is_empty(),
+        "only runtime modules may use threads or clocks:\n{}",
+        uses.join("\n")
+    );
 }
 
 #[test]
 fn simulator_does_not_depend_on_file_format() {
     let uses =
         uses_of(&["toml", "Scenario::read", "Scenario::load"], "../src/sim", &["src/sim/tests"]);
-    assert!(uses.is_empty(), "the world takes a scenario as a value:\n{}", uses.join("\n"));
+    assert!(uses.is_empty(), "the simulator must not parse scenarios:\n{}", uses.join("\n"));
 }
 
 /// Returns the lines under `root` that contain any of `patterns`, skipping paths that contain an
@@ -186,10 +190,12 @@ fn rust_files(root: &str) -> Vec<PathBuf> {
 }
 
 fn top_module(file: &Path) -> String {
-    let below_src = file.strip_prefix(SOURCE).expect("a file below src");
+    let below_src = file.strip_prefix(SOURCE).expect("the file is under src");
     let names = below_src.components().map(|part| part.as_os_str().to_string_lossy().into_owned());
-    let module =
-        names.into_iter().find(|name| !CRATES.contains(&name.as_str())).expect("a file in a crate");
+    let module = names
+        .into_iter()
+        .find(|name| !CRATES.contains(&name.as_str()))
+        .expect("the file belongs to a module");
     module.trim_end_matches(".rs").to_owned()
 }
 

@@ -66,7 +66,7 @@ fn lines(script: &str) -> Vec<Line> {
             at,
         };
         at += match line.word(0) {
-            "wait" => line.word(1).parse::<u64>().expect("seconds") * 1_000,
+            "wait" => line.word(1).parse::<u64>().expect("the wait is a number of seconds") * 1_000,
             "kill" => 0,
             _ if is_after_kill => FAILOVER_DELAY,
             "terminate" => 4 * STEP,
@@ -88,7 +88,7 @@ fn lines(script: &str) -> Vec<Line> {
 fn settings(script: &str) -> Vec<(&str, &str)> {
     let comment = script.lines().find_map(|line| line.strip_prefix("# Recorded with "));
     let words = comment.into_iter().flat_map(|text| text.trim_end_matches('.').split(" and "));
-    words.map(|word| word.split_once('=').expect("key=value")).collect()
+    words.map(|word| word.split_once('=').expect("the setting has the form key=value")).collect()
 }
 
 /// Builds a scenario whose clients make the script's calls.
@@ -108,7 +108,7 @@ fn scenario(name: &str, script: &str, lines: &[Line]) -> Scenario {
             "[[consumers]]\nid = \"{isolation}\"\nassign = [\"orders-0\", \"orders-1\"]\n\
              from = \"beginning\"\nconfig = {{ \"isolation.level\" = \"read_{isolation}\" }}"
         )
-        .expect("a string takes all");
+        .expect("writing to a string cannot fail");
     }
     for member in
         lines.iter().filter(|line| line.command.get(1).is_some_and(|word| word == "joins"))
@@ -119,13 +119,14 @@ fn scenario(name: &str, script: &str, lines: &[Line]) -> Scenario {
             "[[consumers]]\nid = \"{id}\"\ngroup = \"{group}\"\ntopics = [\"orders\"]\n\
              config = {{ \"enable.auto.commit\" = false }}"
         )
-        .expect("a string takes all");
+        .expect("writing to a string cannot fail");
     }
     let created = lines.iter().filter(|line| line.command.get(1).is_some_and(|word| word == "="));
     let created = created.map(|line| (line.word(0).to_owned(), line.word(2), line.command.get(3)));
     let terminated = lines.iter().filter(|line| line.word(0) == "terminate");
-    let terminated =
-        terminated.map(|line| (line.producer().expect("it calls"), line.word(1), None));
+    let terminated = terminated.map(|line| {
+        (line.producer().expect("a `terminate` command has a client"), line.word(1), None)
+    });
     for (id, transactional_id, timeout) in created.chain(terminated) {
         let timeout = timeout.and_then(|word| word.strip_prefix("timeout="));
         let timeout = timeout.map_or(String::new(), |seconds| {
@@ -136,7 +137,7 @@ fn scenario(name: &str, script: &str, lines: &[Line]) -> Scenario {
             "[[producers]]\nid = \"{id}\"\ntopic = \"orders\"\n\
              config = {{ \"transactional.id\" = \"{transactional_id}\"{timeout} }}"
         )
-        .expect("a string takes all");
+        .expect("writing to a string cannot fail");
         let (mut calls, mut sends) = (String::new(), String::new());
         for line in lines.iter().filter(|line| line.producer().as_ref() == Some(&id)) {
             let at = line.at;
@@ -163,9 +164,10 @@ fn scenario(name: &str, script: &str, lines: &[Line]) -> Scenario {
                     write!(calls, "{{ at = \"{at}ms\", call = \"{call}\" }}, ")
                 }
             }
-            .expect("a string takes all");
+            .expect("writing to a string cannot fail");
         }
-        writeln!(text, "do = [{calls}]\nsend = [{sends}]").expect("a string takes all");
+        writeln!(text, "do = [{calls}]\nsend = [{sends}]")
+            .expect("writing to a string cannot fail");
     }
     Scenario::read(&text, name).unwrap_or_else(|error| panic!("{name}: {error}\n{text}"))
 }
@@ -270,8 +272,11 @@ impl Observations {
 
     /// Returns the `__transaction_state` partition that stores a transactional ID.
     fn state_partition(&self, id: &str) -> TopicPartition {
-        let partitions =
-            self.topics.get(TRANSACTIONS_TOPIC).expect("the producer has an identity").partitions;
+        let partitions = self
+            .topics
+            .get(TRANSACTIONS_TOPIC)
+            .expect("the transaction state topic exists")
+            .partitions;
         self.partition(TRANSACTIONS_TOPIC, offsets_partition(id, partitions).0)
     }
 
@@ -312,8 +317,8 @@ fn run(name: &str, script: &str, seed: u64) -> String {
         session.run_to_time(Instant(line.at * 1_000), &mut |event, _| observed.observe(event));
         let response = match line.word(0) {
             "read" | "values" => {
-                let partition =
-                    observed.partition("orders", line.word(1).parse().expect("a number"));
+                let partition = observed
+                    .partition("orders", line.word(1).parse().expect("the partition is a number"));
                 if line.word(0) == "values" {
                     observed.values("committed", partition, false)
                 } else {
@@ -338,18 +343,21 @@ fn run(name: &str, script: &str, seed: u64) -> String {
             }
             "kill" => {
                 let partition = match line.word(1) {
-                    "leader" => {
-                        observed.partition("orders", line.word(2).parse().expect("a number"))
-                    }
+                    "leader" => observed.partition(
+                        "orders",
+                        line.word(2).parse().expect("the partition is a number"),
+                    ),
                     _ => observed.state_partition(line.word(2)),
                 };
-                let name =
-                    observed.names.get(&leader(&session, partition).0).expect("it has a name");
+                let name = observed
+                    .names
+                    .get(&leader(&session, partition).0)
+                    .expect("the leader has a name");
                 let crash = format!("at = \"1s\", crash = \"{name}\"");
-                let with_crash = scenario.with_fault(&crash).expect("a fault as in a file");
-                session
-                    .world_mut()
-                    .inject(with_crash.faults.last().expect("it was added just now").clone());
+                let with_crash = scenario.with_fault(&crash).expect("the fault is valid");
+                session.world_mut().inject(
+                    with_crash.faults.last().expect("the scenario has the added fault").clone(),
+                );
                 continue;
             }
             _ => continue,
@@ -376,7 +384,7 @@ fn run(name: &str, script: &str, seed: u64) -> String {
             Some(response) => writeln!(text, "{command} -> {response}"),
             None => writeln!(text, "{command}"),
         }
-        .expect("a string takes all");
+        .expect("writing to a string cannot fail");
     }
     text
 }
@@ -393,7 +401,7 @@ fn recorded_responses(script: &str) -> String {
             }
             None => writeln!(text, "{command}"),
         }
-        .expect("a string takes all");
+        .expect("writing to a string cannot fail");
     }
     text
 }
@@ -436,7 +444,9 @@ fn transactional_offset_commit_is_rejected_after_rebalance_moves_partition() {
         let (mut observed, mut session) =
             (Observations::default(), Session::new(&scenario, &RunOptions::from_seed(seed)));
         session.run_to_end(&mut |event, _| observed.observe(event));
-        let responses = |name: &str| observed.responses.get(name).expect("it made calls").join(" ");
+        let responses = |name: &str| {
+            observed.responses.get(name).expect("the client received responses").join(" ")
+        };
         // The five results are for these calls, in order: initialize, begin, send, send offsets,
         // and end the transaction.
         assert_eq!(responses("c1"), "ok ok ok UNKNOWN_MEMBER_ID ok", "seed {seed}");

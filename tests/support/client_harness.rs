@@ -16,8 +16,9 @@ pub fn step_client(
     now: Instant,
     choices: &mut Choices,
 ) -> Outbox {
-    let wall =
-        Timestamp(Timestamp::RUN_START.0 + i64::try_from(now.0 / 1_000).expect("a test is short"));
+    let wall = Timestamp(
+        Timestamp::RUN_START.0 + i64::try_from(now.0 / 1_000).expect("the time fits in an i64"),
+    );
     let moment = StepInfo {
         at: now,
         process: CLIENT_ID,

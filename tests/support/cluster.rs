@@ -45,7 +45,7 @@ impl ClusterNode for Node {
     fn build(process: ProcessId, settings: &Settings) -> Self {
         let mut config = settings.config.clone();
         for (key, value) in settings.broker_config.get(&process).into_iter().flatten() {
-            config.set(key, value).expect("a key of a broker's");
+            config.set(key, value).expect("the setting is valid for a broker");
         }
         let Settings { controllers, topic_defaults, variants, .. } = settings.clone();
         Self::new(Arc::new(NodeSetup { process, controllers, config, topic_defaults, variants }))
@@ -103,7 +103,9 @@ struct ServerSlot<M> {
 
 impl<M: ClusterNode> ServerSlot<M> {
     fn local_time(&self, now: Instant) -> Instant {
-        Instant(u64::try_from(signed(now) - self.clock_origin).expect("no clock goes back"))
+        Instant(
+            u64::try_from(signed(now) - self.clock_origin).expect("the local time is not negative"),
+        )
     }
 
     fn next_deadline(&self) -> Option<i64> {
@@ -116,7 +118,7 @@ impl<M: ClusterNode> ServerSlot<M> {
 }
 
 fn signed(at: Instant) -> i64 {
-    i64::try_from(at.0).expect("short runs")
+    i64::try_from(at.0).expect("the time fits in an i64")
 }
 
 impl Cluster {
@@ -201,7 +203,7 @@ impl<M: ClusterNode> Cluster<M> {
     pub fn kill_after(&mut self, process: ProcessId, effects: u32) {
         self.servers
             .get_mut(&process)
-            .expect("it was started once")
+            .expect("the server has been started")
             .server
             .kill_after(Some(effects));
     }
@@ -232,7 +234,7 @@ impl<M: ClusterNode> Cluster<M> {
 
     /// Returns the disk of a process that has been started at least once.
     pub fn disk(&mut self, process: ProcessId) -> &mut SimDisk {
-        &mut self.servers.get_mut(&process).expect("it was started once").server.disk
+        &mut self.servers.get_mut(&process).expect("the server has been started").server.disk
     }
 
     /// Delivers an input to a server, as a scenario would.
@@ -292,7 +294,7 @@ impl<M: ClusterNode> Cluster<M> {
     /// Sends a client's request and delivers it immediately.
     pub fn send_request_now(&mut self, server: ProcessId, request: Request) {
         self.send_request(server, request);
-        let envelope = self.in_flight.pop().expect("it was just sent");
+        let envelope = self.in_flight.pop().expect("the request is in flight");
         self.deliver(envelope);
     }
 
@@ -348,7 +350,7 @@ impl<M: ClusterNode> Cluster<M> {
     /// Advances one server's clock and fires its expired timers, without delivering any messages.
     pub fn elapse(&mut self, process: ProcessId, duration: Duration) {
         let now = self.now;
-        let mut left = i64::try_from(duration.0).expect("short runs");
+        let mut left = i64::try_from(duration.0).expect("the duration fits in an i64");
         while let Some(wait) = self
             .servers
             .get(&process)
@@ -359,7 +361,7 @@ impl<M: ClusterNode> Cluster<M> {
                 break;
             }
             left -= wait;
-            self.servers.get_mut(&process).expect("it was just there").clock_origin -= wait;
+            self.servers.get_mut(&process).expect("the server exists").clock_origin -= wait;
             self.step(process, Input::Deadline);
         }
         if let Some(slot) = self.servers.get_mut(&process) {
@@ -465,11 +467,11 @@ impl<M: ClusterNode> Cluster<M> {
             Effect::Disconnect { reply_to: ReplyTo { client, purpose, connection, .. } } => {
                 self.enqueue(from, client, connection, Message::Disconnected { from, purpose });
             }
-            Effect::RefuseLogin { .. } => unreachable!("nobody logs in here"),
+            Effect::RefuseLogin { .. } => unreachable!("these tests use no authentication"),
             Effect::Mute { .. } => unreachable!("these tests set no quotas"),
             Effect::Watch(_) => unreachable!("these tests have no share sessions"),
             Effect::HandOver(reply) => {
-                unreachable!("no service is tested here, and one got {reply:?}")
+                unreachable!("these tests have no services, but one got {reply:?}")
             }
             Effect::Halt { why } => {
                 self.halts

@@ -27,7 +27,8 @@ pub trait TestDisk {
 /// before.
 pub fn empty_disk() -> SimDisk {
     let mut disk = SimDisk::default();
-    disk.sync_folder(DirectoryPath::Root(LogDirectory::FIRST)).expect("a new disk works");
+    disk.sync_folder(DirectoryPath::Root(LogDirectory::FIRST))
+        .expect("the test disk has no faults");
     disk
 }
 
@@ -52,7 +53,7 @@ impl TestDisk for SimDisk {
             .truncate(file, 0)
             .and_then(|()| self.append(file, bytes.into()))
             .and_then(|_| self.sync(file));
-        written.expect("a test changes files of a disk that works");
+        written.expect("the test disk has no faults");
     }
 
     fn set_failing(&mut self, fails: bool) {

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 /// subdirectories.
 pub fn files_below(directory: &Path, extension: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    for entry in fs::read_dir(directory).expect("the folder is there") {
-        let path = entry.expect("a folder can be listed").path();
+    for entry in fs::read_dir(directory).expect("the directory exists") {
+        let path = entry.expect("the directory entry is readable").path();
         if path.is_dir() && !path.is_symlink() {
             found.extend(files_below(&path, extension));
         } else if path.extension().is_some_and(|actual| actual == extension) {

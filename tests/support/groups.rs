@@ -166,18 +166,24 @@ impl GroupHarness {
                 assert_eq!(
                     self.group.holder(partition),
                     Some(id),
-                    "{partition} is booked for its holder"
+                    "the group records the holder of {partition}"
                 );
             }
             let epoch = member.current.epoch;
             if epoch != LEAVE_GROUP_STATIC_MEMBER_EPOCH {
                 let before = self.epochs.insert(id.clone(), epoch).unwrap_or(0);
                 assert!(before <= epoch, "{id} went from epoch {before} back to {epoch}");
-                assert!(epoch <= self.group.target_epoch(), "{id} is ahead of its target");
+                assert!(
+                    epoch <= self.group.target_epoch(),
+                    "{id} is ahead of the target assignment epoch"
+                );
             }
         }
         self.epochs.retain(|id, _| self.group.members().contains_key(id));
-        assert!(self.group.target_epoch() <= self.group.epoch(), "no plan is ahead of its group");
+        assert!(
+            self.group.target_epoch() <= self.group.epoch(),
+            "the target epoch is at most the group epoch"
+        );
         let target_count = self
             .group
             .members()
@@ -186,7 +192,7 @@ impl GroupHarness {
             .sum::<usize>();
         let distinct: BTreeSet<_> =
             self.group.members().keys().flat_map(|member| self.group.target(member)).collect();
-        assert_eq!(target_count, distinct.len(), "a plan gives each partition once");
+        assert_eq!(target_count, distinct.len(), "the target assignment has each partition once");
     }
 
     /// Simulates a failover to a new coordinator, which replays the log from the start.

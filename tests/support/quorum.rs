@@ -70,7 +70,9 @@ impl Machine for RaftServer {
             ) => {
                 self.raft.handle_disconnect(from, cx);
             }
-            Input::Heartbeat(_) | Input::Command(_) => unreachable!("a quorum takes neither"),
+            Input::Heartbeat(_) | Input::Command(_) => {
+                unreachable!("a quorum node gets no heartbeats or commands")
+            }
         }
         self.apply_notifications(cx);
     }
@@ -95,7 +97,8 @@ impl RaftServer {
                 }
                 RaftNotification::SnapshotLoaded { end } => {
                     self.snapshots_while_leading += u32::from(self.is_leader);
-                    let (id, records) = self.raft.snapshot(cx).expect("it was just loaded");
+                    let (id, records) =
+                        self.raft.snapshot(cx).expect("the snapshot was just loaded");
                     assert_eq!(id.end, end);
                     (self.applied, self.applied_end) =
                         (records.iter().map(decode_entry).collect(), end);
@@ -168,7 +171,7 @@ fn encode_entry((offset, record): &(Offset, Bytes)) -> Bytes {
 fn decode_entry(encoded: &Bytes) -> (Offset, Bytes) {
     let (offset, record) = encoded.split_at(8);
     (
-        Offset(u64::from_le_bytes(offset.try_into().expect("eight bytes"))),
+        Offset(u64::from_le_bytes(offset.try_into().expect("the offset is 8 bytes long"))),
         Bytes::copy_from_slice(record),
     )
 }

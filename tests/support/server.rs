@@ -48,7 +48,10 @@ impl<M> Server<M> {
             process: self.process,
             incarnation: self.incarnation,
             mono: self.now,
-            wall: Timestamp(Timestamp::RUN_START.0 + i64::try_from(at.0 / 1_000).expect("small")),
+            wall: Timestamp(
+                Timestamp::RUN_START.0
+                    + i64::try_from(at.0 / 1_000).expect("the time fits in an i64"),
+            ),
             trail: CausalContext::NONE,
         };
         action(

@@ -189,14 +189,14 @@ mod tests {
         let mut progress = CourseProgress { lines: text.lines().map(str::to_owned).collect() };
         assert!(progress.is_passed("06-durable") && !progress.is_passed("06"));
         assert_eq!(progress.hints("07-old-rule"), 0);
-        assert!(!progress.pass("06-durable", "2027-01-01"), "the first date stays");
+        assert!(!progress.pass("06-durable", "2027-01-01"), "passing again keeps the first date");
         assert!(
             progress.mark_failed("06-durable", "2027-01-01") && !progress.is_passed("06-durable"),
-            "it was spoiled"
+            "a failed exercise no longer counts as passed"
         );
         assert!(
             progress.pass("06-durable", "2027-01-02") && !progress.has_regressed("06-durable"),
-            "and mended"
+            "passing again clears the regression"
         );
         progress.set_hints("07-old-rule", 2);
         progress.reset("06-durable");

@@ -61,12 +61,15 @@ fn shrinks_failing_service_scenario() {
     ];
     let shop = faults
         .into_iter()
-        .fold(shop(), |shop, fault| shop.with_fault(fault).expect("a good fault"));
+        .fold(shop(), |shop, fault| shop.with_fault(fault).expect("the fault is valid"));
     let message = catch_unwind(|| {
         let stock = service("stock", |env| stock::reserve(env.bootstrap_servers().to_owned()));
         stock.each("orders", "reserved").allow("reprocessed").assert_passed(&shop, 0..2);
     });
-    let message = message.expect_err("it loses orders").downcast::<String>().expect("a text");
+    let message = message
+        .expect_err("the service loses orders")
+        .downcast::<String>()
+        .expect("the panic payload is a String");
     assert!(
         message.starts_with(
             "each: expected at least one record in `reserved` for each record in `orders`"

@@ -20,7 +20,7 @@ pub fn producer(settings: &[(&str, &str)]) -> FutureProducer {
     for (key, value) in settings {
         config.set(*key, *value);
     }
-    config.create().expect("the configuration is right")
+    config.create().expect("the configuration is valid")
 }
 
 fn safe_producer() -> FutureProducer {
@@ -42,7 +42,7 @@ pub async fn write_orders() {
     for number in 0..20 {
         deliver(&producer, "orders", &format!("order {number}"), "one book")
             .await
-            .expect("no fault is about orders");
+            .expect("no fault affects the orders topic");
     }
 }
 
@@ -55,7 +55,7 @@ pub fn consumer(settings: &[(&str, &str)]) -> StreamConsumer {
     for (key, value) in settings {
         config.set(*key, *value);
     }
-    config.create().expect("the configuration is right")
+    config.create().expect("the configuration is valid")
 }
 
 /// Consumes until no record arrives for five seconds. After an error, the consumer restarts from
@@ -66,7 +66,7 @@ where
 {
     loop {
         let consumer = consumer(settings);
-        consumer.subscribe(&[topic]).expect("it has a group");
+        consumer.subscribe(&[topic]).expect("the consumer has a group");
         let result = loop {
             match tokio::time::timeout(Duration::from_secs(5), consumer.recv()).await {
                 Err(_) => break Ok(()),
@@ -103,7 +103,7 @@ async fn lost_response(buggy: bool) {
     for number in 0..20 {
         deliver(&producer, "orders", &format!("order {number}"), "one book")
             .await
-            .expect("it is sent again");
+            .expect("the producer retries the send");
     }
 }
 
@@ -120,7 +120,7 @@ async fn in_flight(buggy: bool) {
             FutureRecord::to("orders").key(&format!("order {number}")).payload("one book"),
         ));
     }
-    producer.flush(Duration::from_secs(30)).expect("the cluster is well");
+    producer.flush(Duration::from_secs(30)).expect("the cluster is available");
 }
 
 /// If an order's offset is committed before the order is processed, a failure during processing
@@ -135,7 +135,7 @@ async fn commit_first(buggy: bool) {
         deliver(
             &producer,
             "parcels",
-            order.key_view::<str>().expect("orders have keys").expect("they are text"),
+            order.key_view::<str>().expect("orders have keys").expect("the key is valid UTF-8"),
             "packed",
         )
         .await?;
@@ -183,10 +183,10 @@ async fn ignored_error(buggy: bool) {
         let key = format!("order {number}");
         if buggy {
             drop(producer.send_result(FutureRecord::to("orders").key(&key).payload("one book")));
-            producer.flush(Duration::from_secs(30)).expect("nothing is left");
+            producer.flush(Duration::from_secs(30)).expect("the flush completes in time");
         } else if let Err(error) = deliver(&producer, "orders", &key, "one book").await {
             tracing::info!("sent again: {error}");
-            deliver(&producer, "orders", &key, "one book").await.expect("the second one is stored");
+            deliver(&producer, "orders", &key, "one book").await.expect("the retry succeeds");
         }
     }
 }
@@ -239,7 +239,7 @@ async fn read_uncommitted(buggy: bool) -> KafkaResult<()> {
         deliver(
             &writer,
             "letters",
-            invoice.key_view::<str>().expect("invoices have keys").expect("they are text"),
+            invoice.key_view::<str>().expect("invoices have keys").expect("the key is valid UTF-8"),
             "dear customer",
         )
         .await?;

@@ -11,7 +11,7 @@ use tribunal::{CustomCheck, Event, Fact, Failure, RunState, Scenario, WorldFact}
 fn healthy_scenario() -> Scenario {
     let text = "name = \"calm\"\nduration = \"3s\"\n[cluster]\nbrokers = 3\n[[topics]]\n\
                 name = \"orders\"\nreplication-factor = 3\n";
-    Scenario::read(text, "calm.toml").expect("it is right")
+    Scenario::read(text, "calm.toml").expect("the scenario is valid")
 }
 
 async fn write(topic: &str) -> Result<(), rdkafka::error::KafkaError> {
@@ -22,14 +22,14 @@ async fn write(topic: &str) -> Result<(), rdkafka::error::KafkaError> {
 }
 
 fn single_failure(failures: &[Failure]) -> &str {
-    let [failure] = failures else { panic!("one failure, not {failures:?}") };
+    let [failure] = failures else { panic!("expected one failure, got {failures:?}") };
     failure.detail.lines().next().unwrap_or_default()
 }
 
 #[test]
 fn service_panic_or_error_is_reported_and_other_services_keep_running() {
     let panics = async |_: Env| {
-        write("orders").await.expect("it is there");
+        write("orders").await.expect("the topic exists");
         panic!("no such customer");
     };
     let batch = service("shop", panics)
@@ -89,7 +89,7 @@ fn custom_check_fails_if_no_run_exercises_it() {
     );
     let crash = healthy_scenario()
         .with_fault("at = \"1s\", crash = \"b1\", restart-after = \"500ms\"")
-        .expect("it is right");
+        .expect("the fault is valid");
     assert_eq!(shop.run_seeds_with(&crash, 0..2, || Crashes(0)).failures, []);
 }
 
@@ -99,7 +99,7 @@ fn unknown_topic_causes_send_timeout_or_assertion_failure() {
         service("shop", async |_| write("ordres").await).run_seeds(&healthy_scenario(), 0..1);
     assert!(
         single_failure(&batch.failures).contains("Message timed out"),
-        "as with librdkafka: {:?}",
+        "expected librdkafka's timeout error: {:?}",
         batch.failures
     );
     let batch = service("shop", async |_| write("orders").await)

@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 fn healthy_scenario() -> Scenario {
     Scenario::read("name = \"calls\"\nduration = \"30s\"\n[cluster]\nbrokers = 3\n", "calls.toml")
-        .expect("it is right")
+        .expect("the scenario is valid")
 }
 
 /// Runs a service and asserts that it completes successfully.
@@ -38,7 +38,7 @@ impl ProducerContext for DeliveryRecorder {
 
     fn delivery(&self, result: &DeliveryResult<'_>, number: Box<u64>) {
         let offset = result.as_ref().map_or(-1, Message::offset);
-        self.0.lock().expect("no test panics with it").push((*number, offset));
+        self.0.lock().expect("the lock is not poisoned").push((*number, offset));
     }
 }
 
@@ -68,11 +68,11 @@ async fn write_ten() -> KafkaResult<()> {
         producer.send(record).map_err(|(error, _)| error)?;
     }
     producer.flush(TIMEOUT)?;
-    let delivered = producer.context().0.lock().expect("no test panics with it").clone();
+    let delivered = producer.context().0.lock().expect("the lock is not poisoned").clone();
     assert_eq!(
         delivered,
         (0..10)
-            .map(|number| (number, i64::try_from(number).expect("it is small")))
+            .map(|number| (number, i64::try_from(number).expect("the number fits in an i64")))
             .collect::<Vec<_>>()
     );
     Ok(())
@@ -117,7 +117,7 @@ impl ConsumerContext for RebalanceRecorder {
             Rebalance::Revoke(list) => format!("revoked {}", list.count()),
             Rebalance::Error(error) => error.to_string(),
         };
-        self.0.lock().expect("no test panics with it").push(description);
+        self.0.lock().expect("the lock is not poisoned").push(description);
     }
 }
 
@@ -142,7 +142,7 @@ fn blocking_consumer_reads_seeks_and_commits() {
         };
         let read: Vec<i64> = (0..4).map(|_| next()).collect::<KafkaResult<_>>()?;
         assert_eq!(read, [0, 1, 2, 3]);
-        assert_eq!(*consumer.context().0.lock().expect("no test panics with it"), ["assigned 2"]);
+        assert_eq!(*consumer.context().0.lock().expect("the lock is not poisoned"), ["assigned 2"]);
         consumer.seek("orders", 1, Offset::Offset(8), TIMEOUT)?;
         assert_eq!((next()?, next()?), (8, 9));
         consumer.commit_consumer_state(CommitMode::Sync)?;
@@ -151,7 +151,10 @@ fn blocking_consumer_reads_seeks_and_commits() {
             committed.find_partition("orders", 1).map(|element| element.offset()),
             Some(Offset::Offset(10))
         );
-        assert!(consumer.poll(Duration::from_secs(1)).is_none(), "it has read all");
+        assert!(
+            consumer.poll(Duration::from_secs(1)).is_none(),
+            "the consumer has read every record"
+        );
         Ok(())
     });
 }

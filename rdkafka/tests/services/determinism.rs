@@ -9,7 +9,7 @@ use tribunal::service::service;
 
 fn healthy_scenario() -> Scenario {
     Scenario::read("name = \"calm\"\nduration = \"2s\"\n[cluster]\nbrokers = 1\n", "calm.toml")
-        .expect("it is right")
+        .expect("the scenario is valid")
 }
 
 #[test]

@@ -35,8 +35,8 @@ fn assert_bug_pairs(buggy_seeds: Range<u64>, fixed_seeds: Range<u64>) {
             "{name}: {} of {} careless runs fail, {} of {} careful",
             found.failed, found.seeds, clean.failed, clean.seeds
         );
-        assert!(found.failed > 0, "{name}: the mistake was not found");
-        assert_eq!(clean.failures, [], "{name}: nothing is wrong with the careful one");
+        assert!(found.failed > 0, "{name}: the bug was not found");
+        assert_eq!(clean.failures, [], "{name}: the correct version must pass");
     }
 }
 

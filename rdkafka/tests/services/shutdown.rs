@@ -80,7 +80,7 @@ fn blocking_poll_loop_leaves_group_on_signal() {
             .set("group.id", "g")
             .set("auto.offset.reset", "earliest")
             .create()
-            .expect("it is valid");
+            .expect("the configuration is valid");
         consumer.subscribe(&["orders"]).expect("the consumer has a group");
         while !env.is_shutting_down() {
             if consumer.poll(ms(100)).is_some() {

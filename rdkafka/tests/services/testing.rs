@@ -18,16 +18,22 @@ fn orders() -> Scenario {
         .consumer("packer", |consumer| {
             consumer.group("packers").subscribe(["orders"]).config("auto.offset.reset", "earliest")
         });
-    orders.build().expect("it is right")
+    orders.build().expect("the scenario is valid")
 }
 
 fn samples(strategy: impl Strategy<Value = GeneratedScenario>, count: usize) -> Vec<Scenario> {
     let mut runner = TestRunner::new(testing::config(1));
-    (0..count).map(|_| strategy.new_tree(&mut runner).expect("a value").current().into()).collect()
+    (0..count)
+        .map(|_| {
+            strategy.new_tree(&mut runner).expect("the strategy generates a value").current().into()
+        })
+        .collect()
 }
 
 fn simplest(strategy: impl Strategy<Value = GeneratedScenario>) -> Scenario {
-    let mut tree = strategy.new_tree(&mut TestRunner::new(testing::config(1))).expect("a value");
+    let mut tree = strategy
+        .new_tree(&mut TestRunner::new(testing::config(1)))
+        .expect("the strategy generates a value");
     while tree.simplify() {}
     tree.current().into()
 }
@@ -73,7 +79,9 @@ fn strategy_shrinks_to_minimal_scenario() {
 #[test]
 fn generated_faults_are_valid_for_any_scenario() {
     for (name, _) in LESSONS.iter().chain(CHAOS).chain(MUSEUM.iter().take(10)) {
-        let scenario = Scenario::embedded(name).expect("it is there").expect("it is right");
+        let scenario = Scenario::embedded(name)
+            .expect("the scenario is built in")
+            .expect("the scenario is valid");
         for generated in samples(testing::faults_for(&scenario), 10) {
             assert!(generated.faults.len() <= scenario.faults.len() + 4, "{name}");
         }
@@ -81,7 +89,7 @@ fn generated_faults_are_valid_for_any_scenario() {
     // TOML does not allow a `[[faults]]` table after an inline `faults` array.
     let listed = orders().text + "\n[cluster.config]\n\"num.partitions\" = 2\n";
     let listed = format!("faults = [{{ at = \"5s\", crash = \"b1\" }}]\n{listed}");
-    let listed = Scenario::read(&listed, "listed.toml").expect("it is right");
+    let listed = Scenario::read(&listed, "listed.toml").expect("the scenario is valid");
     assert!(
         samples(testing::faults_for(&listed), 20)
             .iter()
@@ -146,20 +154,25 @@ fn unsafe_scenario() -> Scenario {
                 .restart_after(second)
         })
         .must_hold("any-ack-durable");
-    unsafe_scenario.build().expect("it is right")
+    unsafe_scenario.build().expect("the scenario is valid")
 }
 
 fn panic_message(test: impl Fn() + std::panic::UnwindSafe) -> String {
-    *catch_unwind(test).expect_err("it fails").downcast::<String>().expect("a text")
+    *catch_unwind(test)
+        .expect_err("the test panics")
+        .downcast::<String>()
+        .expect("the panic payload is a String")
 }
 
 #[test]
 fn assertion_prints_shrunk_scenario_and_command() {
     let message = panic_message(|| testing::assert_passed(&unsafe_scenario(), 0..5));
     assert!(message.starts_with("any-ack-durable: "), "{message}");
-    let (_, text) = message.split_once("reproduces the failure:\n\n").expect("a scenario");
-    let (text, command) =
-        text.split_once("\n\nTo replay the run:\n  tribunal watch ").expect("a command");
+    let (_, text) =
+        message.split_once("reproduces the failure:\n\n").expect("the message contains a scenario");
+    let (text, command) = text
+        .split_once("\n\nTo replay the run:\n  tribunal watch ")
+        .expect("the message contains a replay command");
     let shrunk = Scenario::read(text, "small.toml").expect("the scenario is complete");
     assert!(
         shrunk.faults.len() <= 2 && shrunk.producers.len() == 1 && shrunk.consumers.is_empty(),
@@ -170,7 +183,7 @@ fn assertion_prints_shrunk_scenario_and_command() {
     let (trace, _) = command.split_once(" --at ").expect("the command has a step");
     assert_eq!(
         std::fs::read_to_string(trace.replace(".trace", ".toml"))
-            .expect("the file is there")
+            .expect("the scenario file was written")
             .trim_end(),
         text
     );
@@ -213,18 +226,23 @@ fn shrinks_custom_check_failure() {
         "{message}"
     );
     assert!(message.contains("-one-partition-only.trace --at "), "{message}");
-    let failure =
-        testing::check_seeds_with(&orders(), 4..6, OnePartition::default).expect_err("it fails");
+    let failure = testing::check_seeds_with(&orders(), 4..6, OnePartition::default)
+        .expect_err("the check fails");
     assert_eq!((failure.failure().seed, failure.scenario().seed), (4, 4));
-    assert!(failure.to_string().lines().count() < 6, "proptest prints the scenario: {failure}");
+    assert!(
+        failure.to_string().lines().count() < 6,
+        "the failure should omit the scenario: {failure}"
+    );
 }
 
 #[test]
 fn runs_that_exercise_nothing_fail() {
-    let quiet =
-        Scenario::builder("quiet").topic("orders", |topic| topic).build().expect("it is right");
+    let quiet = Scenario::builder("quiet")
+        .topic("orders", |topic| topic)
+        .build()
+        .expect("the scenario is valid");
     let error_message = |result: Result<(), testing::TestFailure>| {
-        result.expect_err("nothing was tested").to_string()
+        result.expect_err("a run that tests nothing fails").to_string()
     };
     assert_eq!(
         error_message(testing::check_seeds(&quiet, 0..2)),

@@ -154,7 +154,7 @@ fn a_panic_in_a_blocking_closure_fails_the_run_even_with_a_custom_panic_hook() {
         .arg("a_panic_in_a_blocking_closure")
         .env("TRIBUNAL_TEST_REPLACES_HOOK", "1")
         .output()
-        .expect("it runs");
+        .expect("the test executable starts");
     assert!(
         output.status.success() && String::from_utf8_lossy(&output.stdout).contains("1 passed"),
         "{output:?}"
@@ -208,7 +208,7 @@ fn records_may_be_reordered_across_service_restart() {
         .toml("topics = [{ name = \"orders\", assignment = [[1]] }]")
         .toml(faults)
         .build()
-        .expect("it is valid");
+        .expect("the scenario is valid");
     let result = service("shop", send_one).run(&scenario, 1);
     let appended = result.outcome.events().iter().filter_map(|event| match &event.fact {
         Fact::Log(LogFact::RecordsAppended { batch, .. })

@@ -148,7 +148,7 @@ mod tests {
         assert_eq!(
             parse_subscription(&java_bytes).owned,
             [],
-            "the struct gives them back by itself"
+            "the subscription has no owned partitions"
         );
         let connect_bytes = Bytes::from_static(b"\0\x02anything\xfe\xff");
         assert_eq!(subscription_bytes(&parse_subscription(&connect_bytes)), connect_bytes);

@@ -156,7 +156,7 @@ mod tests {
         let values =
             contents(&[("pans ", " 3"), ("\tpots", "12\t"), ("a=b", "7"), (" padded ", " 1")]);
         for bytes in [text.as_bytes(), &utf16] {
-            let file = tempfile::NamedTempFile::new().expect("a temporary file");
+            let file = tempfile::NamedTempFile::new().expect("a temporary file can be created");
             std::fs::write(&file, bytes).expect("the file is writable");
             let expected_values =
                 LastValues { topic: "stock".to_owned(), file: file.path().to_owned() }

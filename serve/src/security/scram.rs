@@ -171,11 +171,11 @@ mod tests {
     /// Uses the example from RFC 7677, section 3.
     #[test]
     fn verifies_rfc_7677_example() {
-        let salt = BASE64.decode("W22ZaJ0SNY7soEsUEjb6gQ==").expect("it is Base64");
+        let salt = BASE64.decode("W22ZaJ0SNY7soEsUEjb6gQ==").expect("the salt is valid Base64");
         let keys = Keys::from_password(ScramMechanism::Sha256, b"pencil", salt, 4_096);
         assert!(keys.matches_password(b"pencil") && !keys.matches_password(b"pencils"));
-        let first =
-            ClientFirst::parse(b"n,,n=user,r=rOprNGfwEbeRWgbNEkqO").expect("it is well formed");
+        let first = ClientFirst::parse(b"n,,n=user,r=rOprNGfwEbeRWgbNEkqO")
+            .expect("the client-first message is valid");
         let (challenge, _) = Challenge::new(&first, keys.clone(), "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0");
         let last = "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,\
                     p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
@@ -193,7 +193,7 @@ mod tests {
         assert_eq!(
             Challenge::new(&first, keys, "another").0.verify(last.as_bytes()),
             None,
-            "a proof is good for one exchange"
+            "a proof is valid for only one exchange"
         );
     }
 }

@@ -247,7 +247,7 @@ fn returns_authorized_operations_on_request() {
             .topics
             .iter()
             .find(|topic| topic.name.as_deref() == Some("orders"))
-            .expect("it was created");
+            .expect("the topic was created");
         assert_eq!(
             (metadata.cluster_authorized_operations, orders.topic_authorized_operations),
             (expected(cluster_operations), expected(topic_operations))
@@ -272,7 +272,7 @@ fn returns_authorized_operations_on_request() {
         assert_eq!(
             described,
             expected(group_operations),
-            "version 5 knows an unknown group as a dead one"
+            "version 5 reports an unknown group as Dead"
         );
         let unknown: DescribeGroupsResponse = coordinator.send(15, 6, &request);
         assert_eq!(

@@ -111,7 +111,7 @@ fn errors_in(response: &impl Debug) -> Vec<i16> {
     let text = format!("{response:?}");
     let numbers = text.split("error_code: ").skip(1).map(|rest| {
         let end = rest.find(|ch: char| ch != '-' && !ch.is_ascii_digit()).unwrap_or(rest.len());
-        rest[..end].parse().expect("an error is a number")
+        rest[..end].parse().expect("the error code is a number")
     });
     let mut errors: Vec<i16> = numbers.filter(|error| *error != 0).collect();
     errors.dedup();
@@ -1278,7 +1278,7 @@ fn run_all_cases(cluster: &Cluster) -> String {
             });
             let errors: Vec<String> = errors.collect();
             writeln!(text, "{name}\t{}\t{}", case.description, errors.join(" "))
-                .expect("it is a text");
+                .expect("writing to a String cannot fail");
         }
     }
     text
@@ -1292,19 +1292,19 @@ fn error_codes_match_kafka_in_every_version() {
             concat!(env!("CARGO_MANIFEST_DIR"), "/tests/responses/kafka-errors.tsv"),
             text,
         )
-        .expect("it can be written");
+        .expect("kafka-errors.tsv is writable");
         return;
     }
     let results = run_all_cases(&Cluster::start());
     let differences: Vec<_> =
         RECORDED.lines().zip(results.lines()).filter(|(kafka, actual)| kafka != actual).collect();
-    assert!(differences.is_empty(), "Kafka's answers, and those here: {differences:#?}");
+    assert!(differences.is_empty(), "responses differ (Kafka, actual): {differences:#?}");
     assert_eq!(results.lines().count(), RECORDED.lines().count());
     for api in APIS.iter().filter(|api| !crate::disabled::covers(api.key)) {
         let name = NAMES.iter().find(|(key, _)| *key == api.key).map_or("?", |(_, name)| name);
         assert!(
             RECORDED.lines().any(|line| line.split('\t').next() == Some(name)),
-            "{name} is asked nothing"
+            "{name} has no recorded request"
         );
     }
 }

@@ -47,7 +47,7 @@ pub mod code {
 }
 
 pub fn version(key: i16, number: i16) -> Version {
-    let api = APIS.iter().find(|api| api.key == key).expect("an API that is served");
+    let api = APIS.iter().find(|api| api.key == key).expect("the broker supports the API");
     Version { number, is_flexible: number >= api.flexible }
 }
 
@@ -61,7 +61,9 @@ impl Client {
     pub fn connect(address: &str) -> Self {
         let socket = TcpStream::connect(address).expect("the broker listens");
         // The timeout only prevents a test from hanging when a response never arrives.
-        socket.set_read_timeout(Some(Duration::from_secs(60))).expect("it is a socket");
+        socket
+            .set_read_timeout(Some(Duration::from_secs(60)))
+            .expect("the socket accepts a read timeout");
         Self { socket, correlation: 0 }
     }
 
@@ -80,24 +82,27 @@ impl Client {
             frame.push(0);
         }
         body.write(&mut frame, api_version);
-        let length = i32::try_from(frame.len()).expect("it is short");
+        let length = i32::try_from(frame.len()).expect("the frame length fits in an i32");
         self.socket.write_all(&[&length.to_be_bytes()[..], &frame].concat()).ok()?;
         let mut length = [0; 4];
         self.socket.read_exact(&mut length).ok()?;
-        let mut frame =
-            vec![0; usize::try_from(i32::from_be_bytes(length)).expect("it is a length")];
+        let mut frame = vec![
+            0;
+            usize::try_from(i32::from_be_bytes(length))
+                .expect("the frame length is not negative")
+        ];
         self.socket.read_exact(&mut frame).ok()?;
         // The ApiVersions response uses the oldest header format, because the client does not know
         // the broker's versions yet (KIP-511).
         let body = frame.split_off(if api_version.is_flexible && key != 18 { 5 } else { 4 });
         let response = T::read(&mut Reader::new(body.into()), api_version);
         Some(response.unwrap_or_else(|error| {
-            panic!("this is no answer to API {key} in version {number}: {error}")
+            panic!("invalid response to API {key} version {number}: {error}")
         }))
     }
 
     pub fn send<T: Wire>(&mut self, key: i16, number: i16, body: &impl Wire) -> T {
-        self.try_send(key, number, body).expect("it answers")
+        self.try_send(key, number, body).expect("the broker responds")
     }
 }
 
@@ -110,7 +115,7 @@ pub struct Cluster {
 
 impl Cluster {
     pub fn start() -> Self {
-        Self::from(Served::start(None, 1).expect("it starts"))
+        Self::from(Served::start(None, 1).expect("the cluster starts"))
     }
 
     /// Connects to an external cluster, such as Apache Kafka.
@@ -120,18 +125,19 @@ impl Cluster {
 
     /// Starts the cluster that the given scenario text describes.
     pub fn from_scenario(text: &str) -> Self {
-        let scenario = Scenario::read(text, "cluster").expect("it has no mistake");
-        Self::from(Served::start(Some(&scenario), 1).expect("it starts"))
+        let scenario = Scenario::read(text, "cluster").expect("the scenario is valid");
+        Self::from(Served::start(Some(&scenario), 1).expect("the cluster starts"))
     }
 
     pub fn connect(&self, broker: i32) -> Client {
         let index = usize::try_from(broker - 1).expect("brokers are numbered from 1");
-        Client::connect(self.bootstrap.split(',').nth(index).expect("there is such a broker"))
+        Client::connect(self.bootstrap.split(',').nth(index).expect("the broker exists"))
     }
 
     /// Creates a topic with a replica on every broker, and returns the topic ID.
     pub fn create_topic(&self, name: &str, partitions: i32) -> Uuid {
-        let brokers = i16::try_from(self.bootstrap.split(',').count()).expect("there are few");
+        let brokers = i16::try_from(self.bootstrap.split(',').count())
+            .expect("the broker count fits in an i16");
         let topic = CreatableTopic {
             name: name.to_owned(),
             num_partitions: partitions,
@@ -202,7 +208,7 @@ pub fn retry<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
         }
         std::thread::sleep(Duration::from_millis(10));
     }
-    panic!("it never became ready");
+    panic!("timed out waiting for the cluster");
 }
 
 fn leader(client: &mut Client, topic: &str) -> i32 {
@@ -245,7 +251,10 @@ pub fn batch(producer: Option<(i64, i16, u32)>) -> bytes::Bytes {
     builder.append(now, Some(b"key"), Some(b"value"), &[]);
     let batch = builder.build();
     let Some((id, epoch, sequence)) = producer else { return batch };
-    let (id, epoch) = (u64::try_from(id).expect("an id"), u16::try_from(epoch).expect("an epoch"));
+    let (id, epoch) = (
+        u64::try_from(id).expect("the producer ID is not negative"),
+        u16::try_from(epoch).expect("the producer epoch is not negative"),
+    );
     let producer_info = ProducerFacts {
         id: ProducerId(id),
         epoch: ProducerEpoch(epoch),

@@ -38,8 +38,10 @@ fn disabled_feature_responses_match_kafka() {
         let [key, number, request, response] = line.split(' ').collect::<Vec<_>>()[..] else {
             panic!("invalid line: {line}")
         };
-        let (key, number): (i16, i16) =
-            (key.parse().expect("an API key"), number.parse().expect("a version"));
+        let (key, number): (i16, i16) = (
+            key.parse().expect("the API key is a number"),
+            number.parse().expect("the API version is a number"),
+        );
         macro_rules! compare {
             ($($key:literal $module:ident $request:ident $response:ident $versions:tt $flexible:literal;)*) => {
                 match key {

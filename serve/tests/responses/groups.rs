@@ -114,7 +114,7 @@ fn heartbeat_v0_assigns_member_id() {
     cluster.create_topic("orders", 1);
     let mut coordinator = cluster.coordinator(0, "packers");
     let joined = join(&mut coordinator, 0, "");
-    let member = joined.member_id.expect("it has an id now");
+    let member = joined.member_id.expect("the response has a member ID");
     assert_eq!((joined.error_code, joined.member_epoch, member.is_empty()), (0, 1, false));
     let second_response: ConsumerGroupHeartbeatResponse =
         coordinator.send(68, 0, &heartbeat(None, &member, 1));
@@ -173,8 +173,11 @@ fn offset_fetch_v1_returns_group_error_per_partition() {
         let (error, _) = fetch_offset(&mut other, 7, "packers");
         (error == code::NOT_COORDINATOR).then_some(other)
     });
-    let (error, partition) =
-        fetch_offset(&mut non_coordinator.expect("two brokers do not coordinate it"), 1, "packers");
+    let (error, partition) = fetch_offset(
+        &mut non_coordinator.expect("some broker is not the coordinator"),
+        1,
+        "packers",
+    );
     assert_eq!(
         (error, partition.error_code, partition.committed_offset),
         (0, code::NOT_COORDINATOR, -1)

@@ -47,7 +47,11 @@ fn produce_before_v12_does_not_start_transaction_implicitly() {
         assert_eq!(produce_error(&late), code::INVALID_TXN_STATE, "version {version}");
     }
     let late: ProduceResponse = leader.send(0, 11, &request);
-    assert_eq!(produce_error(&late), code::TRANSACTION_ABORTABLE, "version 11 knows this error");
+    assert_eq!(
+        produce_error(&late),
+        code::TRANSACTION_ABORTABLE,
+        "version 11 supports TRANSACTION_ABORTABLE"
+    );
     assert_eq!(state(&mut coordinator), "Empty");
     let first = retry(|| {
         let written: ProduceResponse = leader.send(0, 12, &request);
@@ -130,7 +134,7 @@ fn fences_txn_commit_for_revoked_partition() {
     assert_eq!(
         commit_error(&mut coordinator, &commit(producer, "anna", 1, retained[0])),
         0,
-        "it has had this one since epoch 1"
+        "the member has owned the partition since epoch 1"
     );
     assert_eq!(commit_error(&mut coordinator, &commit(producer, "anna", now, retained[0])), 0);
 }

@@ -342,9 +342,9 @@ mod tests {
                     faults = [{ at = \"2s\", crash = \"b1\" }, { after = \"9 records in \
                     orders\", crash = \"b2\" },\n\
                     { after = \"9 records in orders\", delay-after = \"1s\", crash = \"b3\" }]";
-        let scenario = Scenario::read(text, "outage").expect("it has no mistake");
+        let scenario = Scenario::read(text, "outage").expect("the scenario is valid");
         let (cluster, _) = ClusterDefinition::served(Some(&scenario), Timestamp::RUN_START)
-            .expect("it can be served");
+            .expect("the cluster can be served");
         let delays = |cluster: ClusterDefinition| -> Vec<Option<String>> {
             cluster
                 .faults

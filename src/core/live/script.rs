@@ -459,7 +459,7 @@ mod tests {
             text.contains("client=my-shop\"") && text.contains("client=my-shop-2,times=2\""),
             "{text}"
         );
-        crate::scenario::Scenario::read(&text, "session").expect("it has no mistake");
+        crate::scenario::Scenario::read(&text, "session").expect("the scenario is valid");
     }
 
     #[test]

@@ -240,7 +240,7 @@ mod tests {
         let assign = |_| {
             placer
                 .place_replicas(replication_factor, &mut choose)
-                .expect("enough brokers")
+                .expect("there are enough brokers")
                 .into_iter()
                 .map(|id| id.0)
                 .collect()

@@ -149,19 +149,19 @@ mod tests {
     #[test]
     fn epoch_ends_at_start_of_next_epoch() {
         let cache = cache(&[(2, 5), (4, 9), (7, 12)]);
-        assert_eq!(epoch(&cache, 7), Some((7, 20)), "the latest ends with the log");
+        assert_eq!(epoch(&cache, 7), Some((7, 20)), "the latest epoch ends at the log end offset");
         assert_eq!(epoch(&cache, 4), Some((4, 12)));
         assert_eq!(
             epoch(&cache, 3),
             Some((2, 9)),
-            "an epoch this log never saw: the largest below it"
+            "an unknown epoch maps to the largest earlier one"
         );
         assert_eq!(
             epoch(&cache, 1),
             Some((1, 5)),
-            "older than all: it ended before the oldest began"
+            "an older epoch ends where the first one starts"
         );
-        assert_eq!(epoch(&cache, 8), None, "newer than all");
+        assert_eq!(epoch(&cache, 8), None, "a future epoch has no end offset");
         assert_eq!(epoch(&EpochCache::default(), 0), None);
     }
 
@@ -182,7 +182,11 @@ mod tests {
         let mut cache = cache(&[(4, 3), (5, 10)]);
         let newest = cache.assign(LeaderEpoch(4), Offset(10));
         assert_eq!(newest, Some(EpochEntry { epoch: LeaderEpoch(4), start: Offset(3) }));
-        assert_eq!(cache.assign(LeaderEpoch(4), Offset(11)), None, "nothing new");
+        assert_eq!(
+            cache.assign(LeaderEpoch(4), Offset(11)),
+            None,
+            "reassigning the latest epoch changes nothing"
+        );
     }
 
     #[test]
@@ -194,7 +198,7 @@ mod tests {
         assert_eq!(
             epoch(&cache, 1),
             Some((1, 7)),
-            "older than all: it ended before the oldest began"
+            "an older epoch ends where the first one starts"
         );
         assert!(cache.truncate_from_start(Offset(8)));
         assert_eq!(cache.entries(), [EpochEntry { epoch: LeaderEpoch(3), start: Offset(8) }]);

@@ -198,7 +198,11 @@ mod tests {
             assert_eq!(decode(encoded.slice(..position)), None, "{position} bytes");
             let mut corrupted = encoded.to_vec();
             corrupted.iter_mut().skip(position).take(1).for_each(|byte| *byte ^= 1);
-            assert_eq!(decode(Bytes::from(corrupted)), None, "byte {position} is wrong");
+            assert_eq!(
+                decode(Bytes::from(corrupted)),
+                None,
+                "corruption of byte {position} was not detected"
+            );
         }
     }
 }

@@ -356,7 +356,7 @@ mod tests {
             marker: None,
             base: Offset(base),
             last: Offset(base + count - 1),
-            timestamp: Timestamp(i64::try_from(base).expect("a small number")),
+            timestamp: Timestamp(i64::try_from(base).expect("the offset fits in an i64")),
         }
     }
 
@@ -433,7 +433,7 @@ mod tests {
                 .map(|first| first.0)
         };
         assert_eq!(unstable(2, 2), Some(0));
-        assert_eq!(unstable(3, 2), Some(0), "the marker may be lost");
+        assert_eq!(unstable(3, 2), Some(0), "the abort marker is above the high watermark");
         assert_eq!(unstable(3, 3), Some(1));
         assert_eq!(unstable(6, 6), None);
         let producers = ProducerStates::from_batches(log.iter());

@@ -197,13 +197,13 @@ mod tests {
             for name in owner.names() {
                 assert!(
                     seen.insert(name),
-                    "{name} stands twice among the keys of a {}",
+                    "{name} is listed twice among the {} keys",
                     owner.as_str()
                 );
             }
             assert!(
                 owner.ignored_keys().is_sorted(),
-                "the known keys of a {} are not sorted",
+                "the ignored {} keys are not sorted",
                 owner.as_str()
             );
         }
@@ -212,13 +212,9 @@ mod tests {
     #[test]
     fn defaults_are_valid_with_kafka_timing_and_fast_timing() {
         for profile in [Profile::Kafka, Profile::Fast] {
-            BrokerConfig::of(profile)
-                .check()
-                .expect("the defaults of brokers agree with each other");
+            BrokerConfig::of(profile).check().expect("the broker defaults are consistent");
             let mut producer = ProducerConfig::of(profile);
-            producer
-                .resolve_delivery_timeout(true)
-                .expect("the defaults of producers agree with each other");
+            producer.resolve_delivery_timeout(true).expect("the producer defaults are consistent");
             assert_eq!(producer, ProducerConfig::of(profile));
             let _ = (TopicConfig::of(profile), ConsumerConfig::of(profile));
         }
@@ -234,7 +230,7 @@ mod tests {
             assert_eq!(
                 topics.get(key.name).as_deref(),
                 Some(key.fast),
-                "{} is written as it is read",
+                "the value of {} round-trips",
                 key.name
             );
         }
@@ -243,7 +239,7 @@ mod tests {
             assert_eq!(
                 brokers.get(key.name).as_deref(),
                 Some(key.kafka),
-                "{} is written as it is read",
+                "the value of {} round-trips",
                 key.name
             );
         }
@@ -344,7 +340,7 @@ mod tests {
                 };
                 assert!(
                     is_expected,
-                    "{} of a {} is {} in fast",
+                    "{} of a {} has the unexpected fast default {}",
                     key.name,
                     owner.as_str(),
                     key.fast

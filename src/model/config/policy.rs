@@ -347,7 +347,7 @@ mod tests {
         for (text, millionths, formatted) in
             [("0.5", 500_000, "0.5"), ("1", 1_000_000, "1.0"), ("0.000001", 1, "0.000001")]
         {
-            let ratio = Ratio::parse(text).expect("a share");
+            let ratio = Ratio::parse(text).expect("the ratio is valid");
             assert_eq!((ratio.0, ratio.text().as_str()), (millionths, formatted));
         }
         for invalid in ["1.1", "-0.5", ".5x", "0.", "0.1234567"] {
@@ -389,7 +389,7 @@ mod tests {
             Strategies::parse(class_names).map(|strategies| strategies.text()),
             Ok("range,cooperative-sticky".to_owned())
         );
-        let throttled = ThrottledReplicas::parse("0:2, 1:3").expect("two replicas");
+        let throttled = ThrottledReplicas::parse("0:2, 1:3").expect("the replica list is valid");
         assert!(
             throttled.contains(PartitionIndex(1), BrokerId(3))
                 && !throttled.contains(PartitionIndex(1), BrokerId(2))

@@ -210,9 +210,9 @@ mod tests {
     #[test]
     fn too_short_delivery_timeout_is_rejected_if_explicit_and_raised_if_default() {
         let mut config = ProducerConfig::of(Profile::Kafka);
-        config.set("request.timeout.ms", "200000").expect("a time");
+        config.set("request.timeout.ms", "200000").expect("the timeout is valid");
         assert!(config.clone().resolve_delivery_timeout(true).is_err());
-        config.resolve_delivery_timeout(false).expect("a default gives way");
+        config.resolve_delivery_timeout(false).expect("the default delivery timeout is raised");
         assert_eq!(config.delivery_timeout, Duration::from_millis(200_005));
     }
 
@@ -220,14 +220,16 @@ mod tests {
     fn setting_that_conflicts_with_idempotence_disables_it_or_is_rejected() {
         let config_with = |key: &str, value: &str| {
             let mut config = ProducerConfig::of(Profile::Kafka);
-            config.set(key, value).expect("a valid value");
+            config.set(key, value).expect("the value is valid");
             config
         };
         for (key, value) in
             [("acks", "1"), ("retries", "0"), ("max.in.flight.requests.per.connection", "6")]
         {
             let mut by_default = config_with(key, value);
-            by_default.resolve_idempotence(false, true).expect("a default gives way");
+            by_default
+                .resolve_idempotence(false, true)
+                .expect("default idempotence is disabled on a conflict");
             assert!(!by_default.enable_idempotence, "{key}");
             assert!(config_with(key, value).resolve_idempotence(true, true).is_err(), "{key}");
         }
@@ -239,7 +241,7 @@ mod tests {
                 .is_err()
         );
         let mut compatible = config_with("acks", "all");
-        compatible.resolve_idempotence(true, false).expect("Kafka's defaults");
+        compatible.resolve_idempotence(true, false).expect("Kafka's defaults allow idempotence");
         assert!(compatible.enable_idempotence);
     }
 }

@@ -323,7 +323,7 @@ mod tests {
                 Setting::Key(owner, name) => {
                     assert!(
                         owner.keys().iter().any(|key| key.name == name),
-                        "{name} is no modelled key"
+                        "{name} is not a modeled key"
                     );
                     for profile in PROFILES {
                         owner
@@ -333,7 +333,7 @@ mod tests {
                 }
             }
             assert!(!row.source.is_empty());
-            assert!(Release::ALL.contains(&row.since), "{} is no release", row.since);
+            assert!(Release::ALL.contains(&row.since), "{} is not a known release", row.since);
             let earlier = TABLE.iter().take(index).rfind(|earlier| earlier.setting == row.setting);
             match earlier {
                 Some(earlier) => {
@@ -344,7 +344,11 @@ mod tests {
                     );
                 }
                 None => {
-                    assert_eq!(row.since, OLDEST, "{:?} is not set from the beginning", row.setting)
+                    assert_eq!(
+                        row.since, OLDEST,
+                        "{:?} has no value for the oldest release",
+                        row.setting
+                    )
                 }
             }
         }
@@ -359,12 +363,16 @@ mod tests {
                 variant.name
             );
         }
-        let newest = *Release::ALL.last().expect("there are releases");
+        let newest = *Release::ALL.last().expect("the release list is not empty");
         assert_eq!(newest.variants(), Variants::default());
         for owner in Owner::ALL {
             for profile in PROFILES {
                 for (name, value) in newest.defaults(owner, profile) {
-                    let key = owner.keys().iter().find(|key| key.name == name).expect("seen above");
+                    let key = owner
+                        .keys()
+                        .iter()
+                        .find(|key| key.name == name)
+                        .expect("the key is modeled");
                     let current_default =
                         if profile == Profile::Kafka { key.kafka } else { key.fast };
                     assert_eq!(value, current_default, "{name}");
@@ -375,7 +383,7 @@ mod tests {
 
     #[test]
     fn releases_have_historical_defaults() {
-        let release_named = |name| Release::from_name(name).expect("it is a release");
+        let release_named = |name| Release::from_name(name).expect("the release exists");
         let variants = release_named("3.6").variants();
         assert_eq!(variants.isr_eligibility, IsrEligibility::BrokerEpoch);
         assert_eq!(

@@ -363,7 +363,9 @@ mod tests {
             let mut variants = Variants::default();
             assert_eq!(variants.word(variant.name), Some(variant.default));
             for (level, value) in (0u16..).zip(variant.words) {
-                variants.set_level(variant.name, level).expect("a level for every word");
+                variants
+                    .set_level(variant.name, level)
+                    .expect("every variant value has a feature level");
                 assert_eq!(variants.word(variant.name), Some(*value));
                 assert_eq!(variants.level(variant.name), Some(level));
             }

@@ -189,7 +189,7 @@ mod tests {
         assert_eq!(
             format_message("t1-0 and\n  t2-0/x stay"),
             "t1-0 and t2-0/x stay",
-            "no path, and no topic that is known"
+            "non-paths and unknown topics are unchanged"
         );
     }
 }

@@ -198,7 +198,8 @@ mod tests {
 
     #[test]
     fn reads_unframed_snappy() {
-        let unframed = snap::raw::Encoder::new().compress_vec(b"bare").expect("it is small");
+        let unframed =
+            snap::raw::Encoder::new().compress_vec(b"bare").expect("Snappy compresses the input");
         assert_eq!(decompress(Compression::Snappy, &unframed).as_deref(), Ok(&b"bare"[..]));
     }
 

@@ -115,6 +115,9 @@ mod tests {
     fn rejects_unterminated_varint() {
         assert!(matches!(take_varlong(&mut &[0xff; 11][..]), Err(StorageError::Corrupt { .. })));
         assert_eq!(take_varlong(&mut &[0x80][..]), Err(StorageError::Truncated("varint")));
-        assert!(take_varint(&mut &[0xff, 0xff, 0xff, 0xff, 0x7f][..]).is_err(), "36 bits");
+        assert!(
+            take_varint(&mut &[0xff, 0xff, 0xff, 0xff, 0x7f][..]).is_err(),
+            "a varint wider than 32 bits is rejected"
+        );
     }
 }

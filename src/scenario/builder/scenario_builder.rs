@@ -233,10 +233,10 @@ mod tests {
                 { after = "p1 ack 2", crash = "b1" },
             ]
             expect = { holds = ["any-ack-durable"] }"#;
-        let built = built.build().expect("it is well formed");
+        let built = built.build().expect("the scenario is valid");
         assert_eq!(
             without_source(built),
-            without_source(Scenario::read(text, "small").expect("so is this"))
+            without_source(Scenario::read(text, "small").expect("the scenario text is valid"))
         );
     }
 
@@ -257,7 +257,9 @@ mod tests {
             let scenario = built.expect("any text may be sent");
             let sends: Vec<_> =
                 scenario.producers.iter().flat_map(|producer| &producer.sends).collect();
-            let [(_, record)] = sends.as_slice() else { panic!("one record is sent: {sends:?}") };
+            let [(_, record)] = sends.as_slice() else {
+                panic!("expected one send, got {sends:?}")
+            };
             assert_eq!(
                 (record.key.as_deref(), record.value.as_deref()),
                 (Some(text.as_bytes()), Some(text.as_bytes()))
@@ -271,15 +273,16 @@ mod tests {
             .toml("[[topics]]\nname = \"payments\"\n")
             .toml("luck = \"none\"\nduration = \"3s\"")
             .build();
-        let scenario = scenario.expect("it is well formed");
+        let scenario = scenario.expect("the scenario is valid");
         assert_eq!((scenario.topics.len(), scenario.duration), (2, Duration::from_secs(3)));
         assert!(scenario.text.starts_with("name = "), "{}", scenario.text);
     }
 
     #[test]
     fn returns_errors_with_locations() {
-        let build_error =
-            |builder: ScenarioBuilder| builder.build().expect_err("it is wrong").to_string();
+        let build_error = |builder: ScenarioBuilder| {
+            builder.build().expect_err("the scenario is invalid").to_string()
+        };
         let typo = build_error(
             small_scenario().topic("payments", |topic| topic.config("min.insync.replica", 2)),
         );

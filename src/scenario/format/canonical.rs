@@ -147,7 +147,8 @@ mod tests {
     fn canonical_scenario_text_excludes_guide_and_lesson_tables() {
         let plain = "name = \"a\"\n[cluster]\nbrokers = 1\n[[faults]]\nat = \"1s\"\n\
                      cut = [\n  \"b1\",\n  [\"b2\"]]\n";
-        let (head, tail) = plain.split_at(plain.find("[[faults]]").expect("it has a fault"));
+        let (head, tail) =
+            plain.split_at(plain.find("[[faults]]").expect("the scenario has a fault"));
         for guide in [
             "[[guide]]\nat = \"1s\"\ntext = \"[[faults]]\"\n",
             "[[guide]] # one\nat = \"1s\"\ntext = \"\"\"\n[expect]\n\"\"\"\ntry = { a = [\n[1],\n\
@@ -161,7 +162,7 @@ mod tests {
         let inline = format!("guide = [\n  {{ at = \"1s\", text = \"]\" }},\n]\n{plain}");
         assert_eq!(run_text(&inline), plain);
         let other = "[cluster]\nguide = 1\n[guided]\nx = 1\n";
-        assert_eq!(run_text(other), other, "only the list of that name is a guide");
+        assert_eq!(run_text(other), other, "only the `guide` array counts as a guide");
     }
 
     #[test]

@@ -113,21 +113,25 @@ mod tests {
         assert_eq!(
             exceeds_tolerance(&replaced("b1")),
             (false, false),
-            "one of two that min.insync.replicas asks for"
+            "one lost disk is below min.insync.replicas=2"
         );
         assert_eq!(
             exceeds_tolerance(&(replaced("b1") + &replaced("b1"))),
             (false, false),
-            "the same one twice"
+            "the same disk is replaced twice"
         );
         assert_eq!(
             exceeds_tolerance(&(replaced("b1") + &replaced("leader(orders-0)"))),
             (false, false),
-            "perhaps the same one"
+            "both faults may target the same broker"
         );
         assert_eq!(exceeds_tolerance(&(replaced("b1") + &replaced("b2"))), (true, false));
         assert_eq!(exceeds_tolerance(&replaced("followers(orders-0)")), (true, false));
-        assert_eq!(exceeds_tolerance(&replaced("k1")), (false, false), "a minority");
+        assert_eq!(
+            exceeds_tolerance(&replaced("k1")),
+            (false, false),
+            "only a minority of voters lose their disks"
+        );
         assert_eq!(exceeds_tolerance(&(replaced("k1") + &replaced("k3"))), (false, true));
     }
 
@@ -149,7 +153,11 @@ mod tests {
         }
         let power_offs = fault("power-off = \"b1\"\nrestart-after = \"1s\"")
             + &fault("power-off = \"b2\"\nrestart-after = \"1s\"");
-        assert_eq!(exceeds_tolerance(&power_offs), (false, false), "they lose no synced data");
+        assert_eq!(
+            exceeds_tolerance(&power_offs),
+            (false, false),
+            "power failures lose no synced data"
+        );
         let lost = |file: &str| {
             let fault_on = |server: &str| {
                 fault(&format!("lose-file = {{ of = \"{server}\", file = \"{file}\" }}"))

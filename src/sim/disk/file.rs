@@ -339,7 +339,7 @@ mod tests {
     }
 
     fn contents(file: &DiskFile) -> Vec<u8> {
-        file.read(0, file.length()).expect("all of it is there").to_vec()
+        file.read(0, file.length()).expect("the whole file is readable").to_vec()
     }
 
     fn file(parts: &[(&'static str, bool)]) -> DiskFile {
@@ -362,7 +362,7 @@ mod tests {
         assert_eq!(
             (contents(&file).as_slice(), file.not_durable().first()),
             (&b"oldnewlater"[..], Some(&(3..6))),
-            "readers find them in the cache"
+            "reads see the data in the page cache"
         );
         assert_eq!(file.lose_power(0, None), 3);
         assert_eq!(contents(&file), b"old\0\0\0later");

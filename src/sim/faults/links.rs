@@ -213,7 +213,7 @@ mod tests {
         assert_eq!(
             (faults.blocking_fault(b, a), faults.blocking_fault(a, b)),
             (Some(FaultIndex(1)), None),
-            "the second cut still applies, one way"
+            "the second, one-way partition still applies"
         );
     }
 

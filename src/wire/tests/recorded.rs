@@ -79,8 +79,10 @@ fn recorded_bodies_round_trip() {
         let [key, direction, version, body] = line.split(' ').collect::<Vec<_>>()[..] else {
             panic!("not a frame: {line}")
         };
-        let (key, version) =
-            (key.parse().expect("an API key"), version.parse().expect("a version"));
+        let (key, version) = (
+            key.parse().expect("the API key is a number"),
+            version.parse().expect("the API version is a number"),
+        );
         let body = decode_hex(body);
         let Some(read) = round_trip(key, direction == "1", version, body.clone().into()) else {
             continue;
@@ -92,7 +94,11 @@ fn recorded_bodies_round_trip() {
         apis.insert(key);
         count += 1;
     }
-    assert!(apis.len() > 30 && count >= 150, "{count} frames of {} APIs", apis.len());
+    assert!(
+        apis.len() > 30 && count >= 150,
+        "too few samples: {count} frames of {} APIs",
+        apis.len()
+    );
 }
 
 proptest! {

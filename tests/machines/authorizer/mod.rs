@@ -5,7 +5,7 @@ use tribunal::config::{BrokerConfig, Profile};
 use tribunal::security::{Acl, Acls, Identity, Operation, Permissions, ResourceKind};
 
 fn parse_code<T>(text: &str, from_code: fn(u8) -> Option<T>) -> T {
-    text.parse().ok().and_then(from_code).expect("it is one of Kafka's numbers")
+    text.parse().ok().and_then(from_code).expect("the code is one that Kafka defines")
 }
 
 fn acl(text: &str) -> Acl {
@@ -51,7 +51,7 @@ fn matches_300_recorded_kafka_decisions() {
             ("super.users", super_users),
             ("allow.everyone.if.no.acl.found", allow_everyone),
         ] {
-            config.set(key, value).expect("it is a key of brokers");
+            config.set(key, value).expect("the broker setting is valid");
         }
         let acls: Acls = acls.split_terminator(';').map(acl).collect();
         let client = Identity { principal: principal.to_owned(), host: host.to_owned() };
@@ -68,7 +68,7 @@ fn matches_300_recorded_kafka_decisions() {
         assert_eq!(
             permissions.is_authorized_on_any(operation, kind),
             on_any_resource == "ALLOWED",
-            "for any name: {row}"
+            "authorization on any resource: {row}"
         );
     }
 }

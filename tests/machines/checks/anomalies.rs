@@ -83,7 +83,10 @@ pub(super) const ANOMALIES: &[Anomaly] = &[
 
 fn follower_ids(cluster: &Cluster) -> (u16, u16) {
     let mut followers = [1, 2, 3].into_iter().filter(|broker| *broker != cluster.leader);
-    (followers.next().expect("two follow"), followers.next().expect("two follow"))
+    (
+        followers.next().expect("the partition has two followers"),
+        followers.next().expect("the partition has two followers"),
+    )
 }
 
 /// Retention deletes a segment whose records have not expired.
@@ -106,7 +109,7 @@ fn miss_tombstone(cluster: &mut Cluster) {
         cluster.poll();
         cluster.produce(1, Acks::All);
         let mut newest_first = cluster.log(cluster.leader).iter().rev().map(|(_, digest)| *digest);
-        let removed = newest_first.next().expect("one was sent");
+        let removed = newest_first.next().expect("the leader's log has a record");
         let before = newest_first.find(|digest| Cluster::key(*digest) == Cluster::key(removed));
         if !Cluster::is_tombstone(removed) || before.is_none_or(Cluster::is_tombstone) {
             continue;

@@ -45,7 +45,7 @@ fn deleting_replica_is_data_loss_only_if_it_is_still_in_isr() {
     assert_eq!(
         cluster.violated(),
         NO_VIOLATIONS,
-        "the leader does not know yet, and that is no loss"
+        "deleting a replica outside the ISR loses no data"
     );
 }
 
@@ -78,7 +78,7 @@ fn deleted_log_may_reappear_after_power_failure_with_only_its_old_records() {
     assert_eq!(
         recreated.violated(),
         ["log-matching", "recovery-prefix"],
-        "what was not in it does not come back"
+        "recovery must not restore records the log never had"
     );
 }
 
@@ -114,13 +114,13 @@ fn stale_leader_may_have_isr_member_that_has_since_lost_records() {
         isr,
     };
     cluster.push(b(2), late);
-    assert_eq!(cluster.violated(), NO_VIOLATIONS, "b2 does not know it yet");
+    assert_eq!(cluster.violated(), NO_VIOLATIONS, "b2 has not learned of b3's data loss yet");
     wrong.isr = vec![1, 2, 3];
     wrong.elect(1);
     assert_eq!(
         wrong.violated(),
         ["committed-kept", "strong-isr", "weak-isr"],
-        "who counts on it anew is wrong"
+        "a new ISR must not include b3 after its data loss"
     );
 }
 
@@ -164,9 +164,9 @@ fn log_that_vanishes_in_crash_is_violation_only_if_it_was_flushed() {
         .events
         .iter()
         .position(|event| event.process == b(3) && event.fact.name() == "RecordsReplicated");
-    let index = flush.expect("b3 has replicated something") + 1;
+    let index = flush.expect("b3 has replicated records") + 1;
     let flushed = LogFact::LogFlushed { partition: ORDERS, to: Offset(1) };
-    let event = synced.events.get(index).cloned().expect("more came after it");
+    let event = synced.events.get(index).cloned().expect("another event follows the replication");
     synced
         .events
         .insert(index, tribunal::event::Event { process: b(3), fact: flushed.into(), ..event });

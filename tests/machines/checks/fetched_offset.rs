@@ -61,7 +61,7 @@ fn offset_fetch_may_return_earlier_commit_only_if_it_was_unacknowledged() {
     assert_eq!(
         status_after_fetch(history(false), 2),
         Status::Ok,
-        "it may have been stored after the other"
+        "the unacknowledged commit may have been stored last"
     );
     assert_eq!(status_after_fetch(history(true), 2), Status::Violated);
     assert_eq!(

@@ -69,7 +69,7 @@ proptest! {
         actions in proptest::collection::vec(any_action(), 0..12),
         index in 0..ANOMALIES.len(),
     ) {
-        let anomaly = ANOMALIES.get(index).expect("the place is drawn from the list");
+        let anomaly = ANOMALIES.get(index).expect("the index is within ANOMALIES");
         let mut cluster = build_history(&actions);
         (anomaly.inject)(&mut cluster);
         let expected = CLAIMS.iter().map(|claim| claim.name);

@@ -55,7 +55,7 @@ fn evicted_member_causes_no_ownership_conflict_but_must_not_commit() {
     late.commit_accepted_at(CONSUMER, 2, before);
     assert!(
         late.violated().is_empty(),
-        "it was a member when that was decided: {:?}",
+        "the commit was accepted before the eviction: {:?}",
         late.violated()
     );
     cluster.commit(CONSUMER, 2);
@@ -104,7 +104,7 @@ fn consumer_must_not_process_records_of_revoked_partition() {
     let mut cluster = cluster();
     let first = cluster.committed_from(0);
     move_partition(&mut cluster, 0, PositionReason::Committed);
-    cluster.process(first.get(..1).expect("four were committed"));
+    cluster.process(first.get(..1).expect("four records were committed"));
     assert!(cluster.violated().contains(&"one-owner-per-partition"), "{:?}", cluster.violated());
 }
 
@@ -129,26 +129,38 @@ fn unprocessed_records_count_as_skipped_if_consumer_restarts_past_them() {
 fn unprocessed_record_counts_as_skipped_after_later_commit() {
     let mut cluster = cluster();
     let read = cluster.committed_from(0);
-    let [first, second, third, _] = &read[..] else { panic!("four were committed") };
+    let [first, second, third, _] = &read[..] else { panic!("four records were committed") };
     cluster.process(&[first.clone(), third.clone()]);
     let mut last = cluster.clone();
     cluster.skip_record(second);
-    assert!(cluster.violated().is_empty(), "a restart comes back to it: {:?}", cluster.violated());
+    assert!(
+        cluster.violated().is_empty(),
+        "a restart would reread the record: {:?}",
+        cluster.violated()
+    );
     let (mut early, mut repeated, mut crashed) =
         (cluster.clone(), cluster.clone(), cluster.clone());
     cluster.commit_and_respond(CONSUMER, 3);
     assert_eq!(cluster.violated(), ["processed-at-least-once"]);
     last.commit_and_respond(CONSUMER, 3);
-    assert!(last.violated().is_empty(), "it has it in hand: {:?}", last.violated());
+    assert!(
+        last.violated().is_empty(),
+        "the consumer may still process the record: {:?}",
+        last.violated()
+    );
     last.skip_record(second);
-    assert_eq!(last.violated(), ["processed-at-least-once"], "whichever comes last");
+    assert_eq!(
+        last.violated(),
+        ["processed-at-least-once"],
+        "a skip after the commit is also a violation"
+    );
     early.commit_and_respond(CONSUMER, 1);
     assert!(early.violated().is_empty(), "below it: {:?}", early.violated());
     repeated.push_poll(vec![second.clone()]);
     repeated.commit_and_respond(CONSUMER, 3);
     assert!(
         !repeated.violated().contains(&"processed-at-least-once"),
-        "it has it in hand again: {:?}",
+        "the consumer has polled the record again: {:?}",
         repeated.violated()
     );
     crashed.push(
@@ -160,14 +172,14 @@ fn unprocessed_record_counts_as_skipped_after_later_commit() {
     crashed.set_position(CONSUMER, 1, PositionReason::Committed);
     assert!(
         crashed.violated().is_empty(),
-        "its next life comes back to it: {:?}",
+        "the restarted consumer rereads the record: {:?}",
         crashed.violated()
     );
     moved_past.set_position(CONSUMER, 3, PositionReason::Committed);
     assert_eq!(
         moved_past.violated(),
         ["processed-at-least-once"],
-        "the answer to a commit was not heard"
+        "an unacknowledged commit moved past the record"
     );
 }
 
@@ -175,13 +187,13 @@ fn unprocessed_record_counts_as_skipped_after_later_commit() {
 fn records_count_as_skipped_only_once_timed_out_consumer_abandons_them() {
     let mut cluster = cluster();
     let read = cluster.committed_from(0);
-    let [first, second, ..] = &read[..] else { panic!("four were committed") };
+    let [first, second, ..] = &read[..] else { panic!("four records were committed") };
     cluster.commit_and_respond(CONSUMER, 2);
     cluster.push(CONSUMER, ClientFact::PollOverdue { group: g1() });
     move_partition(&mut cluster, 2, PositionReason::Committed);
     assert!(
         !cluster.violated().contains(&"processed-at-least-once"),
-        "it works on: {:?}",
+        "the consumer is still processing the records: {:?}",
         cluster.violated()
     );
     cluster.process(std::slice::from_ref(first));
@@ -189,7 +201,7 @@ fn records_count_as_skipped_only_once_timed_out_consumer_abandons_them() {
     cluster.skip_record(second);
     assert!(
         cluster.violated().contains(&"processed-at-least-once"),
-        "no member reads it again: {:?}",
+        "no member rereads the skipped record: {:?}",
         cluster.violated()
     );
 }
@@ -279,12 +291,12 @@ fn partition_is_idle_after_owner_crash() {
     );
     let mut expired = cluster.clone();
     cluster.push(ProcessId::World, WorldFact::RunEnded { turns: 1 });
-    assert_eq!(cluster.counts().partition_idle_us, 1_000, "the plan has not changed");
+    assert_eq!(cluster.counts().partition_idle_us, 1_000, "the assignment has not changed");
     let reason = LeaveReason::SessionExpired;
     expired
         .push(b(1), GroupFact::MemberLeft { group: g1(), member: member(CONSUMER), why: reason });
     expired.push(ProcessId::World, WorldFact::RunEnded { turns: 1 });
-    assert_eq!(expired.counts().partition_idle_us, 0, "no member subscribes to it any more");
+    assert_eq!(expired.counts().partition_idle_us, 0, "no member subscribes to the topic anymore");
 }
 
 #[test]
@@ -317,14 +329,18 @@ fn static_member_that_misses_rebalance_loses_its_assignment() {
     assert_eq!(
         dynamic.violated(),
         ["one-owner-per-partition"],
-        "a dynamic one is put out before the round goes on without it"
+        "a dynamic member must be removed before the rebalance excludes it"
     );
     cluster.push(
         CONSUMER,
         ClientFact::GroupJoined { group: g1(), member: member(CONSUMER), epoch: 2 },
     );
     cluster.assign(SECOND_CONSUMER, 2);
-    assert_eq!(cluster.violated(), ["one-owner-per-partition"], "it came to this round");
+    assert_eq!(
+        cluster.violated(),
+        ["one-owner-per-partition"],
+        "the static member joined this generation"
+    );
 }
 
 #[test]
@@ -424,12 +440,16 @@ fn endlessly_rebalancing_group_does_not_converge() {
     rebalance(&mut late, 3);
     assert!(
         late.violated().is_empty(),
-        "one that died long ago is put out now: {:?}",
+        "an expired session justifies the rebalance: {:?}",
         late.violated()
     );
     let mut repeated = late.clone();
     rebalance(&mut repeated, 4);
-    assert_eq!(repeated.violated(), ["converges"], "once");
+    assert_eq!(
+        repeated.violated(),
+        ["converges"],
+        "an expired session justifies only one rebalance"
+    );
     late.push(
         CONSUMER,
         ClientFact::Subscribed { group: g1(), topics: Arc::new(vec!["orders".to_owned()]) },
@@ -437,7 +457,7 @@ fn endlessly_rebalancing_group_does_not_converge() {
     rebalance(&mut late, 4);
     assert!(
         late.violated().is_empty(),
-        "its application wants something else: {:?}",
+        "a new subscription justifies the rebalance: {:?}",
         late.violated()
     );
 }
@@ -457,7 +477,11 @@ fn live_consumer_eventually_joins_group() {
         cluster.push(CONSUMER, ClientFact::MetadataRefreshed { from: BrokerId(1), topics: 1 });
     }
     assert_eq!(cluster.violated(), ["converges"]);
-    assert!(silent.violated().is_empty(), "its application does not poll: {:?}", silent.violated());
+    assert!(
+        silent.violated().is_empty(),
+        "a consumer that does not poll need not join: {:?}",
+        silent.violated()
+    );
 }
 
 impl Cluster {
@@ -494,7 +518,8 @@ fn commit_from_old_generation_is_stale_even_if_member_still_owns_partition() {
     let mut late = cluster.clone();
     cluster.commit(CONSUMER, 0);
     assert!(cluster.violated().is_empty(), "{:?}", cluster.violated());
-    let accepted_at = Step(u32::try_from(late.events.len()).expect("a short history"));
+    let accepted_at =
+        Step(u32::try_from(late.events.len()).expect("the event count fits in a u32"));
     let (group, member) = (g1(), member(CONSUMER));
     late.push(
         b(1),

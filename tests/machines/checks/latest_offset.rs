@@ -38,6 +38,6 @@ fn end_offset_is_never_below_consumed_offset() {
     assert_eq!(
         status_after_list_offsets(3, true),
         Status::NotExercised,
-        "a transaction may be open there"
+        "an open transaction may lower the end offset"
     );
 }

@@ -63,7 +63,7 @@ fn follower_may_diverge_below_leader_log_start() {
     assert_eq!(
         untrimmed.violated(),
         ["log-matching"],
-        "where the leader's log has that offset it is to be cut"
+        "the follower must truncate if the leader has that offset"
     );
     rejoin_isr(&mut untrimmed);
     assert_eq!(untrimmed.violated(), ["committed-kept", "log-matching", "strong-isr", "weak-isr"]);
@@ -114,7 +114,7 @@ fn empty_log_may_recover_at_any_offset() {
         cluster.recover(3, 0);
     }
     assert_eq!(cluster.violated(), NO_VIOLATIONS);
-    assert_eq!(kept.violated(), ["recovery-prefix"], "two records were in it");
+    assert_eq!(kept.violated(), ["recovery-prefix"], "the log had two records before the restart");
 }
 
 #[test]

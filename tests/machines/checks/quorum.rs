@@ -110,7 +110,7 @@ fn detects_quorum_leader_missing_committed_records() {
     assert_eq!(
         find_result(&results, "committed-kept").status,
         Status::Violated,
-        "no topic's setting gives the metadata up"
+        "unclean election does not excuse metadata loss"
     );
     let verdict =
         Verdict::from_events(&cluster.events, find_result(&results, "committed-kept"), None);
@@ -477,7 +477,7 @@ fn measures_how_long_quorum_has_two_leaders_or_no_leader() {
     assert_eq!(
         counts.by_name("rival-leader-us"),
         Some(52_000),
-        "50 ms and the two events themselves"
+        "expected 50 ms plus the time of the two events"
     );
     assert_eq!(counts.leaderless_us - before.leaderless_us, 31_000);
     assert_eq!(counts.quorum_elections, 2);
@@ -519,7 +519,7 @@ fn convergence_check_retries_are_bounded() {
     check_after(&mut in_time, 1_100);
     assert_eq!(in_time.violated(), NO_VIOLATIONS);
     check_after(&mut late, 1_100);
-    assert_eq!(late.violated(), ["converges"], "a second is enough to follow");
+    assert_eq!(late.violated(), ["converges"], "brokers must apply metadata within a second");
 
     let mut unstable = Cluster::new();
     unstable.wait(quiet);
@@ -528,11 +528,7 @@ fn convergence_check_retries_are_bounded() {
         check_after(&mut unstable, if extra == 1 { 200 } else { 1_100 });
         change(&mut unstable, extra + 1);
     }
-    assert_eq!(
-        unstable.violated(),
-        ["converges"],
-        "a mind that changes for ever does not converge"
-    );
+    assert_eq!(unstable.violated(), ["converges"], "endlessly changing metadata does not converge");
 }
 
 /// A deposed controller that resumes after a pause reports its last decisions, which its successor

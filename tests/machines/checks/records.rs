@@ -100,10 +100,14 @@ fn each_anomaly_violates_exactly_its_checks() {
         assert_eq!(
             guaranteed_checks(&violated),
             guaranteed_checks(&expected),
-            "after the anomaly of {}",
+            "after injecting the anomaly for {}",
             anomaly.name
         );
-        assert!(violated.contains(&anomaly.name), "after the anomaly of {}", anomaly.name);
+        assert!(
+            violated.contains(&anomaly.name),
+            "after injecting the anomaly for {}",
+            anomaly.name
+        );
     }
 }
 
@@ -214,7 +218,7 @@ fn leading_in_epoch_of_another_broker_violates_only_single_leader_check() {
     assert_eq!(
         cluster.violated(),
         ["single-leader-per-epoch"],
-        "b3 takes an epoch that was b1's, and that alone is wrong"
+        "the only violation is b3 leading in b1's epoch"
     );
 }
 
@@ -300,7 +304,11 @@ fn lost_replica_counts_toward_min_isr_until_leader_learns_of_loss() {
     unaware.acknowledge(sent, Acks::All, base);
     assert_eq!(unaware.violated(), NO_VIOLATIONS);
     cluster.push(b(1), committed(&[1], 2));
-    assert_eq!(cluster.violated(), ["ack-on-min-isr"], "a leader that knows may not");
+    assert_eq!(
+        cluster.violated(),
+        ["ack-on-min-isr"],
+        "a leader must not commit below min.insync.replicas"
+    );
 }
 
 /// Regression test for seed 0x1d3 of chaos/compaction. A leader is paused before it learns that its
@@ -448,7 +456,7 @@ fn record_sent_once_is_read_at_one_offset() {
     let mut cluster = Cluster::new();
     cluster.produce(1, Acks::All);
     cluster.poll();
-    let (epoch, digest) = *cluster.log_mut(1).first().expect("it was produced");
+    let (epoch, digest) = *cluster.log_mut(1).first().expect("b1's log has a record");
     let mut retried = cluster.clone();
     cluster.push_poll(vec![Cluster::read(1, epoch, digest)]);
     assert_eq!(cluster.violated(), ["no-foreign-values"]);

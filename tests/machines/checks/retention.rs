@@ -63,7 +63,7 @@ fn segment_is_deleted_only_by_age_size_or_log_start() {
     assert_eq!(
         delete_unexpired(RetentionReason::Size),
         ["retention-contract"],
-        "300 bytes would be left of 400"
+        "deleting would leave 300 bytes, below the limit of 400"
     );
     assert_eq!(delete_unexpired(RetentionReason::BelowLogStart), ["retention-contract"]);
     let mut large = segments();
@@ -71,7 +71,11 @@ fn segment_is_deleted_only_by_age_size_or_log_start() {
     large.expire(1, 0, 1, RetentionReason::Size);
     assert_eq!(large.violated(), NO_VIOLATIONS);
     large.expire(1, 1, 2, RetentionReason::Size);
-    assert_eq!(large.violated(), ["retention-contract"], "one is enough");
+    assert_eq!(
+        large.violated(),
+        ["retention-contract"],
+        "one deletion already satisfies the size limit"
+    );
     let mut moved = segments();
     moved.push(
         b(1),
@@ -124,7 +128,7 @@ fn deletion_after_clock_jump_is_not_violation() {
     let result = results
         .iter()
         .find(|result| result.name == "retention-contract")
-        .expect("it is in the table");
+        .expect("the check has a result");
     assert_eq!(result.status, Status::Ok);
     let expected = "the segment at offset 0 of orders-0 was deleted when its true age was only";
     assert!(result.detail.contains(expected), "{}", result.detail);
@@ -137,7 +141,7 @@ fn deletion_after_clock_jump_is_not_violation() {
         other.push(b(follower), ReplicaFact::HighWatermarkLearned { partition: ORDERS, old, new });
     }
     other.expire(2, 0, 1, RetentionReason::Time);
-    assert_eq!(other.violated(), ["retention-contract"], "it is b1's clock that jumped");
+    assert_eq!(other.violated(), ["retention-contract"], "only b1's clock jumped");
 }
 
 /// Advances time while emitting occasional events.
@@ -165,7 +169,10 @@ fn expired_segment_must_be_deleted_within_two_retention_check_intervals() {
         idle_minutes(&mut unstable, 12);
         unstable.push(b(1), WorldFact::ProcessResumed {});
     }
-    assert!(!unstable.violated().contains(&"retention-contract"), "it stood still now and then");
+    assert!(
+        !unstable.violated().contains(&"retention-contract"),
+        "the broker was paused repeatedly"
+    );
     for broker in 1..=3 {
         let (incarnation, kind) = (Incarnation(1), CrashKind::Process);
         dead.push(b(broker), WorldFact::ProcessCrashed { incarnation, kind });
@@ -195,7 +202,7 @@ fn segment_past_high_watermark_is_not_deletable() {
     idle_minutes(&mut cluster, 15);
     assert!(
         !cluster.violated().contains(&"retention-contract"),
-        "it is due only since it was committed"
+        "the segment is deletable only once committed"
     );
     idle_minutes(&mut cluster, 15);
     assert!(cluster.violated().contains(&"retention-contract"));
@@ -219,10 +226,13 @@ fn retention_may_wait_for_disk_or_metadata() {
     cluster.push(b(1), WorldFact::ProcessPaused {});
     cluster.push(b(1), WorldFact::ProcessResumed {});
     idle(&mut cluster, 1);
-    assert!(!cluster.violated().contains(&"retention-contract"), "it waits");
+    assert!(
+        !cluster.violated().contains(&"retention-contract"),
+        "the broker is waiting for its stalled disk"
+    );
     cluster.push(b(1), LogFact::LogFlushed { partition: ORDERS, to: Offset(4) });
     idle(&mut cluster, 1);
-    assert!(cluster.violated().contains(&"retention-contract"), "it waits no more");
+    assert!(cluster.violated().contains(&"retention-contract"), "the disk is no longer stalled");
     restarted.push(
         b(1),
         WorldFact::ProcessCrashed { incarnation: Incarnation(1), kind: CrashKind::Process },
@@ -230,7 +240,10 @@ fn retention_may_wait_for_disk_or_metadata() {
     restarted.restart(1);
     restarted.recover(1, 4);
     idle(&mut restarted, 1);
-    assert!(!restarted.violated().contains(&"retention-contract"), "it knows of no replica");
+    assert!(
+        !restarted.violated().contains(&"retention-contract"),
+        "the restarted broker has no replica metadata yet"
+    );
     let (epoch, end) = (restarted.epoch, Offset(4));
     let high_watermark = end;
     restarted.push(
@@ -263,7 +276,7 @@ fn retention_check_still_tracks_old_segments_after_log_is_fenced() {
     idle(&mut cluster, 1);
     assert!(
         !cluster.violated().contains(&"retention-contract"),
-        "without its oldest segment it has a record, and may have two"
+        "deleting the oldest segment would go below retention.bytes"
     );
 }
 

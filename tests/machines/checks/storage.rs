@@ -136,7 +136,7 @@ fn recovered_log_may_lack_only_records_that_compaction_removed() {
     incomplete.truncate_gaps(1, 0);
     incomplete.mark_missing(1, &[0, 1, 2, 3]);
     incomplete.restart_and_rejoin(1);
-    assert_eq!(incomplete.violated(), ["recovery-prefix"], "offset 3 was not cleaned away");
+    assert_eq!(incomplete.violated(), ["recovery-prefix"], "compaction did not remove offset 3");
 }
 
 /// Regression test for seed 0x1551 of chaos/compaction. The broker emitted a truncation event, but
@@ -176,7 +176,7 @@ fn compaction_that_finishes_during_restart_is_still_checked() {
         let expected: &[&str] = [&[][..], &["compaction-contract"], &["recovery-prefix"]]
             .get(index)
             .copied()
-            .expect("three");
+            .expect("each case has an expected result");
         assert_eq!(cluster.violated(), expected, "case {index}");
     }
 }
@@ -186,7 +186,7 @@ fn consumer_skips_only_compacted_records() {
     let mut cluster = compacted_cluster();
     let mut skipping = cluster.clone();
     cluster.push_poll(cluster.committed_from(0));
-    assert_eq!(cluster.violated(), ["no-foreign-values"], "no producer sent these");
+    assert_eq!(cluster.violated(), ["no-foreign-values"], "no producer sent these records");
     skipping.push_poll(cluster.committed_from(4));
     assert!(skipping.violated().contains(&"no-poll-skip"), "{:?}", skipping.violated());
     let reason = PositionReason::Reset;
@@ -203,7 +203,7 @@ fn consumer_skips_only_compacted_records() {
         CONSUMER,
         ClientFact::PositionSet { partition: ORDERS, offset: Offset(2), epoch: None, why: reason },
     );
-    assert_eq!(late.violated(), NO_VIOLATIONS, "any replica may be the one that is read from");
+    assert_eq!(late.violated(), NO_VIOLATIONS, "the consumer may fetch from any replica");
 }
 
 #[test]
@@ -227,11 +227,11 @@ fn compaction_removes_record_only_if_newer_one_is_committed() {
     let mut early = cluster.clone();
     let base = early.append(&[value(1, 9)]);
     early.drop_records(1, &superseded(&[2]));
-    assert_eq!(early.violated(), ["compaction-contract"], "offset {base} may be cut off yet");
+    assert_eq!(early.violated(), ["compaction-contract"], "offset {base} may still be truncated");
     cluster.crash(3);
     cluster.store(&[value(1, 9)]);
     cluster.drop_records(3, &superseded(&[2]));
-    assert_eq!(cluster.violated(), ["compaction-contract"], "b3 has not the newer one");
+    assert_eq!(cluster.violated(), ["compaction-contract"], "b3 does not have the newer record");
 }
 
 /// Builds a log with a value and the tombstone that deletes it.
@@ -268,13 +268,13 @@ fn tombstone_remains_until_delete_horizon() {
 
     let mut short = cluster_with_tombstone();
     set_delete_horizon(&mut short, 1, Duration::from_millis(1));
-    assert_eq!(short.violated(), ["compaction-contract"], "the horizon is too near");
+    assert_eq!(short.violated(), ["compaction-contract"], "the delete horizon is too early");
 
     let mut left = cluster_with_tombstone();
     left.push_cleaned(1, 3, &[], vec![(Offset(1), left.wall_clock().plus(DELETE_RETENTION))]);
     left.wait(DELETE_RETENTION.plus(Duration::from_millis(1)));
     left.drop_records(1, &removed);
-    assert_eq!(left.violated(), ["compaction-contract"], "the value is still there");
+    assert_eq!(left.violated(), ["compaction-contract"], "the deleted value is still in the log");
 }
 
 /// Under the old tombstone rule, a batch has no delete horizon, so a tombstone's retention period
@@ -326,7 +326,7 @@ fn detects_resurrected_key_on_leader() {
     assert_eq!(in_time.violated(), NO_VIOLATIONS, "the tombstone was still there to be fetched");
     repaired.store(&[value(0, 8)]);
     repaired.elect(3);
-    assert_eq!(repaired.violated(), NO_VIOLATIONS, "a newer value says what is true");
+    assert_eq!(repaired.violated(), NO_VIOLATIONS, "a newer value supersedes the missed tombstone");
 }
 
 #[test]

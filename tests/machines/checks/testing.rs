@@ -56,7 +56,7 @@ pub(super) const NO_VIOLATIONS: [&str; 0] = [];
 
 /// Returns the result of the named check.
 pub(super) fn find_result<'a>(results: &'a [CheckResult], name: &str) -> &'a CheckResult {
-    results.iter().find(|result| result.name == name).expect("every claim has a line in the table")
+    results.iter().find(|result| result.name == name).expect("the check has a result")
 }
 
 /// Returns the path of a log's first segment.
@@ -147,7 +147,7 @@ impl Cluster {
 
     pub(super) fn push(&mut self, process: ProcessId, fact: impl Into<Fact>) -> Step {
         self.now = self.now.plus(Duration::from_millis(1));
-        let step = Step(u32::try_from(self.events.len()).expect("a test's history is short"));
+        let step = Step(u32::try_from(self.events.len()).expect("the event count fits in a u32"));
         self.events.push(Event {
             step,
             at: self.now,
@@ -244,8 +244,12 @@ impl Cluster {
     /// Makes a follower append all records that it is missing, one record per batch.
     pub(super) fn replicate(&mut self, follower: u16) {
         let (leader, from) = (self.leader, self.end(follower));
-        let missing: Vec<_> =
-            self.log(leader).iter().skip(usize::try_from(from).expect("small")).copied().collect();
+        let missing: Vec<_> = self
+            .log(leader)
+            .iter()
+            .skip(usize::try_from(from).expect("the offset fits in a usize"))
+            .copied()
+            .collect();
         for (epoch, digest) in missing {
             if self.replicate_gap(leader, follower, epoch, digest) {
                 continue;
@@ -328,8 +332,8 @@ impl Cluster {
 
     /// Makes c1 consume all committed records.
     pub(super) fn poll(&mut self) {
-        let end = usize::try_from(self.high_watermark).expect("small");
-        let from = usize::try_from(self.position).expect("small");
+        let end = usize::try_from(self.high_watermark).expect("the offset fits in a usize");
+        let from = usize::try_from(self.position).expect("the offset fits in a usize");
         let digests: Vec<_> = self.log(self.leader).iter().take(end).skip(from).copied().collect();
         let records =
             (self.position..).zip(digests).filter(|(offset, _)| !self.is_gap(self.leader, *offset));
@@ -363,7 +367,8 @@ impl Cluster {
     /// Marks the start of a new leader epoch on a replica.
     pub(super) fn begin_epoch(&mut self, broker: u16, epoch: LeaderEpoch) {
         let start = Offset(self.end(broker));
-        let epochs = self.epochs.get_mut(usize::from(broker - 1)).expect("brokers are 1 to 3");
+        let epochs =
+            self.epochs.get_mut(usize::from(broker - 1)).expect("the broker ID is between 1 and 3");
         if epochs.last().is_none_or(|(latest, _)| *latest != epoch) {
             epochs.push((epoch, start));
             self.push(b(broker), LogFact::EpochStarted { partition: ORDERS, epoch, start });
@@ -373,7 +378,8 @@ impl Cluster {
     /// Returns a broker's leader epoch cache, truncated to the broker's log end offset.
     pub(super) fn epochs_of(&mut self, broker: u16) -> Vec<(LeaderEpoch, Offset)> {
         let end = Offset(self.end(broker));
-        let epochs = self.epochs.get_mut(usize::from(broker - 1)).expect("brokers are 1 to 3");
+        let epochs =
+            self.epochs.get_mut(usize::from(broker - 1)).expect("the broker ID is between 1 and 3");
         epochs.retain(|(_, start)| *start < end);
         epochs.clone()
     }
@@ -421,7 +427,7 @@ impl Cluster {
 
     pub(super) fn truncate(&mut self, broker: u16, to: u64, reason: TruncationReason) -> Step {
         let from = Offset(self.end(broker));
-        self.log_mut(broker).truncate(usize::try_from(to).expect("small"));
+        self.log_mut(broker).truncate(usize::try_from(to).expect("the offset fits in a usize"));
         self.truncate_gaps(broker, to);
         self.epochs_of(broker);
         self.push(
@@ -470,14 +476,14 @@ impl Cluster {
     }
 
     pub(super) fn log(&self, broker: u16) -> &Vec<(LeaderEpoch, Digest)> {
-        self.logs.get(usize::from(broker - 1)).expect("brokers are 1 to 3")
+        self.logs.get(usize::from(broker - 1)).expect("the broker ID is between 1 and 3")
     }
 
     pub(super) fn log_mut(&mut self, broker: u16) -> &mut Vec<(LeaderEpoch, Digest)> {
-        self.logs.get_mut(usize::from(broker - 1)).expect("brokers are 1 to 3")
+        self.logs.get_mut(usize::from(broker - 1)).expect("the broker ID is between 1 and 3")
     }
 
     pub(super) fn incarnation(&self, broker: u16) -> u32 {
-        *self.incarnations.get(usize::from(broker - 1)).expect("brokers are 1 to 3")
+        *self.incarnations.get(usize::from(broker - 1)).expect("the broker ID is between 1 and 3")
     }
 }

@@ -162,7 +162,7 @@ impl Cluster {
     /// Makes the coordinator commit a member's offset.
     pub(super) fn commit(&mut self, consumer: ProcessId, offset: u64) {
         let accepted_at =
-            Step(u32::try_from(self.events.len()).expect("a test's history is short"));
+            Step(u32::try_from(self.events.len()).expect("the event count fits in a u32"));
         self.commit_accepted_at(consumer, offset, accepted_at);
     }
 
@@ -196,10 +196,12 @@ impl Cluster {
 
     /// Returns the committed records starting at `from`, as a poll would return them.
     pub(super) fn committed_from(&self, from: u64) -> Vec<ReadRecord> {
-        let leader = self.logs.get(usize::from(self.leader - 1)).expect("brokers are 1 to 3");
+        let leader =
+            self.logs.get(usize::from(self.leader - 1)).expect("the broker ID is between 1 and 3");
         let entries: Vec<(LeaderEpoch, _)> = leader.clone();
-        let committed = (from..self.high_watermark)
-            .zip(entries.into_iter().skip(usize::try_from(from).expect("small")));
+        let committed = (from..self.high_watermark).zip(
+            entries.into_iter().skip(usize::try_from(from).expect("the offset fits in a usize")),
+        );
         let committed = committed.filter(|(offset, _)| !self.is_gap(self.leader, *offset));
         committed.map(|(offset, (epoch, digest))| Self::read(offset, epoch, digest)).collect()
     }

@@ -55,7 +55,10 @@ impl Cluster {
     pub(super) fn digest_of(key: u64, number: u64, is_tombstone: bool) -> Digest {
         let is_match =
             |digest: &Digest| digest.0 % 3 == key && Self::is_tombstone(*digest) == is_tombstone;
-        (number * 100..).map(Digest).find(is_match).expect("one of twelve")
+        (number * 100..)
+            .map(Digest)
+            .find(is_match)
+            .expect("one of any 12 consecutive digests matches")
     }
 
     /// Appends, replicates and commits one batch, and returns its first offset.
@@ -71,11 +74,14 @@ impl Cluster {
     }
 
     fn gaps(&self, broker: u16) -> &BTreeSet<u64> {
-        self.compaction.gaps.get(usize::from(broker - 1)).expect("brokers are 1 to 3")
+        self.compaction.gaps.get(usize::from(broker - 1)).expect("the broker ID is between 1 and 3")
     }
 
     fn gaps_mut(&mut self, broker: u16) -> &mut BTreeSet<u64> {
-        self.compaction.gaps.get_mut(usize::from(broker - 1)).expect("brokers are 1 to 3")
+        self.compaction
+            .gaps
+            .get_mut(usize::from(broker - 1))
+            .expect("the broker ID is between 1 and 3")
     }
 
     /// Marks the records at these offsets as missing from a broker's disk.

@@ -206,7 +206,7 @@ impl Harness {
             api_timeout: Duration::from_secs(60),
         };
         self.machine = Some(Box::new(Admin::new(Arc::new(setup))));
-        self.step(Input::Started).expect("there is a machine")
+        self.step(Input::Started).expect("the client was just created")
     }
 
     fn send(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<String> {
@@ -254,7 +254,7 @@ impl Harness {
             .and_then(|machine| machine.next_deadline())
             .filter(|due| *due <= until)
         {
-            assert!(due >= self.now, "a deadline in the past is never met");
+            assert!(due >= self.now, "the next deadline is not in the past");
             self.now = due;
             output += &self.step(Input::Deadline)?;
         }

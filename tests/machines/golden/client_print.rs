@@ -16,8 +16,8 @@ pub(super) fn format_request(request: &Request) -> String {
     match request {
         Request::Produce(request) => {
             let part = |item: &tribunal::protocol::ProducePartition| {
-                let batch =
-                    RecordBatch::decode(item.batch.clone()).expect("producers build whole batches");
+                let batch = RecordBatch::decode(item.batch.clone())
+                    .expect("the producer builds valid batches");
                 let sequence = batch.header.producer().map_or_else(String::new, |producer| {
                     format!(
                         "[producer {} e{} from sequence {}]",

@@ -307,7 +307,11 @@ impl ScriptRunner {
     /// group.
     fn print_changes(&mut self) {
         self.print_facts();
-        assert_eq!(self.harness.replay_log(), self.harness.group, "replay makes the same group");
+        assert_eq!(
+            self.harness.replay_log(),
+            self.harness.group,
+            "replaying the log rebuilds the same group"
+        );
         let now = (self.harness.group.epoch(), self.harness.group.state());
         if now != self.last_printed {
             self.last_printed = now;

@@ -181,12 +181,12 @@ pub fn format_image(image: &MetadataImage) -> String {
             (false, false) => "unfenced",
         };
         writeln!(out, "{id}{} epoch {} {status}", broker.incarnation, broker.epoch)
-            .expect("a String takes all");
+            .expect("writing to a String cannot fail");
     }
     for (partition, facts) in image.partitions() {
         let name = image.topic(partition.topic).map_or("?", |topic| &topic.name);
         writeln!(out, "{name}-{}: {}", partition.partition, format_state(facts))
-            .expect("a String takes all");
+            .expect("writing to a String cannot fail");
     }
     out
 }

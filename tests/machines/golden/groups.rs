@@ -353,6 +353,6 @@ pub fn parse_partition(token: &str) -> NamedPartition {
     let (topic, index) = token.rsplit_once('-').unwrap_or(("orders", token));
     NamedPartition {
         topic: topic.to_owned(),
-        partition: PartitionIndex(index.parse().expect("a partition's number")),
+        partition: PartitionIndex(index.parse().expect("the partition index is a number")),
     }
 }

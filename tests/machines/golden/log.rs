@@ -702,7 +702,7 @@ impl Runner {
             Command::Dump => dump(&self.harness.disk, out)?,
             Command::Files => files(&self.harness.disk, out)?,
             Command::Segments => *out += &segments(&self.harness.disk),
-            _ => unreachable!("each command has its place in one of these functions"),
+            _ => unreachable!("every command is handled by one of these functions"),
         }
         Ok(())
     }

@@ -37,15 +37,16 @@ impl Runner {
                 continue; // skip this event, because every startup reports the voter set
             }
             if let Some(text) = event_line(&event.fact) {
-                writeln!(out, "{}: {text}", event.process).expect("a String takes all");
+                writeln!(out, "{}: {text}", event.process)
+                    .expect("writing to a String cannot fail");
             }
         }
         for response in std::mem::take(&mut self.quorum.responses) {
             writeln!(out, "  {} answers: {}", response.from, format_response(&response.response))
-                .expect("a String takes all");
+                .expect("writing to a String cannot fail");
         }
         for (node, reason) in self.quorum.halts.iter_mut().flat_map(std::mem::take) {
-            writeln!(out, "{node}: HALTED: {reason}").expect("a String takes all");
+            writeln!(out, "{node}: HALTED: {reason}").expect("writing to a String cannot fail");
         }
         out
     }
@@ -146,7 +147,7 @@ impl Runner {
         let mut out = String::new();
         for (node, server) in self.quorum.nodes() {
             let Some(RaftServer { raft, applied, .. }) = server else {
-                writeln!(out, "{node}: down").expect("a String takes all");
+                writeln!(out, "{node}: down").expect("writing to a String cannot fail");
                 continue;
             };
             let leader = raft.leader().map_or(String::new(), |leader| format!(" of {leader}"));
@@ -162,7 +163,7 @@ impl Runner {
                 raft.committed(),
                 applied.join(" ")
             )
-            .expect("a String takes all");
+            .expect("writing to a String cannot fail");
         }
         out
     }

@@ -17,13 +17,13 @@ pub type Outcome<T> = Result<T, Box<dyn Error>>;
 /// all failures.
 pub fn run_all<R: goldenscript::Runner>(directory: &str, runner: impl Fn() -> R) {
     let files = std::fs::read_dir(format!("machines/golden/{directory}"))
-        .expect("the folder of scripts is there");
+        .expect("the script directory exists");
     let name = |file: std::io::Result<std::fs::DirEntry>| {
-        file.expect("readable").file_name().to_string_lossy().into_owned()
+        file.expect("the directory entry is readable").file_name().to_string_lossy().into_owned()
     };
     let mut scripts: Vec<String> = files.map(name).collect();
     scripts.sort();
-    assert!(!scripts.is_empty(), "the scripts of {directory} are found");
+    assert!(!scripts.is_empty(), "no scripts found in {directory}");
     // A script panics if its output differs, so catch the panic and run the remaining scripts.
     let run = |name: &String| {
         let run =
@@ -75,12 +75,13 @@ pub fn parse_error_code(name: &str) -> Outcome<ErrorCode> {
 /// script's directory or in the shared section.
 #[test]
 fn readme_documents_every_command() {
-    let page = std::fs::read_to_string("machines/golden/README.md").expect("the page is there");
+    let page =
+        std::fs::read_to_string("machines/golden/README.md").expect("the golden README exists");
     let sections: Vec<(&str, &str)> =
         page.split("\n## ").skip(1).filter_map(|section| section.split_once('\n')).collect();
     let mut missing = std::collections::BTreeSet::new();
     for directory in std::fs::read_dir("machines/golden")
-        .expect("the scripts are there")
+        .expect("the script directory exists")
         .flatten()
         .filter(|entry| entry.path().is_dir())
     {
@@ -93,8 +94,10 @@ fn readme_documents_every_command() {
             .filter(|(heading, _)| applies(heading))
             .map(|(_, text)| *text)
             .collect();
-        for script in std::fs::read_dir(directory.path()).expect("a folder of scripts").flatten() {
-            let script = std::fs::read_to_string(script.path()).expect("a script");
+        for script in
+            std::fs::read_dir(directory.path()).expect("the script directory is readable").flatten()
+        {
+            let script = std::fs::read_to_string(script.path()).expect("the script is readable");
             let blocks =
                 script.split("\n---\n").map(|block| block.rsplit("\n\n").next().unwrap_or(block));
             // The last part of a script is expected output and is not followed by a command.
@@ -119,5 +122,5 @@ fn readme_documents_every_command() {
             }
         }
     }
-    assert!(missing.is_empty(), "not on the page: {missing:?}");
+    assert!(missing.is_empty(), "commands missing from the README: {missing:?}");
 }

@@ -80,15 +80,15 @@ fn assert_valid(spec: &AssignmentSpec, assignment: &[Vec<TopicPartition>]) {
         for partition in assigned {
             assert!(
                 member.topics.contains(&partition.topic),
-                "{partition} goes to one who wants it"
+                "{partition} is assigned to a subscriber"
             );
-            assert!(all_assigned.insert(*partition), "{partition} goes to one only");
+            assert!(all_assigned.insert(*partition), "{partition} is assigned to only one member");
         }
     }
     assert_eq!(
         all_assigned.len(),
         subscribed_partitions(spec).len(),
-        "every wanted partition is read"
+        "every subscribed partition is assigned"
     );
 }
 
@@ -161,7 +161,7 @@ proptest! {
             assert_eq!(
                 assignor.assign(&spec),
                 all_assigned,
-                "a plan that is made anew for the same group is the same"
+                "reassigning an unchanged group changes nothing"
             );
         }
     }
@@ -199,6 +199,6 @@ fn assigns_large_heterogeneous_group_within_bound() {
     assert_valid(&spec, &assignment);
     assert!(
         assignment.iter().all(|assigned| assigned.len() == 10),
-        "2,000 partitions among 200 members"
+        "each of the 200 members gets 10 partitions"
     );
 }

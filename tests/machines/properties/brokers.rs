@@ -25,12 +25,12 @@ impl PendingRequest {
                     unreachable!("clients send no responses")
                 };
                 let ProcessId::Broker(to) = sent.to else {
-                    unreachable!("clients talk to brokers")
+                    unreachable!("clients send only to brokers")
                 };
                 Ok(Self { to, correlation, request })
             }
             Effect::Close { server, .. } => Err(server),
-            other => unreachable!("a producer or a consumer has no such effect: {other:?}"),
+            other => unreachable!("unexpected client effect: {other:?}"),
         }
     }
 

@@ -40,12 +40,14 @@ proptest! {
         prop_assert_eq!(
             harness.with_context(|cx| read(FILE, cx)),
             Ok(Vec::new()),
-            "none was written yet"
+            "no checkpoint has been written yet"
         );
-        harness.with_context(|cx| write(FILE, &old, Switch::On, cx)).expect("the disk is sound");
+        harness.with_context(|cx| write(FILE, &old, Switch::On, cx))
+            .expect("the test disk has no faults");
         harness.run_until_killed(killed_after, |cx| write(FILE, &new, Switch::On, cx));
         harness.disk.lose_power_keeping(|unsynced| unsynced.min(keep));
-        let found = harness.with_context(|cx| read(FILE, cx)).expect("it is whole");
+        let found = harness.with_context(|cx| read(FILE, cx))
+            .expect("the checkpoint file is intact");
         // the five operations are delete, append, sync, rename and directory sync
         let is_done = killed_after >= 5;
         prop_assert_eq!(&found, if is_done { &new } else { &old });

@@ -87,7 +87,7 @@ impl Trial {
         let mut harness = Harness::new();
         let log = harness
             .with_context(|cx| PartitionLog::create(PARTITION, config.clone(), cx))
-            .expect("the disk is sound");
+            .expect("the test disk has no faults");
         Self { harness, log, config, written: 0, rows: Vec::new(), sequence: 0 }
     }
 
@@ -101,7 +101,7 @@ impl Trial {
             builder.append(wall, Some(&key), (!is_tombstone).then_some(&value), &[]);
             self.rows.push((key, (!is_tombstone).then_some(value)));
         }
-        let plain = RecordBatch::decode(builder.build()).expect("it was just made");
+        let plain = RecordBatch::decode(builder.build()).expect("a newly built batch decodes");
         let compression = if is_compressed { Compression::Gzip } else { Compression::None };
         let header = BatchHeader {
             producer_id: is_idempotent.then_some(ProducerId(3)),
@@ -117,8 +117,8 @@ impl Trial {
         let log = &mut self.log;
         self.harness
             .with_context(|cx| log.append_as_leader(&batch, LeaderEpoch(0), cx))
-            .expect("a good batch");
-        self.harness.with_context(|cx| log.flush(cx)).expect("the disk is sound");
+            .expect("the log accepts the batch");
+        self.harness.with_context(|cx| log.flush(cx)).expect("the test disk has no faults");
     }
 
     fn restart(&mut self) {
@@ -129,7 +129,7 @@ impl Trial {
         self.log = self
             .harness
             .with_context(|cx| PartitionLog::load(PARTITION, config, checkpoints, cx))
-            .expect("it can be read");
+            .expect("the log loads");
     }
 
     fn apply(&mut self, op: &Op) {
@@ -157,7 +157,7 @@ impl Trial {
                 let log = &mut self.log;
                 self.harness
                     .with_context(|cx| log.advance_start(to, cx))
-                    .expect("the disk is sound");
+                    .expect("the test disk has no faults");
             }
         }
     }
@@ -168,30 +168,43 @@ impl Trial {
         let read = self
             .harness
             .with_context(|cx| log.read(log.start_offset(), Offset(u64::MAX), u32::MAX, cx))
-            .expect("it is all there");
-        let records =
-            read.into_iter().flat_map(|bytes| RecordBatch::decode(bytes).expect("sound").records);
+            .expect("the log is readable");
+        let records = read
+            .into_iter()
+            .flat_map(|bytes| RecordBatch::decode(bytes).expect("the batch decodes").records);
         records
-            .map(|record| (record.offset.0, (record.key.expect("all have one"), record.value)))
+            .map(|record| {
+                (record.offset.0, (record.key.expect("every record has a key"), record.value))
+            })
             .collect()
     }
 
     fn check(&mut self) -> Result<(), TestCaseError> {
-        prop_assert_eq!(self.log.end_offset().0, self.rows.len() as u64, "no offset ever changes");
+        prop_assert_eq!(
+            self.log.end_offset().0,
+            self.rows.len() as u64,
+            "cleaning does not change the log end offset"
+        );
         let start = self.log.start_offset().0;
         let found = self.read();
         for (offset, record) in &found {
             let written = usize::try_from(*offset).ok().and_then(|offset| self.rows.get(offset));
             prop_assert!(
                 *offset < start || written == Some(record),
-                "offset {} is what was written there",
+                "offset {} holds the record that was written there",
                 offset
             );
         }
         for from in start..=self.log.end_offset().0 {
-            let all = self.rows.iter().skip(usize::try_from(from).expect("small"));
+            let all =
+                self.rows.iter().skip(usize::try_from(from).expect("the offset fits in a usize"));
             let left = found.range(from..).map(|(_, record)| record);
-            prop_assert_eq!(materialize(left), materialize(all), "a reader from {} on", from);
+            prop_assert_eq!(
+                materialize(left),
+                materialize(all),
+                "the state read from offset {} is unchanged",
+                from
+            );
         }
         Ok(())
     }

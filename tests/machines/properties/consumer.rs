@@ -79,7 +79,9 @@ struct Log {
 
 impl Log {
     fn leader(&self, partition: u32) -> BrokerId {
-        BrokerId(u16::try_from((partition + self.epoch) % 3 + 1).expect("three brokers"))
+        BrokerId(
+            u16::try_from((partition + self.epoch) % 3 + 1).expect("the broker ID fits in a u16"),
+        )
     }
 
     fn append(&mut self, records: u32) {
@@ -137,7 +139,7 @@ impl World {
             application: ApplicationSetup::default(),
             variants: Variants::default(),
         };
-        let count = usize::try_from(PARTITIONS).expect("a few");
+        let count = usize::try_from(PARTITIONS).expect("the partition count fits in a usize");
         let mut world = Self {
             consumer: Consumer::new(Arc::new(setup)),
             choices: Choices::new(seed, Randomness::Seeded, &[]),
@@ -171,14 +173,14 @@ impl World {
 
     fn log(&mut self, partition: u32) -> &mut Log {
         self.logs
-            .get_mut(usize::try_from(partition).expect("a few"))
-            .expect("a partition of the topic")
+            .get_mut(usize::try_from(partition).expect("the partition index fits in a usize"))
+            .expect("the partition exists")
     }
 
     fn wait(&mut self, span: Duration) {
         let until = self.now.plus(span);
         while let Some(due) = self.consumer.next_deadline().filter(|due| *due <= until) {
-            assert!(due >= self.now, "no deadline stays in the past");
+            assert!(due >= self.now, "the next deadline is not in the past");
             self.now = due;
             self.step(Input::Deadline);
         }
@@ -228,7 +230,7 @@ impl World {
                 }
                 OffsetForLeaderEpochResponse { partitions }.into()
             }
-            other => unreachable!("a consumer does not ask {other:?}"),
+            other => unreachable!("unexpected consumer request: {other:?}"),
         };
         self.step(pending.respond(response));
     }
@@ -269,8 +271,9 @@ impl World {
             client_harness::step_client(&mut self.consumer, input, self.now, &mut self.choices);
         for (event, _) in out.events {
             if let Fact::Client(ClientFact::PollReturned { poll }) = event.fact {
-                let index = usize::try_from(poll.partition.partition.0).expect("a few");
-                let consumed = self.consumed.get_mut(index).expect("a partition of the topic");
+                let index = usize::try_from(poll.partition.partition.0)
+                    .expect("the partition index fits in a usize");
+                let consumed = self.consumed.get_mut(index).expect("the partition exists");
                 consumed.extend(poll.records.iter().map(|record| record.offset.0));
                 assert_eq!(
                     Some(poll.position.0),

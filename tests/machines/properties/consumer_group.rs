@@ -190,10 +190,7 @@ impl World {
         }
         match response {
             Ok(response) => {
-                assert!(
-                    response.epoch >= client.epoch,
-                    "an answer never has an epoch below the member's own"
-                );
+                assert!(response.epoch >= client.epoch, "a response never lowers the member epoch");
                 client.epoch = response.epoch;
                 client.sends_full_request = false;
                 if let Some(new_assignment) = response.assignment {
@@ -210,7 +207,7 @@ impl World {
                 client.assigned.clear();
             }
             Err(ErrorCode::FencedInstanceId) => self.restart(index),
-            Err(code) => panic!("a correct member is refused: {}", code.name()),
+            Err(code) => panic!("a valid heartbeat was rejected: {}", code.name()),
         }
     }
 
@@ -283,7 +280,7 @@ impl World {
                     let request = ConsumerGroupHeartbeatRequest { epoch, ..self.request(client) };
                     assert!(
                         self.harness.heartbeat(&request).is_err() || self.is_behind(client),
-                        "{epoch} was never given to it"
+                        "the member was never given epoch {epoch}"
                     );
                 }
             }
@@ -332,17 +329,17 @@ impl World {
         for (index, client) in self.clients.iter().enumerate() {
             let target: BTreeSet<_> =
                 group.target(&Self::id(index, client)).iter().copied().collect();
-            assert_eq!(client.owned, target, "everybody reads what is planned");
+            assert_eq!(client.owned, target, "every member owns its target assignment");
             read.extend(target);
         }
         let topics = self.harness.topics.all().filter(|(name, ..)| group.is_subscribed_to(name));
         let subscribed: usize = topics.map(|(_, _, partitions)| partitions as usize).sum();
-        assert_eq!(read.len(), subscribed, "every subscribed partition is read");
+        assert_eq!(read.len(), subscribed, "every subscribed partition is assigned");
         let before = self.harness.log.len();
         for index in 0..CLIENTS {
             self.heartbeat(index, true, false);
         }
-        assert_eq!(self.harness.log.len(), before, "a group at rest writes nothing");
+        assert_eq!(self.harness.log.len(), before, "a stable group writes no records");
     }
 }
 
@@ -384,18 +381,18 @@ fn group_of_200_members_converges() {
                 assignor: None,
                 owned: Some(owned.clone()),
             });
-            let response = response.expect("members that behave are not refused");
+            let response = response.expect("valid heartbeats are accepted");
             *epoch = response.epoch;
             *new_assignment = response.assignment.unwrap_or_default();
         }
         harness.advance(Duration::from_secs(5));
         if harness.group.state() == GroupState::Stable {
-            assert!(round <= 4, "a storm is over after {round} rounds of heartbeats");
+            assert!(round <= 4, "the group took {round} heartbeat rounds to stabilize");
             assert!(
                 harness.group.members().values().all(|member| member.current.assigned.len() == 2)
             );
             return;
         }
     }
-    panic!("the group never comes to rest");
+    panic!("the group never became stable");
 }

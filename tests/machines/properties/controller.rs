@@ -307,7 +307,7 @@ impl Trial {
                 }
                 .into()
             }
-            other => unreachable!("{other:?} is no operation"),
+            other => unreachable!("{other:?} is not an operation"),
         };
         self.send_request(ProcessId::Client(1), request);
     }
@@ -319,7 +319,8 @@ impl Trial {
         let image = self.server.machine.image();
         let all: Vec<TopicPartition> = image.partitions().map(|(partition, _)| partition).collect();
         let partition = *(!all.is_empty()).then(|| index.get(&all))?;
-        let topic = image.topic(partition.topic).expect("a partition has a topic").name.clone();
+        let topic =
+            image.topic(partition.topic).expect("the partition's topic exists").name.clone();
         Some((partition, NamedPartition { topic, partition: partition.partition }))
     }
 
@@ -379,7 +380,7 @@ impl Trial {
         assert_eq!(
             self.emitted.len(),
             image.partitions().count(),
-            "no fact was emitted that did not happen"
+            "the emitted events match the image's partitions"
         );
         assert!(self.topics_emitted >= image.topics().count());
     }
@@ -431,8 +432,8 @@ fn assert_fenced_brokers_are_out(image: &MetadataImage) {
 /// empty image creates every partition.
 fn assert_snapshot_round_trips(image: &MetadataImage) {
     let records: Vec<_> = image.to_records().iter().map(MetadataRecord::encode).collect();
-    let restored =
-        MetadataImage::from_snapshot(image.end(), &records).expect("what was just written");
+    let restored = MetadataImage::from_snapshot(image.end(), &records)
+        .expect("the snapshot just written loads");
     assert_eq!(&restored, image);
     assert_eq!(restored.changes_since(image), []);
     let created = image.changes_since(&MetadataImage::default());

@@ -26,7 +26,7 @@ const SEGMENT_ROLL_EVENTS: [&str; 4] =
 fn scenario(records: u64) -> Scenario {
     let until = format!("\"{}us\"", 1_000_000 + records * 1_000_000 / BULK_RATE);
     let text = SCENARIO.replace("\"1020000us\"", &until);
-    Scenario::read(&text, "cost").expect("it is well formed")
+    Scenario::read(&text, "cost").expect("the scenario is valid")
 }
 
 /// Returns the event counts for the ten measured seconds, and the total number of records at the
@@ -73,10 +73,16 @@ fn cost_per_record_is_independent_of_log_size() {
         );
         assert!(few.abs_diff(many) <= 12, "{kind}: {few} and {many}");
     }
-    assert!(small_log_counts["ProduceCommitted"] >= 499, "it is at work: {small_log_counts:?}");
-    assert!(small_log_counts["PollReturned"] >= 499, "and is read: {small_log_counts:?}");
+    assert!(
+        small_log_counts["ProduceCommitted"] >= 499,
+        "too few produce requests committed: {small_log_counts:?}"
+    );
+    assert!(
+        small_log_counts["PollReturned"] >= 499,
+        "too few polls returned: {small_log_counts:?}"
+    );
     assert_eq!(
         small_log_counts, large_log_counts,
-        "what happens in ten seconds after {few} records, and after {many}"
+        "ten seconds of events differ after {few} and {many} records"
     );
 }

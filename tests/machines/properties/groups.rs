@@ -97,7 +97,7 @@ impl World {
             ("group.initial.rebalance.delay.ms", "0"),
         ];
         for (key, value) in keys {
-            cluster.settings.config.set(key, value).expect("a key of a broker's");
+            cluster.settings.config.set(key, value).expect("the broker setting is valid");
         }
         cluster.start_all(1);
         cluster.run(Duration::from_millis(500));
@@ -142,7 +142,7 @@ impl World {
             }
             self.cluster.run(Duration::from_millis(20));
         }
-        panic!("no coordinator");
+        panic!("the coordinator never became available");
     }
 
     /// Sends a request and waits for the response.
@@ -206,7 +206,7 @@ impl World {
                     view.map_or((MemberId::default(), -1), |view| (view.id, view.epoch));
                 let stored = OffsetToCommit {
                     partition: orders(partition),
-                    offset: Offset(u64::try_from(offset).expect("small")),
+                    offset: Offset(u64::try_from(offset).expect("the offset fits in a u64")),
                     leader_epoch: None,
                     metadata: format!("at {offset}"),
                 };
@@ -317,7 +317,7 @@ impl World {
             offsets.push(fetched.partitions.clone());
             let (classic, consumer) =
                 (classic.groups[0].1.clone().ok(), consumer.groups[0].1.clone().ok());
-            assert!(classic.is_none() || consumer.is_none(), "a group speaks one protocol");
+            assert!(classic.is_none() || consumer.is_none(), "a group uses only one protocol");
             groups.push(classic.or(consumer));
         }
         GroupsSnapshot { offsets, groups }
@@ -397,8 +397,11 @@ proptest! {
         for (before, after) in before.groups.into_iter().zip(after.groups) {
             match before {
                 Some(group) if !is_persisted(&group) => {
-                    let found = after.expect("it was written when it was founded");
-                    assert!(found.epoch <= group.epoch, "{found:?} was never, it was {group:?}");
+                    let found = after.expect("the group was persisted when it was created");
+                    assert!(
+                        found.epoch <= group.epoch,
+                        "the recovered group {found:?} is ahead of {group:?}"
+                    );
                     assert!(is_persisted(&found), "{found:?}");
                 }
                 settled => assert_eq!(settled, after),

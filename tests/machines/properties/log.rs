@@ -91,10 +91,12 @@ impl Model {
             self.start,
             self.end()
         );
-        self.rows.truncate(usize::try_from(end.0 - self.start).expect("small"));
+        self.rows.truncate(
+            usize::try_from(end.0 - self.start).expect("the record count fits in a usize"),
+        );
         assert!(
             self.rows.last().is_none_or(|row| row.ends_batch),
-            "a batch is cut whole or not at all"
+            "truncation never splits a batch"
         );
     }
 }
@@ -117,7 +119,7 @@ impl Trial {
         let mut harness: Harness = Harness::new();
         let log = harness
             .with_context(|cx| PartitionLog::create(PARTITION, config.clone(), cx))
-            .expect("the disk is sound");
+            .expect("the test disk has no faults");
         Self { harness, log, model: Model::default(), epoch: LeaderEpoch(0), config }
     }
 
@@ -125,19 +127,21 @@ impl Trial {
         let first = Timestamp(self.harness.wall_clock.0 + skew);
         let mut builder = BatchBuilder::new(first);
         for (index, value) in values.iter().enumerate() {
-            let time = Timestamp(first.0 + i64::try_from(index).expect("small") * 3 - 5);
+            let time = Timestamp(
+                first.0 + i64::try_from(index).expect("the index fits in an i64") * 3 - 5,
+            );
             builder.append(time, None, Some(&vec![*value; usize::from(*value)]), &[]);
         }
         builder.build()
     }
 
     fn expect(model: &mut Model, bytes: &Bytes, epoch: LeaderEpoch) {
-        let records = RecordBatch::decode(bytes.clone()).expect("well formed").records;
+        let records = RecordBatch::decode(bytes.clone()).expect("the batch decodes").records;
         let count = records.len();
         model.rows.extend(records.into_iter().enumerate().map(|(index, record)| Row {
             epoch,
             timestamp: record.timestamp,
-            value: record.value.expect("every record has one").to_vec(),
+            value: record.value.expect("every record has a value").to_vec(),
             ends_batch: index + 1 == count,
         }));
     }
@@ -197,7 +201,7 @@ impl Trial {
                 self.with_log(killed, |log, cx| log.flush(cx).map_err(|fault| fault.to_string()))
             }
             Op::Crash | Op::CleanRestart | Op::PowerFailure(_) | Op::Killed(..) => {
-                unreachable!("not operations on a log")
+                unreachable!("crashes and restarts are handled by `step`")
             }
         }
         after
@@ -213,7 +217,7 @@ impl Trial {
             None => self
                 .harness
                 .with_context(|cx| operation(log, cx))
-                .expect("the disk is sound and the input is good"),
+                .expect("the operation succeeds on a fault-free disk"),
             Some(effects) => self.harness.run_until_killed(effects, |cx| operation(log, cx)),
         }
     }
@@ -223,7 +227,7 @@ impl Trial {
         let recovered = self
             .harness
             .with_context(|cx| PartitionLog::recover(PARTITION, config, watermark, was_clean, cx));
-        self.log = recovered.expect("the disk is sound");
+        self.log = recovered.expect("the test disk has no faults");
         let facts = self.harness.facts();
         let last_recovery = facts.iter().rev().find_map(|fact| {
             if let Fact::Log(LogFact::LogRecovered { recovery }) = fact {
@@ -253,11 +257,9 @@ impl Trial {
                 let flushed = self.log.flushed_offset();
                 let mut random_values = random_values.iter().cycle();
                 self.harness.disk.lose_power_keeping(|unsynced| {
-                    random_values
-                        .next()
-                        .expect("there is some")
-                        .index(usize::try_from(unsynced).expect("small") + 1)
-                        as u64
+                    random_values.next().expect("the list of random values is not empty").index(
+                        usize::try_from(unsynced).expect("the unsynced size fits in a usize") + 1,
+                    ) as u64
                 });
                 self.recover(false);
                 self.assert_flushed_survives(flushed);
@@ -275,7 +277,7 @@ impl Trial {
                     assert_eq!(
                         self.log.end_offset(),
                         Offset(0),
-                        "the process died between the old log and the new one"
+                        "a crash while replacing the log leaves it empty"
                     );
                     self.model = Model::default();
                 }
@@ -297,7 +299,7 @@ impl Trial {
         if self.log.start_offset().0 == self.model.start {
             assert!(
                 self.log.end_offset() >= flushed,
-                "{} was flushed, {} is left",
+                "the log was flushed to {} but ends at {}",
                 flushed,
                 self.log.end_offset()
             );
@@ -305,7 +307,7 @@ impl Trial {
             assert_eq!(
                 (flushed.0, self.log.end_offset().0),
                 (self.model.start, 0),
-                "only a log never synced is lost whole"
+                "only a log that was never synced is lost entirely"
             );
             self.model = Model::default();
         }
@@ -319,27 +321,33 @@ impl Trial {
         let batches = self
             .harness
             .with_context(|cx| log.read(log.start_offset(), log.end_offset(), u32::MAX, cx))
-            .expect("in range");
-        let decoded: Vec<RecordBatch> =
-            batches.into_iter().map(|bytes| RecordBatch::decode(bytes).expect("sound")).collect();
+            .expect("the offsets are in range");
+        let decoded: Vec<RecordBatch> = batches
+            .into_iter()
+            .map(|bytes| RecordBatch::decode(bytes).expect("the batch decodes"))
+            .collect();
         let mut read = Vec::new();
         for batch in &decoded {
             read.extend(batch.records.iter().map(|record| Row {
-                epoch: batch.header.leader_epoch.expect("stamped"),
+                epoch: batch.header.leader_epoch.expect("the batch has a leader epoch"),
                 timestamp: record.timestamp,
-                value: record.value.clone().expect("every record has one").to_vec(),
+                value: record.value.clone().expect("every record has a value").to_vec(),
                 ends_batch: record.offset == batch.header.last_offset(),
             }));
         }
         assert_eq!(read, model.rows);
         for (index, row) in model.rows.iter().enumerate() {
             let offset = Offset(model.start + index as u64);
-            assert_eq!(log.epochs().epoch_at(offset), Some(row.epoch), "the epoch of {offset}");
+            assert_eq!(
+                log.epochs().epoch_at(offset),
+                Some(row.epoch),
+                "wrong leader epoch at offset {offset}"
+            );
             let first = self
                 .harness
                 .with_context(|cx| log.read(offset, log.end_offset(), 1, cx))
-                .expect("in range");
-            let header = RecordBatch::decode(first[0].clone()).expect("sound").header;
+                .expect("the offsets are in range");
+            let header = RecordBatch::decode(first[0].clone()).expect("the batch decodes").header;
             assert!(
                 first.len() == 1 && header.base_offset <= offset && offset <= header.last_offset(),
                 "{offset}: {header:?}"
@@ -347,12 +355,12 @@ impl Trial {
             let since = self
                 .harness
                 .with_context(|cx| log.offset_for_timestamp(row.timestamp, cx))
-                .expect("sound");
+                .expect("the test disk has no faults");
             let expected_index = model
                 .rows
                 .iter()
                 .position(|other| other.timestamp >= row.timestamp)
-                .expect("at least this one");
+                .expect("the row itself matches its timestamp");
             assert_eq!(
                 since.map(|(offset, ..)| offset.0),
                 Some(model.start + expected_index as u64),
@@ -439,7 +447,7 @@ proptest! {
         prop_assert_eq!(start, Offset(0));
         let batches = trial.harness.with_context(
             |cx| log.read(start, end, u32::MAX, cx)
-        ).expect("in range");
+        ).expect("the offsets are in range");
         prop_assert!(batches.into_iter().all(|bytes| RecordBatch::decode(bytes).is_ok()));
     }
 }

@@ -122,10 +122,14 @@ impl Cluster {
         let follower = &mut self.observers[observer_index];
         follower.server.with_context(operation);
         let new = follower.server.with_context(Observer::drain_committed);
-        assert_eq!(new.snapshot, None, "this leader never writes one");
+        assert_eq!(new.snapshot, None, "the test leader never writes a snapshot");
         follower.applied.extend(new.records);
         let shared = self.history.len().min(follower.applied.len());
-        assert_eq!(self.history[..shared], follower.applied[..shared], "there is one history");
+        assert_eq!(
+            self.history[..shared],
+            follower.applied[..shared],
+            "all observers apply the same records"
+        );
         if follower.applied.len() > shared {
             self.history.clone_from(&follower.applied);
         }
@@ -145,11 +149,11 @@ impl Cluster {
                 | Effect::RefuseLogin { .. }
                 | Effect::Mute { .. }
                 | Effect::Watch(_) => {
-                    panic!("the quorum answers every request")
+                    panic!("the quorum responds to every request")
                 }
                 Effect::Halt { why: reason } => panic!("{reason}"),
-                Effect::Exit => panic!("no test asks for it"),
-                Effect::HandOver(_) => unreachable!("a server is no service"),
+                Effect::Exit => panic!("no test requests a shutdown"),
+                Effect::HandOver(_) => unreachable!("only services emit `HandOver`"),
             }
         }
     }
@@ -161,8 +165,9 @@ impl Cluster {
         correlation: CorrelationId,
         request: Request,
     ) {
-        let client =
-            ProcessId::Broker(BrokerId(u16::try_from(observer_index + 1).expect("two of them")));
+        let client = ProcessId::Broker(BrokerId(
+            u16::try_from(observer_index + 1).expect("the observer's broker ID fits in a u16"),
+        ));
         let connection = self.observers[observer_index].connection;
         let reply_to = ReplyTo { client, connection, purpose, correlation, origin: Step::NONE };
         self.step_leader(Input::Message(Message::Request { from: client, reply_to, request }));
@@ -249,7 +254,9 @@ impl Cluster {
             follower.server.disk.lose_power_keeping(|unsynced| unsynced / 2);
         }
         follower.applied.clear();
-        follower.server.machine = observer(u16::try_from(observer_index + 1).expect("two of them"));
+        follower.server.machine = observer(
+            u16::try_from(observer_index + 1).expect("the observer's broker ID fits in a u16"),
+        );
         self.step_observer(observer_index, Observer::start);
     }
 }
@@ -265,7 +272,7 @@ fn observer(id: u16) -> Observer {
 fn build_image(records: &[(Offset, Bytes)]) -> MetadataImage {
     let mut image = MetadataImage::default();
     for (offset, bytes) in records {
-        image.apply(*offset, &MetadataRecord::decode(bytes).expect("what was written can be read"));
+        image.apply(*offset, &MetadataRecord::decode(bytes).expect("the metadata record decodes"));
     }
     image
 }
@@ -388,14 +395,14 @@ fn timed_out_fetch_is_retried_with_backoff() {
     let mut waits = Vec::new();
     for _ in 0..6 {
         server.take_output();
-        server.now = server.machine.next_deadline().expect("it waits for the answer");
+        server.now = server.machine.next_deadline().expect("the fetch has a timeout");
         server.with_context(Observer::handle_deadline);
         let (_, effects) = server.take_output();
         assert!(matches!(
             effects.as_slice(),
             [Effect::Close { server: LEADER, purpose: Purpose::MetadataFetcher }]
         ));
-        let retry = server.machine.next_deadline().expect("it tries again");
+        let retry = server.machine.next_deadline().expect("the observer schedules a retry");
         waits.push(retry.since(server.now));
         server.now = retry;
         server.with_context(Observer::handle_deadline);
@@ -506,8 +513,10 @@ fn lagging_observer_fetches_snapshot_in_chunks() {
     server.machine = machine();
     server.with_context(Observer::start);
     assert_eq!(server.with_context(Observer::drain_committed), CommittedMetadata::default());
-    let (_, request) = next_request(&mut server).expect("it fetches");
-    let Request::Fetch(request) = request else { panic!("it has the snapshot") };
+    let (_, request) = next_request(&mut server).expect("the observer sends a request");
+    let Request::Fetch(request) = request else {
+        panic!("an observer with a snapshot sends Fetch")
+    };
     assert_eq!(request.partitions.first().map(|item| item.fetch_offset), Some(Offset(3)));
     assert_eq!(respond(&mut server, 0, fetched_partition(Vec::new(), 3)), Some(Offset(3)));
     assert_eq!(server.with_context(Observer::drain_committed), drained);

@@ -175,7 +175,7 @@ impl World {
     fn wait(&mut self, span: Duration) {
         let until = self.now.plus(span);
         while let Some(due) = self.producer.next_deadline().filter(|due| *due <= until) {
-            assert!(due >= self.now, "no deadline stays in the past");
+            assert!(due >= self.now, "the next deadline is not in the past");
             self.now = due;
             self.step(Input::Deadline);
         }
@@ -185,8 +185,8 @@ impl World {
     fn append(&mut self, request: &Request) {
         if let Request::Produce(request) = request {
             for item in &request.partitions {
-                let batch =
-                    RecordBatch::decode(item.batch.clone()).expect("producers build whole batches");
+                let batch = RecordBatch::decode(item.batch.clone())
+                    .expect("the producer builds valid batches");
                 let log = self.logs.entry(item.partition.partition).or_default();
                 for record in batch.records {
                     let value = record.value.expect("every record here has a value");
@@ -194,7 +194,7 @@ impl World {
                         value
                             .get(..4)
                             .and_then(|head| head.try_into().ok())
-                            .expect("a numbered value"),
+                            .expect("the value starts with a 4-byte number"),
                     ));
                 }
             }
@@ -211,7 +211,7 @@ impl World {
                 let leader = |partition| {
                     BrokerId(
                         u16::try_from((partition + self.leader_epoch) % 3 + 1)
-                            .expect("three brokers"),
+                            .expect("the broker ID fits in a u16"),
                     )
                 };
                 metadata((0..PARTITIONS).map(|partition| (leader(partition), self.leader_epoch)))
@@ -222,7 +222,7 @@ impl World {
                 }
                 produce_response(produce, behavior).into()
             }
-            other => unreachable!("a producer does not ask {other:?}"),
+            other => unreachable!("unexpected producer request: {other:?}"),
         };
         self.step(pending.respond(response));
     }
@@ -336,10 +336,10 @@ proptest! {
             prop_assert_eq!(outcomes.len(), 1, "send {} ended {:?}", send, outcomes);
             match outcomes.first() {
                 Some(SendOutcome::Acknowledged) => prop_assert!(
-                    stored.contains(&send), "send {} is nowhere", send
+                    stored.contains(&send), "acknowledged send {} is not in the log", send
                 ),
                 Some(SendOutcome::Failed | SendOutcome::Rejected) => prop_assert!(
-                    !stored.contains(&send), "send {} is stored", send
+                    !stored.contains(&send), "failed send {} is in the log", send
                 ),
                 Some(SendOutcome::Unknown) | None => {}
             }
@@ -368,7 +368,7 @@ proptest! {
             prop_assert_eq!(outcomes.len(), 1, "send {} ended {:?}", send, outcomes);
             prop_assert!(
                 outcomes.first() != Some(&SendOutcome::Unknown),
-                "no answer is requested, so none is missing"
+                "an acks=0 send never has an unknown outcome"
             );
         }
     }

@@ -84,7 +84,7 @@ impl Invariants {
         self.consistent_committed_data.verify(quorum);
         SnapshotAtLogStart::verify(quorum);
         LeaderNeverLoadsSnapshot::verify(quorum);
-        assert_eq!(quorum.halts, Some(Vec::new()), "a server ended itself");
+        assert_eq!(quorum.halts, Some(Vec::new()), "a server halted");
         for event in quorum.events.drain(..) {
             *self.counts.entry(event.fact.name()).or_insert(0) += 1;
         }
@@ -100,7 +100,11 @@ impl MonotonicEpoch {
         for (node, server) in quorum.nodes() {
             let Some(raft) = server.map(|server| &server.raft) else { continue };
             let before = self.0.insert(node, raft.epoch()).unwrap_or_default();
-            assert!(before <= raft.epoch(), "{node} went back from {before} to {}", raft.epoch());
+            assert!(
+                before <= raft.epoch(),
+                "the epoch of {node} decreased from {before} to {}",
+                raft.epoch()
+            );
         }
     }
 }
@@ -119,7 +123,7 @@ impl MonotonicHighWatermark {
             let before = self.0.insert(node, raft.committed()).unwrap_or_default();
             assert!(
                 before <= raft.committed(),
-                "{node} went back from {before} to {}",
+                "the committed offset of {node} decreased from {before} to {}",
                 raft.committed()
             );
         }
@@ -154,7 +158,7 @@ impl MajorityReachedHighWatermark {
                     let holders = voters.iter().filter(has_record).count();
                     assert!(
                         holders > voters.len() / 2,
-                        "{end} was committed on {holders} of {}",
+                        "offset {end} was committed on only {holders} of {} voters",
                         voters.len()
                     );
                 }
@@ -191,7 +195,7 @@ impl ConsistentCommittedData {
         for (node, server) in quorum.nodes().filter_map(|(node, server)| Some((node, server?))) {
             for (offset, record) in &server.applied {
                 let recorded = self.0.entry(*offset).or_insert_with(|| record.clone());
-                assert_eq!(recorded, record, "{node} applied another record at {offset}");
+                assert_eq!(recorded, record, "{node} applied a different record at {offset}");
             }
             let below = self.0.range(..server.applied_end).count();
             assert_eq!(
@@ -347,13 +351,13 @@ impl TestRun {
             self.quorum.run(Duration::from_millis(50));
             self.invariants.verify(&mut self.quorum);
         }
-        let leader = self.quorum.leader().expect("there is a leader in the end");
+        let leader = self.quorum.leader().expect("the quorum eventually elects a leader");
         self.quorum.append(leader, &["last"]);
         self.quorum.run(Duration::from_millis(300));
         self.invariants.verify(&mut self.quorum);
-        let end = self.quorum.node(leader).expect("it leads").applied_end;
+        let end = self.quorum.node(leader).expect("the leader is running").applied_end;
         for (node, server) in self.quorum.nodes() {
-            let server = server.expect("all are up");
+            let server = server.expect("every node is running");
             assert_eq!(server.applied_end, end, "{node} has not caught up");
             assert_eq!(
                 server.applied.last().map(|(_, record)| record.as_ref()),
@@ -388,7 +392,8 @@ fn generated_cases_cover_every_quorum_event() {
     let strategy = (1..6_u16, any::<u64>(), prop::collection::vec(actions(), 60));
     let mut totals: BTreeMap<&'static str, u32> = BTreeMap::new();
     for _ in 0..40 {
-        let (voters, seed, actions) = strategy.new_tree(&mut runner).expect("no filters").current();
+        let (voters, seed, actions) =
+            strategy.new_tree(&mut runner).expect("the strategy has no filter").current();
         let mut test_run = TestRun::new(voters, seed);
         for action in &actions {
             test_run.apply(action);
@@ -412,5 +417,5 @@ fn generated_cases_cover_every_quorum_event() {
         "SegmentRolled",
     ];
     let missed: Vec<_> = expected.iter().filter(|name| !totals.contains_key(**name)).collect();
-    assert!(missed.is_empty(), "never met: {missed:?} among {totals:?}");
+    assert!(missed.is_empty(), "events that never occurred: {missed:?}; counts: {totals:?}");
 }

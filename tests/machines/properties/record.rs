@@ -52,7 +52,7 @@ proptest! {
 
     #[test]
     fn batch_round_trips((records, bytes) in batch()) {
-        let batch = RecordBatch::decode(bytes.clone()).expect("it was just built");
+        let batch = RecordBatch::decode(bytes.clone()).expect("a newly built batch decodes");
         prop_assert_eq!(batch.records.len(), records.len());
         for (index, (read, (time, key, value, headers))) in batch.records.iter()
             .zip(&records)
@@ -67,7 +67,7 @@ proptest! {
             prop_assert_eq!(&read.headers, &wanted);
         }
         prop_assert_eq!(encode(&batch.header, &batch.records), bytes);
-        let newest = records.iter().map(|(time, ..)| *time).max().expect("there is one");
+        let newest = records.iter().map(|(time, ..)| *time).max().expect("the batch has a record");
         prop_assert_eq!(batch.header.max_timestamp, Timestamp(newest));
     }
 
@@ -78,9 +78,10 @@ proptest! {
         epoch in 0..1000u32,
         append_time in option::of(0..2_000_000_000_000i64),
     ) {
-        let before = RecordBatch::decode(bytes.clone()).expect("it was just built");
+        let before = RecordBatch::decode(bytes.clone()).expect("a newly built batch decodes");
         let stamped = restamp(&bytes, Offset(base), LeaderEpoch(epoch), append_time.map(Timestamp));
-        let after = RecordBatch::decode(stamped.clone()).expect("its checksum is right");
+        let after = RecordBatch::decode(stamped.clone())
+            .expect("the stamped batch has a valid checksum");
         prop_assert_eq!(after.header.leader_epoch, Some(LeaderEpoch(epoch)));
         prop_assert_eq!(after.create_times(), before.create_times());
         for (old, new) in before.records.iter().zip(&after.records) {
@@ -92,7 +93,11 @@ proptest! {
             );
         }
         if append_time.is_none() {
-            prop_assert_eq!(&stamped[16..], &bytes[16..], "magic, checksum and all it covers");
+            prop_assert_eq!(
+                &stamped[16..],
+                &bytes[16..],
+                "the magic, checksum and checksummed bytes are unchanged"
+            );
         }
     }
 
@@ -137,6 +142,9 @@ proptest! {
         let _ = BatchHeader::parse(&noise);
         let _ = RecordBatch::decode(noise.clone());
         let found: Vec<_> = batches_of(noise).collect();
-        prop_assert!(found.iter().rev().skip(1).all(Result::is_ok), "a fault ends it");
+        prop_assert!(
+            found.iter().rev().skip(1).all(Result::is_ok),
+            "iteration stops at the first error"
+        );
     }
 }

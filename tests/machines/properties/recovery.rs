@@ -98,7 +98,7 @@ impl Trial {
         let mut harness = Harness::new();
         let log = harness
             .with_context(|cx| PartitionLog::create(PARTITION, config.clone(), cx))
-            .expect("the disk is sound");
+            .expect("the test disk has no faults");
         Self { harness, log, config, epoch: LeaderEpoch(0), batches: Vec::new() }
     }
 
@@ -107,7 +107,7 @@ impl Trial {
         operation: impl FnOnce(&mut PartitionLog, &mut Context<'_>) -> Result<T, E>,
     ) -> T {
         let log = &mut self.log;
-        self.harness.with_context(|cx| operation(log, cx)).expect("the disk is sound")
+        self.harness.with_context(|cx| operation(log, cx)).expect("the test disk has no faults")
     }
 
     fn batch(&self, bytes: usize) -> bytes::Bytes {
@@ -122,7 +122,7 @@ impl Trial {
             self.with_log(|log, cx| log.read(log.start_offset(), log.end_offset(), u32::MAX, cx));
         let to_entry = |bytes: bytes::Bytes| {
             let base = RecordBatch::decode(bytes.clone())
-                .expect("what a start kept is sound")
+                .expect("every recovered batch decodes")
                 .header
                 .base_offset;
             (base, bytes.to_vec())
@@ -132,8 +132,8 @@ impl Trial {
 
     fn checkpoints(&mut self) -> LoadState {
         let mut offset = |name| {
-            let found =
-                checkpoint::read(ROOT.file(name), &mut self.harness.disk).expect("it is whole");
+            let found = checkpoint::read(ROOT.file(name), &mut self.harness.disk)
+                .expect("the checkpoint file is intact");
             found.first().map_or(Offset::ZERO, |(_, offset)| *offset)
         };
         let recovery_point = offset(FileName::RecoveryPointCheckpoint);
@@ -149,23 +149,29 @@ impl Trial {
         let (config, checkpoints) = (self.config.clone(), self.checkpoints());
         let loaded =
             self.harness.with_context(|cx| PartitionLog::load(PARTITION, config, checkpoints, cx));
-        self.log = loaded.expect("no power failure makes a log that is to be refused");
+        self.log = loaded.expect("the log loads after any power failure");
         let end = self.log.end_offset();
-        assert!(end >= flushed, "all below {flushed} was flushed, and the log ends at {end}");
+        assert!(end >= flushed, "the log was flushed to {flushed} but ends at {end}");
         let start = self.log.start_offset();
         let before: Vec<_> =
             self.batches.iter().filter(|(base, _)| *base >= start).cloned().collect();
         let after = self.read_all();
         let after: Vec<_> = after.into_iter().filter(|(base, _)| *base >= start).collect();
-        assert!(before.starts_with(&after), "what came back is a prefix of what was there");
+        assert!(before.starts_with(&after), "the recovered log is a prefix of the original");
         self.batches.retain(|(base, _)| *base < end);
         if checkpoints.recovery_point > end {
             self.checkpoint(); // a real broker also writes a checkpoint here
         }
         for (base, bytes) in &after {
-            let epoch =
-                RecordBatch::decode(bytes.clone().into()).expect("sound").header.leader_epoch;
-            assert_eq!(self.log.epochs().epoch_at(*base), epoch, "the epoch of {base}");
+            let epoch = RecordBatch::decode(bytes.clone().into())
+                .expect("the batch decodes")
+                .header
+                .leader_epoch;
+            assert_eq!(
+                self.log.epochs().epoch_at(*base),
+                epoch,
+                "wrong leader epoch at offset {base}"
+            );
         }
     }
 
@@ -198,7 +204,11 @@ impl Trial {
                 let (start, end) = (self.log.start_offset(), self.log.end_offset());
                 let to = Offset(
                     start.0
-                        + index.index(usize::try_from(end.0 - start.0).expect("small") + 1) as u64,
+                        + index.index(
+                            usize::try_from(end.0 - start.0)
+                                .expect("the record count fits in a usize")
+                                + 1,
+                        ) as u64,
                 );
                 self.with_log(|log, cx| log.truncate_to(to, TruncationReason::DivergingEpoch, cx));
                 // like a real broker, checkpoint so that the recovery point does not cover new
@@ -211,7 +221,11 @@ impl Trial {
                 let (start, end) = (self.log.start_offset(), self.log.end_offset());
                 let to = Offset(
                     start.0
-                        + index.index(usize::try_from(end.0 - start.0).expect("small") + 1) as u64,
+                        + index.index(
+                            usize::try_from(end.0 - start.0)
+                                .expect("the record count fits in a usize")
+                                + 1,
+                        ) as u64,
                 );
                 // A new log start offset only has to survive a crash once clients can see it, so
                 // the test persists the offset immediately.
@@ -233,7 +247,7 @@ impl Trial {
                 // The batch may or may not have been written, and both outcomes are valid.
                 let base = self.batches.last().map_or(Offset::ZERO, |(_, bytes)| {
                     RecordBatch::decode(bytes.clone().into())
-                        .expect("sound")
+                        .expect("the batch decodes")
                         .header
                         .last_offset()
                         .next()
@@ -262,7 +276,7 @@ impl Trial {
             [(FileName::RecoveryPointCheckpoint, flushed), (FileName::LogStartCheckpoint, start)]
         {
             checkpoint::write(ROOT.file(name), &[(PARTITION, offset)], Switch::On, disk)
-                .expect("the disk is sound");
+                .expect("the test disk has no faults");
         }
     }
 }

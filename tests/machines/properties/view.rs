@@ -14,18 +14,19 @@ use tribunal::trace::view::Role;
 use tribunal_tests::cases;
 
 fn chaos_scenario() -> Scenario {
-    Scenario::embedded("storm").expect("it is embedded").expect("it is well formed")
+    Scenario::embedded("storm").expect("the scenario is built in").expect("the scenario is valid")
 }
 
 /// Compares the reconstructed `View` with every replica on every running broker.
 fn assert_view_matches(view: &View, session: &Session, brokers: u16) {
     for broker in (1..=brokers).map(BrokerId) {
         let Some(node) = session.world().node(ProcessId::Broker(broker)) else { continue };
-        for partition in node.broker().expect("b1, b2 … are brokers").partitions().iter() {
+        for partition in node.broker().expect("a broker process runs a broker").partitions().iter()
+        {
             let in_view =
                 view.partition(partition.partition()).and_then(|in_view| in_view.replica(broker));
             let in_view = in_view.unwrap_or_else(|| {
-                panic!("{broker} has {}, and the view does not", partition.partition())
+                panic!("{broker} has {}, but the view does not", partition.partition())
             });
             let name =
                 format!("{} on {broker} at {}", partition.partition(), session.world().now());
@@ -43,7 +44,7 @@ fn assert_view_matches(view: &View, session: &Session, brokers: u16) {
                 }
                 (Role::None, replica::Role::Idle) | (Role::Offline, replica::Role::Offline) => {}
                 (in_view, actual_role) => {
-                    panic!("{name} is {actual_role:?}, and the view says {in_view:?}")
+                    panic!("{name} is {actual_role:?}, but the view shows {in_view:?}")
                 }
             }
         }

@@ -61,7 +61,7 @@ fn lost_message_is_retransmitted_after_rtt_plus_200ms() {
     assert_eq!(
         held_messages(&events),
         [(lost, DropReason::Loss)],
-        "what was in flight before the loss arrives in time"
+        "messages sent before the fault arrive on time"
     );
     assert_eq!(deliveries(&events), [(11_000, first), (10_010 + 202_000 + 1_000, lost)]);
     let effects = sim.world.fault_effects();
@@ -173,7 +173,7 @@ fn closed_connection_delivers_requests_but_no_responses() {
     assert_eq!(
         deliveries(&events).first().map(|(_, sent)| *sent),
         Some(late[1]),
-        "one after the other, as on an open connection"
+        "messages arrive in order, as on an open connection"
     );
 }
 
@@ -246,7 +246,7 @@ fn crash_resets_connections_but_power_loss_does_not() {
             assert_eq!(
                 count_closed(&sim.run_until(160_000), CloseReason::Reset),
                 1,
-                "the machine is back and knows no such connection"
+                "the restarted machine resets the unknown connection"
             );
         }
         let after_restart = sim.send(P1, B1);
@@ -291,7 +291,7 @@ fn duplicated_request_uses_another_connection() {
     assert_eq!(
         drops(&sim.run_until(30_000)),
         [(response, DropReason::Closed)],
-        "the client has no connection for the response to the copy"
+        "the response to the duplicate has no connection"
     );
 }
 
@@ -349,7 +349,10 @@ fn power_failure_drops_unsynced_data_at_restart() {
     let mut sim = SimHarness::new(&scenario);
     sim.run_until(10_000);
     let file = FilePath::root(FileName::Segment(Offset(0)));
-    sim.world.disk_mut(B1).append(file, Bytes::from_static(b"unsynced")).expect("there is room");
+    sim.world
+        .disk_mut(B1)
+        .append(file, Bytes::from_static(b"unsynced"))
+        .expect("the disk has free space");
     let lost = |events: &[Event]| {
         count(events, |fact| matches!(fact, Fact::World(WorldFact::DiskLost { bytes: 8, .. })))
     };

@@ -67,7 +67,7 @@ fn every_simulation_runtime_produces_same_trace() {
     let scenario = chaos_scenario();
     for seed in 0..4 {
         let (plain, summary) = hash_of(&scenario, &RunOptions::from_seed(seed));
-        assert!(summary.faults.len() > 30, "a storm has many faults");
+        assert!(summary.faults.len() > 30, "the chaos scenario injects many faults");
         for (host, madsim_seed) in
             [(HostKind::Inline, 0), (HostKind::Nodes, 0), (HostKind::Nodes, 77)]
         {
@@ -152,7 +152,7 @@ fn every_fault_emits_start_and_end_events() {
     let healed = count(&events, |fact| matches!(fact, Fact::Fault(FaultFact::LinkHealed { .. })));
     assert_eq!(link_failures, healed);
     let steps = events.iter().zip(0..).all(|(event, step)| event.step == Step(step));
-    assert!(steps, "steps are dense from 0");
+    assert!(steps, "steps are numbered consecutively from 0");
     assert!(matches!(
         events.last().map(|event| &event.fact),
         Some(Fact::World(WorldFact::RunEnded { .. }))

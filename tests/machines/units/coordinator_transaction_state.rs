@@ -21,7 +21,7 @@ fn open() -> Transaction {
     let partition = TopicPartition::new(TopicId(1), PartitionIndex(0));
     Transaction::new(ProducerId(7), TIMEOUT, NOW)
         .with_partitions(&[partition], NOW)
-        .expect("it is new")
+        .expect("a new transaction can start")
 }
 
 fn identity(epoch: u16) -> ProducerIdentity {
@@ -43,30 +43,43 @@ fn end(
 #[test]
 fn late_end_txn_does_not_affect_next_transaction_in_v2() {
     let version_2 = TransactionRules::Version2;
-    let first = end(&open(), 0, true, version_2).expect("it is open").completed(NOW);
+    let first = end(&open(), 0, true, version_2)
+        .expect("an open transaction can be committed")
+        .completed(NOW);
     assert_eq!(first.producer(), identity(1));
-    assert_eq!(end(&first, 0, true, version_2), Ok(first.clone()), "the same request again");
-    let second = first.with_partitions(&open().facts.partitions, NOW).expect("a new transaction");
-    assert_eq!(end(&second, 0, true, version_2), Err(ErrorCode::ProducerFenced));
-    let old_rules =
-        end(&open(), 0, true, TransactionRules::Kip98).expect("it is open").completed(NOW);
+    assert_eq!(
+        end(&first, 0, true, version_2),
+        Ok(first.clone()),
+        "a retried EndTxn returns the same result"
+    );
     let second =
-        old_rules.with_partitions(&open().facts.partitions, NOW).expect("a new transaction");
-    assert!(end(&second, 0, true, TransactionRules::Kip98).is_ok(), "nothing tells the two apart");
+        first.with_partitions(&open().facts.partitions, NOW).expect("a new transaction can start");
+    assert_eq!(end(&second, 0, true, version_2), Err(ErrorCode::ProducerFenced));
+    let old_rules = end(&open(), 0, true, TransactionRules::Kip98)
+        .expect("an open transaction can be committed")
+        .completed(NOW);
+    let second = old_rules
+        .with_partitions(&open().facts.partitions, NOW)
+        .expect("a new transaction can start");
+    assert!(
+        end(&second, 0, true, TransactionRules::Kip98).is_ok(),
+        "KIP-98 cannot tell the two transactions apart"
+    );
 }
 
 #[test]
 fn new_instance_fences_old_one() {
-    let ended =
-        end(&open(), 0, true, TransactionRules::Version2).expect("it is open").completed(NOW);
+    let ended = end(&open(), 0, true, TransactionRules::Version2)
+        .expect("an open transaction can be committed")
+        .completed(NOW);
     let request = InitProducerIdRequest { transactional_id: None, timeout: TIMEOUT, present: None };
     let next = ended.init(&request, no_id, NOW).expect("no transaction is open");
     assert_eq!(next.producer(), identity(2));
     let old = InitProducerIdRequest { present: Some(identity(1)), ..request };
     assert_eq!(next.init(&old, no_id, NOW), Err(ErrorCode::ProducerFenced));
-    let repeated = ended.init(&old, no_id, NOW).expect("the present epoch");
+    let repeated = ended.init(&old, no_id, NOW).expect("the current epoch is accepted");
     assert_eq!(
-        repeated.init(&old, no_id, NOW).expect("its answer was lost").producer(),
+        repeated.init(&old, no_id, NOW).expect("a retry after a lost response succeeds").producer(),
         identity(2)
     );
 }

@@ -35,7 +35,7 @@ fn prints_other_keys_unchanged() {
     let key = GroupKey::Classic(GroupId::new("g1".to_owned())).encode();
     assert!(
         KeyEncoding::for_partition("orders-0").format_key(&key, 60).starts_with("0200"),
-        "only one topic holds groups"
+        "only __consumer_offsets has group keys"
     );
 }
 

@@ -47,42 +47,44 @@ fn replaying_saved_session_produces_same_events() {
     let mut live_events = Vec::new();
     let created = live
         .run_admin_command("create-topic payments partitions=3 replication-factor=3")
-        .expect("it is a command");
+        .expect("the admin command is valid");
     assert_eq!(created.code, None);
     for (key, value) in
         [("Alice", "Made a payment of $200 to \"Bob\""), ("Bob", "\\ and # and '''")]
     {
-        let sent = live.send("payments", &record(key, value)).expect("it is a record");
+        let sent = live.send("payments", &record(key, value)).expect("the record is valid");
         assert!(matches!(sent, SendOutcome::Acknowledged(_, Some(_))), "{sent:?}");
     }
     let (id, process) =
-        live.start_consumer(&consumer_options("\"beginning\"")).expect("it is a reader");
+        live.start_consumer(&consumer_options("\"beginning\"")).expect("the consumer starts");
     live.run_for(Duration::from_millis(500), |event| {
         live_events.push(event.clone());
         false
     });
-    live.stop_consumer(&id, process, false).expect("it can be stopped");
-    live.fault("crash = \"b1\"", None).expect("it is a fault");
-    let link_fault =
-        live.fault("cut = [\"b2\", \"b3\"]", Some("heal-after")).expect("it is a fault").number;
+    live.stop_consumer(&id, process, false).expect("the consumer stops");
+    live.fault("crash = \"b1\"", None).expect("the fault is valid");
+    let link_fault = live
+        .fault("cut = [\"b2\", \"b3\"]", Some("heal-after"))
+        .expect("the fault is valid")
+        .number;
     live.wait(Duration::from_secs(2));
     live.end_fault(link_fault);
-    live.fault("restart = \"b1\"", None).expect("it is a fault");
+    live.fault("restart = \"b1\"", None).expect("the fault is valid");
     let group =
         ConsumerOptions { group: Some("g1".to_owned()), from: None, ..consumer_options("") };
-    let (id, process) = live.start_consumer(&group).expect("it is a reader");
+    let (id, process) = live.start_consumer(&group).expect("the consumer starts");
     live.wait(Duration::from_secs(3));
-    live.stop_consumer(&id, process, true).expect("it can be stopped");
+    live.stop_consumer(&id, process, true).expect("the consumer stops");
     let replayed = events_of(&saved_scenario(&live), live.now());
     let first = live_events.first().expect("a consumer emits events");
     let repeated = replayed
         .get(first.step.0 as usize..first.step.0 as usize + live_events.len())
-        .expect("it went so far");
+        .expect("the replay reaches the last live event");
     assert_eq!(repeated, live_events);
     assert_eq!(
         replayed.last().map(|event| event.step.next()),
         Some(live.next_step()),
-        "and as many of them"
+        "the replay has as many events as the live run"
     );
 }
 
@@ -100,9 +102,9 @@ fn invalid_command_has_no_effect() {
 #[test]
 fn producing_auto_creates_topic() {
     let mut live = Live::start(5);
-    let sent = live.send("payments", &record("Alice", "1")).expect("it is a record");
+    let sent = live.send("payments", &record("Alice", "1")).expect("the record is valid");
     assert!(matches!(sent, SendOutcome::Acknowledged(_, Some(Offset::ZERO))), "{sent:?}");
-    live.run_admin_command("create-partitions payments 2").expect("it is a command");
+    live.run_admin_command("create-partitions payments 2").expect("the admin command is valid");
     let text = RecordOptions { partition: Some(1), ..record("Bob", "2") };
     assert!(matches!(
         live.send("payments", &text),
@@ -116,14 +118,16 @@ fn producing_auto_creates_topic() {
 fn admin_command_returns_its_responses() {
     let mut live = Live::start(1);
     live.run_admin_command("create-topic payments partitions=3 replication-factor=3")
-        .expect("it is a command");
-    let response = live.run_admin_command("describe-topic payments").expect("it is a command");
+        .expect("the admin command is valid");
+    let response =
+        live.run_admin_command("describe-topic payments").expect("the admin command is valid");
     let partitions = response.responses.iter().find_map(|response| match response {
         Response::Metadata(metadata) => metadata.topics.first().map(|topic| topic.partitions.len()),
         _ => None,
     });
     assert_eq!(partitions, Some(3));
-    let rejected = live.run_admin_command("describe-topic nothing").expect("it is a command");
+    let rejected =
+        live.run_admin_command("describe-topic nothing").expect("the admin command is valid");
     assert_eq!(rejected.code, Some(ErrorCode::UnknownTopicOrPartition));
 }
 
@@ -133,21 +137,19 @@ fn canceled_command_does_not_affect_next() {
     let stop = Arc::new(AtomicBool::new(false));
     live.set_interrupt_flag(Arc::clone(&stop));
     live.run_admin_command("create-topic payments partitions=3 replication-factor=3")
-        .expect("it is a command");
+        .expect("the admin command is valid");
     stop.store(true, Ordering::Relaxed);
     assert_eq!(
-        live.run_admin_command("describe-topic nothing").expect("it is a command").code,
+        live.run_admin_command("describe-topic nothing").expect("the admin command is valid").code,
         Some(ErrorCode::RequestTimedOut)
     );
     let (id, process) =
-        live.start_consumer(&consumer_options("\"beginning\"")).expect("it is a reader");
-    live.stop_consumer(&id, process, false).expect("it stops after it has started");
+        live.start_consumer(&consumer_options("\"beginning\"")).expect("the consumer starts");
+    live.stop_consumer(&id, process, false).expect("a started consumer can be stopped");
     stop.store(false, Ordering::Relaxed);
-    let response = live.run_admin_command("describe-topic payments").expect("it is a command");
-    assert_eq!(
-        response.code, None,
-        "this is the response to this command and not to the one before"
-    );
+    let response =
+        live.run_admin_command("describe-topic payments").expect("the admin command is valid");
+    assert_eq!(response.code, None, "the response belongs to the latest command");
     let replayed = events_of(&saved_scenario(&live), live.now());
     assert_eq!(replayed.last().map(|event| event.step.next()), Some(live.next_step()));
 }
@@ -156,11 +158,13 @@ fn canceled_command_does_not_affect_next() {
 fn fault_whose_target_matches_no_process_is_not_saved() {
     let mut live = Live::start(3);
     live.run_admin_command("create-topic payments partitions=1 replication-factor=1")
-        .expect("it is a command");
-    live.fault("crash = [\"b1\", \"b2\", \"b3\"]", None).expect("it is a fault");
+        .expect("the admin command is valid");
+    live.fault("crash = [\"b1\", \"b2\", \"b3\"]", None).expect("the fault is valid");
     live.wait(Duration::from_secs(12));
     let text = live.save();
-    assert!(live.fault("crash = \"leader(payments-0)\"", None).expect("it is a fault").was_missed);
+    assert!(
+        live.fault("crash = \"leader(payments-0)\"", None).expect("the fault is valid").was_missed
+    );
     assert_eq!(live.save(), text);
 }
 
@@ -174,7 +178,7 @@ fn rejects_record_too_large_for_scenario() {
     );
     assert!(
         matches!(live.send("payments", &record("Alice", "1")), Ok(SendOutcome::Acknowledged(..))),
-        "the next one is taken"
+        "the next record is accepted"
     );
     saved_scenario(&live);
 }

@@ -51,7 +51,7 @@ impl Gateway for Application {
         // If the simulator's queue is empty, simulated time has to be advanced explicitly.
         let now = self.next.min(until);
         if world.next_time().is_none_or(|next| next > now) {
-            assert!(world.begin_by(now).is_none(), "nothing is due");
+            assert!(world.begin_by(now).is_none(), "no event is due");
         }
         if self.next <= world.now() {
             self.next = world.now().plus(Duration::from_millis(100));
@@ -93,16 +93,20 @@ impl Gateway for Application {
 /// event count.
 fn record_session(name: &str) -> (PathBuf, u32) {
     let path = std::env::temp_dir().join(format!("tribunal-{name}-{}.session", std::process::id()));
-    let mut live = Live::start_cluster(7, ClusterDefinition::default()).expect("it is a cluster");
-    live.record_session(&path).expect("it can be written");
+    let mut live =
+        Live::start_cluster(7, ClusterDefinition::default()).expect("the cluster starts");
+    live.record_session(&path).expect("the session file is writable");
     live.open(Box::new(Application::default()));
-    live.run_admin_command("create-topic orders replication-factor=3").expect("it is a command");
+    live.run_admin_command("create-topic orders replication-factor=3")
+        .expect("the admin command is valid");
     live.wait(Duration::from_millis(500));
-    let link_fault =
-        live.fault("cut = [\"b1\", \"b2\"]", Some("heal-after")).expect("it is a fault").number;
+    let link_fault = live
+        .fault("cut = [\"b1\", \"b2\"]", Some("heal-after"))
+        .expect("the fault is valid")
+        .number;
     live.wait(Duration::from_millis(300));
     live.end_fault(link_fault);
-    live.fault("crash = \"b1\"", None).expect("it is a fault");
+    live.fault("crash = \"b1\"", None).expect("the fault is valid");
     live.wait(Duration::from_secs(1));
     assert_eq!(live.finish_recording(), Some(Ok(RecordingExtent::Whole)));
     assert!(live.finish_recording().is_none());
@@ -113,19 +117,20 @@ fn record_session(name: &str) -> (PathBuf, u32) {
 fn session_file_replays_same_events() {
     let (path, events) = record_session("same");
     assert!(is_session_file(&path));
-    let Replay { trace, difference } =
-        SessionFile::read(&path).and_then(|session| session.replay()).expect("it is a session");
+    let Replay { trace, difference } = SessionFile::read(&path)
+        .and_then(|session| session.replay())
+        .expect("the session file replays");
     assert_eq!(
         (difference, trace.last().map(|step| step.0)),
         (None, Some(events)),
-        "RunEnded comes behind them"
+        "RunEnded follows the recorded events"
     );
     let sent = trace.events.iter().filter(|event| {
         event.fact.name() == "ConnectionOpened" && event.process == ProcessId::Client(2)
     });
     assert!(sent.count() >= 1);
     assert_eq!(trace.names().process(ProcessId::Client(2)), "shop");
-    fs::remove_file(path).expect("it is there");
+    fs::remove_file(path).expect("the session file exists");
 }
 
 #[test]
@@ -133,7 +138,7 @@ fn version_1_session_file_still_replays_identically() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("compatibility/format-1.session");
     let replay = SessionFile::read(&path)
         .and_then(|session| session.replay())
-        .expect("the file is a session");
+        .expect("the session file replays");
     assert_eq!(replay.difference, None);
     assert!(replay.trace.events.iter().any(|event| event.fact.name() == "TopicCreated"));
 }
@@ -148,16 +153,16 @@ fn stored_events_do_not_depend_on_replay() {
     let (path, _) = record_session("stored");
     let replayed = SessionFile::read(&path)
         .and_then(|session| session.replay())
-        .expect("the file is a session")
+        .expect("the session file replays")
         .trace;
 
     // Another seed has the same effect as another simulator revision. The seed follows two tags and
     // the scenario's text.
     let bytes = fs::read(&path).expect("the file was written");
     let mut rest = &bytes[12..bytes.len() - 8];
-    String::take(&mut rest).expect("the version of the program");
+    String::take(&mut rest).expect("the header has the program version");
     let (head, mut body) = (&bytes[..bytes.len() - 8 - rest.len()], rest[8..].to_vec());
-    let text = String::take(&mut &body[2..]).expect("the scenario");
+    let text = String::take(&mut &body[2..]).expect("the body has the scenario text");
     body[2 + 8 + text.len()] ^= 1;
     fs::write(&path, with_checksum(head, &body)).expect("the file is writable");
 
@@ -175,9 +180,9 @@ fn stored_events_do_not_depend_on_replay() {
 #[test]
 fn rejects_invalid_session_file() {
     let (path, _) = record_session("refused");
-    let bytes = fs::read(&path).expect("it was written");
+    let bytes = fs::read(&path).expect("the file was written");
     let read = |bytes: &[u8]| {
-        fs::write(&path, bytes).expect("it can be written");
+        fs::write(&path, bytes).expect("the file is writable");
         SessionFile::read(&path)
     };
     assert_eq!(read(b"TRIBUNAL"), Err(SessionError::OtherKind));
@@ -195,7 +200,7 @@ fn rejects_invalid_session_file() {
 
     // Test a file body that has a valid checksum but does not contain a valid session.
     let mut head = &bytes[12..];
-    String::take(&mut head).expect("the version of the program");
+    String::take(&mut head).expect("the header has the program version");
     let (head, body) = bytes[..bytes.len() - 8].split_at(bytes.len() - head.len());
     let body = &body[8..];
     assert_eq!(read(&with_checksum(head, body)), read(&bytes));
@@ -203,7 +208,7 @@ fn rejects_invalid_session_file() {
         let mut changed = body.to_vec();
         changed[index] ^= value;
         // The replay must terminate, either with an error or with a trace.
-        let session = read(&with_checksum(head, &changed)).expect("the checksum is right");
+        let session = read(&with_checksum(head, &changed)).expect("the checksum is valid");
         assert_ne!(session.stored_trace(), Ok(None));
         let replay = session.replay();
         assert!(
@@ -213,10 +218,10 @@ fn rejects_invalid_session_file() {
     }
     let hostile = [&[0, 8][..], &u64::MAX.to_le_bytes()].concat();
     for body in [&[][..], &[9], &hostile, &body[..body.len() / 2]] {
-        let session = read(&with_checksum(head, body)).expect("the checksum is right");
+        let session = read(&with_checksum(head, body)).expect("the checksum is valid");
         assert!(session.replay().is_err() && session.stored_trace().is_err());
     }
-    fs::remove_file(path).expect("it is there");
+    fs::remove_file(path).expect("the file exists");
 }
 
 #[test]

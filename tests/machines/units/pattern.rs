@@ -5,7 +5,7 @@ use tribunal::pattern::*;
 
 #[test]
 fn pattern_matches_whole_names_only() {
-    let pattern = Pattern::compile("orders.*|payments").expect("a good pattern");
+    let pattern = Pattern::compile("orders.*|payments").expect("the pattern is valid");
     assert!(pattern.matches("orders"));
     assert!(pattern.matches("orders-eu"));
     assert!(pattern.matches("payments"));

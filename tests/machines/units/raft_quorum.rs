@@ -37,7 +37,7 @@ fn majority_offset_is_maximal() {
     for voters in 1..=7u32 {
         for pattern in 0..3u64.pow(voters) {
             let ends: Vec<u64> = (0..voters).map(|voter| pattern / 3u64.pow(voter) % 3).collect();
-            let end = majority_end_offset(offsets(&ends)).expect("there are voters");
+            let end = majority_end_offset(offsets(&ends)).expect("the quorum has voters");
             let beyond = ends.iter().filter(|other| **other > end.0).count();
             assert!(beyond < majority(ends.len()), "{ends:?}");
         }

@@ -13,7 +13,8 @@ fn control_batch_round_trips() {
     ];
     let header = ControlRecord::SnapshotHeader { last_contained_log_timestamp: 7 };
     for record in [header, ControlRecord::SnapshotFooter, ControlRecord::Voters { voters }] {
-        let batch = RecordBatch::decode(record.batch(Timestamp::RUN_START)).expect("a whole batch");
+        let batch =
+            RecordBatch::decode(record.batch(Timestamp::RUN_START)).expect("the batch is valid");
         assert!(batch.header.attributes.is_control());
         let decoded: Vec<_> = batch.records.iter().map(ControlRecord::decode).collect();
         assert_eq!(decoded, [Ok(record)]);

@@ -62,15 +62,15 @@ fn content(disk: &mut SimDisk, file: FilePath) -> Option<Bytes> {
 }
 
 fn write(disk: &mut SimDisk, file: FilePath, text: &'static str) {
-    disk.append(file, bytes(text)).expect("there is room");
+    disk.append(file, bytes(text)).expect("the test disk has free space");
 }
 
 #[test]
 fn power_failure_keeps_synced_prefix_and_may_tear_batch() {
     let mut disk = SimDisk::default();
     write(&mut disk, SEGMENT, "synced");
-    disk.sync(SEGMENT).expect("the file is there");
-    disk.sync_folder(DirectoryPath::Root(LogDirectory::FIRST)).expect("the folder is there");
+    disk.sync(SEGMENT).expect("the file exists");
+    disk.sync_folder(DirectoryPath::Root(LogDirectory::FIRST)).expect("the directory exists");
     write(&mut disk, SEGMENT, "cached");
     let mut torn = disk.clone();
     assert_eq!(disk.lose_power(&mut worst_case()), [Loss { file: SEGMENT, bytes: 6 }]);
@@ -82,7 +82,7 @@ fn power_failure_keeps_synced_prefix_and_may_tear_batch() {
     assert_eq!(content(&mut torn, SEGMENT), Some(bytes("syncedcac")));
     assert!(
         torn.lose_power(&mut worst_case()).is_empty(),
-        "what survived one failure is on the device"
+        "data that survived a power loss is durable"
     );
 }
 
@@ -90,7 +90,7 @@ fn power_failure_keeps_synced_prefix_and_may_tear_batch() {
 fn file_with_unsynced_directory_entry_is_lost() {
     let mut disk = SimDisk::default();
     write(&mut disk, SEGMENT, "synced");
-    disk.sync(SEGMENT).expect("the file is there");
+    disk.sync(SEGMENT).expect("the file exists");
     assert_eq!(disk.lose_power(&mut worst_case()), [Loss { file: SEGMENT, bytes: 6 }]);
     assert_eq!(content(&mut disk, SEGMENT), None);
     assert!(Disk::folders(&mut disk).is_empty());
@@ -100,14 +100,14 @@ fn file_with_unsynced_directory_entry_is_lost() {
 fn unsynced_rename_reverts_to_old_checkpoint() {
     let mut disk = SimDisk::default();
     write(&mut disk, CHECKPOINT, "old");
-    disk.sync(CHECKPOINT).expect("the file is there");
-    disk.sync_folder(DirectoryPath::Root(LogDirectory::FIRST)).expect("the folder is there");
+    disk.sync(CHECKPOINT).expect("the file exists");
+    disk.sync_folder(DirectoryPath::Root(LogDirectory::FIRST)).expect("the directory exists");
     let temporary = CHECKPOINT.temporary();
     write(&mut disk, temporary, "newer");
-    disk.sync(temporary).expect("the file is there");
-    disk.rename(temporary, CHECKPOINT).expect("the file is there");
+    disk.sync(temporary).expect("the file exists");
+    disk.rename(temporary, CHECKPOINT).expect("the file exists");
     let mut synced = disk.clone();
-    synced.sync_folder(DirectoryPath::Root(LogDirectory::FIRST)).expect("the folder is there");
+    synced.sync_folder(DirectoryPath::Root(LogDirectory::FIRST)).expect("the directory exists");
     disk.lose_power(&mut worst_case());
     synced.lose_power(&mut worst_case());
     assert_eq!(content(&mut disk, CHECKPOINT), Some(bytes("old")));
@@ -119,9 +119,9 @@ fn unsynced_rename_reverts_to_old_checkpoint() {
 fn unsynced_deletion_is_undone() {
     let mut disk = SimDisk::default();
     write(&mut disk, SEGMENT, "kept");
-    disk.sync(SEGMENT).expect("the file is there");
-    disk.sync_folder(DirectoryPath::Root(LogDirectory::FIRST)).expect("the folder is there");
-    disk.delete(SEGMENT).expect("deleting is possible");
+    disk.sync(SEGMENT).expect("the file exists");
+    disk.sync_folder(DirectoryPath::Root(LogDirectory::FIRST)).expect("the directory exists");
+    disk.delete(SEGMENT).expect("the test disk has no faults");
     assert_eq!(content(&mut disk, SEGMENT), None);
     disk.lose_power(&mut worst_case());
     assert_eq!(content(&mut disk, SEGMENT), Some(bytes("kept")));
@@ -133,7 +133,7 @@ fn cloned_disk_is_independent() {
     write(&mut disk, SEGMENT, "shared");
     let mut original = disk.clone();
     write(&mut original, SEGMENT, "more");
-    disk.truncate(SEGMENT, 2).expect("the file is there");
+    disk.truncate(SEGMENT, 2).expect("the file exists");
     assert_eq!(content(&mut disk, SEGMENT), Some(bytes("sh")));
     assert_eq!(content(&mut original, SEGMENT), Some(bytes("sharedmore")));
 }
@@ -143,15 +143,12 @@ fn directory_is_durable_after_parent_sync() {
     let mut disk = SimDisk::default();
     let file = LOG.file(FileName::Segment(Offset(0)));
     write(&mut disk, file, "synced");
-    disk.sync(file).expect("the file is there");
-    disk.sync_folder(LOG).expect("the folder is there");
+    disk.sync(file).expect("the file exists");
+    disk.sync_folder(LOG).expect("the directory exists");
     let mut intact = disk.clone();
     assert_eq!(disk.lose_power(&mut worst_case()), [Loss { file, bytes: 6 }]);
-    assert!(
-        Disk::folders(&mut disk).is_empty(),
-        "its entry in the directory above was not durable"
-    );
-    intact.sync_folder(DirectoryPath::Root(LogDirectory(1))).expect("the folder is there");
+    assert!(Disk::folders(&mut disk).is_empty(), "the parent directory was not synced");
+    intact.sync_folder(DirectoryPath::Root(LogDirectory(1))).expect("the directory exists");
     assert!(intact.lose_power(&mut worst_case()).is_empty());
     assert_eq!(content(&mut intact, file), Some(bytes("synced")));
 }
@@ -161,8 +158,8 @@ fn syncing_another_log_directory_has_no_effect() {
     let mut disk = SimDisk::default();
     let file = LOG.file(FileName::Segment(Offset(0)));
     write(&mut disk, file, "x");
-    disk.sync_folder(LOG).expect("the folder is there");
-    disk.sync_folder(DirectoryPath::Root(LogDirectory::FIRST)).expect("the folder is there");
+    disk.sync_folder(LOG).expect("the directory exists");
+    disk.sync_folder(DirectoryPath::Root(LogDirectory::FIRST)).expect("the directory exists");
     assert!(!disk.is_entry_durable(file));
     assert_eq!(disk.lose_power(&mut worst_case()).len(), 1);
 }
@@ -173,17 +170,17 @@ fn deleted_log_may_reappear_unless_directory_is_synced() {
     let files = [0, 5].map(|base| LOG.file(FileName::Segment(Offset(base))));
     for file in files {
         write(&mut disk, file, "x");
-        disk.sync(file).expect("the file is there");
+        disk.sync(file).expect("the file exists");
     }
-    disk.sync_folder(LOG).expect("the folder is there");
-    disk.sync_folder(DirectoryPath::Root(LogDirectory(1))).expect("the folder is there");
+    disk.sync_folder(LOG).expect("the directory exists");
+    disk.sync_folder(DirectoryPath::Root(LogDirectory(1))).expect("the directory exists");
     for file in files {
-        disk.delete(file).expect("nothing is wrong");
+        disk.delete(file).expect("the test disk has no faults");
     }
     let mut synced = disk.clone();
     disk.lose_power(&mut worst_case());
     assert_eq!(Disk::list(&mut disk, LOG).len(), 2);
-    synced.sync_folder(LOG).expect("the folder is there");
+    synced.sync_folder(LOG).expect("the directory exists");
     synced.lose_power(&mut worst_case());
     assert!(Disk::list(&mut synced, LOG).is_empty());
 }
@@ -193,8 +190,7 @@ fn one_time_write_fault_stores_partial_data_and_next_write_succeeds() {
     let mut disk = SimDisk::default();
     disk.add_rule(DiskRule { left: Some(1), luck: 99, ..rule(DiskFault::WriteFailed) });
     assert_eq!(disk.append(SEGMENT, bytes("abcdefgh")), Err(StorageError::Io(SEGMENT.to_string())));
-    let stored =
-        content(&mut disk, SEGMENT).expect("a part of it may be empty, but the file is made");
+    let stored = content(&mut disk, SEGMENT).expect("a failed write still creates the file");
     assert!(bytes("abcdefg").starts_with(&stored), "{stored:?}");
     assert_eq!(
         disk.take_faulted(),
@@ -242,7 +238,7 @@ fn bit_rot_persists_until_overwritten() {
     let mut disk = SimDisk::default();
     write(&mut disk, SEGMENT, "abc");
     disk.add_rule(DiskRule { left: Some(1), luck: 5, ..rule(DiskFault::BitRot) });
-    let corrupted = disk.read(SEGMENT, 0, 3).expect("it reads");
+    let corrupted = disk.read(SEGMENT, 0, 3).expect("a read succeeds despite bit rot");
     let flipped: u32 = corrupted
         .iter()
         .zip(b"abc")
@@ -254,10 +250,10 @@ fn bit_rot_persists_until_overwritten() {
         .take_faulted()
         .first()
         .and_then(|faulted| faulted.corrupted_at)
-        .expect("it says where");
-    let position = usize::try_from(at).expect("small");
+        .expect("the fault reports the corrupted position");
+    let position = usize::try_from(at).expect("the position fits in a usize");
     assert_ne!(corrupted.get(position), b"abc".get(position));
-    disk.truncate(SEGMENT, 0).expect("the file is there");
+    disk.truncate(SEGMENT, 0).expect("the file exists");
     write(&mut disk, SEGMENT, "abc");
     assert_eq!(content(&mut disk, SEGMENT), Some(bytes("abc")));
 }
@@ -267,8 +263,8 @@ fn later_sync_does_not_persist_data_whose_sync_failed() {
     for random_value in 1..9 {
         let mut disk = SimDisk::default();
         write(&mut disk, SEGMENT, "old");
-        disk.sync(SEGMENT).expect("nothing is wrong yet");
-        disk.sync_folder(SEGMENT.folder).expect("the folder is there");
+        disk.sync(SEGMENT).expect("the test disk has no faults yet");
+        disk.sync_folder(SEGMENT.folder).expect("the directory exists");
         write(&mut disk, SEGMENT, "new");
         disk.add_rule(DiskRule {
             left: Some(1),
@@ -276,7 +272,7 @@ fn later_sync_does_not_persist_data_whose_sync_failed() {
             ..rule(DiskFault::SyncFailed)
         });
         assert_eq!(disk.sync(SEGMENT), Err(StorageError::Io(SEGMENT.to_string())));
-        let cached = content(&mut disk, SEGMENT).expect("it is there");
+        let cached = content(&mut disk, SEGMENT).expect("the file exists");
         assert!(cached == bytes("oldnew") || cached == bytes("old"), "{cached:?}");
         disk.sync(SEGMENT).expect("a sync with nothing to write succeeds");
         disk.lose_power(&mut ScriptedPowerLoss { half: true, ..worst_case() });
@@ -289,8 +285,8 @@ fn faulty_fsync_makes_nothing_durable() {
     let mut disk = SimDisk::default();
     write(&mut disk, SEGMENT, "abc");
     disk.add_rule(rule(DiskFault::SyncLied));
-    disk.sync(SEGMENT).expect("so it says");
-    disk.sync_folder(SEGMENT.folder).expect("so it says");
+    disk.sync(SEGMENT).expect("the faulty sync reports success");
+    disk.sync_folder(SEGMENT.folder).expect("the faulty sync reports success");
     assert_eq!(
         (disk.not_durable(SEGMENT).first(), disk.is_entry_durable(SEGMENT)),
         (Some(&(0..3)), false)
@@ -311,16 +307,16 @@ fn misdirected_write_leaves_zeros_at_target() {
         luck: 1,
         ..rule(DiskFault::MisdirectedWrite)
     });
-    assert_eq!(disk.append(SEGMENT, bytes("XYZ")), Ok(8), "it says it went well");
+    assert_eq!(disk.append(SEGMENT, bytes("XYZ")), Ok(8), "a misdirected write reports success");
     let (segment, checkpoint) = (content(&mut disk, SEGMENT), content(&mut disk, CHECKPOINT));
     let landed = [Some(bytes("XYZdefgh\0\0\0")), Some(bytes("abcdefgh\0\0\0"))].contains(&segment);
     assert!(landed, "{segment:?}");
     assert_ne!(
         segment == Some(bytes("abcdefgh\0\0\0")),
         checkpoint == Some(bytes("checkpoint")),
-        "one of the two was hit"
+        "the write lands in exactly one of the two files"
     );
-    assert_eq!(disk.take_faulted().len(), 2, "where it is missing, and where it is");
+    assert_eq!(disk.take_faulted().len(), 2, "the intended and actual targets are both reported");
 }
 
 #[test]
@@ -330,12 +326,12 @@ fn full_disk_writes_only_bytes_that_fit() {
     write(&mut disk, SEGMENT, "abc");
     assert_eq!(disk.append(SEGMENT, bytes("defg")), Err(StorageError::DiskFull));
     assert_eq!((content(&mut disk, SEGMENT), disk.bytes()), (Some(bytes("abcde")), 5));
-    disk.truncate(SEGMENT, 3).expect("a full disk can be made emptier");
+    disk.truncate(SEGMENT, 3).expect("truncation succeeds on a full disk");
     write(&mut disk, SEGMENT, "de");
     disk.set_capacity(None);
     disk.add_rule(rule(DiskFault::Full));
     assert_eq!(disk.append(SEGMENT, bytes("f")), Err(StorageError::DiskFull));
-    disk.delete(SEGMENT).expect("a full disk can be made emptier");
+    disk.delete(SEGMENT).expect("deletion succeeds on a full disk");
     assert_eq!(disk.bytes(), 0);
 }
 
@@ -345,7 +341,7 @@ fn stalled_operation_succeeds_slowly() {
     disk.add_rule(DiskRule { left: Some(2), ..rule(DiskFault::Stalled) });
     write(&mut disk, SEGMENT, "abc");
     assert_eq!(content(&mut disk, SEGMENT), Some(bytes("abc")));
-    disk.sync(SEGMENT).expect("nothing is wrong");
+    disk.sync(SEGMENT).expect("the test disk has no faults");
     assert_eq!(disk.take_calls(), Calls { writes: 1, reads: 1, syncs: 1, stalled: Duration(14) });
 }
 
@@ -384,15 +380,15 @@ fn unsynced_directory_rename_is_undone() {
     let (mut disk, deleted) = (SimDisk::default(), DirectoryPath::Deleted(LogDirectory(1), ORDERS));
     let file = LOG.file(FileName::Segment(Offset(0)));
     write(&mut disk, file, "x");
-    disk.sync(file).expect("the file is there");
-    disk.sync_folder(LOG).expect("the folder is there");
-    disk.sync_folder(DirectoryPath::Root(LogDirectory(1))).expect("the folder is there");
-    disk.rename_folder(LOG, deleted).expect("nothing is wrong");
+    disk.sync(file).expect("the file exists");
+    disk.sync_folder(LOG).expect("the directory exists");
+    disk.sync_folder(DirectoryPath::Root(LogDirectory(1))).expect("the directory exists");
+    disk.rename_folder(LOG, deleted).expect("the test disk has no faults");
     let mut synced = disk.clone();
-    disk.delete(deleted.file(file.name)).expect("nothing is wrong");
+    disk.delete(deleted.file(file.name)).expect("the test disk has no faults");
     disk.lose_power(&mut worst_case());
     assert_eq!((Disk::folders(&mut disk), content(&mut disk, file)), (vec![LOG], Some(bytes("x"))));
-    synced.sync_folder(DirectoryPath::Root(LogDirectory(1))).expect("the folder is there");
+    synced.sync_folder(DirectoryPath::Root(LogDirectory(1))).expect("the directory exists");
     synced.lose_power(&mut worst_case());
     assert_eq!(Disk::folders(&mut synced), [deleted]);
 }
@@ -413,7 +409,7 @@ fn repair_restores_data_after_any_fault() {
         let mut disk = SimDisk::default();
         write(&mut disk, SEGMENT, "first ");
         write(&mut disk, CHECKPOINT, "checkpoint");
-        disk.sync(SEGMENT).expect("nothing is wrong yet");
+        disk.sync(SEGMENT).expect("the test disk has no faults yet");
         disk.add_rule(DiskRule { luck: random_value, ..rule(fault) });
         write(&mut disk, SEGMENT, "second ");
         let _ = disk.sync(SEGMENT);
@@ -431,7 +427,7 @@ fn repair_restores_data_after_any_fault() {
                 (Some(bytes("first second ")), Some(bytes("checkpoint"))),
                 "{fault:?} with luck {random_value}"
             );
-            assert_eq!(disk.lose_power(&mut worst_case()), [], "all of it is durable");
+            assert_eq!(disk.lose_power(&mut worst_case()), [], "the restored data is durable");
         }
         assert_eq!(disk.bytes(), 23);
     }
@@ -444,7 +440,7 @@ fn repair_keeps_later_writes() {
     write(&mut disk, SEGMENT, "abcdef");
     disk.add_rule(DiskRule { left: Some(1), ..rule(DiskFault::BitRot) });
     assert_ne!(content(&mut disk, SEGMENT), Some(bytes("abcdef")));
-    disk.truncate(SEGMENT, 0).expect("cuts are well");
+    disk.truncate(SEGMENT, 0).expect("bit rot does not affect truncation");
     write(&mut disk, SEGMENT, "xyz");
     disk.restore();
     assert_eq!(content(&mut disk, SEGMENT), Some(bytes("xyz")));
@@ -457,7 +453,7 @@ fn repair_does_not_restore_data_after_power_failure() {
     for random_value in 0..20 {
         let mut disk = SimDisk::default();
         write(&mut disk, SEGMENT, "abc");
-        disk.sync_folder(SEGMENT.folder).expect("nothing is wrong yet");
+        disk.sync_folder(SEGMENT.folder).expect("the test disk has no faults yet");
         disk.add_rule(DiskRule {
             luck: random_value,
             left: Some(1),

@@ -22,7 +22,9 @@ fn message_delivery_event_links_to_send_event_as_its_cause() {
     let arrival = traces::first(events, |event| {
         matches!(event.fact, Fact::Network(NetworkFact::MessageDelivered { .. }))
     });
-    let sent = cause_of(arrival).and_then(|step| event_at(events, step)).expect("it was sent");
+    let sent = cause_of(arrival)
+        .and_then(|step| event_at(events, step))
+        .expect("the message has a send event");
     assert!(matches!(sent.fact, Fact::Network(NetworkFact::MessageSent { .. })));
     assert!(effects_of(events, sent.step).any(|event| event.step == arrival.step));
 }

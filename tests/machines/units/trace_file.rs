@@ -24,10 +24,10 @@ fn write_trace() -> (Trace, Vec<u8>, PathBuf) {
         std::process::id(),
         std::thread::current().id()
     ));
-    fs::create_dir_all(&directory).expect("a temporary folder can be made");
+    fs::create_dir_all(&directory).expect("a temporary directory can be created");
     let path = directory.join("run.trace");
-    trace.write(&path).expect("it can be written");
-    let bytes = fs::read(&path).expect("it was written");
+    trace.write(&path).expect("the file is writable");
+    let bytes = fs::read(&path).expect("the file was written");
     (trace, bytes, directory)
 }
 
@@ -35,8 +35,8 @@ fn write_trace() -> (Trace, Vec<u8>, PathBuf) {
 fn trace_round_trips_and_leaves_no_temporary_file() {
     let (trace, _, directory) = write_trace();
     assert_eq!(Trace::read(&directory.join("run.trace")), Ok(trace));
-    assert_eq!(fs::read_dir(&directory).expect("the folder is there").count(), 1);
-    fs::remove_dir_all(directory).expect("and can be removed");
+    assert_eq!(fs::read_dir(&directory).expect("the directory exists").count(), 1);
+    fs::remove_dir_all(directory).expect("the test directory can be removed");
 }
 
 #[test]
@@ -45,24 +45,35 @@ fn reads_gzipped_trace() {
     let path = directory.join("run.trace.gz");
     let compress = |bytes: &[u8]| {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-        encoder.write_all(bytes).expect("memory takes it");
-        encoder.finish().expect("memory takes it")
+        encoder.write_all(bytes).expect("writing to a Vec cannot fail");
+        encoder.finish().expect("writing to a Vec cannot fail")
     };
     let compressed = compress(&bytes);
-    fs::write(&path, &compressed).expect("it can be written");
+    fs::write(&path, &compressed).expect("the file is writable");
     assert_eq!(Trace::read(&path), Ok(trace));
-    fs::write(&path, &compressed[..compressed.len() / 2]).expect("it can be written");
-    assert!(matches!(Trace::read(&path), Err(TraceError::Damaged { .. })), "half of it");
-    fs::write(&path, compress(b"name = \"lost-ack\"")).expect("it can be written");
-    assert!(matches!(Trace::read(&path), Err(TraceError::NotATrace { .. })), "something else");
-    fs::remove_dir_all(directory).expect("the folder is there");
+    fs::write(&path, &compressed[..compressed.len() / 2]).expect("the file is writable");
+    assert!(
+        matches!(Trace::read(&path), Err(TraceError::Damaged { .. })),
+        "a truncated file is reported as damaged"
+    );
+    fs::write(&path, compress(b"name = \"lost-ack\"")).expect("the file is writable");
+    assert!(
+        matches!(Trace::read(&path), Err(TraceError::NotATrace { .. })),
+        "a compressed scenario is not a trace"
+    );
+    fs::remove_dir_all(directory).expect("the directory exists");
 }
 
 #[test]
 fn each_kind_of_invalid_file_has_distinct_error() {
     let (trace, bytes, directory) = write_trace();
-    let read = |bytes: &[u8]| Trace::from_bytes(bytes, "x.trace").expect_err("it is wrong");
-    assert!(matches!(Trace::read(&directory), Err(TraceError::Unreadable { .. })), "a directory");
+    let read = |bytes: &[u8]| {
+        Trace::from_bytes(bytes, "x.trace").expect_err("the bytes are not a valid trace")
+    };
+    assert!(
+        matches!(Trace::read(&directory), Err(TraceError::Unreadable { .. })),
+        "a directory is reported as unreadable"
+    );
     assert!(matches!(Trace::read(&directory.join("absent")), Err(TraceError::Unreadable { .. })));
     assert!(matches!(
         trace.write(&directory.join("no/such/folder.trace")),
@@ -83,7 +94,7 @@ fn each_kind_of_invalid_file_has_distinct_error() {
     let mut longer = bytes.clone();
     longer.push(0);
     assert!(matches!(read(&longer), TraceError::Damaged { .. }));
-    fs::remove_dir_all(directory).expect("the folder is there");
+    fs::remove_dir_all(directory).expect("the directory exists");
 }
 
 #[test]
@@ -92,9 +103,9 @@ fn trace_without_end_event_is_rejected_as_unfinished() {
     trace.events.pop();
     let path =
         std::env::temp_dir().join(format!("tribunal-unfinished-{}.trace", std::process::id()));
-    trace.write(&path).expect("it can be written");
+    trace.write(&path).expect("the file is writable");
     assert!(matches!(Trace::read(&path), Err(TraceError::Unfinished { .. })));
-    fs::remove_file(path).expect("it is there");
+    fs::remove_file(path).expect("the file exists");
 }
 
 proptest! {

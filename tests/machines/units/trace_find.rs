@@ -16,7 +16,7 @@ fn next_and_previous_are_symmetric() {
             at = step;
         }
         let mut backward = Vec::new();
-        let mut at = Step(u32::try_from(events.len()).expect("a short run"));
+        let mut at = Step(u32::try_from(events.len()).expect("the event count fits in a u32"));
         while let Some(step) = previous(events, at, |event| kind.matches(event)) {
             backward.push(step);
             at = step;

@@ -43,7 +43,7 @@ fn recorded_event_has_source_location() {
     }
     let trace = recorder.into_trace();
     assert_eq!(&trace.events, events);
-    assert_eq!(trace.sources.len(), 1, "one line emitted them all");
-    let source = trace.source(events[3].step).expect("every kept event has its line");
+    assert_eq!(trace.sources.len(), 1, "all events have the same source location");
+    let source = trace.source(events[3].step).expect("every kept event has a source location");
     assert!(source.file.ends_with("recorder.rs"), "{source}");
 }

@@ -14,7 +14,7 @@ use tribunal_tests::traces::{self, ORDERS, PAYMENTS_0};
 
 /// Returns the events up to and including the first event that matches `stop`.
 fn events_until(events: &[Event], stop: impl Fn(&Event) -> bool) -> &[Event] {
-    let end = events.iter().position(stop).expect("the run has it");
+    let end = events.iter().position(stop).expect("the run has a matching event");
     &events[..=end]
 }
 
@@ -24,10 +24,11 @@ fn view_until(events: &[Event], stop: impl Fn(&Event) -> bool) -> View {
 
 fn keys(view: &View, broker: u16) -> String {
     let partition = view.partition(ORDERS).expect("orders-0 exists");
-    let replica = partition.replica(BrokerId(broker)).expect("it is a replica");
+    let replica =
+        partition.replica(BrokerId(broker)).expect("the broker is a replica of the partition");
     replica
         .records(Offset(0), Offset(99))
-        .map(|cell| String::from_utf8_lossy(cell.key.expect("all have keys")).into_owned())
+        .map(|cell| String::from_utf8_lossy(cell.key.expect("every record has a key")).into_owned())
         .collect()
 }
 
@@ -78,7 +79,7 @@ fn view_marks_record_of_old_leader_as_diverged_until_it_is_truncated() {
     assert_eq!(partition.leader_id(), Some(BrokerId(2)));
     let diverged: Vec<u64> = partition
         .replica(BrokerId(1))
-        .expect("it is a replica")
+        .expect("the broker is a replica of the partition")
         .records(Offset(0), Offset(9))
         .filter(|cell| partition.is_diverged(BrokerId(1), cell))
         .map(|cell| cell.offset.0)
@@ -96,7 +97,7 @@ fn view_still_shows_overwritten_record_after_logs_converge() {
     let view = View::from_events(events);
     assert_eq!([keys(&view, 1), keys(&view, 2), keys(&view, 3)], ["abcdF", "abcdF", "abcdF"]);
     let partition = view.partition(ORDERS).expect("orders-0 exists");
-    assert_eq!(partition.overwritten.len(), 1, "offset 4 was promised to E, then to F");
+    assert_eq!(partition.overwritten.len(), 1, "offset 4 was acknowledged for E, then for F");
     assert_eq!(
         partition.leader().and_then(ReplicaView::last).map(|cell| cell.epoch),
         Some(LeaderEpoch(1))
@@ -109,7 +110,9 @@ const K2: ProcessId = ProcessId::Controller(2);
 
 fn local_view(view: &View, broker: u16) -> RoleStatus {
     let partition = view.partition(ORDERS).expect("orders-0 exists");
-    partition.role_status(partition.replica(BrokerId(broker)).expect("it is a replica"))
+    partition.role_status(
+        partition.replica(BrokerId(broker)).expect("the broker is a replica of the partition"),
+    )
 }
 
 #[test]
@@ -145,8 +148,11 @@ fn view_shows_when_leader_and_controller_disagree_on_isr() {
     let offline = events.iter().find(|event| is_offline(event)).expect("a disk fails").step;
     let view = view_until(events, is_offline);
     let partition = view.partition(PAYMENTS_0).expect("payments-0 exists");
-    let local_view_of =
-        |id| partition.role_status(partition.replica(BrokerId(id)).expect("it is a replica"));
+    let local_view_of = |id| {
+        partition.role_status(
+            partition.replica(BrokerId(id)).expect("the broker is a replica of the partition"),
+        )
+    };
     assert_eq!([local_view_of(2), local_view_of(3)], [RoleStatus::True, RoleStatus::Offline]);
     assert_eq!(
         partition
@@ -165,7 +171,8 @@ fn view_shows_when_leader_and_controller_disagree_on_isr() {
     let partition = later.partition(PAYMENTS_0).expect("payments-0 exists");
     let isr: BrokerSet = [BrokerId(2), BrokerId(3)].into_iter().collect();
     assert_eq!(
-        partition.role_status(partition.replica(BrokerId(2)).expect("it leads")),
+        partition
+            .role_status(partition.replica(BrokerId(2)).expect("b2 is a replica of the partition")),
         RoleStatus::OtherIsr { isr }
     );
     assert_eq!(later.process(ProcessId::Broker(BrokerId(3))).map(|node| node.disk.faults), Some(1));
@@ -182,7 +189,7 @@ fn shows_quorum_leader_stale_leader_and_votes() {
     assert_eq!(
         [role(K1), role(K2)],
         [Some(QuorumRole::Leader), Some(QuorumRole::Leader)],
-        "each takes itself for the leader"
+        "both k1 and k2 have the leader role"
     );
     assert_eq!(view.process(K1).and_then(|node| node.quorum.leader), Some(K1));
     let vote = view.process(ProcessId::Controller(3)).and_then(|node| node.quorum.vote);
@@ -216,10 +223,7 @@ fn removed_voter_remains_voter_until_change_commits() {
             Fact::Raft(RaftFact::VotersChanged { voters }) if voters.voters.len() == 2
         )
     });
-    assert!(
-        written.is_voter(K1),
-        "the record with the set of two is written, and not yet committed"
-    );
+    assert!(written.is_voter(K1), "k1 is a voter until its removal is committed");
     assert_eq!(
         written
             .process(K2)
@@ -249,7 +253,7 @@ fn tracks_in_flight_messages_and_latency() {
     let Fact::Network(NetworkFact::MessageHeld { to, .. }) = lost.fact else { unreachable!() };
     let before = view_until(events, |event| event.step.next() == lost.step);
     let view = view_until(events, |event| event.step == lost.step);
-    assert_eq!(view.in_flight(), before.in_flight(), "it is still on its way");
+    assert_eq!(view.in_flight(), before.in_flight(), "the held message is still in flight");
     let arrived = traces::last(events_until(events, |event| event.step == lost.step), |event| {
         event.process == to
             && matches!(
@@ -260,11 +264,15 @@ fn tracks_in_flight_messages_and_latency() {
     let Fact::Network(NetworkFact::MessageDelivered { sent, .. }) = arrived.fact else {
         unreachable!()
     };
-    let latency = arrived.at.0 - event_at(events, sent).expect("it was sent").at.0;
-    let link = view.link(lost.process, to).expect("it was sent");
+    let latency = arrived.at.0 - event_at(events, sent).expect("the trace has the send event").at.0;
+    let link = view.link(lost.process, to).expect("the view has the link");
     assert_eq!((link.cuts, link.latency_us, link.lost, link.waiting), (1, Some(latency), 0, 1));
     let waiting = |view: &View| view.link(lost.process, to).map(|link| link.waiting);
-    assert_eq!(waiting(&View::from_events(events)), Some(0), "it has arrived, or was given up");
+    assert_eq!(
+        waiting(&View::from_events(events)),
+        Some(0),
+        "the held message was delivered or dropped"
+    );
     assert_eq!(view.faults().len(), 1);
     let healed =
         view_until(events, |event| matches!(event.fact, Fact::Fault(FaultFact::LinkHealed { .. })));

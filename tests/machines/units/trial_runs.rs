@@ -14,7 +14,7 @@ fn read(body: &str) -> Result<Scenario, ScenarioError> {
 }
 
 fn parse_error(body: &str) -> String {
-    read(body).map(|_| ()).expect_err("it is too large").to_string()
+    read(body).map(|_| ()).expect_err("the scenario exceeds a limit").to_string()
 }
 
 #[test]
@@ -24,7 +24,7 @@ fn values_of_more_than_64_kib_are_sent_and_read() {
          load = { from = \"1s\", until = \"2s\", rate = 5, value-bytes = 70000 }\n[[consumers]]\n\
          id = \"c1\"\nassign = [\"orders-0\"]\nfrom = \"beginning\"\n",
     );
-    let outcome = run(&scenario.expect("it is valid"), 1);
+    let outcome = run(&scenario.expect("the scenario is valid"), 1);
     assert!(
         outcome.counts.acked > 0 && outcome.counts.reads == outcome.counts.acked,
         "{:?}",
@@ -36,7 +36,9 @@ fn values_of_more_than_64_kib_are_sent_and_read() {
 fn comments_line_endings_and_bom_do_not_change_hash() {
     let text = "name = \"input\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n";
     let commented = format!("\u{feff}# a comment\n\n{text}# another\n").replace('\n', "\r\n");
-    let hash = |text: &str| run(&Scenario::read(text, "input.toml").expect("it is valid"), 1).hash;
+    let hash = |text: &str| {
+        run(&Scenario::read(text, "input.toml").expect("the scenario is valid"), 1).hash
+    };
     assert_eq!(hash(text), hash(&commented));
     assert_ne!(hash(text), hash(&text.replace("1s", "2s")));
 }
@@ -61,21 +63,23 @@ fn rejects_scenarios_beyond_limits() {
 
 #[test]
 fn warns_if_topic_is_named_like_partition_of_another_topic() {
-    let scenario = read("[[topics]]\nname = \"orders-0\"\n").expect("Kafka takes both");
+    let scenario =
+        read("[[topics]]\nname = \"orders-0\"\n").expect("Kafka accepts both topic names");
     assert!(
         scenario.notes.iter().any(
             |note| note.contains("`orders-0` is both a topic name and partition 0 of `orders`")
         )
     );
     assert_eq!(
-        read("[[topics]]\nname = \"orders-7\"\n").expect("it is valid").notes,
+        read("[[topics]]\nname = \"orders-7\"\n").expect("the scenario is valid").notes,
         Vec::<String>::new()
     );
 }
 
 #[test]
 fn topic_that_was_not_created_gives_warning() {
-    let scenario = read("[[faults]]\nat = \"1ms\"\ncrash = \"k1\"\n").expect("it is valid");
+    let scenario =
+        read("[[faults]]\nat = \"1ms\"\ncrash = \"k1\"\n").expect("the scenario is valid");
     let warnings = run(&scenario, 1).warnings;
     assert!(
         warnings.iter().any(|warning| warning.contains("`orders` was never created")),
@@ -84,18 +88,25 @@ fn topic_that_was_not_created_gives_warning() {
 }
 
 fn healthy_scenario() -> Scenario {
-    Scenario::builder("calm").duration(Duration::from_secs(1)).build().expect("it is well formed")
+    Scenario::builder("calm")
+        .duration(Duration::from_secs(1))
+        .build()
+        .expect("the scenario is valid")
 }
 
 #[test]
 fn verdict_uses_command_line_name_of_scenario() {
-    let one_log = Scenario::embedded("one-log").and_then(Result::ok).expect("a lesson");
+    let one_log = Scenario::embedded("one-log")
+        .and_then(Result::ok)
+        .expect("the lesson is built in and valid");
     for (scenario, command) in [
         (one_log, "tribunal run one-log --seed 0x2"),
         (healthy_scenario(), "tribunal run calm.toml --seed 0x2"),
     ] {
         let outcome = run(&scenario, 2);
-        let verdict = outcome.verdict(outcome.check("converges").expect("a check")).to_string();
+        let verdict = outcome
+            .verdict(outcome.check("converges").expect("the outcome includes the check"))
+            .to_string();
         assert!(verdict.contains(&format!("{command} --fingerprint ")), "{verdict}");
     }
 }

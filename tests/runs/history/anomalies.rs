@@ -288,7 +288,11 @@ fn detects_each_anomaly_without_false_positives() {
     }
     let uncovered: Vec<&str> =
         ANOMALIES.iter().map(|kind| kind.name).filter(|name| !names.contains(name)).collect();
-    assert_eq!(uncovered, ["G0", "G0-realtime"], "these need the order of writes");
+    assert_eq!(
+        uncovered,
+        ["G0", "G0-realtime"],
+        "only anomalies that need the write order are uncovered"
+    );
 }
 
 #[test]
@@ -354,7 +358,10 @@ fn retention_is_not_data_loss() {
     let history = super::read(&(other + &edn(&operations))).history;
     let analysis = tribunal::history::evaluate(&history, CheckerOptions::default());
     assert_eq!(list_anomalies(&analysis), ["lost-write 1", "unseen 1"]);
-    assert!(!analysis.may_be_false_alarm(&history), "the history says what was removed");
+    assert!(
+        !analysis.may_be_false_alarm(&history),
+        "the history records which offsets were removed"
+    );
     let history = super::read(&edn(&operations)).history;
     assert!(
         tribunal::history::evaluate(&history, CheckerOptions::default())

@@ -74,7 +74,8 @@ fn parser_reports_line_of_error_and_keeps_earlier_operations() {
 #[test]
 fn rejects_deep_nesting_without_stack_overflow() {
     let deep = "[".repeat(10_000_000);
-    let error = read(&format!("{GOOD}{{:process 0, :error {deep}")).error.expect("it is refused");
+    let error =
+        read(&format!("{GOOD}{{:process 0, :error {deep}")).error.expect("the history is rejected");
     assert_eq!(
         (error.line, error.message.as_str()),
         (3, "brackets are nested more than 256 levels deep, so this file is not a valid history")
@@ -146,6 +147,6 @@ fn incomplete_operation_is_indeterminate() {
     let text = format!("{GOOD}{{:process 7, :type :invoke, :f :send, :value [[:send 0 2]]}}")
         + &edn(&["1 ok poll [[:poll {0 [[0 1] [1 2]]}]]"]);
     let analysis = evaluate(&read(&text).history, CheckerOptions::default());
-    assert_eq!(super::list_anomalies(&analysis), [""; 0], "the record of the open call was read");
+    assert_eq!(super::list_anomalies(&analysis), [""; 0], "the incomplete send's record was read");
     assert_eq!((analysis.counts.unknown, analysis.counts.read), (1, 2));
 }

@@ -18,7 +18,7 @@ fn edn(operations: &[&str]) -> String {
     let mut text = String::new();
     for operation in operations {
         let mut parts = operation.splitn(4, ' ');
-        let mut part = || parts.next().expect("four parts");
+        let mut part = || parts.next().expect("an operation has four parts");
         let (process, outcome, function, value) = (part(), part(), part(), part());
         text += &format!("{{:process {process}, :type :invoke, :f :{function}, :value nil}}\n");
         text +=

@@ -10,12 +10,12 @@ use super::list_anomalies;
 /// Returns an embedded scenario's history after a round trip through its text format.
 fn history(scenario_name: &str) -> History {
     let (name, text) =
-        embedded(scenario_name).unwrap_or_else(|| panic!("{scenario_name} is built in"));
+        embedded(scenario_name).unwrap_or_else(|| panic!("{scenario_name} is not built in"));
     let scenario = Scenario::read(text, name).unwrap_or_else(|error| panic!("{error}"));
     let outcome = tribunal::run(&scenario, scenario.seed);
     let recorded = record(outcome.events(), &scenario.guarantees());
     let mut text = Vec::new();
-    recorded.write(&mut text).expect("memory can be written");
+    recorded.write(&mut text).expect("writing to a Vec cannot fail");
     let read = History::read(&*text);
     assert_eq!(read.error, None, "{scenario_name}");
     let summarize = |history: &History| -> Vec<_> {
@@ -35,7 +35,7 @@ fn history(scenario_name: &str) -> History {
     assert_eq!(
         summarize(&read.history),
         summarize(&recorded),
-        "{scenario_name}: what is written is what is read"
+        "{scenario_name}: the history survives a round trip"
     );
     assert_eq!(
         (&read.history.removed, &read.history.unpromised),
@@ -71,7 +71,7 @@ fn losses_duplicates_and_dirty_reads_get_jepsen_names() {
     assert_eq!(
         duplicates.first().map(String::as_str),
         Some("duplicate 1"),
-        "the others follow from it: {duplicates:?}"
+        "the duplicate is the first anomaly: {duplicates:?}"
     );
 }
 

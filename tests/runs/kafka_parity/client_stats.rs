@@ -26,7 +26,7 @@ pub fn measure(name: &str, seed: u64, settings: &[(&str, &str)]) -> ClientStats 
     let scenario =
         scenario.with_settings(&settings).unwrap_or_else(|error| panic!("{name}: {error}"));
     let outcome = Trial::new(&scenario).run(seed);
-    let events = outcome.trace.expect("it was kept").events;
+    let events = outcome.trace.expect("the run kept its trace").events;
     let count = |predicate: fn(&ClientFact) -> bool| {
         client_events(&events).filter(|(_, fact)| predicate(fact)).count()
     };

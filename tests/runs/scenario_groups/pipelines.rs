@@ -47,7 +47,10 @@ fn commits_input_only_after_output_is_acked() {
                 }
                 Fact::Client(ClientFact::CommitInvoked { .. }) => {
                     committed += 1;
-                    assert_eq!(sent, processed, "{commit}: a commit before all outputs have ended");
+                    assert_eq!(
+                        sent, processed,
+                        "{commit}: a commit started with outputs still pending"
+                    );
                 }
                 _ => {}
             }
@@ -59,7 +62,7 @@ fn commits_input_only_after_output_is_acked() {
         let read = client_events(&outcome, 3)
             .filter(|event| matches!(event.fact, Fact::Client(ClientFact::PollReturned { .. })))
             .count();
-        assert!(read > 20, "{commit}: what was written is read by others, in {read} polls");
+        assert!(read > 20, "{commit}: the output was read in only {read} polls");
     }
 }
 
@@ -82,7 +85,7 @@ fn filtered_records_are_processed_immediately() {
     assert_eq!(
         outcome.counts.processed,
         outcome.counts.acked - 1,
-        "all that was read is processed"
+        "every record that was read is processed"
     );
 }
 
@@ -100,13 +103,13 @@ fn crash_between_output_and_commit_duplicates_output() {
     let total = values.len();
     values.sort();
     values.dedup();
-    assert!(values.len() < total, "{total} outputs, and none of them twice");
+    assert!(values.len() < total, "expected duplicates among the {total} outputs");
     let has_passed = |name: &str| {
         outcome.checks.iter().any(|check| check.name == name && check.status == Status::Ok)
     };
     assert!(
         has_passed("processed-at-least-once") && has_passed("no-duplicates"),
-        "it sent them itself"
+        "the application's duplicates fail no check"
     );
 }
 
@@ -130,7 +133,7 @@ fn failed_write_leaves_input_unprocessed() {
     assert_eq!(
         violated,
         ["processed-at-least-once", "healthy"],
-        "its writes fail before any fault"
+        "the application's writes fail before any fault"
     );
 }
 
@@ -155,7 +158,7 @@ fn commit_after_failed_write_skips_records() {
             .checks
             .iter()
             .find(|check| check.name == "processed-at-least-once")
-            .expect("it has a line");
+            .expect("the outcome includes the check");
         assert!(outcome.counts.processed < outcome.counts.reads, "{commit}: {:?}", outcome.counts);
         assert_eq!(check.status, Status::Violated, "{commit}: {check:?}");
     }

@@ -95,8 +95,8 @@ impl Random {
     }
 
     fn pick<T: Clone>(&mut self, items: &[T]) -> T {
-        let index =
-            usize::try_from(self.between(0, items.len() as u64 - 1)).expect("the index is small");
+        let index = usize::try_from(self.between(0, items.len() as u64 - 1))
+            .expect("the index fits in a usize");
         items.get(index).expect("the index is in range").clone()
     }
 

@@ -188,7 +188,7 @@ fn add(tables: &mut Table, addition: &str) {
         list(tables, "users").push(
             "{ name = 'root', acls = ['all topic *', 'all group *', 'all transactional-id *'] }"
                 .parse()
-                .expect("valid"),
+                .expect("the user entry is valid TOML"),
         );
     }
     for (key, items) in addition {

@@ -46,20 +46,20 @@ pub static LATE_DUPLICATE: LazyLock<Trace> =
     LazyLock::new(|| run(include_str!("late-copies.toml"), "late-copies.toml"));
 
 fn run(scenario: &str, file: &str) -> Trace {
-    let scenario = Scenario::read(scenario, file).expect("it is well formed");
-    tribunal::run(&scenario, scenario.seed).trace.expect("it is kept")
+    let scenario = Scenario::read(scenario, file).expect("the scenario is valid");
+    tribunal::run(&scenario, scenario.seed).trace.expect("the run kept its trace")
 }
 
 /// Returns the first event that matches `predicate`.
 #[must_use]
 #[track_caller]
 pub fn first(events: &[Event], predicate: impl Fn(&Event) -> bool) -> &Event {
-    events.iter().find(|event| predicate(event)).expect("the run has it")
+    events.iter().find(|event| predicate(event)).expect("the run has a matching event")
 }
 
 /// Returns the last event that matches `predicate`.
 #[must_use]
 #[track_caller]
 pub fn last(events: &[Event], predicate: impl Fn(&Event) -> bool) -> &Event {
-    events.iter().rfind(|event| predicate(event)).expect("the run has it")
+    events.iter().rfind(|event| predicate(event)).expect("the run has a matching event")
 }

@@ -86,16 +86,16 @@ mod tests {
     #[test]
     fn replaces_file_atomically() {
         let directory = std::env::temp_dir().join(format!("tribunal-save-{}", std::process::id()));
-        fs::create_dir_all(&directory).expect("a folder for this test");
+        fs::create_dir_all(&directory).expect("the test directory can be created");
         let file = directory.join("session.toml");
-        replace(&file, "old").expect("a new file");
-        replace(&file, "new").expect("a replaced file");
-        assert_eq!(fs::read_to_string(&file).expect("a readable file"), "new");
-        assert!(replace(&directory, "text").is_err(), "a folder is not a file");
+        replace(&file, "old").expect("a new file can be created");
+        replace(&file, "new").expect("an existing file can be replaced");
+        assert_eq!(fs::read_to_string(&file).expect("the file is readable"), "new");
+        assert!(replace(&directory, "text").is_err(), "a directory cannot be replaced by a file");
         // Prevent the temporary file from being created by making a directory with the same name.
-        fs::create_dir(temp_path(&file)).expect("the name is free");
+        fs::create_dir(temp_path(&file)).expect("the temporary path is unused");
         assert!(replace(&file, "newer").is_err());
-        assert_eq!(fs::read_to_string(&file).expect("a readable file"), "new");
-        fs::remove_dir_all(&directory).expect("the folder of this test");
+        assert_eq!(fs::read_to_string(&file).expect("the file is readable"), "new");
+        fs::remove_dir_all(&directory).expect("the test directory can be removed");
     }
 }

@@ -268,7 +268,7 @@ mod tests {
         let mut out = Vec::new();
         let score =
             narrate(&recording, answers, &mut out, true).expect("writing to a Vec cannot fail");
-        (score, String::from_utf8(out).expect("it is text"))
+        (score, String::from_utf8(out).expect("the narration is UTF-8"))
     }
 
     const TEXT: &str = "name = \"told\"\nstory = \"A \\u001b[31mred\\u001b[0m story.\"\n\

@@ -160,7 +160,7 @@ mod tests {
         assert_eq!(
             decode("\u{feff}a".into(), false),
             line("\u{feff}a"),
-            "after the first line it is text"
+            "a byte order mark is kept after the first line"
         );
         assert_eq!(decode("a\r\r\n".into(), false), line("a\r"));
         assert_eq!(decode(vec![b'a', 0xff, b'\n'], false), NextLine::NotText(1));

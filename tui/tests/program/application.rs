@@ -53,8 +53,8 @@ fn test_with(arguments: &[&str], application: impl Fn(&str, Uuid)) -> (Option<i3
         if arguments.contains(&"--json") { next_line(&mut test.errors()) } else { test.line() };
     let addresses: Vec<&str> = addresses.trim().split(',').collect();
     let (topic, leader) =
-        Client::connect(addresses.first().expect("it has brokers")).leader("orders");
-    let leader = addresses.get(leader).expect("it is one of the brokers");
+        Client::connect(addresses.first().expect("the broker list is not empty")).leader("orders");
+    let leader = addresses.get(leader).expect("the leader is one of the brokers");
     application(leader, topic);
     test.end()
 }
@@ -198,7 +198,7 @@ fn response_fault_with_topic_filter_affects_only_that_topic() {
     let (status, verdict) =
         send_until_acknowledged(&["--json", "--response-fault", "Produce=drop,topic=orders-0"]);
     let verdict: serde_json::Value =
-        serde_json::from_str(&verdict).expect("nothing else is printed");
+        serde_json::from_str(&verdict).expect("the output is only the JSON verdict");
     assert_eq!(
         (status, &verdict["met"], &verdict["doubled"]["orders-0"]),
         (Some(1), &false.into(), &1.into())
@@ -243,7 +243,7 @@ fn session_with_response_fault_replays_without_application() {
     let (status, verdict) =
         send_until_acknowledged(&["--response-fault", "Produce=drop", "--session", &file]);
     assert!(status == Some(1) && verdict.contains("Replay it with `tribunal replay`"), "{verdict}");
-    let replay = program(["replay", &file]).output().expect("it runs");
+    let replay = program(["replay", &file]).output().expect("the program runs");
     drop(std::fs::remove_file(&file));
     assert!(
         replay.status.success()
@@ -258,7 +258,7 @@ fn expect_option_compares_latest_value_per_key_with_file() {
         .join(format!("tribunal-expected-{}.txt", std::process::id()))
         .display()
         .to_string();
-    std::fs::write(&file, "cup=3\n").expect("it can be written");
+    std::fs::write(&file, "cup=3\n").expect("the file is writable");
     let (status, verdict) = send_until_acknowledged(&["--expect", &format!("orders={file}")]);
     assert!(
         status == Some(1)
@@ -268,7 +268,7 @@ fn expect_option_compares_latest_value_per_key_with_file() {
             ),
         "{verdict}"
     );
-    std::fs::write(&file, "cup\n").expect("it can be written");
+    std::fs::write(&file, "cup\n").expect("the file is writable");
     let (status, output_text) =
         tribunal_test(&["--expect", &format!("orders={file}"), "--", "true"]);
     assert!(
@@ -296,11 +296,11 @@ fn interrupt_stops_command_and_saves_run() {
     ]));
     test.line();
     let sent = Command::new("kill").args(["-TERM", &test.child.id().to_string()]).status();
-    assert!(sent.expect("there is kill").success());
+    assert!(sent.expect("`kill` can be run").success());
     // The output pipe closes only after every process that the command started has exited.
     let (status, verdict) = test.end();
     assert!(status == Some(1) && verdict.contains("the test was interrupted"), "{verdict}");
-    assert!(trace.exists(), "the run is kept");
+    assert!(trace.exists(), "the trace of the interrupted run is saved");
 }
 
 #[test]

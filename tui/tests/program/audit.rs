@@ -27,9 +27,13 @@ fn audit(directory: &Directory, options: &str) -> (i32, Value) {
 
 /// Returns the failures that lose records, each with the settings of its fix.
 fn losses(report: &Value) -> Vec<String> {
-    let rows = report["failures"].as_array().expect("a list");
+    let rows = report["failures"].as_array().expect("`failures` is a JSON array");
     let findings = rows.iter().flat_map(|row| {
-        row["findings"].as_array().expect("a list").iter().map(move |finding| (row, finding))
+        row["findings"]
+            .as_array()
+            .expect("`findings` is a JSON array")
+            .iter()
+            .map(move |finding| (row, finding))
     });
     let described = |(row, finding): (&Value, &Value)| {
         format!("{} {}", row["failure"], finding["fix"]["settings"]).replace('"', "")
@@ -78,7 +82,14 @@ fn five_safe_configurations_lose_nothing() {
         let is_tested = |row: &Value| {
             row["runs"] == 3 || (row["failure"] == "rack-loss" && row["lost_records"].is_null())
         };
-        assert!(report["failures"].as_array().expect("a list").iter().all(is_tested), "{report}");
+        assert!(
+            report["failures"]
+                .as_array()
+                .expect("`failures` is a JSON array")
+                .iter()
+                .all(is_tested),
+            "{report}"
+        );
     }
 }
 
@@ -121,8 +132,12 @@ fn printed_commands_replay_loss_and_verify_fix() {
     let (status, report) = audit(&directory, "--only leader-partition --markdown report.md");
     assert_eq!(status, 0, "without --fail-on, a loss does not change the exit status");
     let finding = &report["failures"][0]["findings"][0];
-    let command =
-        |text: &Value| text.as_str().expect("a command").replace("tribunal ", "").replace('\'', "");
+    let command = |text: &Value| {
+        text.as_str()
+            .expect("the command is a JSON string")
+            .replace("tribunal ", "")
+            .replace('\'', "")
+    };
     let loss = format!("{} acknowledged records were lost", finding["worst"]);
     let (_, replayed) = directory.run(&format!("{} --save run.toml", command(&finding["replay"])));
     assert!(
@@ -400,7 +415,12 @@ fn larger_failure_or_weaker_setting_is_never_reported_as_safer() {
         let is_unsafe = |row: &Value| {
             ["no_recovery", "lost_records", "skipped_records"].iter().any(|key| row[key] != 0)
         };
-        report["failures"].as_array().expect("a list").iter().map(is_unsafe).collect()
+        report["failures"]
+            .as_array()
+            .expect("`failures` is a JSON array")
+            .iter()
+            .map(is_unsafe)
+            .collect()
     };
     for case in 1..=if tribunal_tests::is_thorough() { 24_u64 } else { 2 } {
         let random = case.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
@@ -409,7 +429,7 @@ fn larger_failure_or_weaker_setting_is_never_reported_as_safer() {
         let (stronger, weaker) = (unsafe_rows(brokers, base), unsafe_rows(brokers, base | changed));
         assert!(
             stronger.is_sorted() && weaker.is_sorted(),
-            "case {case}: a rack is safer than its disk"
+            "case {case}: a larger failure is safer than a smaller one"
         );
         assert!(
             stronger.iter().zip(&weaker).all(|(before, after)| before <= after),

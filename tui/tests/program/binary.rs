@@ -47,8 +47,8 @@ fn watch_opens_with_flow_view_and_arrow_keys_step_through_it() {
 fn signal_restores_terminal() {
     let mut terminal = open(&["watch", "06-lost-ack"]);
     terminal.wait_for("the leader", |screen| screen.contains("★ leader"));
-    assert!(!terminal.is_restored(), "the screen is open");
-    let id = terminal.child.process_id().expect("it runs");
+    assert!(!terminal.is_restored(), "the UI still controls the terminal");
+    let id = terminal.child.process_id().expect("the program is running");
     let printed = std::process::Command::new("kill")
         .args(["-TERM", &id.to_string()])
         .status()
@@ -105,7 +105,7 @@ fn saving_exercise_grades_it_and_enter_opens_failing_run() {
     let mut terminal = open(&[
         "learn",
         "--dir",
-        course_dir.to_str().expect("a plain name"),
+        course_dir.to_str().expect("the path is UTF-8"),
         "watch",
         "06-durable",
     ]);
@@ -119,13 +119,13 @@ fn saving_exercise_grades_it_and_enter_opens_failing_run() {
     });
     terminal.press("q");
     terminal.wait_for("the result again", |screen| screen.contains("Press Enter to open the run."));
-    std::fs::write(&file, "set = { \"producer.p1.acks\" = ").expect("the file is there");
+    std::fs::write(&file, "set = { \"producer.p1.acks\" = ").expect("the file is writable");
     terminal.wait_for("a mistake, and no end", |screen| {
         screen.contains("invalid TOML") && screen.contains("Ctrl-C to quit")
     });
     let answer =
         "set = { \"producer.p1.acks\" = \"all\", \"topic.orders.min.insync.replicas\" = 2 }";
-    std::fs::write(&file, answer).expect("the file is there");
+    std::fs::write(&file, answer).expect("the file is writable");
     terminal.wait_for("the note after passing", |screen| screen.contains("Next: 00-who-leads"));
     terminal.press("\u{3}");
     terminal.wait_for_exit();

@@ -44,10 +44,10 @@ fn book_outputs_match_program() {
             Ok(output) => {
                 assert!(
                     output.lines().count() <= LINES_PER_EXCERPT,
-                    "{} is longer than anybody reads",
+                    "excerpt {} has too many lines",
                     excerpt.file
                 );
-                assert!(!output.contains("```"), "{} would end its block", excerpt.file);
+                assert!(!output.contains("```"), "{} would close its fenced block", excerpt.file);
                 generated.insert(excerpt.file.to_string(), (quotes::prompt(&excerpt), output));
             }
             Err(missing) => problems.push(missing),
@@ -114,7 +114,8 @@ const ANIMATION: &str = "export 06-lost-ack --view logs --format svg --color alw
 
 #[test]
 fn terminal_animation_matches_run() {
-    let page = fs::read_to_string(book().join("06-acknowledgments.md")).expect("a page");
+    let page =
+        fs::read_to_string(book().join("06-acknowledgments.md")).expect("the page is readable");
     assert!(page.contains("pictures/lost-ack.svg)"), "chapter 6 does not show the picture");
     let mut problems = Vec::new();
     compare(&book().join("pictures/lost-ack.svg"), &text(&tribunal(ANIMATION)), &mut problems);
@@ -179,7 +180,7 @@ fn every_chapter_opens_with_its_animation() {
 fn record_animations_match_runs() {
     let mut problems = Vec::new();
     for (animation, run, page) in SCENES {
-        let page_text = fs::read_to_string(root().join(page)).expect("a page");
+        let page_text = fs::read_to_string(root().join(page)).expect("the page is readable");
         assert!(page_text.contains(animation), "{page} does not show {animation}");
         compare(
             &book().join(animation),
@@ -194,7 +195,7 @@ fn record_animations_match_runs() {
 fn pages_use_every_generated_excerpt_and_no_unknown_excerpt() {
     let excerpts = excerpts();
     let generated: BTreeSet<&str> = excerpts.iter().map(|excerpt| &*excerpt.file).collect();
-    assert_eq!(generated.len(), excerpts.len(), "two excerpts have one name");
+    assert_eq!(generated.len(), excerpts.len(), "two excerpts have the same name");
     let mut shown = BTreeSet::new();
     for (page, text) in pages() {
         assert!(
@@ -204,13 +205,13 @@ fn pages_use_every_generated_excerpt_and_no_unknown_excerpt() {
         for (name, _) in generated_blocks(&text) {
             assert!(
                 generated.contains(name.as_str()) || code(&name).is_some(),
-                "{page} shows {name}, which nothing makes"
+                "{page} shows {name}, which is neither generated nor source code"
             );
             shown.insert(name);
         }
     }
     for name in &generated {
-        assert!(shown.contains(*name), "{name} is shown by no page");
+        assert!(shown.contains(*name), "no page shows {name}");
     }
 }
 
@@ -223,7 +224,7 @@ fn anchors_are_defined_and_used() {
         let text = fs::read_to_string(&file).expect("a source file is text");
         let name = file
             .strip_prefix(root())
-            .expect("it lies below the root")
+            .expect("the file is in the repository")
             .to_string_lossy()
             .replace('\\', "/");
         for line in text.lines().filter_map(|line| line.trim().strip_prefix("// ANCHOR: ")) {
@@ -237,20 +238,20 @@ fn anchors_are_defined_and_used() {
             );
         }
     }
-    assert!(anchors.len() <= ANCHORS, "{} anchors: the code is for reading, too", anchors.len());
+    assert!(anchors.len() <= ANCHORS, "the source code has too many anchors: {}", anchors.len());
     for (page, text) in pages() {
         for (code, _) in
             generated_blocks(&text).into_iter().filter(|(name, _)| name.contains(".rs:"))
         {
             let count = anchors
                 .get_mut(&code)
-                .unwrap_or_else(|| panic!("{page} shows {code}, which is not there"));
+                .unwrap_or_else(|| panic!("{page} shows {code}, which does not exist"));
             *count += 1;
         }
     }
     let unused: Vec<&String> =
         anchors.iter().filter(|(_, count)| **count == 0).map(|(anchor, _)| anchor).collect();
-    assert!(unused.is_empty(), "shown by no page: {unused:?}");
+    assert!(unused.is_empty(), "no page shows these anchors: {unused:?}");
 }
 
 #[test]
@@ -262,11 +263,11 @@ fn links_resolve_and_summary_lists_every_page() {
             let path = target.split('#').next().unwrap_or_default();
             let is_external = target.starts_with("https://") || path.is_empty();
             let exists = || book().join(book_relative_path(&page, path)).is_file();
-            assert!(is_external || exists(), "{page} links to {target}, which is not there");
+            assert!(is_external || exists(), "{page} links to {target}, which does not exist");
         }
     }
     for target in links(&summary) {
-        assert!(book().join(&target).is_file(), "SUMMARY.md lists {target}, which is not there");
+        assert!(book().join(&target).is_file(), "SUMMARY.md lists {target}, which does not exist");
     }
 }
 
@@ -291,7 +292,7 @@ fn every_command_shown_is_accepted() {
                 .map(|command| (command, page.clone())),
         );
     }
-    assert!(commands.len() > 10, "the book shows commands");
+    assert!(commands.len() > 10, "the book shows more than 10 commands");
     for (command, page) in sample(commands) {
         // `picture` is not a scenario.
         let command = command.replace("open picture", "open");
@@ -355,8 +356,9 @@ fn referenced_files_and_functions_exist() {
         let mut file: Option<(String, String)> = None;
         for code in code_spans(&text) {
             if let Some(name) = code.strip_prefix("fn ") {
-                let (path, source) =
-                    file.as_ref().unwrap_or_else(|| panic!("{page}: `fn {name}` of which file?"));
+                let (path, source) = file
+                    .as_ref()
+                    .unwrap_or_else(|| panic!("{page}: no file is named before `fn {name}`"));
                 let exists = [format!("fn {name}("), format!("fn {name}<")]
                     .iter()
                     .any(|declared| source.contains(declared));
@@ -364,12 +366,12 @@ fn referenced_files_and_functions_exist() {
                 named_count += 1;
             } else if SOURCE_DIRECTORIES.iter().any(|directory| code.starts_with(directory)) {
                 let path = root().join(&code);
-                assert!(path.exists(), "{page} names {code}, which is not there");
+                assert!(path.exists(), "{page} names {code}, which does not exist");
                 file = Some((code, fs::read_to_string(path).unwrap_or_default()));
             }
         }
     }
-    assert!(named_count >= 10, "the walk of a produce names its functions");
+    assert!(named_count >= 10, "the book names at least 10 functions");
 }
 
 #[test]
@@ -459,7 +461,7 @@ fn pages() -> BTreeMap<String, String> {
     for file in files_below(&book(), "md") {
         let name = file
             .strip_prefix(book())
-            .expect("it lies below the book")
+            .expect("the file is in the book directory")
             .to_string_lossy()
             .replace('\\', "/");
         if name != "SUMMARY.md" {
@@ -543,7 +545,7 @@ fn compare(path: &Path, generated: &str, problems: &mut Vec<String>) {
         return;
     }
     if is_update() {
-        fs::create_dir_all(path.parent().expect("a file has a folder"))
+        fs::create_dir_all(path.parent().expect("the file has a parent directory"))
             .expect("the book can be written");
         fs::write(path, generated).expect("the book can be written");
         return;
@@ -558,7 +560,7 @@ fn compare(path: &Path, generated: &str, problems: &mut Vec<String>) {
 fn report(problems: &[String]) {
     assert!(
         problems.is_empty(),
-        "these are no longer what the program says (UPDATE_BOOK=1 writes them anew):\n{}",
+        "these differ from the program's output (UPDATE_BOOK=1 regenerates them):\n{}",
         problems.join("\n")
     );
 }
@@ -579,14 +581,14 @@ fn fill_blocks(page: &str, mut generate: impl FnMut(&str, &str) -> String) -> St
     let mut filled = String::new();
     let mut rest = page;
     while let Some((before, after)) = rest.split_once("<!-- shows ") {
-        let (name, block) = after.split_once(" -->\n").expect("a comment ends");
+        let (name, block) = after.split_once(" -->\n").expect("the HTML comment is closed");
         let (fence, text) = block.split_once('\n').expect("a fenced block is below the comment");
         assert!(fence.starts_with("```"), "a fenced block is below `{name}`");
         // In an empty code block, the closing fence directly follows the opening fence.
         let end = if text.starts_with("```") {
             0
         } else {
-            text.find("\n```").expect("a fenced block ends") + 1
+            text.find("\n```").expect("the fenced block is closed") + 1
         };
         let (text, after) = text.split_at(end);
         filled += &format!("{before}<!-- shows {name} -->\n{fence}\n{}", generate(name, text));

@@ -15,19 +15,19 @@ fn tribunal(arguments: &[&str]) -> Output {
 }
 
 fn status(output: &Output) -> i32 {
-    output.status.code().expect("it exits by itself")
+    output.status.code().expect("the program exits without a signal")
 }
 
 fn scratch(name: &str) -> PathBuf {
     let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
-    std::fs::create_dir_all(&directory).expect("the target folder can be written");
+    std::fs::create_dir_all(&directory).expect("the target directory is writable");
     directory
 }
 
 /// Writes a scenario to a file and runs it. Returns the exit status and the output.
 fn run_text(name: &str, text: impl AsRef<[u8]>) -> (i32, String) {
     let path = scratch("bad").join(name);
-    std::fs::write(&path, text).expect("the scratch folder can be written");
+    std::fs::write(&path, text).expect("the scratch directory is writable");
     let output = tribunal(&["run", &path.to_string_lossy()]);
     (status(&output), combined_output(&output))
 }
@@ -115,8 +115,8 @@ fn bad_input_exits_2_with_location_and_suggestion() {
     for (name, text, word) in cases {
         let (status, printed) = run_text(name, text);
         assert_eq!(status, 2, "{name}: {printed}");
-        assert!(printed.contains(word), "{name} should speak of {word}: {printed}");
-        assert!(printed.contains(name), "{name} should be named: {printed}");
+        assert!(printed.contains(word), "the error for {name} should mention {word}: {printed}");
+        assert!(printed.contains(name), "the error should name {name}: {printed}");
         assert!(!printed.contains("panicked"), "{name}: {printed}");
     }
 }
@@ -191,9 +191,9 @@ fn saved_trace_is_accepted_by_check_diff_and_explain_commands() {
     let explained = tribunal(&["explain", &path(&first), "--step", "1.284s"]);
     assert_eq!(status(&explained), 0, "{}", combined_output(&explained));
 
-    let bytes = std::fs::read(&first).expect("it was written");
+    let bytes = std::fs::read(&first).expect("the file was written");
     std::fs::write(&truncated_path, &bytes[..bytes.len() / 2])
-        .expect("the scratch folder can be written");
+        .expect("the scratch directory is writable");
     let truncated = tribunal(&["check", &path(&truncated_path)]);
     assert_eq!(status(&truncated), 2, "{}", combined_output(&truncated));
     assert!(combined_output(&truncated).contains("truncated"), "{}", combined_output(&truncated));
@@ -233,7 +233,7 @@ fn metrics_are_written_as_table() {
     let file = scratch("metrics").join("lost-ack.csv");
     let run = tribunal(&["run", "06-lost-ack", "--quiet", "--metrics", &file.to_string_lossy()]);
     assert_eq!(status(&run), 0, "{}", combined_output(&run));
-    let table = std::fs::read_to_string(&file).expect("it was written");
+    let table = std::fs::read_to_string(&file).expect("the file was written");
     assert!(table.starts_with("time_ms,process,metric,attribute,value\n"), "{table}");
     // b1 is the only in-sync replica until the other brokers rejoin the ISR.
     let row = "\n2300.000,\"b1\",\"kafka.server:type=ReplicaManager,\
@@ -248,7 +248,7 @@ fn metrics_are_written_as_table() {
 fn json_output_of_run_and_explore_has_all_expected_fields() {
     let output = tribunal(&["run", "06-lost-ack", "--json"]);
     let object: serde_json::Value =
-        serde_json::from_slice(&output.stdout).expect("one JSON object");
+        serde_json::from_slice(&output.stdout).expect("the output is one JSON object");
     for key in [
         "scenario",
         "seed",
@@ -269,7 +269,7 @@ fn json_output_of_run_and_explore_has_all_expected_fields() {
     assert_eq!(object["hash"].as_str().map(str::len), Some(16));
     let output = tribunal(&["explore", "06-lost-ack", "--seeds", "0..3", "--json"]);
     let object: serde_json::Value =
-        serde_json::from_slice(&output.stdout).expect("one JSON object");
+        serde_json::from_slice(&output.stdout).expect("the output is one JSON object");
     for key in [
         "seeds",
         "failed",
@@ -289,7 +289,7 @@ fn run_without_expectations_exits_0_without_verdict() {
     let output =
         tribunal(&["run", "06-lost-ack", "--json", "--set", "topic.orders.min.insync.replicas=2"]);
     let object: serde_json::Value =
-        serde_json::from_slice(&output.stdout).expect("one JSON object");
+        serde_json::from_slice(&output.stdout).expect("the output is one JSON object");
     assert_eq!(object["met"], serde_json::Value::Null);
     assert_eq!(status(&output), 0);
 }
@@ -384,8 +384,9 @@ fn log_view_lists_consumers_or_shows_count_if_they_do_not_fit() {
 #[test]
 fn logs_show_offset_of_violated_check() {
     let run = tribunal(&["run", "s16-epoch-cleaned-away", "--json"]);
-    let object: serde_json::Value = serde_json::from_slice(&run.stdout).expect("one JSON object");
-    let mut checks = object["checks"].as_array().expect("a list").iter();
+    let object: serde_json::Value =
+        serde_json::from_slice(&run.stdout).expect("the output is one JSON object");
+    let mut checks = object["checks"].as_array().expect("`checks` is a JSON array").iter();
     let step = checks.find(|check| check["name"] == "log-matching").expect("every check is listed")
         ["step"]
         .to_string();
@@ -539,7 +540,7 @@ fn museum_command_prints_one_scenario_in_detail() {
     );
     let object = tribunal(&["museum", "r12", "--json"]);
     let object: serde_json::Value =
-        serde_json::from_slice(&object.stdout).expect("one JSON object");
+        serde_json::from_slice(&object.stdout).expect("the output is one JSON object");
     assert_eq!(object["behave"], true);
     assert_eq!(object["exhibits"].as_array().map(Vec::len), Some(3), "{object}");
 }
@@ -564,8 +565,8 @@ fn misspelled_scenario_gets_suggestion_and_randomness_option_changes_run() {
             "truncation=kip-279",
         ]);
         let object: serde_json::Value =
-            serde_json::from_slice(&output.stdout).expect("one JSON object");
-        assert_eq!(object["met"], true, "a rule holds with any luck: {object}");
+            serde_json::from_slice(&output.stdout).expect("the output is one JSON object");
+        assert_eq!(object["met"], true, "the run passes with any source of randomness: {object}");
         object["hash"].clone()
     };
     assert_ne!(hash("seeded"), hash("none"));
@@ -600,7 +601,10 @@ fn book_lists_its_chapters_and_prints_one_as_plain_text() {
     }
     let chapter = combined_output(&tribunal(&["book", "06"]));
     assert!(chapter.starts_with("6. What an acknowledgment guarantees\n==="), "{chapter}");
-    assert!(chapter.contains("\ntribunal run 06-lost-ack --long\n"), "a command can be copied");
+    assert!(
+        chapter.contains("\ntribunal run 06-lost-ack --long\n"),
+        "a command is printed on its own line"
+    );
     for markup in ["<!--", "```", "**", "](", "<details>"] {
         assert!(!chapter.contains(markup), "{markup} is left in the text");
     }
@@ -680,7 +684,7 @@ fn exports_part_of_run_as_recording() {
         &file,
     ]);
     assert_eq!((status(&output), combined_output(&output).as_str()), (0, ""));
-    let text = std::fs::read_to_string(&path).expect("it was written");
+    let text = std::fs::read_to_string(&path).expect("the file was written");
     let lines: Vec<serde_json::Value> =
         text.lines().map(|line| serde_json::from_str(line).expect("each line is JSON")).collect();
     assert_eq!(lines[0]["version"], 2);
@@ -696,7 +700,7 @@ fn exports_part_of_run_as_recording() {
         "{}",
         combined_output(&image)
     );
-    assert!(!combined_output(&image).contains("@keyframes"), "one frame stands still");
+    assert!(!combined_output(&image).contains("@keyframes"), "a single frame is not animated");
     let animation = tribunal(&[
         "export",
         "06-lost-ack",
@@ -849,10 +853,11 @@ fn merges_sharded_results() {
     part("1/2", &second);
     let both = tribunal(&["merge", &first, &second, "--json"]);
     assert_eq!(status(&both), 0, "{}", combined_output(&both));
-    let merged: serde_json::Value = serde_json::from_slice(&both.stdout).expect("one JSON object");
+    let merged: serde_json::Value =
+        serde_json::from_slice(&both.stdout).expect("the output is one JSON object");
     let unsharded = tribunal(&["explore", "08-cut-leader", "--seeds", "0..6", "--json"]);
     let unsharded: serde_json::Value =
-        serde_json::from_slice(&unsharded.stdout).expect("one JSON object");
+        serde_json::from_slice(&unsharded.stdout).expect("the output is one JSON object");
     for key in
         ["seeds", "failed", "failures", "losses", "waits", "events", "turns", "counts", "marks"]
     {
@@ -882,9 +887,9 @@ fn killed_search_resumes() {
     let path = file.to_string_lossy().into_owned();
     let search = || tribunal(&["explore", "06-lost-ack", "--seeds", "0..4", "--results", &path]);
     assert_eq!(status(&search()), 0);
-    let text = std::fs::read_to_string(&file).expect("it was written");
+    let text = std::fs::read_to_string(&file).expect("the file was written");
     // Simulate a search that was killed while it was writing the last line.
-    std::fs::write(&file, &text[..text.len() - 20]).expect("it can be written");
+    std::fs::write(&file, &text[..text.len() - 20]).expect("the file is writable");
     let merged = tribunal(&["merge", &path]);
     assert!(
         combined_output(&merged).contains("is incomplete") && status(&merged) == 1,

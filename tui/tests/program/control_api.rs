@@ -370,7 +370,7 @@ fn conditional_fault_fires_when_condition_is_met_and_session_replays() {
 #[test]
 fn wait_request_does_not_block_other_connections_and_heal_ends_fault() {
     let (_process, mut api) = fixture(&[]);
-    let address = api.0.get_ref().peer_addr().expect("it is connected").to_string();
+    let address = api.0.get_ref().peer_addr().expect("the socket is connected").to_string();
     let waiting = std::thread::spawn(move || Api::connect(&address).wait("b3 fenced"));
     let pause = api.fault(&json!({ "pause": "b3" }));
     waiting.join().expect("the broker is fenced");
@@ -471,8 +471,8 @@ fn failed_verdict_keeps_trace_and_its_command_opens_it() {
     assert_eq!(api.ok(&json!({ "op": "verdict", "allow": ["duplicates"] }))["passed"], true);
     let failed = api.ok(&json!({ "op": "verdict", "trace": file }));
     let (report, watch) = (
-        failed["report"].as_str().expect("a report"),
-        failed["watch"].as_str().expect("a command"),
+        failed["report"].as_str().expect("`report` is a JSON string"),
+        failed["watch"].as_str().expect("`watch` is a JSON string"),
     );
     assert!(
         report.starts_with("FAILED: records were stored more than once") && report.ends_with(watch),
@@ -573,7 +573,7 @@ fn rust_api_offers_same_operations_as_control_api() -> Result<(), String> {
         .brokers()?
         .into_iter()
         .find(|broker| Some(broker.id) == leader)
-        .expect("there is a leader")
+        .expect("the leader is one of the brokers")
         .address;
     assert!(produce(&address, 1, batch(b"kept")));
     cluster.wait("1 record in orders", Duration::from_secs(120))?;

@@ -32,7 +32,7 @@ pub(super) struct Directory(pub(super) TempDir);
 
 impl Directory {
     pub(super) fn empty() -> Self {
-        Self(TempDir::new().expect("a temporary directory"))
+        Self(TempDir::new().expect("a temporary directory can be created"))
     }
 
     /// Creates a directory that contains `tiny.toml`.
@@ -85,11 +85,11 @@ impl Directory {
 
     /// Returns the exit status of a command line whose output goes to a pipe without a reader.
     fn status_with_closed_pipe(&self, line: &str) -> Option<i32> {
-        let (reader, writer) = std::io::pipe().expect("a pipe");
+        let (reader, writer) = std::io::pipe().expect("a pipe can be created");
         drop(reader);
         self.write("input", "status\n");
         let input = fs::File::open(self.path("input")).expect("the file was written");
-        let errors = writer.try_clone().expect("a pipe");
+        let errors = writer.try_clone().expect("the pipe can be cloned");
         self.command(line)
             .stdin(input)
             .stdout(writer)
@@ -118,9 +118,11 @@ const WRITERS: [&str; 10] = [
 #[test]
 fn output_cannot_overwrite_input_file_even_through_link() {
     let directory = Directory::new();
-    std::os::unix::fs::symlink("tiny.toml", directory.path("symbolic")).expect("a symbolic link");
-    fs::hard_link(directory.path("tiny.toml"), directory.path("hard")).expect("a hard link");
-    fs::create_dir(directory.path("sub")).expect("a directory");
+    std::os::unix::fs::symlink("tiny.toml", directory.path("symbolic"))
+        .expect("the symbolic link can be created");
+    fs::hard_link(directory.path("tiny.toml"), directory.path("hard"))
+        .expect("the hard link can be created");
+    fs::create_dir(directory.path("sub")).expect("the directory can be created");
     for line in WRITERS {
         for name in ["tiny.toml", "./sub/../tiny.toml", "symbolic", "hard"] {
             directory.rejects(&line.replace("OUT", name), "is an input of this command");
@@ -140,7 +142,8 @@ fn output_cannot_overwrite_input_file_even_through_link() {
 #[test]
 fn two_outputs_cannot_be_written_to_same_file() {
     let directory = Directory::new();
-    std::os::unix::fs::symlink("new", directory.path("dangling")).expect("a symbolic link");
+    std::os::unix::fs::symlink("new", directory.path("dangling"))
+        .expect("the symbolic link can be created");
     for line in [
         "run tiny.toml --trace new --history ./new",
         "run tiny.toml --metrics new --history dangling",
@@ -151,7 +154,7 @@ fn two_outputs_cannot_be_written_to_same_file() {
         directory.rejects(line, "is also written by");
     }
     assert!(!directory.path("new").exists());
-    let report = fs::File::create(directory.path("report")).expect("a new file");
+    let report = fs::File::create(directory.path("report")).expect("the file can be created");
     let status = directory
         .command("run tiny.toml --metrics report")
         .stdout(report)
@@ -168,7 +171,7 @@ fn output_path_is_checked_before_work_starts() {
     let mut permissions =
         fs::metadata(directory.path("protected")).expect("the file exists").permissions();
     permissions.set_readonly(true);
-    fs::set_permissions(directory.path("protected"), permissions).expect("the file is ours");
+    fs::set_permissions(directory.path("protected"), permissions).expect("the test owns the file");
     for line in WRITERS {
         for (name, reason) in [
             ("missing/file", "does not exist"),
@@ -238,7 +241,7 @@ fn password_file_may_use_bom_crlf_and_utf16() {
     for bytes in [text.into(), text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>()]
     {
         let directory = Directory::new();
-        fs::create_dir(directory.path("users")).expect("a directory");
+        fs::create_dir(directory.path("users")).expect("the directory can be created");
         directory.write("users/ann.password", bytes);
         let (status, printed) = directory.run("serve --port 0 --user ann --passwords users");
         assert_eq!(status, 0, "{printed}");
@@ -285,7 +288,7 @@ fn shrink_saves_result_after_signal() {
         terminal.wait_for("the progress line", |screen| screen.contains("events"));
         let id = terminal.child.process_id().expect("the program is running").to_string();
         assert!(
-            Command::new("kill").args([signal, &id]).status().expect("there is kill").success()
+            Command::new("kill").args([signal, &id]).status().expect("`kill` can be run").success()
         );
         terminal.wait_for("the result", |screen| screen.contains("stopped early"));
         assert_eq!(terminal.wait_for_exit(), 0);

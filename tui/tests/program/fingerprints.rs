@@ -101,8 +101,10 @@ fn other_revision_is_reported_only_if_run_differs() {
         serde_json::from_str::<Value>(&directory.run(line).1).expect("the output is JSON")
     };
     // Users save fingerprints, so the digest of this scenario must never change.
-    let fingerprint =
-        json("run tiny.toml --json")["fingerprint"].as_str().expect("a fingerprint").to_owned();
+    let fingerprint = json("run tiny.toml --json")["fingerprint"]
+        .as_str()
+        .expect("`fingerprint` is a JSON string")
+        .to_owned();
     let digest = fingerprint.strip_prefix(&format!("5c1c-{REVISION}-")).expect(&fingerprint);
     assert_replays(&directory, &format!("run tiny.toml --fingerprint 5c1c-1-{digest}"));
 

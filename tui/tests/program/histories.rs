@@ -23,9 +23,9 @@ fn tribunal(arguments: &[&str]) -> (Option<i32>, String, String) {
 /// Writes `text` to a scratch file and returns the file's path.
 fn file(name: &str, text: &str) -> String {
     let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("histories");
-    std::fs::create_dir_all(&directory).expect("the target folder can be written");
+    std::fs::create_dir_all(&directory).expect("the target directory is writable");
     let path = directory.join(name);
-    std::fs::write(&path, text).expect("the target folder can be written");
+    std::fs::write(&path, text).expect("the target directory is writable");
     path.to_string_lossy().into_owned()
 }
 
@@ -64,7 +64,7 @@ fn exported_history_has_same_verdict_as_run() {
     let (status, ..) = tribunal(&["run", "02-grow", "--json", "--history", &path]);
     assert_eq!(status, Some(0));
     let (status, printed, _) = tribunal(&["check", &path, "--json"]);
-    let analysis: Value = serde_json::from_str(&printed).expect("one JSON object");
+    let analysis: Value = serde_json::from_str(&printed).expect("the output is one JSON object");
     assert_eq!(
         (status, &analysis["valid"], &analysis["anomalies"]),
         (Some(0), &Value::Bool(true), &Value::Array(Vec::new()))
@@ -86,7 +86,7 @@ fn history_without_reads_is_reported_as_not_tested() {
     );
     let sends: String = CLEAN.lines().take(2).collect();
     let (status, printed, _) = tribunal(&["check", &file("sends.edn", &sends), "--json"]);
-    let analysis: Value = serde_json::from_str(&printed).expect("one JSON object");
+    let analysis: Value = serde_json::from_str(&printed).expect("the output is one JSON object");
     assert_eq!(
         (status, &analysis["valid"], &analysis["untested_because"]),
         (Some(1), &"unknown".into(), &"no records were read".into())
@@ -117,7 +117,7 @@ fn malformed_history_is_checked_up_to_first_invalid_line() {
         &file("deep.edn", &format!("{CLEAN}{}", "[".repeat(100_000))),
         "--json",
     ]);
-    let analysis: Value = serde_json::from_str(&printed).expect("one JSON object");
+    let analysis: Value = serde_json::from_str(&printed).expect("the output is one JSON object");
     assert_eq!(
         (status, &analysis["error"]["line"], &analysis["operations"]),
         (Some(2), &5.into(), &2.into())
@@ -150,9 +150,9 @@ fn perfetto_export_is_well_formed() {
         tribunal(&["export", "06-lost-ack", "--format", "perfetto", "-o", &path]);
     assert_eq!((status, printed.as_str(), message.as_str()), (Some(0), "", ""));
     let trace: Value =
-        serde_json::from_str(&std::fs::read_to_string(&path).expect("it was written"))
-            .expect("one JSON object");
-    let rows = trace["traceEvents"].as_array().expect("a list of events");
+        serde_json::from_str(&std::fs::read_to_string(&path).expect("the file was written"))
+            .expect("the file is one JSON object");
+    let rows = trace["traceEvents"].as_array().expect("`traceEvents` is a JSON array");
     let rows_in_phase = |phase: &'static str| rows.iter().filter(move |row| row["ph"] == phase);
 
     // Slices on the same track do not overlap, and every track has a name.
@@ -177,7 +177,7 @@ fn perfetto_export_is_well_formed() {
         rows_in_phase("f").filter_map(|row| row["id"].as_u64()).collect();
     assert!(
         flow_ends.len() > 100 && flow_ends.is_subset(&flow_starts),
-        "each arrow that ends has begun"
+        "every flow end has a matching start"
     );
 
     let slice = |track: &str, name: &str| {
@@ -192,7 +192,7 @@ fn perfetto_export_is_well_formed() {
             .zip(leadership["dur"].as_u64())
             .map(|(from, length)| from + length),
         Some(1_284_000),
-        "until it crashes"
+        "the leadership ends when the leader crashes"
     );
 
     let part = tribunal(&[
@@ -225,8 +225,8 @@ fn perfetto_slice_ends_when_its_connection_closes() {
     for scenario in ["04-retry", "06-lost-ack"] {
         let trace: Value =
             serde_json::from_str(&tribunal(&["export", scenario, "--format", "perfetto"]).1)
-                .expect("one JSON object");
-        let rows = trace["traceEvents"].as_array().expect("a list of events");
+                .expect("the output is one JSON object");
+        let rows = trace["traceEvents"].as_array().expect("`traceEvents` is a JSON array");
         let lengths = rows
             .iter()
             .filter(|row| row["cat"] == "handles: metadata")

@@ -33,7 +33,7 @@ fn lost_record_is_shrunk_and_opens_with_debug_output() {
         .split("see tribunal ")
         .nth(1)
         .and_then(|rest| rest.split(" Not passed").next())
-        .expect("there is a trace");
+        .expect("the output has a command that opens the trace");
     let (status, frame) = run(&directory, &format!("{command} --snapshot 140x45"));
     assert!(
         status == 0 && frame.contains("b2 | epoch 0 has the leader b1") && !frame.contains("p2"),
@@ -97,7 +97,7 @@ fn misbehaving_program_gets_explanation() {
 fn teacher_runs_programs_only_on_request() {
     let directory = with_broker(SOLUTION);
     assert_eq!(directory.run("learn receipt ann").0, 0);
-    fs::create_dir(directory.path("pack")).expect("the name is free");
+    fs::create_dir(directory.path("pack")).expect("the directory can be created");
     directory
         .write("pack/pack.toml", "assignments = [{ name = 'one', exercises = ['log-1-append'] }]");
     let (status, text) = run(&directory, "learn grade ann.receipt.toml --pack pack --csv");

@@ -45,10 +45,11 @@ fn solutions_pass_and_starters_fail_as_expected() {
     // By default, only a twelfth of the exercises run, because grading is slow. `.ci/full` runs all
     // of them.
     let exercises: Vec<_> = sample(Exercise::all(), 12).collect();
-    let count = u64::try_from(exercises.len()).expect("there are a few");
+    let count = u64::try_from(exercises.len()).expect("the exercise count fits in a u64");
     // Use all cores, because grading one exercise takes a few dozen runs.
-    let test =
-        |index| exercises.get(usize::try_from(index).expect("there are a few")).map(check_answers);
+    let test = |index| {
+        exercises.get(usize::try_from(index).expect("the index fits in a usize")).map(check_answers)
+    };
     explore(&Plan::from_seeds(0..count), test, |_, _| ControlFlow::Continue(()));
 }
 
@@ -143,7 +144,7 @@ const LAZY_ANSWERS: [(&str, &str, &str); 4] = [
 #[test]
 fn alternative_solution_passes_unless_exercise_forbids_it() {
     let exercises = Exercise::all();
-    let find = |id| Exercise::find(&exercises, id).expect("there is this exercise");
+    let find = |id| Exercise::find(&exercises, id).expect("the exercise exists");
     for (id, answer) in [
         ("01-how-long", r#"set = { "topic.orders.retention.ms" = 7500 }"#),
         (
@@ -172,10 +173,8 @@ fn alternative_solution_passes_unless_exercise_forbids_it() {
 fn trivial_exercise_answer_fails_with_explanation() {
     let exercises = Exercise::all();
     for (id, answer, phrase) in LAZY_ANSWERS {
-        let (is_passed, text) = grade_and_print(
-            Exercise::find(&exercises, id).expect("there is this exercise"),
-            answer,
-        );
+        let (is_passed, text) =
+            grade_and_print(Exercise::find(&exercises, id).expect("the exercise exists"), answer);
         assert!(!is_passed && text.contains(phrase), "{text}");
     }
 }
@@ -210,7 +209,7 @@ fn salts_yield_many_tasks_that_can_all_be_solved() {
 #[test]
 fn solution_passes_with_every_salt() {
     let exercises = Exercise::all();
-    let exercise = Exercise::find(&exercises, "05-how-late").expect("there is this exercise");
+    let exercise = Exercise::find(&exercises, "05-how-late").expect("the exercise exists");
     for name in ["student3", "student8"] {
         let report = grade_from_seed(exercise, &exercise.solution, first_seed(Some(name)))
             .expect("a solution can be read");
@@ -227,7 +226,7 @@ fn exercise_has_valid_id_and_duration_and_fits_80_columns() {
             Some(format!("{:02}-", exercise.chapter).as_str()),
             "{id} begins with its chapter"
         );
-        assert!(embedded(id).is_none(), "{id} is also the name of a story");
+        assert!(embedded(id).is_none(), "{id} is also the name of a scenario");
         assert!((5..=30).contains(&exercise.minutes), "{id} takes {} minutes", exercise.minutes);
         for line in
             text::starter(&exercise).lines().chain(text::task(&exercise, &exercise.file()).lines())
@@ -240,7 +239,7 @@ fn exercise_has_valid_id_and_duration_and_fits_80_columns() {
 #[test]
 fn error_has_location_and_suggestion() {
     let exercises = Exercise::all();
-    let find = |id| Exercise::find(&exercises, id).expect("there is this exercise");
+    let find = |id| Exercise::find(&exercises, id).expect("the exercise exists");
     let cases = [
         (
             "06-durable",
@@ -283,7 +282,7 @@ fn error_has_location_and_suggestion() {
 #[test]
 fn compile_error_has_location_and_explanation() {
     let exercises = Exercise::all();
-    let exercise = Exercise::find(&exercises, "06-high-watermark").expect("there is this exercise");
+    let exercise = Exercise::find(&exercises, "06-high-watermark").expect("the exercise exists");
     let head = "pub fn lowest_end(leader_end: Offset, followers: &[FollowerProgress], counting: \
                 BrokerSet) -> Offset {";
     let cases = [
@@ -336,7 +335,7 @@ impl Directory {
                 .env("NO_COLOR", "1"),
         );
         assert!(!text.contains("panicked"), "{arguments:?}: {text}");
-        (status.expect("it ends by itself"), text)
+        (status.expect("the program exits without a signal"), text)
     }
 }
 
@@ -344,11 +343,11 @@ impl Directory {
 fn solution_is_shown_only_after_all_hints_and_passes_exercise() {
     let student = Directory::empty();
     let solution = Exercise::find(&Exercise::all(), "06-durable")
-        .expect("there is this exercise")
+        .expect("the exercise exists")
         .solution
         .clone();
     assert_eq!(student.learn(&["check", "durable"]).0, 1, "the starter is written and fails");
-    assert_eq!(student.learn(&["solution", "6"]).0, 1, "there are hints left");
+    assert_eq!(student.learn(&["solution", "6"]).0, 1, "the solution is hidden while hints remain");
     for _ in 0..3 {
         assert_eq!(student.learn(&["hint", "6"]).0, 0);
     }
@@ -382,7 +381,7 @@ fn reset_backs_up_answer_and_keeps_student_notes() {
     student.write("06-durable.toml", "# mine\n");
     student.write("06-durable.toml.1", "# older\n");
     student.write("tribunal-learn.txt", "my notes\npassed 06-durable 2026-12-01\n");
-    assert_eq!(student.learn(&["reset", "6"]).0, 2, "it does not ask without a terminal");
+    assert_eq!(student.learn(&["reset", "6"]).0, 2, "`reset` needs --yes without a terminal");
     assert_eq!(student.read("06-durable.toml"), "# mine\n");
     assert_eq!(student.learn(&["reset", "6", "--yes"]).0, 0);
     assert_eq!(
@@ -409,8 +408,8 @@ fn unreadable_file_is_reported_and_progress_kept() {
     fails("invalid TOML");
     student.write("06-durable.toml", "\u{1b}[2J = 1");
     fails("invalid TOML");
-    fs::remove_file(student.path("06-durable.toml")).expect("it is there");
-    fs::create_dir(student.path("06-durable.toml")).expect("the name is free");
+    fs::remove_file(student.path("06-durable.toml")).expect("the file exists");
+    fs::create_dir(student.path("06-durable.toml")).expect("the directory can be created");
     fails("not a regular file");
 }
 
@@ -420,13 +419,13 @@ fn unreadable_progress_file_is_not_replaced() {
     let noise = b"\xff\xfe\x00";
     student.write("tribunal-learn.txt", noise);
     let solution = Exercise::find(&Exercise::all(), "06-durable")
-        .expect("there is this exercise")
+        .expect("the exercise exists")
         .solution
         .clone();
     student.write("06-durable.toml", solution);
     let (status, text) = student.learn(&["check", "6"]);
     assert!(status == 0 && text.contains("progress will not be saved"), "{text}");
-    assert_eq!(fs::read(student.path("tribunal-learn.txt")).expect("it is there"), noise);
+    assert_eq!(fs::read(student.path("tribunal-learn.txt")).expect("the file exists"), noise);
     assert!(student.0.path().exists());
 }
 
@@ -481,31 +480,35 @@ fn reports_missing_compiler() {
 fn grade_command_reevaluates_submitted_answers() {
     let student = Directory::empty();
     let solution = Exercise::find(&Exercise::all(), "06-durable")
-        .expect("there is this exercise")
+        .expect("the exercise exists")
         .solution
         .clone();
     student.write("06-durable.toml", &solution);
     student.write("07-old-rule.toml", "seed = 2");
     student.write("01-how-long.toml", "set = ");
     assert_eq!(student.learn(&["receipt", "alice"]).0, 0);
-    assert_eq!(student.learn(&["receipt", "../alice"]).0, 2, "a receipt stays in the folder");
+    assert_eq!(
+        student.learn(&["receipt", "../alice"]).0,
+        2,
+        "a receipt name cannot escape the directory"
+    );
     // The grader ignores any result that a receipt claims and grades the answers again.
     student.write(
         "bob.receipt.toml",
         "version = \"0\"\n[answers]\n06-durable = \"\"\"set = {}\"\"\"\n",
     );
     let (status, table) = student.learn(&["grade", ".", "--csv"]);
-    assert_eq!(status, 1, "an answer cannot be read: {table}");
+    assert_eq!(status, 1, "grading fails if an answer is malformed: {table}");
     let rows: Vec<Vec<&str>> = table.lines().map(|line| line.split(',').collect()).collect();
     let cell = |name: &str, column: &str| {
         let index = rows
             .first()
             .and_then(|head| head.iter().position(|title| *title == column))
-            .expect("there is this column");
+            .expect("the table has the column");
         rows.iter()
             .find(|row| row.first() == Some(&name))
             .and_then(|row| row.get(index).copied())
-            .expect("there is this row")
+            .expect("the table has the row")
     };
     assert_eq!(
         (cell("alice", "passed"), cell("alice", "06-durable"), cell("alice", "07-old-rule")),
@@ -529,7 +532,7 @@ fn grade_command_finds_renamed_nested_and_utf16_submissions() {
     assert_eq!(student.learn(&["receipt", "anna"]).0, 0);
     let text = student.read("anna.receipt.toml");
     let directory = student.path("class/Berta_4711_file");
-    fs::create_dir_all(&directory).expect("it can be made");
+    fs::create_dir_all(&directory).expect("the directory can be created");
     for name in [
         "ben.receipt (1).toml",
         "carla.receipt.toml.txt",
@@ -541,7 +544,7 @@ fn grade_command_finds_renamed_nested_and_utf16_submissions() {
     }
     let units = text.encode_utf16().flat_map(u16::to_le_bytes);
     let utf16: Vec<u8> = [0xFF, 0xFE].into_iter().chain(units).collect();
-    fs::write(student.path("class/georg.receipt.toml"), utf16).expect("it can be written");
+    fs::write(student.path("class/georg.receipt.toml"), utf16).expect("the file is writable");
     student.write("class/notes.txt", "Berta was ill.");
     let (status, table) = student.learn(&["grade", "class"]);
     assert_eq!(status, 0, "{table}");
@@ -590,7 +593,7 @@ fn answer_that_passed_in_earlier_release_still_counts() {
         let mut earlier: Vec<_> = versions.map(|(_, exercise)| exercise).collect();
         assert!(
             earlier.len() >= 3,
-            "course {course} asked {} exercises in another way",
+            "course {course} has only {} exercises that changed later",
             earlier.len()
         );
         // The remaining exercises take several hundred runs, so only `.ci/full` tests them.
@@ -613,16 +616,17 @@ fn answer_that_passed_in_course_version_3_still_passes() {
     let exercises = Exercise::all();
     let from_course_3 = |id: &str| {
         let earlier =
-            Exercise::find(&exercises, id).expect("there is this exercise").earlier_versions();
+            Exercise::find(&exercises, id).expect("the exercise exists").earlier_versions();
         earlier.into_iter().find_map(|(last, exercise)| (last == 3).then_some(exercise))
     };
     let with_answer = |id, answer: &str| {
-        let mut exercise = from_course_3(id).expect("it has changed");
+        let mut exercise = from_course_3(id).expect("the exercise has an earlier version");
         answer.clone_into(&mut exercise.solution);
         exercise
     };
     let mut stricter = LAZY_ANSWERS.map(|(id, answer, _)| with_answer(id, answer)).to_vec();
-    let shop = from_course_3("03-shop-faint").expect("it has changed").solution;
+    let shop =
+        from_course_3("03-shop-faint").expect("the exercise has an earlier version").solution;
     stricter.push(with_answer(
         "03-shop-faint",
         &shop.replace("\"max.poll.records\" = 4", "\"max.poll.records\" = 7"),
@@ -647,7 +651,7 @@ fn new_exercises_do_not_change_order_of_existing_exercises() {
     let student = Directory::empty();
     student.write("ann.receipt.toml", "version = \"0.1.0+course.3\"\n[answers]\n");
     let (_, table) = student.learn(&["grade", ".", "--csv"]);
-    let head: Vec<_> = table.lines().next().expect("the table has a head").split(',').collect();
+    let head: Vec<_> = table.lines().next().expect("the table has a header").split(',').collect();
     let at = |id| head.iter().position(|title| *title == id);
     assert_eq!(
         ["21-go-east", "18-shop-storm", "10-who-stops"].map(at),
@@ -682,7 +686,7 @@ fn assert_still_passes(earlier: &[Exercise], course: u32, version: &str) {
         assert_ne!(
             newcomer.learn(&["check", exercise.id]).0,
             0,
-            "{}: today it asks for more",
+            "{}: the current version rejects the earlier answer",
             exercise.id
         );
         assert!(student.learn(&[]).1.contains(&format!("passed  {}", exercise.id)));
@@ -723,7 +727,7 @@ fn extending_shop_project_keeps_student_edits() {
     let extended = student.read("shop.toml");
     assert!(extended.starts_with(&edited) && extended.contains("id = \"packer\""), "{extended}");
     student.learn(&["next", "shop"]);
-    assert_eq!(student.read("shop.toml"), extended, "it grows once");
+    assert_eq!(student.read("shop.toml"), extended, "the shop file is extended only once");
     // The grader supplies the workload, so lowering the shop's order rate does not make the
     // exercise easier.
     student.write("shop.toml", extended.replace("rate = 20", "rate = 0.1"));
@@ -753,7 +757,7 @@ fn extending_shop_project_keeps_student_edits() {
     student.write("shop.toml", &extended);
     assert!(
         student.learn(&[]).1.contains("passed  01-shop-office"),
-        "a slip that is mended spoils nothing"
+        "fixing the error restores the passed status"
     );
 }
 
@@ -762,7 +766,7 @@ fn extending_shop_project_keeps_student_edits() {
 fn finished_shop_project_meets_all_goals() {
     let stages: Vec<_> =
         Exercise::all().into_iter().filter(|exercise| exercise.shop.is_some()).collect();
-    let (last, stages) = stages.split_last().expect("the shop has pieces");
+    let (last, stages) = stages.split_last().expect("the shop has at least one stage");
     for stage in sample(stages, 4) {
         let (is_passed, text) = grade_and_print(stage, &last.solution);
         assert!(is_passed, "{}:\n{text}", stage.id);

@@ -19,14 +19,14 @@ impl Program {
         let mut process =
             PipedProcess::start(program(["open"]).args(arguments).arg("--no-browser"));
         let address = process.line();
-        let address = address.strip_prefix("http://").expect("an address");
-        let (host, fragment) = address.split_once('/').expect("a path");
+        let address = address.strip_prefix("http://").expect("the address starts with http://");
+        let (host, fragment) = address.split_once('/').expect("the address has a path");
         Self { _process: process, host: host.to_owned(), fragment: fragment.to_owned() }
     }
 
     /// Sends a request and returns the response, including its status line and headers.
     fn send_request(&self, line: &str, headers: &[(&str, &str)], body: &str) -> String {
-        let mut stream = TcpStream::connect(&self.host).expect("it listens");
+        let mut stream = TcpStream::connect(&self.host).expect("the server accepts connections");
         let headers: String =
             headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
         let length = body.len();
@@ -75,17 +75,20 @@ fn serves_only_same_origin_requests() {
 
     assert!(
         has_status(&program.send_request("GET /", &[("Host", "example.com")], ""), 403),
-        "another name for this address"
+        "a foreign Host header is rejected"
     );
     let other = [("Host", host), ("Origin", "http://example.com")];
-    assert!(has_status(&program.send_request("POST /ask/tab", &other, &open), 403), "another page");
+    assert!(
+        has_status(&program.send_request("POST /ask/tab", &other, &open), 403),
+        "a foreign Origin header is rejected"
+    );
     assert!(
         has_status(&program.send_request("POST /ask/tab", &[("Host", host)], &open), 403),
-        "no page"
+        "a POST without an Origin header is rejected"
     );
     assert!(has_status(&program.send_request("GET /etc/passwd", &[("Host", host)], ""), 404));
     assert!(has_status(&program.post(&" ".repeat((48 << 20) + 1)), 413));
-    assert!(has_status(&program.post("\u{0}"), 200), "it goes on after any request");
+    assert!(has_status(&program.post("\u{0}"), 200), "the server survives a malformed request");
 }
 
 #[test]
@@ -93,15 +96,15 @@ fn opens_file_and_reports_errors_before_serving() {
     let directory = Directory::empty();
     let file = directory.path("calm.toml");
     std::fs::write(&file, "name = \"calm\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n")
-        .expect("a new file");
-    let name = file.to_str().expect("a plain name");
+        .expect("the file can be created");
+    let name = file.to_str().expect("the path is UTF-8");
     {
         let program = Program::start(&[name]);
         let reply = program.post(&format!("{{\"do\":\"open\",\"link\":\"{}\"}}", program.fragment));
         assert!(reply.contains("calm.toml") && reply.contains("toml="), "{reply}");
     }
-    std::fs::write(&file, "name = \"calm\"\nduration = \"soon\"\n").expect("the same file");
-    let output = program(["open", name, "--no-browser"]).output().expect("it runs");
+    std::fs::write(&file, "name = \"calm\"\nduration = \"soon\"\n").expect("the file is writable");
+    let output = program(["open", name, "--no-browser"]).output().expect("the program runs");
     assert_eq!(output.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&output.stderr).contains("calm.toml:2:"));
 }
@@ -137,14 +140,17 @@ fn unused_connections_do_not_delay_request() {
     // starts a new server.
     for _ in 0..5 {
         let program = Program::start(&[]);
-        let mut streams: Vec<TcpStream> =
-            (0..12).map(|_| TcpStream::connect(&program.host).expect("it listens")).collect();
+        let mut streams: Vec<TcpStream> = (0..12)
+            .map(|_| TcpStream::connect(&program.host).expect("the server accepts connections"))
+            .collect();
         for stream in streams.iter_mut().rev() {
-            stream.set_read_timeout(Some(std::time::Duration::from_secs(50))).expect("a timeout");
+            stream
+                .set_read_timeout(Some(std::time::Duration::from_secs(50)))
+                .expect("the read timeout can be set");
             write!(stream, "GET /page.css HTTP/1.1\r\nHost: {}\r\n\r\n", program.host)
-                .expect("a request");
+                .expect("the request can be sent");
             let mut status = [0; 12];
-            stream.read_exact(&mut status).expect("a response");
+            stream.read_exact(&mut status).expect("the server responds");
             assert_eq!(&status, b"HTTP/1.1 200");
         }
     }

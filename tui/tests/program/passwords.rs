@@ -66,7 +66,7 @@ fn run(directory: &Path, line: &str) -> String {
 
 #[test]
 fn no_output_contains_value_of_password_setting() {
-    let root = tempfile::tempdir().expect("there is room");
+    let root = tempfile::tempdir().expect("a temporary directory can be created");
     let (scenario, directory) = (root.path().join("s.toml"), root.path().join("out"));
     std::fs::write(&scenario, SCENARIO).expect("the directory is writable");
     std::fs::create_dir(&directory).expect("the directory is writable");
@@ -85,8 +85,11 @@ fn no_output_contains_value_of_password_setting() {
     let [session, trace] =
         ["serve.session", "serve.trace"].map(|name| directory.join(name).display().to_string());
     let cluster = root.path().join("cluster.toml");
-    std::fs::write(&cluster, SCENARIO.split("[[producers]]").next().expect("it has a cluster"))
-        .expect("the directory is writable");
+    std::fs::write(
+        &cluster,
+        SCENARIO.split("[[producers]]").next().expect("the scenario has a cluster section"),
+    )
+    .expect("the directory is writable");
     let (mut served, control) =
         ServeProcess::with_control(&[&cluster.display().to_string(), "--session", &session]);
     for request in [
@@ -110,8 +113,8 @@ fn no_output_contains_value_of_password_setting() {
         assert!(output.contains("the replay produced the same"), "{output}");
     }
     let files: Vec<_> = std::fs::read_dir(&directory)
-        .expect("it exists")
-        .map(|entry| entry.expect("it is readable").path())
+        .expect("the directory exists")
+        .map(|entry| entry.expect("the entry is readable").path())
         .collect();
     assert_eq!(files.len(), 9, "{files:?}");
     for file in files {
@@ -126,7 +129,8 @@ fn no_output_contains_value_of_password_setting() {
 
 #[test]
 fn hiding_password_keeps_line_numbers() {
-    let scenario = tribunal_core::Scenario::read(SCENARIO, "s.toml").expect("it is valid");
+    let scenario =
+        tribunal_core::Scenario::read(SCENARIO, "s.toml").expect("the scenario is valid");
     let line_of_faults = |text: &str| text.lines().position(|line| line == "[[faults]]");
     assert!(!scenario.text.contains(SECRET));
     assert_eq!(line_of_faults(&scenario.text), line_of_faults(SCENARIO));
@@ -136,7 +140,7 @@ fn hiding_password_keeps_line_numbers() {
 fn session_that_contains_password_still_replays() {
     let session =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/password-bcc4cc59.session");
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     std::fs::copy(&session, directory.path().join("old.session"))
         .expect("the directory is writable");
     let output = run(directory.path(), "replay old.session --trace new.trace");

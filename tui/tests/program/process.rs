@@ -118,7 +118,7 @@ impl Terminal {
         command.env("TRIBUNAL_PROGRESS", progress);
         let pair = native_pty_system()
             .openpty(PtySize { rows: 24, cols: 80, ..PtySize::default() })
-            .expect("a pseudo-terminal");
+            .expect("a pseudo-terminal opens");
         let child = pair.slave.spawn_command(command).expect("the program starts");
         let mut reader = pair.master.try_clone_reader().expect("the terminal is readable");
         let keys = pair.master.take_writer().expect("the terminal is writable");

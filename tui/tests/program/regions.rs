@@ -7,14 +7,14 @@ use serde_json::Value;
 use crate::process::program;
 
 fn tribunal(arguments: &[&str]) -> String {
-    let output = program(arguments).env("LANG", "C.UTF-8").output().expect("it runs");
+    let output = program(arguments).env("LANG", "C.UTF-8").output().expect("the program runs");
     assert!(output.stderr.is_empty(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).expect("it prints UTF-8")
+    String::from_utf8(output.stdout).expect("the output is UTF-8")
 }
 
 fn distances(arguments: &[&str]) -> Value {
     let json: Value = serde_json::from_str(&tribunal(&[&["run", "--json"], arguments].concat()))
-        .expect("it is JSON");
+        .expect("the output is JSON");
     json["distances"].clone()
 }
 
@@ -53,13 +53,13 @@ fn cross_region_write_latency_matches_kafka() {
             producers = [{{ id = "shop", topic = "orders", send = [{}] }}]"#,
             sends.join(", ")
         );
-        std::fs::write(&file, text).expect("it can be written");
+        std::fs::write(&file, text).expect("the file is writable");
         let writes = &distances(&[&file.to_string_lossy()])["writes"][0];
-        let median = writes["median_us"].as_u64().expect("it is a number") / 1_000;
+        let median = writes["median_us"].as_u64().expect("`median_us` is an integer") / 1_000;
         assert_eq!(writes["records"], count);
         assert!(
             median.abs_diff(measured) * 10 <= measured,
-            "{replicas} every {gap} ms: {median} ms, and Kafka took {measured}"
+            "{replicas} every {gap} ms: the median is {median} ms, but Kafka's is {measured} ms"
         );
     }
     drop(std::fs::remove_file(&file));
@@ -123,8 +123,8 @@ fn shrinking_removes_client_listed_in_region() {
         producers = [{ id = "shop", topic = "orders", config = { acks = "1" }, load = { from = "1s", rate = 5 } }]
         consumers = [{ id = "idler", assign = ["orders-0"] }]
         faults = [{ at = "2s", cut = ["west", "east"], heal-after = "1s" }, { at = "2.5s", power-off = "west" }]"#;
-    std::fs::write(&file, text).expect("it can be written");
-    let output = program(["shrink"]).arg(&file).arg("--lost").output().expect("it runs");
+    std::fs::write(&file, text).expect("the file is writable");
+    let output = program(["shrink"]).arg(&file).arg("--lost").output().expect("the program runs");
     drop(std::fs::remove_file(&file));
     let shrunk = String::from_utf8_lossy(&output.stdout);
     assert!(
@@ -143,7 +143,7 @@ fn remote_broker_leads_its_assigned_partitions() {
         regions = [{ name = "west", machines = ["b1"], distance = { east = "70ms" } }, { name = "east", machines = ["b2", "k1"] }]
         topics = [{ name = "orders", assignment = [[1, 2]] }]
         producers = [{ id = "shop", topic = "orders", load = { rate = 5 } }]"#;
-    std::fs::write(&file, text).expect("it can be written");
+    std::fs::write(&file, text).expect("the file is writable");
     for seed in ["1", "2", "3"] {
         let writes = &distances(&[&file.to_string_lossy(), "--seed", seed])["writes"];
         assert!(writes[0]["leader_region"] == "west" && writes[1].is_null(), "{writes}");

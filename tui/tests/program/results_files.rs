@@ -145,7 +145,7 @@ fn search_resumes_from_file_that_editor_has_saved() {
 #[test]
 fn second_writer_is_rejected() {
     let directory = Directory::new();
-    let first = std::fs::File::create(directory.path("runs")).expect("a new file");
+    let first = std::fs::File::create(directory.path("runs")).expect("the file can be created");
     first.lock().expect("the file can be locked");
     let (status, printed) = directory.run("explore tiny.toml --results runs");
     assert!(status == 2 && printed.contains("another search is writing to runs"), "{printed}");

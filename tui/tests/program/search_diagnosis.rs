@@ -40,7 +40,7 @@ fn only_a_failing_search_is_diagnosed() {
         );
         let results: Value =
             serde_json::from_str(&directory.run("explore loss.toml --seeds 3..4 --json").1)
-                .expect("JSON");
+                .expect("the output is JSON");
         assert_eq!(
             results.pointer("/diagnosis/0/kind"),
             fails.then_some(&json!("lost")),

@@ -55,7 +55,7 @@ struct SecuredCluster {
 
 impl SecuredCluster {
     fn start() -> Self {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().expect("a temporary directory can be created");
         let [scenario, files, session] = ["s.toml", "files", "session"]
             .map(|name| directory.path().join(name).display().to_string());
         std::fs::write(&scenario, SCENARIO).expect("the directory is writable");
@@ -93,7 +93,7 @@ fn produce(
         vec![TopicProduceData { name: topic.to_owned(), partition_data, ..Default::default() }];
     let response: ProduceResponse = client
         .call(0, 9, 9, &ProduceRequest { topic_data, timeout_ms: 10_000, ..request })
-        .expect("it responds");
+        .expect("the broker responds");
     response.responses[0].partition_responses[0].error_code
 }
 
@@ -122,7 +122,7 @@ fn invalid_request_does_not_reveal_whether_topic_exists() {
                 vec![ListOffsetsTopic { name: topic.to_owned(), partitions, ..Default::default() }];
             let listed: ListOffsetsResponse = shop
                 .call(2, 9, 6, &ListOffsetsRequest { topics, ..Default::default() })
-                .expect("it responds");
+                .expect("the broker responds");
             assert_eq!(
                 listed.topics[0].partitions[0].error_code, TOPIC_AUTHORIZATION_FAILED,
                 "{topic} at {timestamp}"
@@ -166,15 +166,15 @@ fn client_is_not_authorized_to_send_inter_broker_requests() {
             vec![FetchTopic { topic: "orders".to_owned(), partitions, ..Default::default() }];
         let fetched: FetchResponse = shop
             .call(1, 12, 12, &FetchRequest { replica_id, topics, ..Default::default() })
-            .expect("it responds");
+            .expect("the broker responds");
         fetched.responses[0].partitions[0].error_code
     };
     assert_eq!([fetch(-1), fetch(2)], [0, TOPIC_AUTHORIZATION_FAILED]);
     let added: AddPartitionsToTxnResponse =
-        shop.call(24, 4, 3, &AddPartitionsToTxnRequest::default()).expect("it responds");
+        shop.call(24, 4, 3, &AddPartitionsToTxnRequest::default()).expect("the broker responds");
     assert_eq!(added.error_code, CLUSTER_AUTHORIZATION_FAILED);
     let quorum: DescribeQuorumResponse =
-        shop.call(55, 2, 0, &DescribeQuorumRequest::default()).expect("it responds");
+        shop.call(55, 2, 0, &DescribeQuorumRequest::default()).expect("the broker responds");
     assert_eq!((quorum.error_code, quorum.topics.len()), (CLUSTER_AUTHORIZATION_FAILED, 0));
 }
 
@@ -199,7 +199,7 @@ fn value_of_password_setting_appears_nowhere() {
         }];
         let request = IncrementalAlterConfigsRequest { resources, ..Default::default() };
         ops.call::<IncrementalAlterConfigsResponse>(44, 1, 1, &request)
-            .expect("it responds")
+            .expect("the broker responds")
             .responses[0]
             .error_code
     };
@@ -223,7 +223,8 @@ fn value_of_password_setting_appears_nowhere() {
         include_synonyms: true,
         ..Default::default()
     };
-    let described: DescribeConfigsResponse = ops.call(32, 4, 4, &request).expect("it responds");
+    let described: DescribeConfigsResponse =
+        ops.call(32, 4, 4, &request).expect("the broker responds");
     for key in KEYS {
         let config = described.results[0]
             .configs
@@ -261,7 +262,7 @@ fn change_to_authorizer_is_accepted_and_ignored() {
             vec![AlterConfigsResource { resource_type: 4, configs, ..Default::default() }];
         let request = IncrementalAlterConfigsRequest { resources, ..Default::default() };
         let response: IncrementalAlterConfigsResponse =
-            ops.call(44, 1, 1, &request).expect("it responds");
+            ops.call(44, 1, 1, &request).expect("the broker responds");
         assert_eq!(response.responses[0].error_code, 0, "{name}");
     }
     assert_eq!(
@@ -275,7 +276,7 @@ fn requests_during_sasl_exchange_get_same_error_responses_as_in_kafka() {
     let decode = |hex: &str| -> Vec<u8> {
         (0..hex.len())
             .step_by(2)
-            .map(|at| u8::from_str_radix(&hex[at..at + 2], 16).expect("it is hexadecimal"))
+            .map(|at| u8::from_str_radix(&hex[at..at + 2], 16).expect("the string is hexadecimal"))
             .collect()
     };
     let cluster = SecuredCluster::start();
@@ -302,7 +303,7 @@ pub(super) fn file_contains(file: impl AsRef<Path>, text: &str) -> bool {
 
 #[test]
 fn control_port_of_secured_cluster_requires_its_token() {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     let [files, session, trace] =
         ["files", "session", "trace"].map(|name| directory.path().join(name).display().to_string());
     let (mut served, control) = ServeProcess::with_control(&[

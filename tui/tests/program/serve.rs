@@ -40,7 +40,7 @@ impl ServeProcess {
     pub(super) fn with_control(arguments: &[&str]) -> (Self, String) {
         let (served, control) =
             Self::spawn(program(["serve", "--port", "0", "--control", "0"]).args(arguments));
-        (served, control.expect("it prints the address of the control port"))
+        (served, control.expect("the program prints the control address"))
     }
 
     fn start() -> Self {
@@ -58,22 +58,23 @@ impl ServeProcess {
         if control.is_some() {
             ready = process.line();
         }
-        let addresses =
-            ready.strip_prefix("ready: bootstrap.servers=").expect("it says where it listens");
+        let addresses = ready
+            .strip_prefix("ready: bootstrap.servers=")
+            .expect("the program prints its bootstrap servers");
         (Self { addresses: addresses.split(',').map(str::to_owned).collect(), process }, control)
     }
 
     /// Runs a shell command and returns the first line of its output.
     pub(super) fn command(&mut self, line: &str) -> String {
-        writeln!(self.process.child.stdin.as_mut().expect("its input is a pipe"), "{line}")
-            .expect("it reads");
+        writeln!(self.process.child.stdin.as_mut().expect("standard input is a pipe"), "{line}")
+            .expect("the program reads its input");
         self.process.line()
     }
 
     /// Quits the shell and waits until the session is saved.
     pub(super) fn stop(&mut self) {
         self.command("quit");
-        assert!(self.process.child.wait().expect("it ends").success());
+        assert!(self.process.child.wait().expect("the program exits").success());
     }
 
     pub(super) fn connect(&self, broker: usize) -> Client {
@@ -90,7 +91,9 @@ pub(super) struct Client {
 impl Client {
     pub(super) fn connect(address: &str) -> Self {
         let socket = TcpStream::connect(address).expect("the broker listens");
-        socket.set_read_timeout(Some(Duration::from_secs(20))).expect("it is a socket");
+        socket
+            .set_read_timeout(Some(Duration::from_secs(20)))
+            .expect("the read timeout can be set");
         Self { socket, correlation: 0, id: "tests" }
     }
 
@@ -137,19 +140,19 @@ impl Client {
             frame.push(0);
         }
         body.write(&mut frame, version);
-        let length = i32::try_from(frame.len()).expect("it is short");
+        let length = i32::try_from(frame.len()).expect("the frame length fits in an i32");
         self.socket
             .write_all(&[&length.to_be_bytes()[..], &frame].concat())
-            .expect("the broker reads");
+            .expect("the broker's socket is writable");
     }
 
     /// Sends an encoded request, and returns everything that the broker sends until it closes the
     /// connection.
     pub(super) fn send_last(mut self, frame: &[u8]) -> Vec<u8> {
-        let length = i32::try_from(frame.len()).expect("it is short");
+        let length = i32::try_from(frame.len()).expect("the frame length fits in an i32");
         self.socket
             .write_all(&[&length.to_be_bytes()[..], frame].concat())
-            .expect("the broker reads");
+            .expect("the broker's socket is writable");
         let mut received = Vec::new();
         self.socket.read_to_end(&mut received).expect("the broker closes the connection");
         received
@@ -160,7 +163,7 @@ impl Client {
         let request =
             SaslHandshakeRequest { mechanism: mechanism.to_owned(), ..Default::default() };
         self.call::<SaslHandshakeResponse>(17, 1, i16::MAX, &request)
-            .expect("it responds")
+            .expect("the broker responds")
             .error_code
     }
 
@@ -168,16 +171,15 @@ impl Client {
     fn receive<T: Wire>(&mut self, version: Version, has_tags: bool) -> Option<T> {
         let mut length = [0; 4];
         self.socket.read_exact(&mut length).ok()?;
-        let mut frame =
-            vec![0; usize::try_from(i32::from_be_bytes(length)).expect("it is a length")];
+        let mut frame = vec![
+            0;
+            usize::try_from(i32::from_be_bytes(length))
+                .expect("the frame length is not negative")
+        ];
         self.socket.read_exact(&mut frame).ok()?;
-        assert_eq!(
-            frame[..4],
-            self.correlation.to_be_bytes(),
-            "answers come in the order of the requests"
-        );
+        assert_eq!(frame[..4], self.correlation.to_be_bytes(), "responses arrive in request order");
         let body = frame.split_off(if has_tags { 5 } else { 4 });
-        Some(T::read(&mut Reader::new(body.into()), version).expect("it is an answer"))
+        Some(T::read(&mut Reader::new(body.into()), version).expect("the response can be decoded"))
     }
 
     pub(super) fn call<T: Wire>(
@@ -202,14 +204,15 @@ impl Client {
             }]);
             let response: MetadataResponse = self
                 .call(3, 12, 9, &MetadataRequest { topics, ..Default::default() })
-                .expect("it answers");
-            let topic = response.topics.first().expect("the answer has the topic");
+                .expect("the broker responds");
+            let topic = response.topics.first().expect("the response has the topic");
             if let Some(partition) =
                 topic.partitions.first().filter(|partition| partition.leader_id > 0)
             {
                 return (
                     topic.topic_id,
-                    usize::try_from(partition.leader_id).expect("ids are positive") - 1,
+                    usize::try_from(partition.leader_id).expect("the leader ID is not negative")
+                        - 1,
                 );
             }
             std::thread::sleep(Duration::from_millis(20));
@@ -237,12 +240,12 @@ fn client_produces_and_fetches_and_trace_is_checked() {
     }];
     let created: CreateTopicsResponse = client
         .call(19, 5, 5, &CreateTopicsRequest { topics, timeout_ms: 10_000, ..Default::default() })
-        .expect("it answers");
+        .expect("the broker responds");
     assert_eq!(created.topics[0].error_code, 0);
     let (topic_id, leader) = client.leader("orders");
 
     let mut client = served.connect(leader);
-    let produced = client.produce(topic_id, b"hello").expect("it answers");
+    let produced = client.produce(topic_id, b"hello").expect("the broker responds");
     let partition = &produced.responses[0].partition_responses[0];
     assert_eq!((partition.error_code, partition.base_offset), (0, 0));
 
@@ -255,16 +258,17 @@ fn client_produces_and_fetches_and_trace_is_checked() {
             12,
             &FetchRequest { max_wait_ms: 1_000, min_bytes: 1, topics, ..Default::default() },
         )
-        .expect("it answers");
-    let records = fetched.responses[0].partitions[0].records.clone().expect("it has records");
+        .expect("the broker responds");
+    let records =
+        fetched.responses[0].partitions[0].records.clone().expect("the fetch response has records");
     assert!(records.windows(5).any(|part| part == b"hello"));
 
     let file = std::env::temp_dir().join(format!("tribunal-serve-{}.trace", std::process::id()));
     let saved = served.command(&format!("save {}", file.display()));
     assert!(saved.contains("Saved the session and its external clients"), "{saved}");
-    let checked = program(["check"]).arg(&file).output().expect("it runs");
+    let checked = program(["check"]).arg(&file).output().expect("the program runs");
     drop(std::fs::remove_file(&file));
-    let checked = String::from_utf8(checked.stdout).expect("it prints UTF-8");
+    let checked = String::from_utf8(checked.stdout).expect("the output is UTF-8");
     assert!(
         checked
             .lines()
@@ -324,7 +328,7 @@ fn session_replays_without_clients() {
     );
     // The trace was saved before the session ended, so it is a prefix of the replayed trace.
     let [saved, replayed] =
-        [&saved, &replayed].map(|file| Trace::read(file.as_ref()).expect("it is a trace"));
+        [&saved, &replayed].map(|file| Trace::read(file.as_ref()).expect("the file is a trace"));
     let common = saved.events.len() - 1;
     assert_eq!(saved.events[1..common], replayed.events[1..common]);
     assert_eq!(replayed.names().process(ProcessId::Client(2)), "tests");
@@ -351,13 +355,13 @@ fn unsupported_version_gets_error_or_disconnect() {
     let (future, oldest) =
         (Version { number: 77, is_flexible: false }, Version { number: 0, is_flexible: false });
     client.send(18, future, &ApiVersionsRequest::default());
-    let response: ApiVersionsResponse = client.receive(oldest, false).expect("it answers");
+    let response: ApiVersionsResponse = client.receive(oldest, false).expect("the broker responds");
     assert_eq!((response.error_code, response.api_keys[0].api_key), (35, 18));
     let versions: ApiVersionsResponse =
-        client.call(18, 0, 3, &ApiVersionsRequest::default()).expect("it answers");
+        client.call(18, 0, 3, &ApiVersionsRequest::default()).expect("the broker responds");
     assert!(
         versions.api_keys.iter().any(|api| (api.api_key, api.min_version) == (0, 0)),
-        "or librdkafka stops to compress"
+        "librdkafka needs Produce v0 to enable compression"
     );
     client.send(3, future, &MetadataRequest::default());
     assert!(client.receive::<MetadataResponse>(oldest, false).is_none());
@@ -368,14 +372,15 @@ fn rejects_non_kafka_bytes() {
     let mut served =
         ServeProcess::spawn(program(["serve", "--port", "0"]).stderr(Stdio::piped())).0;
     let mut socket = TcpStream::connect(&served.addresses[0]).expect("the broker listens");
-    socket.write_all(b"GET / HTTP/1.1\r\n\r\n").expect("the broker reads");
+    socket.write_all(b"GET / HTTP/1.1\r\n\r\n").expect("the broker's socket is writable");
     assert_eq!(socket.read(&mut [0; 10]).unwrap_or(0), 0);
     let note = next_line(&mut served.process.errors());
     assert!(note.contains("sent HTTP"), "{note}");
 
-    let port = served.addresses[0].rsplit(':').next().expect("it has a port").to_owned();
+    let port = served.addresses[0].rsplit(':').next().expect("the address has a port").to_owned();
     for arguments in [vec!["--port", &port], vec!["--host", "localhost", "--port", &port]] {
-        let second = program(["serve", "--no-prompt"]).args(arguments).output().expect("it runs");
+        let second =
+            program(["serve", "--no-prompt"]).args(arguments).output().expect("the program runs");
         let output_text = String::from_utf8_lossy(&second.stderr).into_owned();
         assert!(
             second.status.code() == Some(2) && output_text.contains("cannot be opened"),
@@ -386,9 +391,10 @@ fn rejects_non_kafka_bytes() {
 
 /// Sends a control command over a new connection and returns the response.
 pub(super) fn send_control(control: &str, request: &str) -> serde_json::Value {
-    let mut stream = TcpStream::connect(control).expect("it listens");
-    writeln!(stream, "{request}").expect("it reads");
-    serde_json::from_str(&next_line(&mut BufReader::new(stream))).expect("it answers with JSON")
+    let mut stream = TcpStream::connect(control).expect("the control port accepts connections");
+    writeln!(stream, "{request}").expect("the control socket is writable");
+    serde_json::from_str(&next_line(&mut BufReader::new(stream)))
+        .expect("the control response is JSON")
 }
 
 #[test]
@@ -414,8 +420,9 @@ fn control_port_accepts_json_commands() {
     }
     // The server stops reading after a line that is not JSON. Otherwise, a web page could send
     // control commands in an HTTP request.
-    let mut stream = TcpStream::connect(&control).expect("it listens");
-    write!(stream, "POST / HTTP/1.1\n{{\"command\": \"crash b3\"}}\n").expect("it reads");
+    let mut stream = TcpStream::connect(&control).expect("the control port accepts connections");
+    write!(stream, "POST / HTTP/1.1\n{{\"command\": \"crash b3\"}}\n")
+        .expect("the control socket is writable");
     let mut responses = String::new();
     // The connection may be reset, because the server closes it with unread data.
     drop(stream.read_to_string(&mut responses));
@@ -437,9 +444,9 @@ fn rejects_non_utf8_line_and_continues() {
         .child
         .stdin
         .as_mut()
-        .expect("its input is a pipe")
+        .expect("standard input is a pipe")
         .write_all(b"produce t M\xfcller\n")
-        .expect("it reads");
+        .expect("the program reads its input");
     assert!(served.process.line().contains("not UTF-8"));
     let crashed = served.command("crash b1");
     assert!(crashed.contains("b1: down"), "{crashed}");
@@ -453,13 +460,13 @@ fn control_command_responds_after_completion() {
     let state = |server: &str| {
         let status = send_control(&control, r#"{"command": "status"}"#)["text"]
             .as_str()
-            .expect("it has a text")
+            .expect("`text` is a JSON string")
             .to_owned();
         status
             .lines()
             .find_map(|line| line.strip_prefix(server))
             .map(|state| state.trim().to_owned())
-            .expect("it is listed")
+            .expect("the status lists the server")
     };
     for (stop, server) in
         [(r#"{"command": "stop b1"}"#, "b1"), (r#"{"fault": "shutdown = \"b2\""}"#, "b2")]
@@ -477,7 +484,7 @@ fn control_command_responds_after_completion() {
     assert_eq!(
         (&two_faults["ok"], state("b1").as_str()),
         (&false.into(), "in service"),
-        "it is not half done"
+        "a rejected request injects no fault"
     );
     // A client can be partitioned by its client ID before it connects.
     let link_fault = send_control(&control, r#"{"command": "cut my.shop b1"}"#);
@@ -497,7 +504,11 @@ fn reports_unsupported_request_with_client_id() {
     );
     let ready = served.line();
     let mut errors = served.errors();
-    let address = ready.split(['=', ',']).nth(1).expect("it says where it listens").to_owned();
+    let address = ready
+        .split(['=', ','])
+        .nth(1)
+        .expect("the program prints its bootstrap servers")
+        .to_owned();
     for (key, name) in [(71, "GetTelemetrySubscriptions"), (71, ""), (72, "PushTelemetry")] {
         let mut client = Client::connect(&address);
         client.send(key, Version { number: 0, is_flexible: false }, &0_i32);
@@ -529,22 +540,22 @@ fn metadata_returns_advertised_addresses() {
 
 #[test]
 fn rust_test_starts_dedicated_cluster() {
-    let cluster = tribunal_serve::Served::start(None, 1).expect("there are free ports");
+    let cluster = tribunal_serve::Served::start(None, 1).expect("the cluster starts on free ports");
     let addresses: Vec<&str> = cluster.bootstrap().split(',').collect();
     assert_eq!(addresses.len(), 3);
     let mut client = Client::connect(addresses[0]);
-    cluster.inject("crash = \"b1\"").expect("it is up");
+    cluster.inject("crash = \"b1\"").expect("b1 is running");
     client.send(3, Version { number: 12, is_flexible: true }, &MetadataRequest::default());
     assert!(
         client
             .receive::<MetadataResponse>(Version { number: 12, is_flexible: true }, true)
             .is_none()
     );
-    let error = cluster.strike("crash = \"b7\"").expect_err("there is no such broker");
+    let error = cluster.strike("crash = \"b7\"").expect_err("broker b7 does not exist");
     assert!(error.contains("b7"), "{error}");
     let left = addresses[1].to_owned();
     drop(cluster);
-    assert!(TcpStream::connect(left).is_err(), "its ports are closed");
+    assert!(TcpStream::connect(left).is_err(), "dropping the cluster closes its ports");
 }
 
 /// Like `tribunal run`, `serve` warns about ignored settings. Listener settings do take effect in
@@ -562,7 +573,8 @@ fn warns_about_ignored_scenario_keys() {
     let mut command = program(["serve", "keys.toml", "--port", "0"]);
     let mut process = PipedProcess::start(command.current_dir(&directory.0).stderr(Stdio::piped()));
     assert!(process.line().starts_with("ready: "));
-    writeln!(process.child.stdin.as_mut().expect("its input is a pipe"), "quit").expect("it reads");
+    writeln!(process.child.stdin.as_mut().expect("standard input is a pipe"), "quit")
+        .expect("the program reads its input");
     let errors = std::io::read_to_string(process.errors()).expect("the errors are UTF-8");
     let warnings: Vec<&str> = errors.lines().filter(|line| line.starts_with("warning:")).collect();
     assert_eq!(
@@ -582,36 +594,39 @@ pub(super) fn authenticate(client: &mut Client, user: &str, password: &str) -> i
         auth_bytes: format!("\0{user}\0{password}").into(),
         ..Default::default()
     };
-    client.call::<SaslAuthenticateResponse>(36, 2, 2, &request).expect("it answers").error_code
+    client
+        .call::<SaslAuthenticateResponse>(36, 2, 2, &request)
+        .expect("the broker responds")
+        .error_code
 }
 
 #[test]
 fn requires_password_and_omits_it_from_session() {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     let [files, session] =
         ["files", "session"].map(|name| directory.path().join(name).to_string_lossy().into_owned());
     let mut served =
         ServeProcess::start_with(&["--passwords", &files, "--user", "shop", "--session", &session]);
-    let password =
-        std::fs::read_to_string(format!("{files}/shop.password")).expect("it has made one");
+    let password = std::fs::read_to_string(format!("{files}/shop.password"))
+        .expect("the password was generated");
     assert!(
         served.connect(0).call::<MetadataResponse>(3, 12, 9, &MetadataRequest::default()).is_none(),
-        "nobody has logged in"
+        "an unauthenticated request gets no response"
     );
     for (user, password) in [("shop", "wrong"), ("shop", ""), ("admin", &password)] {
         assert_eq!(
             authenticate(&mut served.connect(0), user, password),
             58,
-            "SASL_AUTHENTICATION_FAILED"
+            "authentication fails with SASL_AUTHENTICATION_FAILED"
         );
     }
     let mut client = served.connect(0);
     assert_eq!(authenticate(&mut client, "shop", &password), 0);
     client.leader("orders");
     served.stop();
-    let saved = std::fs::read(&session).expect("it has saved the session");
+    let saved = std::fs::read(&session).expect("the session was saved");
     assert!(!saved.windows(password.len()).any(|bytes| bytes == password.as_bytes()));
-    let replayed = program(["replay", &session]).output().expect("it runs");
+    let replayed = program(["replay", &session]).output().expect("the program runs");
     assert!(replayed.status.success(), "{replayed:?}");
 }
 
@@ -622,6 +637,6 @@ fn fault_can_fire_while_application_connects() {
         let mut client = served.connect(0).with_client_id(format!("application-{number}").leak());
         let requester = std::thread::spawn(move || client.cluster_id());
         assert!(served.command("skew b2 +1ms").contains("jumps"));
-        assert!(requester.join().expect("it asks").is_some());
+        assert!(requester.join().expect("the client thread does not panic").is_some());
     }
 }

@@ -17,7 +17,7 @@ use crate::serve::{ServeProcess, send_control};
 fn command(control: &str, line: &str) -> String {
     let reply = send_control(control, &serde_json::json!({ "command": line }).to_string());
     assert_eq!(reply["ok"], true, "{line}: {reply}");
-    reply["text"].as_str().expect("the reply has a text").to_owned()
+    reply["text"].as_str().expect("`text` is a JSON string").to_owned()
 }
 
 #[test]

@@ -11,7 +11,7 @@ fn shell(arguments: &[&str], lines: &str) -> String {
     assert_eq!(
         output.status.code(),
         Some(i32::from(has_failed)),
-        "its status says whether all lines succeeded: {printed}"
+        "the exit status shows whether all lines succeeded: {printed}"
     );
     printed
 }
@@ -74,7 +74,7 @@ fn output_is_deterministic_for_seed() {
     assert_ne!(
         shell(&["--seed", "7"], &lines),
         shell(&["--seed", "8"], &lines),
-        "times at least differ"
+        "different seeds produce different output"
     );
 }
 
@@ -116,7 +116,7 @@ fn blocks(page: &str) -> Vec<&str> {
 fn quickstart_commands_print_documented_output() {
     let page = include_str!("../../../book/src/quickstart.md");
     let [first, input, shown] = blocks(page)[..] else {
-        panic!("two sessions are typed, and one is shown")
+        panic!("expected two input blocks and one output block")
     };
     assert!(
         shell(&[], first)
@@ -153,7 +153,7 @@ fn group_description_has_kafka_columns_and_offset_reset_is_clamped() {
     );
     assert!(
         printed.contains("--execute option is missing"),
-        "a reset of Kafka's tool only shows unless printed to do it: {printed}"
+        "a reset without --execute is a dry run: {printed}"
     );
 }
 
@@ -218,7 +218,11 @@ fn group_is_reset_to_time() {
         .collect();
     assert_eq!(reached, ["1", "1", "0", "2", "0"], "{printed}");
     let listed: Vec<&str> = printed.lines().filter(|line| line.starts_with("t:")).collect();
-    assert_eq!(listed, ["t:0:1"], "no record is as young as that: {printed}");
+    assert_eq!(
+        listed,
+        ["t:0:1"],
+        "no offset is listed for a time after the last record: {printed}"
+    );
     for phrase in [
         "Error parsing timestamp. It does not contain a 'T'",
         "invalid or out-of-range duration `1h`",
@@ -290,7 +294,7 @@ fn save_command_warns_if_session_violated_check() {
     assert_eq!(
         printed.matches("session violated the check acks-all-durable").count(),
         1,
-        "it does when the power has failed: {printed}"
+        "only the save after the power failure reports a violation: {printed}"
     );
     let run = program(["run", &name]).output().expect("the binary was built");
     assert_eq!(run.status.code(), Some(1));
@@ -364,7 +368,7 @@ fn common_kafka_tool_commands_for_groups_and_partitions_work() {
     assert_eq!(
         printed.matches("\tTopic: t\tPartition:").count(),
         2,
-        "both lack b3, and both are led: {printed}"
+        "both partitions lack b3 but have a leader: {printed}"
     );
     assert!(
         printed.contains(
@@ -420,7 +424,7 @@ fn headers_are_read_from_line_and_sent() {
          headers.delimiter=|\ntrace:7,from:me|paid\n\nsave {name}\n"
     );
     assert!(shell(&[], &lines).contains("1 record sent to t"));
-    let saved = std::fs::read_to_string(&file).expect("it was saved");
+    let saved = std::fs::read_to_string(&file).expect("the session was saved");
     let header =
         "headers = [{ key = \"trace\", value = \"7\" }, { key = \"from\", value = \"me\" }]";
     assert!(saved.contains(header) && saved.contains("value = \"paid\""), "{saved}");
@@ -437,9 +441,9 @@ fn records_are_deleted_by_offset_file() {
     let all =
         [partition("t", 2), partition("u", -1), partition("t", 9), partition("v", 1)].join(", ");
     std::fs::write(&file, format!(r#"{{"partitions": [{all}], "version": 1}}"#))
-        .expect("the folder is there");
+        .expect("the file is writable");
     std::fs::write(&wrong, r#"{"partitions": [{"topic": "t", "offset": 1}]}"#)
-        .expect("the folder is there");
+        .expect("the file is writable");
     let (file, wrong) = (file.display(), wrong.display());
     let printed = shell(
         &[],
@@ -459,11 +463,11 @@ fn records_are_deleted_by_offset_file() {
     );
     assert!(
         printed.contains("partition: t-0\terror: OFFSET_OUT_OF_RANGE: "),
-        "beyond the end: {printed}"
+        "an offset beyond the log end is rejected: {printed}"
     );
     assert!(
         printed.contains("partition: v-0\terror: POLICY_VIOLATION: "),
-        "it is compacted: {printed}"
+        "deleting from a compacted topic is rejected: {printed}"
     );
     assert!(
         printed.contains("t-0 @2  c\nc1 read 1 record and reached the end\nt:0:2\nu:0:1\nv:0:0\n"),
@@ -511,7 +515,7 @@ fn common_kafka_tool_commands_for_topics_and_brokers_work() {
     assert_eq!(
         printed.matches("\tTopic: t\tPartition:").count(),
         2,
-        "two of three are in sync, and two are wanted: {printed}"
+        "both partitions are at the minimum ISR size: {printed}"
     );
     assert!(
         printed.contains(

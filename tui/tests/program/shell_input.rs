@@ -148,7 +148,10 @@ fn option_without_effect_on_command_is_rejected() {
         );
     }
     let (printed, _) = shell(b"topics create t\nproduce t --tombstone x\ntopics list\n");
-    assert!(printed.ends_with("\nt\n"), "no records follow a tombstone: {printed}");
+    assert!(
+        printed.ends_with("\nt\n"),
+        "--tombstone does not read records from later lines: {printed}"
+    );
 }
 
 #[test]

@@ -104,14 +104,14 @@ fn shell_output_matches_kafka_tools() {
     let cases = include_str!("../data/kafka-cli.jsonl");
     let mut mismatches = Vec::new();
     for case in cases.lines() {
-        let case: Value = serde_json::from_str(case).expect("a case is a line of JSON");
+        let case: Value = serde_json::from_str(case).expect("each case is one line of JSON");
         let text = |key: &str| case.get(key).and_then(Value::as_str).unwrap_or_default();
         let name = text("name");
         let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("kafka-cli").join(name);
-        fs::create_dir_all(&directory).expect("a folder for the case");
+        fs::create_dir_all(&directory).expect("the case directory can be created");
         for (file, content) in case.get("files").and_then(Value::as_object).into_iter().flatten() {
             fs::write(directory.join(file), content.as_str().unwrap_or_default())
-                .expect("its files can be written");
+                .expect("the case's files are writable");
         }
         let (before, _) = shell(text("setup"), &directory);
         let (printed, status) = shell(&format!("{}{}", text("setup"), text("script")), &directory);

@@ -55,7 +55,11 @@ fn ctrl_c_ends_command_and_not_session() {
             if terminal.raw_output.contains("interrupted at ") {
                 break;
             }
-            assert!(waited < 9_000, "the command goes on: {}", terminal.raw_output);
+            assert!(
+                waited < 9_000,
+                "Ctrl-C did not interrupt the command: {}",
+                terminal.raw_output
+            );
             if waited % 500 == 0 {
                 terminal.press("\x03");
             }
@@ -83,7 +87,7 @@ fn pasted_lines_are_several_commands() {
     );
     assert!(
         !terminal.raw_output.contains("down (killed"),
-        "the text of a refused producer is no command: {}",
+        "a rejected producer's input must not run as commands: {}",
         terminal.raw_output
     );
     terminal.type_and_wait("produce t two\r", "t-0 at offset 1");

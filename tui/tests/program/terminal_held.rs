@@ -19,17 +19,17 @@ fn runs_ui_when_spawned_as_child_of_another_test() {
         Ok("run") => {
             let recording = Recording::new(traces::LOST_RECORD.clone(), &[], Vec::new());
             run(Model::new(Arc::new(recording)), Appearance::default(), true)
-                .expect("this is a terminal");
+                .expect("the UI runs in a terminal");
         }
-        Ok("panic") => {
-            terminal::with_raw_terminal(true, || panic!("as asked")).expect("it panics before")
-        }
+        Ok("panic") => terminal::with_raw_terminal(true, || panic!("intentional test panic"))
+            .expect("the closure panics before this point"),
         _ => {}
     }
 }
 
 fn start(role: &str) -> Terminal {
-    let mut command = CommandBuilder::new(std::env::current_exe().expect("this program"));
+    let mut command =
+        CommandBuilder::new(std::env::current_exe().expect("the test binary's path is known"));
     command.args([
         "--exact",
         "terminal_held::runs_ui_when_spawned_as_child_of_another_test",

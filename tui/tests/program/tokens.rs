@@ -28,7 +28,7 @@ const SASL_AUTHENTICATION_FAILED: i16 = 58;
 /// Writes a scenario whose user `shop` has the given keys. Returns the directory and the scenario's
 /// path.
 fn scenario(config: &str, user: &str, extra: &str) -> (TempDir, String) {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     let file = directory.path().join("s.toml").display().to_string();
     let text = format!(
         "name = \"tokens\"\nduration = \"1min\"\n\
@@ -62,7 +62,7 @@ fn token_for(user: &str, seconds: i64) -> String {
 fn send(client: &mut Client, message: &str) -> SaslAuthenticateResponse {
     let request =
         SaslAuthenticateRequest { auth_bytes: message.to_owned().into(), ..Default::default() };
-    client.call(36, 2, 2, &request).expect("it responds")
+    client.call(36, 2, 2, &request).expect("the broker responds")
 }
 
 /// Runs a whole exchange. Returns the session's lifetime in milliseconds, or the error message.
@@ -138,7 +138,7 @@ fn tokens_are_validated_as_in_kafka() {
     served.stop();
     let session = directory.path().join("session");
     assert!(!file_contains(&session, &issued) && !file_contains(&session, &valid));
-    let replayed = program(["replay"]).arg(&session).output().expect("it runs");
+    let replayed = program(["replay"]).arg(&session).output().expect("the program runs");
     assert!(
         replayed.status.success() && String::from_utf8_lossy(&replayed.stdout).contains("the same"),
         "{replayed:?}"
@@ -204,7 +204,8 @@ fn produce_one(client: &mut Client, token: &str) {
     authenticate(client, token).expect("the token is valid");
     let (topic, _) = client.leader("orders");
     assert_eq!(
-        client.produce(topic, b"order").expect("it responds").responses[0].partition_responses[0]
+        client.produce(topic, b"order").expect("the broker responds").responses[0]
+            .partition_responses[0]
             .error_code,
         0
     );

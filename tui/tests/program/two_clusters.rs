@@ -60,7 +60,7 @@ impl TwoClusters {
 
     /// Returns the times of the matching events in a saved trace.
     fn times(&self, file: &str, predicate: fn(&Fact) -> bool) -> Vec<Instant> {
-        let trace = Trace::read(&self.directory.path(file)).expect("it is a trace");
+        let trace = Trace::read(&self.directory.path(file)).expect("the file is a trace");
         trace.events.iter().filter(|event| predicate(&event.fact)).map(|event| event.at).collect()
     }
 }
@@ -68,7 +68,7 @@ impl TwoClusters {
 /// Sends a control command. Returns whether the command succeeded, and the text of the response.
 fn send_control(control: &str, request: &Value) -> (bool, String) {
     let response = crate::serve::send_control(control, &request.to_string());
-    (response["ok"] == true, response["text"].as_str().expect("it has a text").to_owned())
+    (response["ok"] == true, response["text"].as_str().expect("`text` is a JSON string").to_owned())
 }
 
 /// Connects to the leader of `orders`. Returns a closure that writes a record and waits for its
@@ -81,12 +81,12 @@ fn producer(brokers: &str, id: &'static str) -> impl FnMut(&str) + use<> {
         // Retry, because the leader may receive the new metadata slightly later than the broker
         // that served the Metadata request.
         let is_stored = |_: &u32| {
-            client.produce(topic, value.as_bytes()).expect("it answers").responses[0]
+            client.produce(topic, value.as_bytes()).expect("the broker responds").responses[0]
                 .partition_responses[0]
                 .error_code
                 == 0
         };
-        (0..10_000).find(is_stored).expect("it is stored");
+        (0..10_000).find(is_stored).expect("the record is eventually stored");
     }
 }
 
@@ -116,7 +116,8 @@ fn one_control_port_manages_both_clusters_and_can_partition_them() {
     );
     let command = |line: &str| send_control(&control, &json!({ "command": line }));
     let id = |brokers: &str| {
-        Client::connect(brokers.split(',').next().expect("it has brokers")).cluster_id()
+        Client::connect(brokers.split(',').next().expect("the broker list is not empty"))
+            .cluster_id()
     };
     assert_ne!(id(&west), id(&east));
 
@@ -134,7 +135,7 @@ fn one_control_port_manages_both_clusters_and_can_partition_them() {
     producer(&west, "shop")("near");
     assert!(command("wait 300ms").0 && !waiting.is_finished());
     assert!(command("heal").0);
-    waiting.join().expect("it is acknowledged");
+    waiting.join().expect("the remote record is acknowledged");
     producer(&east, "west-shop")("back");
 
     assert!(command("crash east/b2").1.starts_with("east: "));
@@ -179,8 +180,10 @@ fn one_control_port_manages_both_clusters_and_can_partition_them() {
         clusters.times("run-east.trace", is_acknowledgment)[0].since(sent[0]).as_millis() >= 100
     );
     for session in ["run-west.session", "run-east.session"] {
-        let replayed =
-            program(["replay"]).arg(clusters.directory.path(session)).output().expect("it runs");
+        let replayed = program(["replay"])
+            .arg(clusters.directory.path(session))
+            .output()
+            .expect("the program runs");
         assert!(replayed.status.success(), "{replayed:?}");
     }
 }
@@ -251,7 +254,7 @@ fn test_command_checks_both_clusters_and_detects_unmirrored_records() {
     );
     let link_failures = clusters
         .times("run-east.trace", |fact| matches!(fact, Fact::Fault(FaultFact::LinkCut { .. })));
-    assert!(!link_failures.is_empty(), "a fault of the line in one file strikes both clusters");
+    assert!(!link_failures.is_empty(), "a link fault in one scenario fires in both clusters");
     drop(clusters);
     let (status, output_text, _) = mirror("west-copier", &["one"]);
     assert!(

@@ -27,7 +27,7 @@ fn tribunal(directory: &Path, arguments: &[&str]) -> Output {
 
 /// Creates a directory that contains the scenario as `test.toml`.
 fn directory_with(scenario: &str) -> tempfile::TempDir {
-    let directory = tempfile::tempdir().expect("a temporary directory");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     std::fs::write(directory.path().join("test.toml"), scenario)
         .expect("the directory is writable");
     directory
@@ -184,8 +184,8 @@ fn every_verdict_rule_applies_to_external_application() {
     let through_served = |rule: &Rule| {
         let scenario = Scenario::read(&rule.scenario(Clients::External), "test.toml")
             .expect("the scenario is valid");
-        let cluster =
-            tribunal_serve::Served::start(Some(&scenario), 1).expect("there are free ports");
+        let cluster = tribunal_serve::Served::start(Some(&scenario), 1)
+            .expect("the cluster starts on free ports");
         application::run(rule, cluster.bootstrap());
         rule.assert_kinds("Served", &kinds(&cluster.verdict()));
     };
@@ -200,7 +200,7 @@ fn every_verdict_rule_applies_to_external_application() {
 
 #[test]
 fn verdict_fails_if_fault_injection_was_rejected() {
-    let cluster = tribunal_serve::Served::start(None, 1).expect("there are free ports");
+    let cluster = tribunal_serve::Served::start(None, 1).expect("the cluster starts on free ports");
     cluster.inject("crash = \"controller\"").expect("the controller is up");
     cluster.inject("crash = \"coordinator(packers)\"").expect_err("no group has a coordinator yet");
     let verdict = cluster.verdict();
@@ -215,7 +215,8 @@ fn verdict_fails_if_fault_is_injected_after_last_client_request() {
     let baseline_rule = rules_for(Clients::External).next().expect("the first row is the control");
     let scenario = Scenario::read(&baseline_rule.scenario(Clients::External), "test.toml")
         .expect("the scenario is valid");
-    let cluster = tribunal_serve::Served::start(Some(&scenario), 1).expect("there are free ports");
+    let cluster = tribunal_serve::Served::start(Some(&scenario), 1)
+        .expect("the cluster starts on free ports");
     application::run(baseline_rule, cluster.bootstrap());
     cluster.inject("crash = \"b2\"").expect("the broker is up");
     let verdict = cluster.verdict();

@@ -175,7 +175,7 @@ mod tests {
     #[test]
     fn extracts_function_with_doc_comment() {
         let source = "/// Not this.\nfn other(a: u8) {}\n\nimpl X {\n    /// One.\n    ///\n    /// Two.\n    #[must_use]\n    pub(super) fn it(\n        &self,\n        b: Map<u8, u8>,\n    ) -> u8 {\n        if b {\n            1\n        }\n    }\n\n    fn next() {}\n}\n";
-        let function = Function::extract(source, "it").expect("it is there");
+        let function = Function::extract(source, "it").expect("the source defines the function");
         assert_eq!(function.doc, ["One.", "", "Two."]);
         assert_eq!(function.signature, "pub fn it(&self, b: Map<u8, u8>) -> u8");
         assert_eq!(function.parameters(), ["&self", "b: Map<u8, u8>"]);

@@ -81,7 +81,7 @@ mod tests {
         let contained: Vec<u64> =
             (0..10).filter(|offset| ranges.contains(Offset(*offset))).collect();
         assert_eq!(contained, [0, 1, 2, 3, 5, 7]);
-        assert_eq!(ranges.ranges.len(), 3, "neighbours are one run");
+        assert_eq!(ranges.ranges.len(), 3, "adjacent ranges are merged");
         assert_eq!([4, 5, 6, 8].map(|end| ranges.range_start_before(Offset(end)).0), [0, 5, 5, 7]);
         let mut subset = Ranges::default();
         subset.insert(Offset(4));

@@ -242,7 +242,7 @@ mod tests {
         assert_eq!(
             histories.current(id).map(|config| config.retention_ms.as_millis()),
             Some(7 * 24 * 3_600_000),
-            "only b1 has changed"
+            "the change applies only to b1"
         );
     }
 }

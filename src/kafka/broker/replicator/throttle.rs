@@ -53,9 +53,13 @@ mod tests {
         assert_eq!(
             throttle.record(600, 100, at(1)),
             Some(at(11)),
-            "1200 bytes are more than 100 a second"
+            "1200 bytes exceed the quota of 100 per second"
         );
-        assert_eq!(throttle.record(100, 100, at(11)), None, "the first ones are too old");
+        assert_eq!(
+            throttle.record(100, 100, at(11)),
+            None,
+            "the earlier bytes have left the window"
+        );
         assert_eq!(throttle.record(5_000, 100, at(12)), Some(at(23)));
     }
 }

@@ -114,8 +114,12 @@ mod tests {
         assert_eq!(
             groups([(8, 12), (16, 12), (8, 0)]),
             [2, 1],
-            "three entries of eight bytes fit the offset index"
+            "the offset index holds three 8-byte entries"
         );
-        assert_eq!(groups([(8, 12), (8, 12), (0, 12)]), [2, 1], "two of twelve the time index");
+        assert_eq!(
+            groups([(8, 12), (8, 12), (0, 12)]),
+            [2, 1],
+            "the time index holds two 12-byte entries"
+        );
     }
 }

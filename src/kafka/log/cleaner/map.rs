@@ -77,7 +77,7 @@ mod tests {
         assert!(map.put(key("a"), Offset(3)));
         assert!(map.put(key("a"), Offset(4)));
         assert!(map.put(key("b"), Offset(6)));
-        assert!(!map.put(key("a"), Offset(7)), "it is full: not even a key that it knows is taken");
+        assert!(!map.put(key("a"), Offset(7)), "a full map rejects even a known key");
         assert_eq!(
             (map.get(b"a"), map.get(b"b"), map.get(b"c")),
             (Some(Offset(4)), Some(Offset(6)), None)

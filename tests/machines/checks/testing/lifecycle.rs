@@ -14,7 +14,7 @@ impl Cluster {
         self.push(b(broker), WorldFact::ProcessCrashed { incarnation, kind: CrashKind::Process });
         self.isr.retain(|member| *member != broker);
         if self.leader == broker {
-            let next = *self.isr.first().expect("a test leaves a member in the ISR");
+            let next = *self.isr.first().expect("the ISR is not empty");
             self.elect(next);
         } else {
             self.change_isr();
@@ -38,7 +38,7 @@ impl Cluster {
 
     pub fn restart(&mut self, broker: u16) {
         let index = usize::from(broker - 1);
-        let counter = self.incarnations.get_mut(index).expect("brokers are 1 to 3");
+        let counter = self.incarnations.get_mut(index).expect("the broker ID is between 1 and 3");
         *counter += 1;
         let incarnation = Incarnation(*counter);
         self.push(b(broker), WorldFact::ProcessStarted { incarnation });
@@ -47,7 +47,7 @@ impl Cluster {
 
     /// Makes a broker recover its log up to `end`.
     pub fn recover(&mut self, broker: u16, end: u64) {
-        self.log_mut(broker).truncate(usize::try_from(end).expect("small"));
+        self.log_mut(broker).truncate(usize::try_from(end).expect("the offset fits in a usize"));
         let present =
             (0..).zip(self.log(broker)).filter(|(offset, _)| !self.is_gap(broker, *offset));
         let batches: Vec<_> = present

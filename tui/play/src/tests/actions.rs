@@ -156,7 +156,7 @@ fn adding_more_than_screen_can_show_reports_limit() {
         let mut playground = started_playground();
         let reason = (0..20)
             .find_map(|_| playground.attempt(Message::Add(column.clone())).err())
-            .expect("there is a limit");
+            .expect("the number of additions is limited");
         assert!(
             reason.starts_with(&format!("The playground can show at most {limit} ")),
             "{reason}"
@@ -323,7 +323,7 @@ fn rejects_scenario_over_limits() {
             1,
             None,
         )
-        .expect_err("there is a limit")
+        .expect_err("the scenario exceeds the playground's limit")
     };
     assert!(start("").contains("needs a scenario with a topic"));
     assert!(start("topics = [{ name = \"a\", partitions = 201 }]").contains("limit is 200"));

@@ -26,7 +26,8 @@ fn journal_of_another_cluster_is_rejected() {
          topics = [{ name = \"t\" }]",
         "single.toml",
     )
-    .expect("it is valid");
-    let mut other = Playground::from_scenario(&single, 1, None).expect("the playground can run it");
+    .expect("the scenario is valid");
+    let mut other =
+        Playground::from_scenario(&single, 1, None).expect("the playground can run the scenario");
     assert!(other.restore(&original.journal()).is_err_and(|reason| reason.contains("b3")));
 }

@@ -86,8 +86,10 @@ fn clicking_selected_process_opens_its_menu() {
             .expect("the process is shown");
         let column = line.split(&format!("╭ {name}")).next().unwrap_or_default().chars().count();
         for _ in 0..2 {
-            screen
-                .click(AREA, Position::new(u16::try_from(column).expect("the line is short"), row));
+            screen.click(
+                AREA,
+                Position::new(u16::try_from(column).expect("the column fits in a u16"), row),
+            );
         }
         assert_eq!(screen.playground.menu, Some(super::process(name)));
     }

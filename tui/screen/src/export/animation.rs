@@ -143,7 +143,10 @@ mod tests {
         );
         assert!(image.contains("8.000s step-end infinite"), "{image}");
         // With animation disabled, the second frame is shown.
-        let static_frame = image.split("<g ").find(|part| part.contains(">two<")).expect("a row");
+        let static_frame = image
+            .split("<g ")
+            .find(|part| part.contains(">two<"))
+            .expect("a frame contains the text `two`");
         assert!(!static_frame.contains("hidden"), "{static_frame}");
         assert!(!image.contains("<script"), "{image}");
     }

@@ -186,7 +186,7 @@ mod tests {
             model.shows = view_kind;
             let key_events = model.recording.beats.clone();
             let text = record_asciicast(&mut model, &key_events, size, Appearance::default())
-                .expect("it is written to memory");
+                .expect("writing to memory cannot fail");
             let lines: Vec<Value> = text
                 .lines()
                 .map(|line| serde_json::from_str(line).expect("each line is JSON"))

@@ -112,7 +112,7 @@ mod tests {
     fn svg_escapes_text_and_draws_lines_as_shapes() {
         let image = svg(&sample());
         assert!(image.contains("&lt;"), "{image}");
-        assert!(!image.contains('─'), "a rule is a shape, or there are gaps between cells");
+        assert!(!image.contains('─'), "rules must be drawn as shapes to avoid gaps between cells");
         assert!(image.ends_with("</svg>\n"));
     }
 }

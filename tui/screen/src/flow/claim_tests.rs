@@ -153,7 +153,7 @@ fn why_begins_with_a_rule_at_every_step_of_every_lesson() {
 fn why_explains_a_guide_stop_until_escape() {
     let (mut model, _) = walk(&RUNS["12-price-list"])
         .find(|(_, caption)| caption.contains("price of the jug"))
-        .expect("a stop");
+        .expect("a caption mentions the price of the jug");
     let before = text(&model, (80, 24));
     update(&mut model, ScreenMessage::Why);
     let screen = text(&model, (80, 24));
@@ -175,7 +175,7 @@ fn why_shows_the_incident_at_its_steps_and_at_the_end() {
         let mut model = steps
             .iter()
             .find(|model| current_step(model).kind == kind)
-            .expect("a step of this kind")
+            .expect("the run has a step of this kind")
             .clone();
         assert_eq!(shows_incident(&model), expected, "{kind:?}");
         update(&mut model, ScreenMessage::Why);

@@ -196,7 +196,8 @@ fn every_step_of_every_exhibit_is_complete_and_has_no_overlap() {
 #[test]
 fn random_faults_cause_no_overlap_in_any_arrangement_or_size() {
     for name in ["shares", "transactions", "quorum"] {
-        let mut model = read(tribunal_core::scenario::embedded(name).expect("it is built in").1);
+        let mut model =
+            read(tribunal_core::scenario::embedded(name).expect("the scenario is built in").1);
         let steps: Vec<_> = model.flow().steps().iter().map(|step| step.step).collect();
         for (index, step) in (0..).zip(steps.iter().step_by(1 + steps.len() / 60)) {
             model.move_to(*step);

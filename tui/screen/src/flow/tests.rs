@@ -80,7 +80,8 @@ pub(super) fn row(screen: &str, needle: &str) -> String {
 #[test]
 fn every_lesson_has_title_and_reaches_its_conclusion_within_40_steps() {
     for (name, model) in RUNS.iter() {
-        let lesson = model.recording.scenario.as_ref().expect("it has a scenario").lesson();
+        let lesson =
+            model.recording.scenario.as_ref().expect("the recording has a scenario").lesson();
         assert!(!lesson.title.is_empty() && lesson.flow.layers.is_some(), "{name}");
         let (mut model, mut presses) = (model.clone(), 0);
         while !crate::panes::flow::caption(&model)
@@ -212,7 +213,7 @@ fn shows_latest_value_per_key_and_transaction_outcomes() {
     assert!(row(&transfers, "★").contains("Alice ◆ Carol× ◇ Erin× ◇ Erin ◆┃"), "{transfers}");
     let (open, _) = walk(&RUNS["13-transfers"])
         .find(|(_, caption)| caption.starts_with("Both records"))
-        .expect("the guide stops there");
+        .expect("the guide has the `Both records` caption");
     let items = frame(&open, SIZES[0]).items;
     assert_eq!(
         items
@@ -348,7 +349,8 @@ fn paginates_partitions_of_large_run() {
 
 #[test]
 fn renders_every_layer_at_every_size() {
-    let (_, text) = tribunal_core::scenario::embedded("transactions").expect("it is built in");
+    let (_, text) =
+        tribunal_core::scenario::embedded("transactions").expect("the scenario is built in");
     let mut model = read(text);
     for (index, step) in (0..model.recording.last().0).step_by(2_999).enumerate() {
         model.move_to(Step(step));

@@ -45,9 +45,9 @@ fn every_exhibit_has_an_introduction_and_an_ending_and_repeats_no_caption() {
 #[test]
 fn seed_with_random_faults_shows_the_offsets_of_its_loss() {
     let scenario = tribunal_core::Scenario::embedded("storm")
-        .expect("it is built in")
+        .expect("the scenario is built in")
         .and_then(|it| it.with_seed(5))
-        .expect("it is valid");
+        .expect("the scenario is valid");
     let model = read(&scenario.text);
     assert!(
         model.step_number().1 < 20

@@ -128,7 +128,8 @@ fn reader_scrolls_and_escape_goes_back() {
 #[test]
 fn preview_requests_diagram_and_then_draws_it() {
     let (home, area) = (Home { focus: Focus::List, row: 1, ..home() }, Rect::new(0, 0, 140, 40));
-    let key = frame(&home, &Diagrams::new(), area).missing.expect("the diagram has room");
+    let key =
+        frame(&home, &Diagrams::new(), area).missing.expect("the frame has room for the diagram");
     let diagram = terminal::scenario_diagram(&key.0, key.1);
     let complete = frame(&home, &[(key, diagram)].into(), area);
     assert!(complete.missing.is_none() && crate::export::text(&complete.buffer).contains("orders"));

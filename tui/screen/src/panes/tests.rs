@@ -48,7 +48,7 @@ send = [
 "#;
 
 static RUN: LazyLock<Arc<Recording>> = LazyLock::new(|| {
-    let scenario = Scenario::read(SCENARIO, "three-transactions").expect("a valid scenario");
+    let scenario = Scenario::read(SCENARIO, "three-transactions").expect("the scenario is valid");
     let trace = tribunal_core::run(&scenario, scenario.seed).trace.expect("a run keeps its trace");
     Arc::new(Recording::new(trace, &[], Vec::new()))
 });
@@ -69,7 +69,7 @@ pub(super) fn row<'a>(rendered: &'a str, needle: &str) -> &'a str {
     rendered
         .lines()
         .find(|line| line.contains(needle))
-        .unwrap_or_else(|| panic!("no row of {needle}:\n{rendered}"))
+        .unwrap_or_else(|| panic!("no row contains {needle}:\n{rendered}"))
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn inspector_shows_active_link_faults() {
             { at = "1s", loss = { from = "b1", to = "b2", percent = 5 }, heal-after = "1s" },
             { at = "3s", forget-connections = ["b1", "b2"], idle-timeout = "1s", heal = "never" },
         ]"#;
-    let scenario = Scenario::read(faults, "links").expect("a valid scenario");
+    let scenario = Scenario::read(faults, "links").expect("the scenario is valid");
     let trace = tribunal_core::run(&scenario, scenario.seed).trace.expect("a run keeps its trace");
     let mut model = Model::new(Arc::new(Recording::from_run(trace, scenario, None)));
     model.shows = ViewKind::Cluster;

@@ -155,9 +155,9 @@ mod tests {
     use ratatui_core::layout::Size;
 
     fn model(text: &str) -> Model {
-        let scenario = Scenario::read(text, "test.toml").expect("it is well formed");
-        let (recording, _) =
-            record::record(scenario, 7, record::event_budget()).expect("it is short");
+        let scenario = Scenario::read(text, "test.toml").expect("the scenario is valid");
+        let (recording, _) = record::record(scenario, 7, record::event_budget())
+            .expect("the run fits in the event budget");
         Model::new(Arc::new(recording.with_command("tribunal watch test.toml".to_owned())))
     }
 
@@ -216,7 +216,7 @@ mod tests {
     fn draws_failure_rate_below_timeline() {
         let mut model = model(LOSS);
         let message = model.find_point_of_no_return(&mut |_| ControlFlow::Continue(()));
-        let analysis = model.doom.as_ref().expect("it was found");
+        let analysis = model.doom.as_ref().expect("the point of no return was found");
         assert_eq!(
             analysis.moments.last().map(|sample| sample.failing),
             Some(analysis.futures),
@@ -227,7 +227,7 @@ mod tests {
         let row = rows
             .iter()
             .rposition(|row| row.contains("failure rate in 20 reruns"))
-            .expect("the line is there");
+            .expect("the screen shows the failure rate");
         assert!(rows.get(row - 1).is_some_and(|above| above.contains('▲')), "{rows:#?}");
     }
 

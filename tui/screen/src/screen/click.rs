@@ -104,7 +104,12 @@ mod tests {
     /// Returns the step of the last event with the given name.
     fn last(model: &Model, fact: &str) -> tribunal_core::Step {
         let events = &model.recording.trace.events;
-        events.iter().rev().find(|event| event.fact.name() == fact).expect("the run has one").step
+        events
+            .iter()
+            .rev()
+            .find(|event| event.fact.name() == fact)
+            .expect("the run has an event of this kind")
+            .step
     }
 
     /// Clicks the first occurrence of the given text on the screen.
@@ -117,7 +122,7 @@ mod tests {
             .enumerate()
             .find_map(find)
             .unwrap_or_else(|| panic!("{needle} is not in\n{text}"));
-        let cell = |value| u16::try_from(value).expect("a column of the frame");
+        let cell = |value| u16::try_from(value).expect("the coordinate fits in a u16");
         click(model, AREA, Position::new(cell(x), cell(y)))
     }
 
@@ -146,7 +151,7 @@ mod tests {
         update(&mut model, ScreenMessage::Close);
         assert!(click_on(&mut model, "orders-0  ") && model.chosen == Some(0));
         assert!(click_on(&mut model, "←→ step"));
-        assert!(model.cursor() < truncated, "the left sign of a pair goes back");
+        assert!(model.cursor() < truncated, "clicking the left arrow steps back");
     }
 
     #[test]

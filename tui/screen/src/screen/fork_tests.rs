@@ -18,8 +18,8 @@ fn setting(key: &str, value: &str) -> Change {
 #[test]
 fn run_comparison_ignores_timing_changes_of_routine_events() {
     let mut model = lost_ack();
-    model.fork(&setting("producer.shop.linger.ms", "0")).expect("other times are another run");
-    let fork = model.fork.clone().expect("a fork");
+    model.fork(&setting("producer.shop.linger.ms", "0")).expect("a timing change creates a fork");
+    let fork = model.fork.clone().expect("the run was forked");
     assert!(
         !fork.comparison.has_difference(),
         "{:?}",
@@ -39,7 +39,7 @@ fn run_comparison_ignores_timing_changes_of_routine_events() {
 fn undoing_comparison_opens_original_run_at_its_start() {
     let original = lost_ack().recording;
     let mut changed = Model::new(Arc::clone(&original));
-    changed.fork(&setting("producer.shop.acks", "all")).expect("another run");
+    changed.fork(&setting("producer.shop.acks", "all")).expect("the fork succeeds");
     let mut model = Model::new(Arc::clone(&changed.recording)).compared_with(Arc::clone(&original));
     model.shows = ViewKind::Futures;
     press(&mut model, &[ScreenMessage::Undo]);
@@ -53,7 +53,8 @@ fn undoing_comparison_opens_original_run_at_its_start() {
 #[test]
 fn run_over_event_limit_is_aborted_and_error_is_shown_in_full() {
     let mut model = lost_ack();
-    let scenario = model.recording.scenario.as_deref().cloned().expect("a story of the program");
+    let scenario =
+        model.recording.scenario.as_deref().cloned().expect("the recording has a scenario");
     let stopped = record::record(scenario, 1, 100).map(|_| ());
     assert_eq!(stopped, Err(TooLong { most: 100 }));
     let reason = "not applied: there is not enough free memory for a second run of more than 100 \
@@ -69,8 +70,8 @@ fn run_over_event_limit_is_aborted_and_error_is_shown_in_full() {
 #[test]
 fn displayed_command_has_only_last_value_of_setting_changed_twice() {
     let mut model = lost_ack();
-    model.fork(&setting("producer.shop.acks", "all")).expect("another run");
-    model.fork(&setting("producer.shop.acks", "0")).expect("another run");
+    model.fork(&setting("producer.shop.acks", "all")).expect("the fork succeeds");
+    model.fork(&setting("producer.shop.acks", "0")).expect("the fork succeeds");
     assert!(
         model.command().contains("acks=0") && !model.command().contains("acks=all"),
         "{}",
@@ -83,8 +84,8 @@ fn fixes_suggested_for_slow_poll_exclude_session_timeout() {
     let (name, text) =
         tribunal_core::scenario::embedded("09-slow-poll").expect("the lesson is built in");
     let scenario = tribunal_core::Scenario::read(text, name).expect("the lesson is valid");
-    let (recording, _) =
-        record::record(scenario.clone(), scenario.seed, u64::MAX).expect("the run is short");
+    let (recording, _) = record::record(scenario.clone(), scenario.seed, u64::MAX)
+        .expect("the run fits in the event budget");
     let fixes: Vec<String> =
         recording.remedies.all.iter().map(|fix| fix.settings.join(" ")).collect();
     let expected =

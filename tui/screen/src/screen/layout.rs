@@ -125,11 +125,11 @@ mod tests {
     #[test]
     fn fits_logs_explanation_and_timeline_in_80x24() {
         let areas = areas(Rect::new(0, 0, 80, 24), 1, |_| BodyRows { rows: 13, minimum: 13 })
-            .expect("it is large enough");
+            .expect("the terminal is large enough");
         assert_eq!((areas.logs.height, areas.story.height, areas.timeline.height), (13, 6, 3));
         assert_eq!(areas.events.height, 0);
         let more = super::areas(Rect::new(0, 0, 80, 24), 1, |_| BodyRows { rows: 20, minimum: 14 })
-            .expect("it is large enough");
+            .expect("the terminal is large enough");
         assert_eq!((more.logs.height, more.story.height), (14, 5));
     }
 }

@@ -17,8 +17,8 @@ use super::{
 /// Returns the model of the lesson in which an acknowledged record is lost.
 pub(super) fn lost_ack() -> Model {
     let scenario = Scenario::embedded("06-lost-ack")
-        .expect("a story of the program")
-        .expect("a good scenario");
+        .expect("the scenario is built in")
+        .expect("the scenario is valid");
     Model::new(Arc::new(super::tests::record(scenario)))
 }
 
@@ -143,7 +143,7 @@ fn list_of_steps_moves_the_cursor_and_opens_the_diagram() {
 
 /// Returns every fault entry of the menu at the cursor, formatted as `target … change`.
 fn menu(model: &Model) -> Vec<String> {
-    let menu = model.what_if().expect("something can fail here");
+    let menu = model.what_if().expect("a fault can be injected at this step");
     let entries = menu.targets.iter().flat_map(|(name, changes)| {
         changes.iter().map(move |change| format!("{name} … {}", change.text))
     });
@@ -161,7 +161,7 @@ fn fork_with_fault_shows_both_runs() {
     // written, so nothing is lost.
     go_to(&mut model, "1.100s");
     let (before, cursor) = (text(&model), model.cursor());
-    let menu = model.what_if().expect("something can fail here");
+    let menu = model.what_if().expect("a fault can be injected at this step");
     let target =
         menu.targets.iter().position(|(name, _)| name == "b3").expect("the leader can crash");
     update(&mut model, ScreenMessage::TryFault);
@@ -218,10 +218,10 @@ fn saved_fork_replays_same_run() {
         panic!("{:?}", model.notice)
     };
     assert_eq!(name, "lost-ack-fork");
-    let saved = Scenario::read(&text, "lost-ack-fork.toml").expect("a good scenario");
+    let saved = Scenario::read(&text, "lost-ack-fork.toml").expect("the saved scenario is valid");
     assert_eq!(tribunal_core::run(&saved, saved.seed).hash, model.recording.trace.hash);
     // Check that the selected message is the one that was lost.
-    let fork = model.fork.as_ref().expect("a fork");
+    let fork = model.fork.as_ref().expect("the run was forked");
     let events = model.recording.events();
     let held = events.iter().find(|event| event.step == fork.difference).expect("the runs differ");
     assert!(held.text(&model.recording.names, events).words.contains("cannot deliver"), "{held:?}");
@@ -240,7 +240,7 @@ fn suggests_loss_preventing_setting_first() {
     assert_eq!(model.shows, ViewKind::Futures, "{:?}", model.notice);
     model.notice = None;
     insta::assert_snapshot!("settings-80x24", text(&model));
-    let fork = model.fork.clone().expect("a fork");
+    let fork = model.fork.clone().expect("the run was forked");
     assert_eq!(fork.names, ["shop acks=1", "shop acks=all"]);
     let results = [&fork.original, &model.recording].map(|recording| recording.result.lost);
     assert_eq!(results, [1, 0]);
@@ -252,7 +252,7 @@ fn suggests_loss_preventing_setting_first() {
     let Some(ScreenEffect::Save { text: saved, .. }) = model.effect.take() else {
         panic!("{:?}", model.notice)
     };
-    let saved = Scenario::read(&saved, "lost-ack-fork.toml").expect("a good scenario");
+    let saved = Scenario::read(&saved, "lost-ack-fork.toml").expect("the saved scenario is valid");
     let outcome = tribunal_core::run(&saved, saved.seed);
     assert_eq!(outcome.events().get(1..), model.recording.events().get(1..));
 }
@@ -261,10 +261,10 @@ fn suggests_loss_preventing_setting_first() {
 fn compared_runs_share_timeline() {
     let mut model = lost_ack();
     press(&mut model, &[ScreenMessage::TryFault, ScreenMessage::Accept, ScreenMessage::Start]);
-    let rows = model.fork.as_ref().expect("a fork").comparison.rows.len();
+    let rows = model.fork.as_ref().expect("the run was forked").comparison.rows.len();
     let mut seen = 0;
     while model.notice.is_none() {
-        let other = model.other.as_ref().expect("the original");
+        let other = model.other.as_ref().expect("the model keeps the original run");
         let distance = model.now().0.abs_diff(other.now().0);
         assert!(distance < 100_000, "{} and {}", model.now(), other.now());
         update(&mut model, ScreenMessage::BeatForward);
@@ -275,7 +275,7 @@ fn compared_runs_share_timeline() {
         update(&mut model, ScreenMessage::BeatBack);
         seen -= 1;
     }
-    assert!(seen <= 2, "{seen} steps were not taken back");
+    assert!(seen <= 2, "stepping back left {seen} steps");
 }
 
 #[test]
@@ -322,7 +322,7 @@ fn accepts_typed_setting_and_rejects_invalid_one() {
     assert!(model.fork.is_some() && model.overlay == ScreenOverlay::None, "{:?}", model.overlay);
     // A fork of a fork is compared with the original run, and each change is undone separately.
     write(&mut model, "producer.shop.acks=all");
-    let names = model.fork.as_ref().map(|fork| fork.names.clone()).expect("a fork");
+    let names = model.fork.as_ref().map(|fork| fork.names.clone()).expect("the run was forked");
     assert_eq!(names[1], "orders min.insync.replicas=3; shop acks=all");
     press(&mut model, &[ScreenMessage::Undo, ScreenMessage::Undo]);
     assert!(model.fork.is_none() && model.other.is_none());
@@ -349,7 +349,7 @@ fn searches_events_records_and_values() {
         model.cursor() == first
             && model.notice.as_ref().is_some_and(|notice| notice.contains("`nowhere`"))
     );
-    assert!(model.searched.is_none(), "[ and ] go back to the chosen kind");
+    assert!(model.searched.is_none(), "a failed search resets [ and ] to the chosen event kind");
     // A record key must not match inside other words.
     press(&mut model, &[ScreenMessage::Start]);
     search(&mut model, "Bob");
@@ -406,7 +406,7 @@ fn draws_network_partition_at_fault_step() {
             )
         })
     });
-    model.move_to(fault_step.expect("the story has a cut"));
+    model.move_to(fault_step.expect("the scenario has a link failure"));
     let rendered = text(&model);
     assert!(rendered.contains("≠ b3 leader") && rendered.contains("no link to b3"), "{rendered}");
     // The frame stays the same while the user steps through the individual link failures.

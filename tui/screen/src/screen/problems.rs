@@ -118,7 +118,7 @@ mod tests {
         let scenario =
             Scenario::read(text, "trouble.toml").unwrap_or_else(|error| panic!("{error}"));
         let recording = crate::screen::tests::record(scenario);
-        let event = |step: &Step| recording.trace.event(*step).expect("a step of the run");
+        let event = |step: &Step| recording.trace.event(*step).expect("the step is in the trace");
         recording
             .troubles
             .iter()

@@ -90,7 +90,7 @@ fn log_states_are_distinct_in_monochrome_ascii() {
     assert!(frame.is_ascii(), "{frame}");
     insta::assert_snapshot!("diverged-80x24-ascii", frame);
     let styles = snapshot(&diverged(), (80, 24).into(), Format::Ansi, appearance);
-    assert!(!styles.contains(";38;") && !styles.contains(";48;"), "no colour is left");
+    assert!(!styles.contains(";38;") && !styles.contains(";48;"), "the output has no color codes");
     assert!(styles.contains(";7m"), "filled cells are reversed");
 }
 
@@ -289,19 +289,26 @@ fn clicking_tab_selects_view() {
     let mut model = crash();
     let area = Rect::new(0, 0, 120, 30);
     for view_kind in ViewKind::TABS {
-        let title: Vec<char> =
-            text(&model, (120, 30)).lines().next().expect("a title").chars().collect();
+        let title: Vec<char> = text(&model, (120, 30))
+            .lines()
+            .next()
+            .expect("the screen has a title row")
+            .chars()
+            .collect();
         let number = view_kind.name().chars().next();
         let column =
             title.iter().rposition(|ch| Some(*ch) == number).expect("the title has every view");
         assert!(click(
             &mut model,
             area,
-            Position::new(u16::try_from(column).expect("it is small"), 0)
+            Position::new(u16::try_from(column).expect("the column fits in a u16"), 0)
         ));
         assert_eq!(model.shows, view_kind);
     }
-    assert!(!click(&mut model, area, Position::new(3, 0)), "the command is no view");
+    assert!(
+        !click(&mut model, area, Position::new(3, 0)),
+        "clicking the command does not select a view"
+    );
     let names = text(&model, (80, 24))
         .lines()
         .next()
@@ -357,7 +364,7 @@ fn help_documents_every_drawn_glyph() {
                     symbols::for_view(view_kind).into_iter().map(|(shape, _)| shape).collect();
                 let area = Rect::new(0, 0, 80, 24);
                 let rows = usize::from(
-                    panes::areas(&model, area).expect("it is large enough").logs.height,
+                    panes::areas(&model, area).expect("the terminal is large enough").logs.height,
                 );
                 for glyph in text(&model, (80, 24)).lines().skip(1).take(rows).flat_map(str::chars)
                 {
@@ -365,7 +372,7 @@ fn help_documents_every_drawn_glyph() {
                         glyph.is_ascii() || plain.contains(glyph) || documented.contains(glyph);
                     assert!(
                         is_documented,
-                        "{view_kind:?} draws {glyph} and its help does not know it:\n{}",
+                        "{view_kind:?} draws {glyph}, but its help omits it:\n{}",
                         text(&model, (80, 24))
                     );
                 }
@@ -400,7 +407,7 @@ fn early_violations() -> Model {
 
 /// Returns the steps of the two violations.
 fn violation_steps(model: &Model) -> [Step; 2] {
-    [0, 1].map(|index| model.recording.findings[index].step.expect("it has a step"))
+    [0, 1].map(|index| model.recording.findings[index].step.expect("the finding has a step"))
 }
 
 #[test]
@@ -409,7 +416,7 @@ fn logs_scroll_to_violation_offset() {
     update(&mut model, ScreenMessage::VerdictForward);
     let [first, _] = violation_steps(&model);
     assert_eq!(model.cursor(), first);
-    assert!(model.recording.beats.contains(&first), "one stops there on the way, too");
+    assert!(model.recording.beats.contains(&first), "stepping also stops at the violation");
     let rendered = text(&model, (80, 24));
     insta::assert_snapshot!("violated-80x24", rendered);
     assert!(
@@ -442,18 +449,21 @@ fn keeps_manual_scroll_position() {
     model.move_to(Step(second.0 - 1));
     let before = ruler(&model);
     update(&mut model, ScreenMessage::EventForward);
-    assert_eq!(ruler(&model), before, "it follows the log's end as far behind it as it was put");
+    assert_eq!(ruler(&model), before, "a scrolled log view does not jump to the violation");
     update(&mut model, ScreenMessage::Zoom);
     model.zoom = Zoom::Compact;
-    assert!(text(&model, (80, 24)).contains("✗30"), "until it is let go");
+    assert!(text(&model, (80, 24)).contains("✗30"), "zooming scrolls back to the violation");
     update(&mut model, ScreenMessage::ScrollRight);
     let moved = ruler(&model);
     update(&mut model, ScreenMessage::EventForward);
-    assert_eq!(ruler(&model), moved, "moved from what it had come to show, it stays there");
+    assert_eq!(ruler(&model), moved, "the log view keeps its new scroll position");
     for _ in 0..500 {
         update(&mut model, ScreenMessage::ScrollRight);
     }
-    assert!(ruler(&model).is_some_and(|ruler| !ruler.contains('›')), "no farther than the end");
+    assert!(
+        ruler(&model).is_some_and(|ruler| !ruler.contains('›')),
+        "scrolling stops at the end of the log"
+    );
 }
 
 #[test]

@@ -679,7 +679,7 @@ mod tests {
             ".\\bin\\windows\\kafka-topics.bat\t--list",
             "C:\\kafka\\bin\\windows\\kafka-topics --list",
         ] {
-            let (tool, rest) = find_tool(call).expect("a tool");
+            let (tool, rest) = find_tool(call).expect("the command names a tool");
             assert_eq!((tool.name, rest.trim()), ("kafka-topics.sh", "--list"), "{call}");
         }
         assert!(find_tool("kafka-storage.sh format").is_none());

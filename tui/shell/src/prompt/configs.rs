@@ -549,9 +549,9 @@ mod tests {
     #[test]
     fn parses_entities_by_type_or_flag() {
         let entities = |line: &str| {
-            let words = super::super::tokenizer::split(line).expect("valid words");
-            Entities::read(&Options::read(&words, &TOOL_OPTIONS).expect("valid options"))
-                .expect("valid entities")
+            let words = super::super::tokenizer::split(line).expect("the line can be tokenized");
+            Entities::read(&Options::read(&words, &TOOL_OPTIONS).expect("the options are valid"))
+                .expect("the entities are valid")
         };
         let topic = || Entities::One(ConfigEntity::Topic("t".to_owned()));
         assert_eq!(entities("--entity-type topics --entity-name t"), topic());

@@ -454,11 +454,11 @@ mod tests {
     #[test]
     fn console_consumer_properties_set_config() {
         let (read, notes) =
-            request("--consumer-property fetch.min.bytes=9").expect("valid options");
+            request("--consumer-property fetch.min.bytes=9").expect("the options are valid");
         let config = vec![("fetch.min.bytes".to_owned(), "9".to_owned())];
         assert_eq!((read.config, notes), (config, 1), "a note says that the option is deprecated");
         let line = "--consumer-property group.id=g --consumer-property auto.offset.reset=earliest";
-        let (read, notes) = request(line).expect("valid options");
+        let (read, notes) = request(line).expect("the options are valid");
         assert_eq!((read.group.as_deref(), read.from_beginning, notes), (Some("g"), true, 1));
         assert!(request("--property print.key").is_err());
     }

@@ -230,12 +230,12 @@ mod tests {
     #[test]
     fn properties_select_printed_fields() {
         let parts = |line: &str| {
-            let words = super::super::tokenizer::split(line).expect("valid words");
-            let mut options =
-                Options::read(&words, &super::super::consume::TOOL_OPTIONS).expect("valid options");
-            match Formatter::read(&mut options).expect("valid properties") {
+            let words = super::super::tokenizer::split(line).expect("the line can be tokenized");
+            let mut options = Options::read(&words, &super::super::consume::TOOL_OPTIONS)
+                .expect("the options are valid");
+            match Formatter::read(&mut options).expect("the properties are valid") {
                 Formatter::Default(format) => format.parts,
-                other => panic!("the default formatter is expected, not {other:?}"),
+                other => panic!("expected the default formatter, got {other:?}"),
             }
         };
         assert_eq!(parts(""), [PrintedPart::Value]);

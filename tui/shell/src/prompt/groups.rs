@@ -510,13 +510,15 @@ mod tests {
     use super::*;
 
     fn options(line: &str) -> Options {
-        let words = super::super::tokenizer::split(line).expect("valid words");
-        Options::read(&words, &TOOL_OPTIONS).expect("valid options")
+        let words = super::super::tokenizer::split(line).expect("the line can be tokenized");
+        Options::read(&words, &TOOL_OPTIONS).expect("the options are valid")
     }
 
     #[test]
     fn describe_options_determine_output_columns() {
-        let view = |line: &str| GroupColumns::read(&mut options(line)).expect("one view");
+        let view = |line: &str| {
+            GroupColumns::read(&mut options(line)).expect("the options select one view")
+        };
         assert_eq!(view("--describe --all-groups"), GroupColumns::Offsets { with_epochs: false });
         assert_eq!(
             view("--describe --group g --members --verbose"),

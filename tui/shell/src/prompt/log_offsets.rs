@@ -312,7 +312,7 @@ mod tests {
                     filter.topics.map(|topics| topics.text).unwrap_or_default()
                 )
             };
-            filters(line).expect("valid filters").into_iter().map(text).collect::<Vec<_>>()
+            filters(line).expect("the filters are valid").into_iter().map(text).collect::<Vec<_>>()
         };
         assert_eq!(read("--topic t"), ["t:0-"]);
         assert_eq!(read(""), [":0-"]);
@@ -328,7 +328,10 @@ mod tests {
         ] {
             assert!(filters(invalid).is_err(), "{invalid}");
         }
-        assert_eq!(OffsetQuery::read(Some("-2")).expect("a valid time"), OffsetQuery::Earliest);
+        assert_eq!(
+            OffsetQuery::read(Some("-2")).expect("the time is valid"),
+            OffsetQuery::Earliest
+        );
         assert!(OffsetQuery::read(Some("soon")).is_err());
     }
 }

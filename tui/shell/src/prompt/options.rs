@@ -342,7 +342,7 @@ mod tests {
     fn accepts_options_anywhere_and_with_equals() {
         let options =
             read(&["a", "--topic=orders", "--create", "--bootstrap-server", "x:9092", "b"])
-                .expect("valid options");
+                .expect("the options are valid");
         assert_eq!((options.get("topic"), options.has("create")), (Some("orders"), true));
         assert_eq!(options.words, ["a", "b"]);
         assert_eq!(options.notes.len(), 1);
@@ -370,7 +370,7 @@ mod tests {
         );
         assert_eq!(
             read(&["--config", "a=1", "--config", "b=2"])
-                .expect("valid options")
+                .expect("the options are valid")
                 .all("config")
                 .count(),
             2
@@ -379,25 +379,30 @@ mod tests {
 
     #[test]
     fn accepts_optional_values() {
-        let state =
-            |words: &[&str]| read(words).expect("valid options").get("state").map(str::to_owned);
+        let state = |words: &[&str]| {
+            read(words).expect("the options are valid").get("state").map(str::to_owned)
+        };
         assert_eq!(state(&["--state", "Stable"]).as_deref(), Some("Stable"));
         assert_eq!(state(&["--state", "--create"]).as_deref(), Some(""));
-        assert_eq!(state(&["--sta"]).as_deref(), Some(""), "the beginning of a name is enough");
+        assert_eq!(
+            state(&["--sta"]).as_deref(),
+            Some(""),
+            "a prefix of the option name is accepted"
+        );
     }
 
     #[test]
     fn bracketed_config_value_may_contain_commas() {
-        let pairs =
-            pairs("cleanup.policy=[compact,delete],retention.ms=1000").expect("valid pairs");
+        let pairs = pairs("cleanup.policy=[compact,delete],retention.ms=1000")
+            .expect("the key-value pairs are valid");
         assert_eq!(pairs.first().map(|(_, value)| value.as_str()), Some("compact,delete"));
         assert_eq!(pairs.len(), 2);
         assert!(
             super::pairs("cleanup.policy=compact,delete")
                 .is_err_and(|error| error.to_string().contains("=["))
         );
-        let loose =
-            loose_pairs("cleanup.policy=compact,delete,retention.ms=1000").expect("valid pairs");
+        let loose = loose_pairs("cleanup.policy=compact,delete,retention.ms=1000")
+            .expect("the key-value pairs are valid");
         assert_eq!(loose, pairs);
     }
 }

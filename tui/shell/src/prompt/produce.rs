@@ -288,7 +288,7 @@ mod tests {
 
     #[test]
     fn console_producer_properties_set_line_format() {
-        let format = |line: &str| producer(line).expect("valid options").format;
+        let format = |line: &str| producer(line).expect("the options are valid").format;
         assert_eq!(format(""), LineFormat::default());
         let keyed = LineFormat { key_separator: Some(":".to_owned()), ..LineFormat::default() };
         assert_eq!(format("--property parse.key=true --property key.separator=:"), keyed);
@@ -320,16 +320,20 @@ mod tests {
     #[test]
     fn console_producer_options_set_config() {
         let value = |line: &str, key: &str| {
-            let config = producer(line).expect("valid options").config;
+            let config = producer(line).expect("the options are valid").config;
             config.into_iter().find(|(name, _)| name == key).map(|(_, value)| value)
         };
-        assert_eq!(value("", "retries").as_deref(), Some("3"), "the tool's own default");
+        assert_eq!(
+            value("", "retries").as_deref(),
+            Some("3"),
+            "the tool has its own default for `retries`"
+        );
         assert_eq!(value("--producer-property retries=7", "retries").as_deref(), Some("7"));
         assert_eq!(
             value("--request-required-acks 1 --command-property acks=all", "acks").as_deref(),
             Some("1")
         );
-        let error = |line: &str| producer(line).expect_err("an invalid option").to_string();
+        let error = |line: &str| producer(line).expect_err("the option is invalid").to_string();
         assert!(
             error("--command-property acks=2").contains("Invalid value 2 for configuration acks")
         );

@@ -231,7 +231,7 @@ mod tests {
 
     #[test]
     fn splits_line_into_headers_key_and_value() {
-        let record = format().read("t", "a:1,b:2\tk=v=w", 1).expect("all separators are there");
+        let record = format().read("t", "a:1,b:2\tk=v=w", 1).expect("the line has all separators");
         let header = |key: &str, value: &str| (key.to_owned(), value.to_owned());
         assert_eq!(record.headers, [header("a", "1"), header("b", "2")]);
         assert_eq!((record.key.as_deref(), record.value.as_deref()), (Some("k"), Some("v=w")));
@@ -239,20 +239,20 @@ mod tests {
 
     #[test]
     fn null_marker_applies_to_every_field() {
-        let record = format().read("t", "NIL\tNIL=NIL", 1).expect("all separators are there");
+        let record = format().read("t", "NIL\tNIL=NIL", 1).expect("the line has all separators");
         assert_eq!((record.headers.len(), record.key, record.value), (0, None, None));
     }
 
     #[test]
     fn missing_separator_fails_unless_ignored() {
         let error = |line: &str, number: usize| {
-            format().read("t", line, number).expect_err("an invalid line").to_string()
+            format().read("t", line, number).expect_err("the line is invalid").to_string()
         };
         assert!(error("k=v", 3).contains("No headers delimiter found on line number 3: 'k=v'"));
         assert!(error("a\tk=v", 1).contains("in the header `a`"));
         let record = LineFormat { ignore_error: true, ..format() }
             .read("t", "plain", 1)
-            .expect("the line is the value");
+            .expect("the whole line becomes the value");
         assert_eq!((record.key, record.value.as_deref()), (None, Some("plain")));
     }
 }

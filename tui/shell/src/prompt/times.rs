@@ -95,7 +95,7 @@ mod tests {
             assert_eq!(micros(invalid), None, "{invalid}");
         }
         let error = |text| {
-            parse(text).map_err(|error| error.to_string()).expect_err("it is not a duration")
+            parse(text).map_err(|error| error.to_string()).expect_err("the text is not a duration")
         };
         assert!(error("10").contains("`10` has no time unit; write 10s or 10ms"));
         assert!(error("0").contains("greater than zero"));

@@ -68,7 +68,7 @@ mod tests {
         assert_eq!(words("a b \\\r"), ["a", "b"]);
         for (line, quote) in [("a \"it's", '"'), ("a 'b\"", '\'')] {
             assert_eq!(
-                split(line).expect_err("a quote is open").to_string(),
+                split(line).expect_err("the line has an unclosed quote").to_string(),
                 format!("ERROR INVALID_REQUEST: missing closing quote ({quote})")
             );
         }

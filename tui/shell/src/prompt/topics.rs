@@ -499,7 +499,7 @@ mod tests {
     #[test]
     fn topic_filter_accepts_name_lists_and_regexes() {
         let is_match = |text: &str, topic: &str| {
-            TopicFilter::pattern(text).expect("a valid pattern").matches(topic)
+            TopicFilter::pattern(text).expect("the pattern is valid").matches(topic)
         };
         assert!(is_match("orders,test", "orders") && is_match("orders, test", "test"));
         assert!(is_match("or.*", "orders") && !is_match("or.*", "the-orders"));

@@ -606,7 +606,10 @@ mod tests {
         assert!(!is_hanging(&open, first, &transactions(TransactionState::PrepareAbort, &[first])));
         assert!(is_hanging(&open, first, &transactions(TransactionState::Ongoing, &[other])));
         assert!(is_hanging(&open, first, &transactions(TransactionState::CompleteAbort, &[])));
-        assert!(is_hanging(&open, first, &BTreeMap::new()), "the id has expired");
+        assert!(
+            is_hanging(&open, first, &BTreeMap::new()),
+            "a transaction whose ID has expired is hanging"
+        );
     }
 
     #[test]
@@ -635,10 +638,10 @@ mod tests {
             ),
             ("list --transactional-id-pattern (", "not a regular expression"),
         ] {
-            let words = super::super::tokenizer::split(line).expect("valid quotation marks");
+            let words = super::super::tokenizer::split(line).expect("the quotes are balanced");
             let read = Options::read(&words, &TOOL_OPTIONS)
                 .and_then(|mut options| parse_tool(&mut options));
-            let error = read.err().expect("a wrong line").to_string();
+            let error = read.err().expect("the command line is invalid").to_string();
             assert!(error.contains(phrase), "{line}: {error}");
         }
     }

@@ -73,7 +73,7 @@ fn rust_listings_are_in_last_section_and_contain_lines_that_text_quotes() {
         );
         assert!(!source.contains("\n## "), "{page}: \"The source code\" must be the last section");
         for listing in source.split("```rust\n").skip(1) {
-            let (code, explanation) = listing.split_once("\n```\n").expect("a listing ends");
+            let (code, explanation) = listing.split_once("\n```\n").expect("the listing is closed");
             let quotes: Vec<&str> = explanation
                 .lines()
                 .filter_map(|line| line.strip_prefix("* `")?.split('`').next())

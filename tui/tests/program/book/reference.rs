@@ -25,7 +25,7 @@ fn commands_page_lists_every_command_and_option() {
         format!("| command | description | options |\n|---|---|---|\n{}", subcommand_rows(&[]));
     assert!(
         table.contains("| `learn next` |") && table.contains("`--seed`"),
-        "the help was not understood:\n{table}"
+        "the help text was not parsed correctly:\n{table}"
     );
     compare_table("commands.md", &table);
 }
@@ -41,7 +41,7 @@ fn subcommand_rows(command: &[&str]) -> String {
     };
     let lists = list.split("\n\n").take_while(|part| !part.starts_with("Options:")).filter(is_list);
     for line in lists.flat_map(|part| part.lines().skip(1)) {
-        let (name, sentence) = line.trim().split_once(' ').expect("a command has a sentence");
+        let (name, sentence) = line.trim().split_once(' ').expect("each command has a description");
         if name == "help" {
             continue;
         }
@@ -78,14 +78,14 @@ fn help(command: &[&str]) -> String {
             .arg("-h")
             .env("NO_COLOR", "1")
             .output()
-            .expect("it was built"),
+            .expect("the binary was built"),
     )
 }
 
 /// Compares the text between `<!-- table -->` and `<!-- /table -->` with `table`.
 fn compare_table(page: &str, table: &str) {
     let path = book().join(page);
-    let existing = fs::read_to_string(&path).expect("a page");
+    let existing = fs::read_to_string(&path).expect("the page is readable");
     let (before, rest) = existing.split_once("<!-- table -->").expect("the page has a table");
     let (_, after) = rest.split_once("<!-- /table -->").expect("the table ends");
     let mut problems = Vec::new();
@@ -99,11 +99,11 @@ fn compare_table(page: &str, table: &str) {
 
 #[test]
 fn museum_index_lists_every_museum_scenario() {
-    let index = fs::read_to_string(book().join("museum/README.md")).expect("a page");
+    let index = fs::read_to_string(book().join("museum/README.md")).expect("the page is readable");
     let listed = links(&index);
     for file in files_below(&root().join("scenarios/museum"), "toml") {
         let page = format!("{}.md", file.file_stem().expect("a file has a name").to_string_lossy());
-        assert!(listed.contains(&page), "no symptom leads to {page}");
+        assert!(listed.contains(&page), "no symptom links to {page}");
     }
 }
 
@@ -128,24 +128,24 @@ fn files_used_in_book_are_available_without_source_checkout() {
     assert!(run("check book/scenarios/lost-write.edn").contains("lost-write"));
 
     run("book --files .");
-    let page = fs::read_to_string(book().join("test-your-app.md")).expect("a page");
+    let page = fs::read_to_string(book().join("test-your-app.md")).expect("the page is readable");
     for program in
         page.split("python3 ").skip(1).filter_map(|rest| rest.split([' ', '`', '\n']).next())
     {
         assert!(
             base_dir.join("examples/application").join(program).is_file(),
-            "the book runs {program}, which is not written"
+            "the book runs {program}, which was not written"
         );
     }
     for entry in fs::read_dir(book().join("../../examples/found")).expect("the directory exists") {
         let program = std::path::Path::new("examples/found")
             .join(entry.expect("the entry is readable").file_name());
-        assert!(base_dir.join(&program).is_file(), "{} is not written", program.display());
+        assert!(base_dir.join(&program).is_file(), "{} was not written", program.display());
     }
     let shop = base_dir.join("examples/application/shop.py");
-    fs::write(&shop, "mine").expect("a reader may change it");
+    fs::write(&shop, "mine").expect("the example file is writable");
     assert!(run("book --files .").contains(": 0 written"));
-    assert_eq!(fs::read_to_string(&shop).expect("it is there"), "mine");
+    assert_eq!(fs::read_to_string(&shop).expect("the file exists"), "mine");
 }
 
 #[test]
@@ -154,12 +154,12 @@ fn links_outside_book_resolve() {
         ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "scenarios/README.md", "tests/README.md"]
     {
         let path = root().join(page);
-        let directory = path.parent().expect("a file has a folder");
-        for target in links(&fs::read_to_string(&path).expect("a page")) {
+        let directory = path.parent().expect("the file has a parent directory");
+        for target in links(&fs::read_to_string(&path).expect("the page is readable")) {
             let file = target.split('#').next().unwrap_or_default();
             assert!(
                 target.starts_with("https://") || directory.join(file).exists(),
-                "{page} links to {target}, which is not there"
+                "{page} links to {target}, which does not exist"
             );
         }
     }
@@ -171,7 +171,7 @@ fn kafka_modules_reference_existing_tests() {
         let source = fs::read_to_string(&file).expect("a source file is text");
         assert!(
             !file.ends_with("mod.rs") || source.contains("//! Tests: "),
-            "the head of {} has no `Tests:`",
+            "the module comment of {} has no `Tests:`",
             file.display()
         );
         let comments: Vec<&str> =
@@ -182,7 +182,7 @@ fn kafka_modules_reference_existing_tests() {
                 .any(|directory| code.starts_with(directory));
             assert!(
                 !is_path || root().join(&code).exists(),
-                "{} names {code}, which is not there",
+                "{} names {code}, which does not exist",
                 file.display()
             );
         }

@@ -17,8 +17,10 @@ const UNSAFE: &str = "spring.kafka.producer.acks: 1\n";
 fn try_import(files: &[(&str, &str)], given: usize, variables: &str) -> Option<Imported> {
     let directory = Directory::empty();
     for (name, text) in files {
-        std::fs::create_dir_all(directory.path(name).parent().expect("a parent"))
-            .expect("the directory is writable");
+        std::fs::create_dir_all(
+            directory.path(name).parent().expect("the file has a parent directory"),
+        )
+        .expect("the directory is writable");
         directory.write(name, text);
     }
     let paths: Vec<_> = files[..given].iter().map(|(name, _)| directory.path(name)).collect();
@@ -107,7 +109,10 @@ fn weaker_profile_is_gap_if_it_may_be_deployed() {
         let files = [(MAIN, base.as_str()), (&name, UNSAFE)];
         assert_eq!(gaps(&import(&files, 1)), expected, "{active} {weaker}");
         assert_eq!(
-            gaps(&try_import(&files, 1, "SPRING_PROFILES_ACTIVE=other").expect("valid files")),
+            gaps(
+                &try_import(&files, 1, "SPRING_PROFILES_ACTIVE=other")
+                    .expect("the files are valid")
+            ),
             ""
         );
     }

@@ -17,11 +17,11 @@ producers = [{ id = "app", topic = "events", send = [{ at = "1s", key = "first" 
 "#;
 
 fn items(value: &Value) -> &[Value] {
-    value.as_array().unwrap_or_else(|| panic!("expected a list: {value}"))
+    value.as_array().unwrap_or_else(|| panic!("expected a JSON array: {value}"))
 }
 
 fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_else(|| panic!("expected a text: {value}"))
+    value.as_str().unwrap_or_else(|| panic!("expected a JSON string: {value}"))
 }
 
 fn captions(walkthrough: &Value) -> Vec<&str> {
@@ -138,8 +138,10 @@ fn every_action_of_broker_link_and_record_opens_changed_run() {
     let step = &original["steps"][2];
     let mut labels = Vec::new();
     for index in items(&step["panels"][0]["picture"]["hotspots"]) {
-        let hotspot = &original["hotspots"]
-            [index.as_u64().and_then(|index| usize::try_from(index).ok()).expect("it is an index")];
+        let hotspot = &original["hotspots"][index
+            .as_u64()
+            .and_then(|index| usize::try_from(index).ok())
+            .expect("the index fits in a usize")];
         let reply = page.ask(&json!({
             "site": "actions",
             "link": "start",
@@ -222,9 +224,11 @@ fn damaged_or_oversized_file_is_rejected_and_replaces_nothing() {
     page.upload("own.toml", OWN_SCENARIO.as_bytes());
     let before = page.walkthrough("own.toml");
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-    encoder.write_all(&vec![b'#'; 33 << 20]).expect("the buffer grows");
-    let (oversized, misspelled) =
-        (encoder.finish().expect("the buffer grows"), OWN_SCENARIO.replace("brokers", "borkers"));
+    encoder.write_all(&vec![b'#'; 33 << 20]).expect("writing to a Vec cannot fail");
+    let (oversized, misspelled) = (
+        encoder.finish().expect("writing to a Vec cannot fail"),
+        OWN_SCENARIO.replace("brokers", "borkers"),
+    );
     let files: [(&[u8], &str); 5] = [
         (b"", "neither a scenario nor a trace"),
         (b"\x89PNG\r\n\x1a\n\0\0", "neither a scenario nor a trace"),

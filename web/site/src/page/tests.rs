@@ -21,7 +21,7 @@ fn press(page: &mut Page, keys: &[&str]) -> RenderedFrame {
 }
 
 fn expect_error(page: &mut Page, request: PageRequest) -> PageError {
-    page.handle(request).error.expect("it is refused")
+    page.handle(request).error.expect("the request is rejected")
 }
 
 fn text(frame: &RenderedFrame) -> String {
@@ -91,10 +91,12 @@ fn link_to_question_reopens_it_and_alt_text_lists_its_choices() {
 fn edited_scenario_runs_and_is_encoded_in_shared_link() {
     let mut page = Page::default();
     open(&mut page, "06-lost-ack?set=producer.p1.acks=all");
-    let source = send(&mut page, PageRequest::Text).text.expect("the scenario has a text");
+    let source =
+        send(&mut page, PageRequest::Text).text.expect("the reply has the scenario's source");
     let edited = source.replace("1.284s", "1.3s");
     assert_ne!(edited, source);
-    let frame = send(&mut page, PageRequest::Run { text: edited }).shown.expect("it runs");
+    let frame =
+        send(&mut page, PageRequest::Run { text: edited }).shown.expect("the scenario runs");
     assert!(
         frame.command.starts_with("tribunal watch lost-ack.toml --set producer.p1.acks=all"),
         "{}",
@@ -102,13 +104,13 @@ fn edited_scenario_runs_and_is_encoded_in_shared_link() {
     );
     assert!(frame.link.len() < 3_000, "{}", frame.link.len());
     assert_eq!(text(&open_in_new_page(&frame)), text(&frame));
-    let file = send(&mut page, PageRequest::File).save.expect("the command needs it");
+    let file = send(&mut page, PageRequest::File).save.expect("the reply has a file to save");
     assert_eq!(Some(&file.name), frame.file.as_ref());
     assert!(file.text.contains("1.3s"));
-    let back = send(&mut page, PageRequest::Run { text: source }).shown.expect("it runs");
+    let back = send(&mut page, PageRequest::Run { text: source }).shown.expect("the scenario runs");
     assert!(
         back.link.starts_with("06-lost-ack?set="),
-        "it is the story of the program again: {}",
+        "the link names the built-in scenario again: {}",
         back.link
     );
 }
@@ -127,8 +129,9 @@ fn oversized_scenario_is_offered_as_file() {
             "name = \"long\"\nduration = \"1s\"\n{}[cluster]\nbrokers = 1\n",
             numbers(count)
         );
-        let frame =
-            send(&mut page, PageRequest::Run { text: text.clone() }).shown.expect("it runs");
+        let frame = send(&mut page, PageRequest::Run { text: text.clone() })
+            .shown
+            .expect("the scenario runs");
         assert!(frame.link.len() < 100 && frame.link_lacks.is_some(), "{}", frame.link);
         assert_eq!(send(&mut page, PageRequest::File).save.map(|file| file.text), Some(text));
     }
@@ -138,10 +141,12 @@ fn oversized_scenario_is_offered_as_file() {
 fn error_reports_line_and_keeps_previous_run() {
     let mut page = Page::default();
     let before = open(&mut page, "06-lost-ack");
-    let source = send(&mut page, PageRequest::Text).text.expect("the scenario has a text");
+    let source =
+        send(&mut page, PageRequest::Text).text.expect("the reply has the scenario's source");
     let invalid = source.replace("crash = ", "crush = ");
     let reply = page.handle(PageRequest::Run { text: invalid.clone() });
-    let (line, from, to) = reply.error.and_then(|error| error.span).expect("a place in the text");
+    let (line, from, to) =
+        reply.error.and_then(|error| error.span).expect("the error has a source span");
     assert_eq!(
         invalid.lines().nth(line as usize - 1).map(|line| line.starts_with("crush")),
         Some(true)
@@ -179,14 +184,16 @@ fn aborts_oversized_run() {
 
 /// Sends a course request and returns the reply.
 fn course_request(page: &mut Page, request: CourseRequest) -> CourseReply {
-    send(page, PageRequest::Course { about: request }).course.expect("there is an answer")
+    send(page, PageRequest::Course { about: request })
+        .course
+        .expect("the reply has a course response")
 }
 
 #[test]
 fn grades_exercise_and_opens_its_run() {
     let mut page = Page::default();
     let CourseReply::List(exercises) = course_request(&mut page, CourseRequest::List) else {
-        panic!("it is a list")
+        panic!("expected `CourseReply::List`")
     };
     assert!(
         exercises.iter().any(|exercise| exercise.is_shop)
@@ -197,16 +204,16 @@ fn grades_exercise_and_opens_its_run() {
             &mut page,
             CourseRequest::Task { id: id.to_owned(), text, name: String::new() },
         ) else {
-            panic!("it is a task")
+            panic!("expected a task reply")
         };
         let request =
             CourseRequest::Grade { id: id.to_owned(), text: task.text, name: String::new() };
         let CourseReply::Graded(graded) = course_request(&mut page, request) else {
-            panic!("it is a grade")
+            panic!("expected `CourseReply::Graded`")
         };
         // The link must work both for a built-in scenario with the student's settings and for the
         // student's own `shop.toml`.
-        let link = graded.link.clone().expect("a run shows it");
+        let link = graded.link.clone().expect("the grade links to a run");
         assert!(send(&mut page, PageRequest::Open { link }).shown.is_some(), "{id}");
         graded
     };
@@ -226,11 +233,11 @@ fn web_page_creates_same_submission_file_as_cli() {
     let answers = std::collections::BTreeMap::from([("06-durable".to_owned(), "[set]".to_owned())]);
     let request = CourseRequest::Receipt { name: "alice".to_owned(), answers: answers.clone() };
     let CourseReply::Receipt(file) = course_request(&mut Page::default(), request) else {
-        panic!("it is a file")
+        panic!("expected `CourseReply::Receipt`")
     };
     assert_eq!(file.name, "alice.receipt.toml");
     let submission: tribunal_course::learn::submission::Submission =
-        toml::from_str(&file.text).expect("it is a receipt");
+        toml::from_str(&file.text).expect("the file is a valid receipt");
     assert_eq!(
         submission,
         tribunal_course::learn::submission::Submission::new(
@@ -284,7 +291,7 @@ fn colours() -> Vec<(&'static str, ratatui_core::style::Color)> {
         .lines()
         .filter_map(|line| line.trim().strip_prefix("--")?.strip_suffix(';')?.split_once(": #"));
     let colour = |(name, digits)| {
-        let value = u32::from_str_radix(digits, 16).expect("six digits");
+        let value = u32::from_str_radix(digits, 16).expect("the color is hexadecimal");
         (name, ratatui_core::style::Color::from_u32(value))
     };
     declared.map(colour).collect()
@@ -302,7 +309,7 @@ fn style_sheet_matches_theme_with_enough_contrast() {
         ROLES.map(|(name, _)| name)
     );
     let colour = |wanted: &str| {
-        light.iter().find(|(name, _)| *name == wanted).expect("every role has a colour").1
+        light.iter().find(|(name, _)| *name == wanted).expect("every role has a color").1
     };
     for role in ["text", "dim", "leader", "fault", "client", "good", "epoch-0", "epoch-1"] {
         for background in ["ink", "bar", "here"] {

@@ -6,7 +6,7 @@ use tribunal_core::scenario::LESSONS;
 use super::*;
 
 fn trace(scenario: &Scenario) -> Trace {
-    tribunal_core::run(scenario, scenario.seed).trace.expect("it was kept")
+    tribunal_core::run(scenario, scenario.seed).trace.expect("the run kept its trace")
 }
 
 fn scene(trace: &Trace, selector: RecordSelector<'_>) -> Scene {
@@ -15,11 +15,15 @@ fn scene(trace: &Trace, selector: RecordSelector<'_>) -> Scene {
         &Focus::from_trace(trace, selector).expect("a record is written"),
         SceneForm::File,
     )
-    .expect("it has a picture")
+    .expect("the trace has a scene")
 }
 
 fn lesson(name: &str) -> Trace {
-    trace(&Scenario::embedded(name).expect("it is embedded").expect("it is well formed"))
+    trace(
+        &Scenario::embedded(name)
+            .expect("the scenario is built in")
+            .expect("the scenario is valid"),
+    )
 }
 
 fn captions(scene: &Scene) -> Vec<&str> {
@@ -62,7 +66,11 @@ fn caption_does_not_call_deleted_record_lost_or_uncommitted_record_safe() {
     let end = |name| {
         captions(&scene(&lesson(name), RecordSelector::Any)).pop().unwrap_or_default().to_owned()
     };
-    assert!(!end("k12").contains("lost"), "its topic was deleted: {}", end("k12"));
+    assert!(
+        !end("k12").contains("lost"),
+        "a record of a deleted topic is not reported as lost: {}",
+        end("k12")
+    );
     assert_eq!(end("t1"), "Bob’s order is in the log, but its transaction is still open.");
 }
 
@@ -76,7 +84,7 @@ fn escapes_record_keys() {
         producers = [{ id = "p1", topic = "orders", send = [{ at = "1s", key = "<b>&\"", value = "1" }] }]
     "#;
     let scene = scene(
-        &trace(&Scenario::read(text, "keys.toml").expect("it is well formed")),
+        &trace(&Scenario::read(text, "keys.toml").expect("the scenario is valid")),
         RecordSelector::Any,
     );
     assert!(scene.svg.contains("&lt;b&gt;&amp;&quot;") && !scene.svg.contains("<b>"));

@@ -445,17 +445,17 @@ mod tests {
             );
             for link in attributes(text, "href=\"").filter(|link| !link.contains("://")) {
                 let (file, anchor) = resolved(path, link);
-                let file_anchors = anchors
-                    .get(file.as_str())
-                    .unwrap_or_else(|| panic!("{path} links to {link}, which is no file"));
+                let file_anchors = anchors.get(file.as_str()).unwrap_or_else(|| {
+                    panic!("{path} links to {link}, but the file does not exist")
+                });
                 assert!(
                     anchor.is_empty() || file_anchors.contains(anchor.as_str()),
-                    "{path} links to {link}, which is no heading"
+                    "{path} links to {link}, but the heading does not exist"
                 );
                 links += 1;
             }
         }
-        assert!(links > 1_000, "the pages have a table of contents each: {links} links");
+        assert!(links > 1_000, "the site has only {links} links");
     }
 
     #[test]
@@ -474,7 +474,7 @@ mod tests {
             );
             pictures += frames;
         }
-        assert!(pictures > 3, "the book shows the screen");
+        assert!(pictures > 3, "the chapters have more than 3 screen captures");
     }
 
     #[test]
@@ -492,7 +492,7 @@ mod tests {
         assert_eq!(links, [format!("{at}?at=872"), format!("{at}?set=producer.p1.acks=all")]);
         assert!(
             !page("06-lost-ack", &markdown, SiteExtras::default()).contains("class=\"run\""),
-            "without the page there is no link"
+            "a site without the web app has no run links"
         );
     }
 

@@ -50,7 +50,7 @@ fn end() -> Model {
 /// Returns a partition's row in the ownership chart.
 fn ownership_row<'a>(rendered: &'a str, partition: &str) -> &'a str {
     let is_row = |line: &&str| line.trim_start_matches(['▶', ' ']).starts_with(partition);
-    rendered.lines().find(is_row).unwrap_or_else(|| panic!("no row of {partition}:\n{rendered}"))
+    rendered.lines().find(is_row).unwrap_or_else(|| panic!("no row for {partition}:\n{rendered}"))
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn shows_offsets_and_lag_at_cursor() {
     let before = text(&reconciling(), (140, 40));
     let numbers: Vec<&str> =
         ownership_row(&before, "orders-2").split_whitespace().rev().take(5).collect();
-    assert_eq!(numbers, ["12", "16", "-", "-", "4"], "nobody owns it:\n{before}");
+    assert_eq!(numbers, ["12", "16", "-", "-", "4"], "no consumer owns the partition:\n{before}");
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn log_view_shows_committed_offsets_and_deleted_records() {
     let rendered = text(&model, (100, 30));
     assert!(
         row(&rendered, "c2 of g1").contains("▲━"),
-        "it has read more than it has committed:\n{rendered}"
+        "c2's position is ahead of its committed offset:\n{rendered}"
     );
 }
 

@@ -184,7 +184,7 @@ mod tests {
         assert_eq!(moved.from.since(Scale::choose(around(500)).from), 100);
         assert!(
             Scale::choose(ScaleInput { scroll: 5_000, ..around(500) }).is_visible(Offset(999)),
-            "not beyond the log"
+            "scrolling stops at the end of the log"
         );
     }
 

@@ -60,9 +60,9 @@ fn symbols_are_distinct_in_monochrome_ascii() {
 
 #[test]
 fn hides_routine_messages_by_default() {
-    let (name, toml) = scenario::embedded("06-lost-ack").expect("it is embedded");
-    let scenario = Scenario::read(toml, name).expect("it is valid");
-    let trace = Trial::new(&scenario).run(scenario.seed).trace.expect("it is kept");
+    let (name, toml) = scenario::embedded("06-lost-ack").expect("the scenario is built in");
+    let scenario = Scenario::read(toml, name).expect("the scenario is valid");
+    let trace = Trial::new(&scenario).run(scenario.seed).trace.expect("the run kept its trace");
     let mut model = model(trace);
     assert!(model.move_to_text("1.205s"));
     let frame = text(&model, (80, 24));
@@ -83,7 +83,7 @@ fn window<'a>(
     index: &'a MessageIndex,
     cursor: Step,
 ) -> DiagramWindow<'a> {
-    let horizon = Step(u32::try_from(events.len()).expect("a short run"));
+    let horizon = Step(u32::try_from(events.len()).expect("the event count fits in a u32"));
     DiagramWindow {
         events,
         names,
@@ -146,7 +146,7 @@ fn lost(events: &[Event], on_send: bool) -> (Step, Step) {
         }
         _ => None,
     };
-    events.iter().find_map(lost).expect("the run has one")
+    events.iter().find_map(lost).expect("the run drops a matching message")
 }
 
 #[test]
@@ -167,7 +167,7 @@ fn arrow_of_dropped_message_ends_in_row_where_it_was_dropped() {
     let (sent, end) = arrow(later, later.1);
     assert!(sent < end);
     let (sent, end) = arrow(on_send, on_send.0);
-    assert!(sent < end, "a row is not partly in the future");
+    assert!(sent < end, "the send row does not show the future drop");
 }
 
 /// Returns four steps for the first duplicated message: the original send, the duplication and the
@@ -201,7 +201,7 @@ fn draws_duplicates_separately_and_marks_delays() {
         .collect();
     let rows: Vec<_> = arrows.iter().map(|arrow| (arrow.sent, arrow.end)).collect();
     assert_eq!(rows, [(sent, end), (duplicate_sent, duplicate_end)]);
-    assert_eq!(arrows[0].slot + 1, arrows[1].slot, "they wait side by side");
+    assert_eq!(arrows[0].slot + 1, arrows[1].slot, "the two arrows use adjacent slots");
     assert!(sent < duplicate_sent && end < duplicate_end);
     assert!(arrows.iter().all(|arrow| arrow.is_late));
     assert_eq!(arrows[1].words[0], format!("duplicate {}", arrows[0].words[0]));
@@ -229,13 +229,16 @@ fn processes_that_do_not_fit_share_one_lifeline() {
 fn draws_message_sent_before_and_delivered_after_visible_rows() {
     let events = &traces::LATE_DUPLICATE.events;
     let [sent, duplicate_sent, end, _] = duplication_steps(events);
-    let prefix =
-        diagram(&events[..usize::try_from(end.0).expect("a short run")], duplicate_sent, 20);
+    let prefix = diagram(
+        &events[..usize::try_from(end.0).expect("the event count fits in a u32")],
+        duplicate_sent,
+        20,
+    );
     let arrow = prefix
         .flights
         .iter()
         .find(|arrow| arrow.sent.is_some() && arrow.sent == row_of(&prefix, sent));
-    assert_eq!(arrow.map(|arrow| arrow.end), Some(None), "it has not arrived yet");
+    assert_eq!(arrow.map(|arrow| arrow.end), Some(None), "the message is still in flight");
     let diagram = diagram(events, Step(u32::midpoint(duplicate_sent.0, end.0)), 5);
     let waiting: Vec<_> = diagram
         .flights

@@ -39,7 +39,7 @@ fn at_question() -> Model {
 fn answering_question_shows_links_to_steps_that_explain_answer() {
     let mut model = at_question();
     insta::assert_snapshot!("question-80x24", text(&model, (80, 24)));
-    let question = model.open_question().expect("it is open").clone();
+    let question = model.open_question().expect("a question is open").clone();
     let ch =
         ('a'..='z').zip(&question.choices).find(|(_, choice)| **choice == question.answer.right);
     press(&mut model, &[PressedKey::Char(ch.expect("the right answer is a choice").0)]);
@@ -47,7 +47,11 @@ fn answering_question_shows_links_to_steps_that_explain_answer() {
     insta::assert_snapshot!("answer-80x24", text(&model, (80, 24)));
     let question_step = model.cursor();
     press(&mut model, &chars("a"));
-    assert_eq!(Some(&model.cursor()), question.answer.because.first(), "a step can be visited");
+    assert_eq!(
+        Some(&model.cursor()),
+        question.answer.because.first(),
+        "the key jumps to the step that the answer cites"
+    );
     press(&mut model, &chars("N"));
     assert_eq!((model.cursor(), &model.overlay), (question_step, &ScreenOverlay::Answer));
     press(&mut model, &[PressedKey::Code(KeyCode::Enter)]);
@@ -86,13 +90,13 @@ fn events_after_unanswered_question_are_hidden_in_every_view() {
     press(&mut model, &[PressedKey::Code(KeyCode::Left)]);
     assert!(
         model.cursor() < question_step && model.overlay == ScreenOverlay::None,
-        "one may look back"
+        "stepping back from a question is allowed"
     );
     press(&mut model, &chars("G"));
     assert_eq!(
         (model.cursor(), &model.overlay),
         (question_step, &ScreenOverlay::Question),
-        "the question is where the run ends for now"
+        "the cursor cannot pass an open question"
     );
 }
 
@@ -136,7 +140,7 @@ fn user_can_type_answer_select_answer_or_skip_question() {
     press(&mut model, &[PressedKey::Code(KeyCode::Esc)]);
     assert!(
         !model.is_future_hidden() && model.guide.index.is_none(),
-        "without a question it leaves the guide"
+        "Esc leaves the guide when no question is open"
     );
     press(&mut model, &chars("G"));
     assert_eq!(model.cursor(), model.recording.last());
@@ -144,10 +148,12 @@ fn user_can_type_answer_select_answer_or_skip_question() {
 
 #[test]
 fn answer_lists_steps_after_next_question_but_cannot_jump_to_them() {
-    let scenario =
-        Scenario::embedded("09-slow-poll").expect("it is embedded").expect("it is well formed");
+    let scenario = Scenario::embedded("09-slow-poll")
+        .expect("the scenario is built in")
+        .expect("the scenario is valid");
     let outcome = tribunal_core::run(&scenario, scenario.seed);
-    let recording = Recording::from_run(outcome.trace.expect("it was kept"), scenario, None);
+    let recording =
+        Recording::from_run(outcome.trace.expect("the run kept its trace"), scenario, None);
     let mut model = Model::new(Arc::new(recording));
     press(&mut model, &chars("nnb"));
     assert!(
@@ -157,7 +163,11 @@ fn answer_lists_steps_after_next_question_but_cannot_jump_to_them() {
     );
     let question_step = model.cursor();
     press(&mut model, &chars("a"));
-    assert_eq!(model.cursor(), question_step, "but they cannot be visited yet");
+    assert_eq!(
+        model.cursor(),
+        question_step,
+        "steps after the next question cannot be visited yet"
+    );
     assert!(
         model.notice.as_ref().is_some_and(|notice| notice.contains("after the next question")),
         "{:?}",
@@ -180,7 +190,7 @@ fn unanswered_question_prevents_forking_and_forked_run_has_no_guide() {
     assert_eq!(
         (model.overlay.clone(), model.followed.is_some()),
         (ScreenOverlay::Question, false),
-        "the guide replaces a record's life"
+        "opening the guide stops following the record"
     );
     press(&mut model, &[PressedKey::Code(KeyCode::Esc), PressedKey::Code(KeyCode::Esc)]);
     press(&mut model, &chars("n"));

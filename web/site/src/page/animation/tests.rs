@@ -14,11 +14,11 @@ fn try_animation(address: &str) -> Result<AnimationReply, PageError> {
 }
 
 fn animation(address: &str) -> AnimationReply {
-    try_animation(address).expect("it has a picture")
+    try_animation(address).expect("the address has an animation")
 }
 
 fn end(address: &str) -> String {
-    animation(address).futures[0].sentences.last().expect("it has sentences").text.clone()
+    animation(address).futures[0].sentences.last().expect("the animation has captions").text.clone()
 }
 
 #[test]
@@ -39,7 +39,7 @@ fn user_faults_and_settings_change_outcome() {
         .targets
         .iter()
         .filter(|target| matches!(target.kind, TargetKind::Machine { .. }));
-    assert_eq!(machines.count(), 3, "the machines stay where they are");
+    assert_eq!(machines.count(), 3, "all three brokers are still drawn");
 }
 
 #[test]
@@ -53,11 +53,15 @@ fn compared_runs_share_timeline() {
             .map(|sentence| sentence.from);
         faults.chain(run.sentences.last().map(|last| last.from)).collect::<Vec<_>>()
     };
-    assert_eq!(times(&both.futures[0]).len(), 5, "cut, crash, election, return, end");
+    assert_eq!(
+        times(&both.futures[0]).len(),
+        5,
+        "expected partition, crash, election, recovery and end"
+    );
     assert_eq!(times(&both.futures[0]), times(&both.futures[1]));
     assert!(
         both.futures[0].sentences.iter().any(|sentence| sentence.rests < sentence.until),
-        "one of them waits"
+        "the first run pauses to stay in sync with the second"
     );
 }
 
@@ -82,13 +86,13 @@ fn single_replica_animation_loses_record_to_disk_failure() {
         assert!(animation(address).left_out.contains("disk failure"));
     }
     // The note claims that more replicas survive the same disk failure.
-    let (name, text) = embedded("book/scenarios/bobs-order").expect("it is built in");
+    let (name, text) = embedded("book/scenarios/bobs-order").expect("the scenario is built in");
     for replicas in ["2", "3"] {
         let settings = [("topic.orders.replication-factor", replicas), ("producer.p1.acks", "all")]
             .map(|(key, value)| (key.into(), value.into()));
         let scenario = Scenario::read(text, name)
             .and_then(|it| it.with_fault(DISK_FAILURE)?.with_settings(&settings))
-            .expect("it is valid");
+            .expect("the scenario is valid");
         let outcome = tribunal_core::run(&scenario, scenario.seed);
         assert_eq!(
             (outcome.counts.acked, outcome.verdict.lost_records),
