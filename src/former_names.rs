@@ -1,18 +1,54 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile.
-//! Do not use them in new code.
+//! The former names of renamed items, kept so that existing programs still compile. Do not use them
+//! in new code.
+
+use tribunal_core::renamed_methods;
+
+tribunal_core::renamed_items! {
+    service { Ending = ServiceReturn }
+    testing {
+        DrawnScenario = GeneratedScenario,
+        NotKept = TestFailure,
+        kept = check_seeds,
+        kept_with = check_seeds_with,
+    }
+}
 
 #[cfg(feature = "service")]
 #[doc(hidden)]
 impl crate::service::client::KafkaClient {
-    pub fn tell(&self, call: crate::context::ClientCall) {
-        self.call_one_way(call);
+    renamed_methods! {
+        fn tell(&self, call: crate::context::ClientCall) = call_one_way;
+        fn take_mail(&self) -> Option<(u32, crate::context::ClientReply)> = pop_mailbox;
+        fn wait_for_mail(&self, timeout: Option<crate::time::Duration>) = wait_for_mailbox;
+    }
+}
+
+#[cfg(feature = "service")]
+#[doc(hidden)]
+impl crate::service::Env {
+    renamed_methods! {
+        #[must_use]
+        fn life(&self) -> u32 = incarnation;
+    }
+}
+
+#[cfg(all(feature = "service", feature = "testing"))]
+#[doc(hidden)]
+impl crate::service::ServiceTrial {
+    renamed_methods! {
+        #[track_caller]
+        fn kept(
+            &self, scenario: &crate::Scenario, seeds: std::ops::Range<u64>
+        ) -> Result<(), crate::testing::TestFailure> = check_seeds;
     }
 
-    pub fn take_mail(&self) -> Option<(u32, crate::context::ClientReply)> {
-        self.pop_mailbox()
-    }
-
-    pub fn wait_for_mail(&self, timeout: Option<crate::time::Duration>) {
-        self.wait_for_mailbox(timeout);
+    #[track_caller]
+    pub fn kept_with<C: crate::CustomCheck>(
+        &self,
+        scenario: &crate::Scenario,
+        seeds: std::ops::Range<u64>,
+        check: impl Fn() -> C + Sync,
+    ) -> Result<(), crate::testing::TestFailure> {
+        self.check_seeds_with(scenario, seeds, check)
     }
 }

@@ -1,19 +1,20 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile.
-//! Do not use them in new code.
+//! The former names of renamed items, kept so that existing programs still compile. Do not use them
+//! in new code.
 
 use crate::audit::Subject;
 use crate::import::Notes;
+use tribunal_core::renamed_methods;
 
 #[doc(hidden)]
 impl Subject {
-    pub fn assumed(&self) -> &[String] {
-        self.assumptions()
+    renamed_methods! {
+        fn assumed(&self) -> &[String] = assumptions;
     }
 }
 
 #[doc(hidden)]
 impl Notes {
-    pub fn assumed(&self) -> &[String] {
-        self.assumptions()
+    renamed_methods! {
+        fn assumed(&self) -> &[String] = assumptions;
     }
 }

@@ -571,6 +571,4 @@ fn as_json(exercise: &Exercise, report: &Report) -> serde_json::Value {
     })
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::grade_file as graded;
+crate::former_names::aliases!(student);

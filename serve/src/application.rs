@@ -223,6 +223,4 @@ impl Gateway for MonitoredHost {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{MonitoredHost as Watched, Observations as Seen, TopicComparison as Compared};
+crate::former_names::aliases!(application);

@@ -264,6 +264,4 @@ fn health_json(health: &Health) -> Value {
     })
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::client_summary_json as of_account;
+crate::former_names::aliases!(json);

@@ -44,8 +44,6 @@ mod authorization;
 mod call;
 mod cluster;
 mod cluster_link;
-#[doc(hidden)]
-pub mod compat;
 mod connection;
 pub mod control;
 mod definitions;
@@ -85,9 +83,4 @@ pub use options::ClusterOptions;
 pub use served::Served;
 pub use wake_handle::WakeHandle;
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    OpenCluster as Opened, RemoteCluster as OtherCluster, WakeHandle as Caller,
-    open_secured as open_protected,
-};
+crate::former_names::aliases!(crate);

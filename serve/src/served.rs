@@ -253,12 +253,6 @@ impl Served {
         self.wake_handle.wake();
         result.recv().map_err(|_| stopped_error())
     }
-
-    /// The former name of [`Served::inject`].
-    #[doc(hidden)]
-    pub fn strike(&self, action: &str) -> Result<(), String> {
-        self.inject(action)
-    }
 }
 
 impl Drop for Served {

@@ -9,7 +9,10 @@ macro_rules! book_file {
 
 /// All pages in book order. Each entry holds the path under `book/src` without its extension and
 /// the page's Markdown.
-pub const PAGES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/pages.rs"));
+pub const PAGES: &[(&str, &str)] = PAGE_TABLE;
+
+/// Unlike a constant's data, a static's data is not copied into each crate that uses it.
+static PAGE_TABLE: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/pages.rs"));
 
 /// The book's pictures. Each entry holds an image's path, as written in the pages, and its SVG
 /// source.
@@ -172,6 +175,5 @@ fn has_digit(text: &str) -> bool {
     text.bytes().any(|byte| byte.is_ascii_digit())
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{redirects as moved, resolve as place, short_name as short};
+mod former_names;
+pub use former_names::*;

@@ -1,115 +1,173 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile.
-//! Do not use them in new code.
+//! The former names of renamed items, kept so that existing programs still compile. Do not use them
+//! in new code.
 
-use crate::check::client_summary::LagEndpoint;
 use crate::check::client_summary::applications::{
     Applications, Findings, Problem, TopicComparison,
 };
+use crate::check::client_summary::{LagEndpoint, MissingRecords};
 use crate::check::group_failure::GroupFailure;
 use crate::check::loss::{Explanation, Suggestion};
 use crate::check::{
     CheckResult, Checks, ClientSummary, Guarantees, KnownKafkaBug, RebalanceProtocol, Status,
 };
+use std::fmt;
 use tribunal_model::event::{Event, Names};
 use tribunal_model::ids::ProcessId;
+use tribunal_model::renamed_methods;
+
+tribunal_model::renamed_items! {
+    crate { marks = coverage }
+    check {
+        Account = ClientSummary,
+        Begin = ClientStart,
+        Claim = CheckInfo,
+        KafkaFault = KnownKafkaBug,
+        OwnCheck = CustomCheck,
+        Place = LogPosition,
+        Processing = ProcessingGuarantees,
+        Promises = Guarantees,
+        Rebalancing = RebalanceProtocol,
+        Watched = CustomCheckRunner,
+        account = client_summary,
+        claim = check_info,
+    }
+    check::client_summary {
+        Account = ClientSummary,
+        CallAccount = CallSummary,
+        Handled = LagEndpoint,
+        Missing = MissingRecords,
+        ProducerAccount = ProducerSummary,
+        ReaderAccount = ConsumerSummary,
+        ShareGroupAccount = ShareGroupSummary,
+        Skipped = SkippedRecords,
+        TopicAccount = TopicSummary,
+    }
+    check::client_summary::applications { Compared = TopicComparison, Complaint = Problem }
+    check::loss { Verdict = Explanation }
+    coverage { Mark = CoveragePoint, Marks = Coverage }
+}
 
 #[doc(hidden)]
 impl TopicComparison {
-    pub fn is_one_each(&self, allow_duplicates: bool) -> bool {
-        self.is_one_to_one(allow_duplicates)
+    renamed_methods! {
+        fn is_one_each(&self, allow_duplicates: bool) -> bool = is_one_to_one;
     }
 }
 
 #[doc(hidden)]
 impl Findings {
-    pub fn complaints(&self) -> Vec<Problem> {
-        self.problems()
+    renamed_methods! {
+        fn complaints(&self) -> Vec<Problem> = problems;
     }
 }
 
 #[doc(hidden)]
 impl Applications {
-    pub fn judged_by(guarantees: Guarantees) -> Self {
-        Self::with_guarantees(guarantees)
-    }
-
-    pub fn admit(&mut self, name: &str, client: ProcessId) {
-        self.register_client(name, client);
+    renamed_methods! {
+        fn judged_by(guarantees: Guarantees) -> Self = with_guarantees;
+        fn admit(&mut self, name: &str, client: ProcessId) = register_client;
     }
 }
 
 #[doc(hidden)]
 impl LagEndpoint {
-    pub fn word(self) -> &'static str {
-        self.as_str()
+    renamed_methods! {
+        fn word(self) -> &'static str = as_str;
     }
 }
 
 #[doc(hidden)]
 impl ClientSummary {
-    pub fn read_again(&self) -> u64 {
-        self.reread_records()
+    renamed_methods! {
+        fn read_again(&self) -> u64 = reread_records;
     }
 }
 
 #[doc(hidden)]
 impl Checks {
-    pub fn adopt(&mut self, guarantees: Guarantees, names: Names) {
-        self.reconfigure(guarantees, names);
-    }
-
-    pub fn keep_account(&mut self) {
-        self.enable_client_summary();
-    }
-
-    pub fn account(&self) -> Option<ClientSummary> {
-        self.client_summary()
-    }
-
-    pub fn stored_again(&self) -> u64 {
-        self.duplicate_records()
+    renamed_methods! {
+        fn adopt(&mut self, guarantees: Guarantees, names: Names) = reconfigure;
+        fn keep_account(&mut self) = enable_client_summary;
+        fn account(&self) -> Option<ClientSummary> = client_summary;
+        fn stored_again(&self) -> u64 = duplicate_records;
     }
 }
 
 #[doc(hidden)]
 impl RebalanceProtocol {
-    pub fn word(self) -> &'static str {
-        self.as_str()
+    renamed_methods! {
+        fn word(self) -> &'static str = as_str;
     }
 }
 
 #[doc(hidden)]
 impl GroupFailure {
-    pub fn of(events: &[Event], check: &CheckResult) -> Option<Self> {
-        Self::from_events(events, check)
+    renamed_methods! {
+        fn of(events: &[Event], check: &CheckResult) -> Option<Self> = from_events;
     }
 }
 
 #[doc(hidden)]
 impl KnownKafkaBug {
-    pub fn story(self) -> &'static str {
-        self.scenario_name()
+    renamed_methods! {
+        fn story(self) -> &'static str = scenario_name;
     }
 }
 
 #[doc(hidden)]
 impl Explanation {
-    pub fn of(events: &[Event], result: &CheckResult, rerun_command: Option<&str>) -> Self {
-        Self::from_events(events, result, rerun_command)
-    }
-
-    pub fn kept_by(self, suggestion: &Suggestion) -> Self {
-        self.with_verified_fix(suggestion)
-    }
-
-    pub fn kept_by_none(self, tried: &[Vec<String>]) -> Self {
-        self.with_failed_fixes(tried)
+    renamed_methods! {
+        fn of(
+            events: &[Event], result: &CheckResult, rerun_command: Option<&str>
+        ) -> Self = from_events;
+        fn kept_by(self, suggestion: &Suggestion) -> Self = with_verified_fix;
+        fn kept_by_none(self, tried: &[Vec<String>]) -> Self = with_failed_fixes;
     }
 }
 
 #[doc(hidden)]
 impl Status {
-    pub fn word(self) -> &'static str {
-        self.as_str()
+    renamed_methods! {
+        fn word(self) -> &'static str = as_str;
+    }
+}
+
+#[doc(hidden)]
+impl Applications {
+    /// Sets the value of the deprecated field [`Findings::is_cut_short`].
+    pub fn set_cut_short(&mut self, is_cut_short: bool) {
+        self.is_interrupted = is_cut_short;
+    }
+
+    /// Returns findings in which only the deprecated field is set.
+    #[allow(deprecated, reason = "this method fills the deprecated field")]
+    pub(crate) fn empty_findings(&self) -> Findings {
+        Findings { is_cut_short: self.is_interrupted, ..Findings::default() }
+    }
+}
+
+// The values of `Findings::lost` were numbers. These implementations let a program still print,
+// compare and sum them.
+impl fmt::Display for MissingRecords {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&self.records, f)
+    }
+}
+
+impl PartialEq<u64> for MissingRecords {
+    fn eq(&self, records: &u64) -> bool {
+        self.records == *records
+    }
+}
+
+impl PartialOrd<u64> for MissingRecords {
+    fn partial_cmp(&self, records: &u64) -> Option<std::cmp::Ordering> {
+        self.records.partial_cmp(records)
+    }
+}
+
+impl<'a> std::iter::Sum<&'a MissingRecords> for u64 {
+    fn sum<I: Iterator<Item = &'a MissingRecords>>(all: I) -> Self {
+        all.map(|missing| missing.records).sum()
     }
 }

@@ -12,6 +12,4 @@ mod former_names;
 #[doc(hidden)]
 pub use tribunal_trace as trace;
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::coverage as marks;
+crate::former_names::aliases!(crate);

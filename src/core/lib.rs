@@ -4,7 +4,6 @@
 //! The crates of the program depend on this crate directly, so editing the book does not recompile
 //! them.
 
-mod compat;
 #[doc(hidden)]
 pub mod escape;
 mod former_names;
@@ -20,7 +19,7 @@ pub mod sim {
     #[doc(inline)]
     pub use tribunal_sim::*;
 
-    pub use crate::compat::sim::*;
+    pub use crate::former_names::replaced::sim::*;
 }
 
 #[doc(inline)]
@@ -32,7 +31,7 @@ pub use tribunal_kafka::{broker, client, controller, coordinator, log, node, raf
 #[doc(inline)]
 pub use tribunal_model::{choice, config, error, event, files, ids, security, time};
 #[doc(hidden)]
-pub use tribunal_model::{context, pattern, protocol, record};
+pub use tribunal_model::{context, pattern, protocol, record, renamed_items, renamed_methods};
 #[doc(inline)]
 pub use tribunal_scenario as scenario;
 #[doc(hidden)]
@@ -66,11 +65,5 @@ pub use trial::explore::Plan;
 pub use trial::verdict::{FailureReason, Verdict, VerdictStatus};
 #[doc(inline)]
 pub use trial::{Outcome, Simulation, Trial, run};
-#[allow(deprecated, reason = "the deprecated names are still exported")]
-pub use trial::{batch::run_seeds_with, run_with};
-#[doc(hidden)]
-pub use {check::OwnCheck, scenario::Mistake};
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{CheckInfo as Claim, coverage as marks};
+crate::former_names::aliases!(crate);

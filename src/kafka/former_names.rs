@@ -1,5 +1,5 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile.
-//! Do not use them in new code.
+//! The former names of renamed items, kept so that existing programs still compile. Do not use them
+//! in new code.
 
 use crate::broker::Broker;
 use crate::controller::image::MetadataImage;
@@ -30,68 +30,98 @@ use tribunal_model::ids::{
     BrokerId, BrokerSet, LeaderEpoch, Offset, ProcessId, ProducerIdentity, Step, TopicPartition,
 };
 use tribunal_model::protocol::{AlteredState, NewTopic};
+use tribunal_model::renamed_methods;
 use tribunal_model::time::{Duration, Instant};
+
+tribunal_model::renamed_items! {
+    broker {  }
+    broker::periodic_tasks { Upkeep = PeriodicTasks }
+    log { Known = LoadState, LogPlace }
+    log::dump { RestDump = TrailingBytesDump }
+    raft { Drained = CommittedMetadata, RaftNews = RaftNotification }
+    raft::observer { Drained = CommittedMetadata }
+    raft::quorum { LogLength = EpochAndOffset, held_by_majority = majority_end_offset }
+    replica {
+        Alignment = TruncationProtocol,
+        Answered = ProposalOutcome,
+        Found = ReadResult,
+        OpenDelete = PendingDelete,
+        ParkedDelete = DelayedDelete,
+        ParkedFetch = DelayedFetch,
+        ParkedId = DelayedId,
+        ParkedProduce = DelayedProduce,
+        Reader = FetchOrigin,
+        Waiting = Watchers,
+    }
+    replica::isr { Answered = ProposalOutcome }
+    replica::purgatory {
+        OpenDelete = PendingDelete,
+        OpenProduce = PendingProduce,
+        ParkedDelete = DelayedDelete,
+        ParkedFetch = DelayedFetch,
+        ParkedId = DelayedId,
+        ParkedProduce = DelayedProduce,
+        Waiting = Watchers,
+    }
+    replica::read { Found = ReadResult, Listed = OffsetLookup, Reader = FetchOrigin }
+}
 
 #[doc(hidden)]
 impl Broker {
-    pub fn topic_by_default(&self, name: &str) -> NewTopic {
-        self.topic_with_defaults(name)
-    }
-
-    pub fn take_metadata(
-        &mut self,
-        drained: CommittedMetadata,
-        end: Offset,
-        leader: Option<ProcessId>,
-        cx: &mut Context<'_>,
-    ) {
-        self.apply_local_metadata(drained, end, leader, cx);
+    renamed_methods! {
+        fn topic_by_default(&self, name: &str) -> NewTopic = topic_with_defaults;
+        fn take_metadata(
+            &mut self,
+            drained: CommittedMetadata,
+            end: Offset,
+            leader: Option<ProcessId>,
+            cx: &mut Context<'_>,
+        ) = apply_local_metadata;
     }
 }
 
 #[doc(hidden)]
 impl Controller {
-    pub fn hand_out(&mut self, from: Offset, cx: &mut Context<'_>) -> Option<CommittedMetadata> {
-        self.read_committed_metadata(from, cx)
+    renamed_methods! {
+        fn hand_out(
+            &mut self, from: Offset, cx: &mut Context<'_>
+        ) -> Option<CommittedMetadata> = read_committed_metadata;
     }
 }
 
 #[doc(hidden)]
 impl MetadataImage {
-    pub fn displaced(&self) -> impl Iterator<Item = TopicPartition> {
-        self.imbalanced()
-    }
-
-    pub fn leads_anything(&self, broker: BrokerId) -> bool {
-        self.has_leaderships(broker)
+    renamed_methods! {
+        fn displaced(&self) -> impl Iterator<Item = TopicPartition> = imbalanced;
+        fn leads_anything(&self, broker: BrokerId) -> bool = has_leaderships;
     }
 }
 
 #[doc(hidden)]
 impl PartitionChange {
-    pub fn nothing(partition: TopicPartition) -> Self {
-        Self::empty(partition)
+    renamed_methods! {
+        fn nothing(partition: TopicPartition) -> Self = empty;
     }
 }
 
 #[doc(hidden)]
 impl Assignor {
-    pub fn named(name: &str) -> Option<Self> {
-        Self::from_name(name)
+    renamed_methods! {
+        fn named(name: &str) -> Option<Self> = from_name;
     }
 }
 
 #[doc(hidden)]
 impl CurrentAssignment {
-    pub fn dated(self, before: &Self) -> Self {
-        self.with_assignment_epochs(before)
+    renamed_methods! {
+        fn dated(self, before: &Self) -> Self = with_assignment_epochs;
     }
 }
 
 #[doc(hidden)]
 impl<A> Decision<A> {
-    pub fn only(response: A) -> Self {
-        Self::from_response(response)
+    renamed_methods! {
+        fn only(response: A) -> Self = from_response;
     }
 
     pub fn answering<B>(self, response: B) -> Decision<B> {
@@ -101,198 +131,157 @@ impl<A> Decision<A> {
 
 #[doc(hidden)]
 impl ConsumerGroup {
-    pub fn note_metadata_seen(&mut self, version: u64) {
-        self.set_metadata_version(version);
-    }
-
-    pub fn note_assigned(&mut self, at: Instant) {
-        self.set_assigned_at(at);
-    }
-
-    pub fn note_reported(&mut self, member: &MemberId, owned: &[TopicPartition]) {
-        self.set_reported_partitions(member, owned);
+    renamed_methods! {
+        fn note_metadata_seen(&mut self, version: u64) = set_metadata_version;
+        fn note_assigned(&mut self, at: Instant) = set_assigned_at;
+        fn note_reported(
+            &mut self, member: &MemberId, owned: &[TopicPartition]
+        ) = set_reported_partitions;
     }
 }
 
 #[doc(hidden)]
 impl ProducerIds {
-    pub fn is_used_up(&self) -> bool {
-        self.is_exhausted()
+    renamed_methods! {
+        fn is_used_up(&self) -> bool = is_exhausted;
     }
 }
 
 #[doc(hidden)]
 impl GroupRecord {
-    pub fn value_words(&self) -> Option<String> {
-        self.format_value()
+    renamed_methods! {
+        fn value_words(&self) -> Option<String> = format_value;
     }
 }
 
 #[doc(hidden)]
 impl TransactionCoordinator {
-    pub fn handle_marker_answer(
-        &mut self,
-        sent: &MarkerToSend,
-        results: &[(TopicPartition, Option<ErrorCode>)],
-        ctx: &mut CoordinatorContext<'_, '_>,
-    ) {
-        self.handle_marker_response(sent, results, ctx);
+    renamed_methods! {
+        fn handle_marker_answer(
+            &mut self,
+            sent: &MarkerToSend,
+            results: &[(TopicPartition, Option<ErrorCode>)],
+            ctx: &mut CoordinatorContext<'_, '_>,
+        ) = handle_marker_response;
     }
 }
 
 #[doc(hidden)]
 impl Transaction {
-    pub fn knows(&self, expected: ProducerIdentity) -> bool {
-        self.is_valid_producer_id(expected)
-    }
-
-    pub fn after_end(&self) -> ProducerIdentity {
-        self.next_producer()
+    renamed_methods! {
+        fn knows(&self, expected: ProducerIdentity) -> bool = is_valid_producer_id;
+        fn after_end(&self) -> ProducerIdentity = next_producer;
     }
 }
 
 #[doc(hidden)]
 impl Candidate {
-    pub fn compare_dirt(&self, other: &Self) -> Ordering {
-        self.compare_dirty_ratio(other)
+    renamed_methods! {
+        fn compare_dirt(&self, other: &Self) -> Ordering = compare_dirty_ratio;
     }
 }
 
 #[doc(hidden)]
 impl LogLocation {
-    pub fn folder(&self) -> DirectoryPath {
-        self.partition_dir()
+    renamed_methods! {
+        fn folder(&self) -> DirectoryPath = partition_dir;
     }
 }
 
 #[doc(hidden)]
 impl PartitionLog {
-    pub fn remove_set_aside(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        self.delete_removed_segments(cx)
-    }
-
-    pub fn delete_due_segments(
-        &mut self,
-        view: RetentionView,
-        cx: &mut Context<'_>,
-    ) -> Result<bool, StorageError> {
-        self.delete_expired_segments(view, cx)
-    }
-
-    pub fn end_if_cut_at(&self, to: Offset) -> Offset {
-        self.end_after_truncation(to)
+    renamed_methods! {
+        fn remove_set_aside(
+            &mut self, cx: &mut Context<'_>
+        ) -> Result<(), StorageError> = delete_removed_segments;
+        fn delete_due_segments(
+            &mut self, view: RetentionView, cx: &mut Context<'_>
+        ) -> Result<bool, StorageError> = delete_expired_segments;
+        fn end_if_cut_at(&self, to: Offset) -> Offset = end_after_truncation;
     }
 }
 
 #[doc(hidden)]
 impl NodeSetup {
-    pub fn of_controller(&self) -> ControllerSetup {
-        self.controller_setup()
+    renamed_methods! {
+        fn of_controller(&self) -> ControllerSetup = controller_setup;
     }
 }
 
 #[doc(hidden)]
 impl RaftNode {
-    pub fn take_news(&mut self) -> Option<RaftNotification> {
-        self.take_notification()
-    }
-
-    pub fn release_fetches(&mut self, cause: Step, cx: &mut Context<'_>) {
-        self.complete_delayed_fetches(cause, cx);
-    }
-
-    pub fn wants_snapshot(&self) -> bool {
-        self.needs_snapshot()
+    renamed_methods! {
+        fn take_news(&mut self) -> Option<RaftNotification> = take_notification;
+        fn release_fetches(&mut self, cause: Step, cx: &mut Context<'_>) = complete_delayed_fetches;
+        fn wants_snapshot(&self) -> bool = needs_snapshot;
     }
 }
 
 #[doc(hidden)]
 impl Observer {
-    pub fn handed_out(&self) -> Offset {
-        self.delivered_end()
+    renamed_methods! {
+        fn handed_out(&self) -> Offset = delivered_end;
     }
 }
 
 #[doc(hidden)]
 impl Partition {
-    pub fn epoch_to_ask_about(&self) -> Option<LeaderEpoch> {
-        self.epoch_to_query()
-    }
-
-    pub fn handle_proposal_answer(
-        &mut self,
-        proposal: &Proposal,
-        response: Result<AlteredState, ErrorCode>,
-        members: &Membership,
-        cx: &mut Context<'_>,
-    ) -> ProposalOutcome {
-        self.handle_proposal_response(proposal, response, members, cx)
-    }
-
-    pub fn delete_due_segments(&mut self, by_record_time: Switch, cx: &mut Context<'_>) -> bool {
-        self.delete_expired_segments(by_record_time, cx)
-    }
-
-    pub fn remove_set_aside(&mut self, cx: &mut Context<'_>) {
-        self.delete_removed_segments(cx);
-    }
-
-    pub fn commitment(&self, required: Offset) -> Option<Result<BrokerSet, ErrorCode>> {
-        self.check_enough_replicas(required)
-    }
-
-    pub fn leading(&self, leader_epoch: Option<LeaderEpoch>) -> Result<&Leader, ErrorCode> {
-        self.leader_state(leader_epoch)
-    }
-
-    pub fn check_reader(
-        &self,
-        leader_epoch: Option<LeaderEpoch>,
-        origin: FetchOrigin,
-    ) -> Result<(), ErrorCode> {
-        self.check_fetch_origin(leader_epoch, origin)
+    renamed_methods! {
+        fn epoch_to_ask_about(&self) -> Option<LeaderEpoch> = epoch_to_query;
+        fn handle_proposal_answer(
+            &mut self,
+            proposal: &Proposal,
+            response: Result<AlteredState, ErrorCode>,
+            members: &Membership,
+            cx: &mut Context<'_>,
+        ) -> ProposalOutcome = handle_proposal_response;
+        fn delete_due_segments(
+            &mut self, by_record_time: Switch, cx: &mut Context<'_>
+        ) -> bool = delete_expired_segments;
+        fn remove_set_aside(&mut self, cx: &mut Context<'_>) = delete_removed_segments;
+        fn commitment(
+            &self, required: Offset
+        ) -> Option<Result<BrokerSet, ErrorCode>> = check_enough_replicas;
+        fn leading(
+            &self, leader_epoch: Option<LeaderEpoch>
+        ) -> Result<&Leader, ErrorCode> = leader_state;
+        fn check_reader(
+            &self, leader_epoch: Option<LeaderEpoch>, origin: FetchOrigin
+        ) -> Result<(), ErrorCode> = check_fetch_origin;
     }
 }
 
 #[doc(hidden)]
 impl ReplicaSetup {
-    pub fn is_fencing(&self) -> bool {
-        self.validates_leader_epoch()
-    }
-
-    pub fn alignment(&self) -> TruncationProtocol {
-        self.truncation_protocol()
+    renamed_methods! {
+        fn is_fencing(&self) -> bool = validates_leader_epoch;
+        fn alignment(&self) -> TruncationProtocol = truncation_protocol;
     }
 }
 
 #[doc(hidden)]
 impl Purgatory {
-    pub fn park_fetch(
-        &mut self,
-        fetch: DelayedFetch,
-        partitions: &mut Partitions,
-        cx: &Context<'_>,
-    ) {
-        self.delay_fetch(fetch, partitions, cx);
-    }
-
-    pub fn park_produce(
-        &mut self,
-        produce: DelayedProduce,
-        timeout: Duration,
-        partitions: &mut Partitions,
-        cx: &Context<'_>,
-    ) {
-        self.delay_produce(produce, timeout, partitions, cx);
-    }
-
-    pub fn park_delete(
-        &mut self,
-        delete: DelayedDelete,
-        timeout: Duration,
-        partitions: &mut Partitions,
-        cx: &Context<'_>,
-    ) {
-        self.delay_delete(delete, timeout, partitions, cx);
+    renamed_methods! {
+        fn park_fetch(
+            &mut self, fetch: DelayedFetch, partitions: &mut Partitions, cx: &Context<'_>
+        ) = delay_fetch;
+        fn park_produce(
+            &mut self,
+            produce: DelayedProduce,
+            timeout: Duration,
+            partitions: &mut Partitions,
+            cx: &Context<'_>,
+        ) = delay_produce;
+        fn park_delete(
+            &mut self,
+            delete: DelayedDelete,
+            timeout: Duration,
+            partitions: &mut Partitions,
+            cx: &Context<'_>,
+        ) = delay_delete;
     }
 }
+
+#[deprecated(note = "renamed to `LogLocation`")]
+#[doc(hidden)]
+pub type LogPlace = LogLocation;

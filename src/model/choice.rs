@@ -459,6 +459,4 @@ fn multiply_high(word: u64, bound: u64) -> u64 {
     u64::try_from(product >> 64).expect("the high half of a 128-bit product has 64 bits")
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{Distribution as Odds, Randomness as Luck};
+crate::former_names::aliases!(choice);

@@ -289,7 +289,4 @@ pub enum StorageError {
     Truncated(&'static str),
 }
 
-/// The old name of [`StorageError`].
-#[deprecated(note = "renamed to `StorageError`")]
-#[doc(hidden)]
-pub type Fault = StorageError;
+crate::former_names::aliases!(error);

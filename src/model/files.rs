@@ -227,6 +227,4 @@ impl fmt::Display for FilePath {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{DirectoryPath as Folder, SegmentFile as Part};
+crate::former_names::aliases!(files);

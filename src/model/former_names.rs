@@ -1,5 +1,5 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile.
-//! Do not use them in new code.
+//! The former names of renamed items, kept so that existing programs still compile. Do not use them
+//! in new code.
 
 use crate::choice::{Choices, Pin, Subject};
 use crate::config::{
@@ -14,294 +14,260 @@ use crate::ids::{
 };
 use crate::pattern::Pattern;
 use crate::protocol::{FetchedPartition, ItemResults, LeaderIdAndEpoch};
+use crate::renamed_methods;
 use crate::security::{
     Access, Acl, AclFilter, Authentication, Credential, Identity, Operation, Permissions,
     ResourceKind, Secret,
 };
 use crate::time::{CausalContext, Timestamp};
 
+crate::renamed_items! {
+    choice { Luck = Randomness, Odds = Distribution }
+    context {
+        GroupOrder = GroupAdminCommand,
+        Moment = StepInfo,
+        TransactionOrder = TransactionAdminCommand,
+    }
+    error { Fault }
+    event { Entry = GlossaryEntry, Keys = KeyEncoding, Mark = Symbol }
+    event::keys { Keys = KeyEncoding, is_plain = is_printable }
+    files { Folder = DirectoryPath, Part = SegmentFile }
+    protocol { ItemsDone = ItemResults, Refusable = Rejectable }
+    record { unpack = decompress_batch }
+    record::clean { BatchRule = BatchRetention, keep_until = with_delete_horizon }
+    record::codec { MOST_BYTES = MAX_DECOMPRESSED_BYTES, unpack = decompress_batch }
+    security { Login = Authentication, Rights = Permissions }
+    time { Trail = CausalContext }
+}
+
 #[doc(hidden)]
 impl Subject {
-    pub fn of(process: ProcessId) -> Self {
-        Self::for_process(process)
-    }
-
-    pub fn about(self, detail: u64) -> Self {
-        self.with_detail(detail)
+    renamed_methods! {
+        fn of(process: ProcessId) -> Self = for_process;
+        fn about(self, detail: u64) -> Self = with_detail;
     }
 }
 
 #[doc(hidden)]
 impl Choices {
-    pub fn change_luck(&mut self, seed: u64) {
-        self.reseed(seed);
-    }
-
-    pub fn note_all(&mut self) {
-        self.start_recording();
-    }
-
-    pub fn noted(&self) -> &[Pin] {
-        self.recorded()
-    }
-
-    pub fn unmet_pins(&self) -> Vec<Pin> {
-        self.unused_pins()
+    renamed_methods! {
+        fn change_luck(&mut self, seed: u64) = reseed;
+        fn note_all(&mut self) = start_recording;
+        fn noted(&self) -> &[Pin] = recorded;
+        fn unmet_pins(&self) -> Vec<Pin> = unused_pins;
     }
 }
 
 #[doc(hidden)]
 impl Owner {
-    pub fn word(self) -> &'static str {
-        self.as_str()
-    }
-
-    pub fn known(self) -> &'static [&'static str] {
-        self.ignored_keys()
+    renamed_methods! {
+        fn word(self) -> &'static str = as_str;
+        fn known(self) -> &'static [&'static str] = ignored_keys;
     }
 }
 
 #[doc(hidden)]
 impl Ratio {
-    pub fn of(self, total: u64) -> u64 {
-        self.scale(total)
+    renamed_methods! {
+        fn of(self, total: u64) -> u64 = scale;
     }
 }
 
 #[doc(hidden)]
 impl ThrottledReplicas {
-    pub fn has(&self, partition: PartitionIndex, broker: BrokerId) -> bool {
-        self.contains(partition, broker)
+    renamed_methods! {
+        fn has(&self, partition: PartitionIndex, broker: BrokerId) -> bool = contains;
     }
 }
 
 #[doc(hidden)]
 impl ProducerConfig {
-    pub fn settle(&mut self, is_delivery_timeout_set: bool) -> Result<(), ConfigError> {
-        self.resolve_delivery_timeout(is_delivery_timeout_set)
-    }
-
-    pub fn settle_idempotence(
-        &mut self,
-        is_set: bool,
-        is_lenient: bool,
-    ) -> Result<(), ConfigError> {
-        self.resolve_idempotence(is_set, is_lenient)
+    renamed_methods! {
+        fn settle(
+            &mut self, is_delivery_timeout_set: bool
+        ) -> Result<(), ConfigError> = resolve_delivery_timeout;
+        fn settle_idempotence(
+            &mut self, is_set: bool, is_lenient: bool
+        ) -> Result<(), ConfigError> = resolve_idempotence;
     }
 }
 
 #[doc(hidden)]
 impl Release {
-    pub const WORDS: &'static [&'static str] = Self::NAMES;
-
-    pub fn named(name: &str) -> Option<Self> {
-        Self::from_name(name)
+    renamed_methods! {
+        fn named(name: &str) -> Option<Self> = from_name;
     }
+
+    pub const WORDS: &'static [&'static str] = Self::NAMES;
 }
 
 #[doc(hidden)]
 impl<'a> Context<'a> {
-    pub fn trail(&self) -> CausalContext {
-        self.causal_context()
-    }
-
-    pub fn hand_over(&mut self, reply: ServiceReply) {
-        self.reply_to_service(reply);
+    renamed_methods! {
+        fn trail(&self) -> CausalContext = causal_context;
+        fn hand_over(&mut self, reply: ServiceReply) = reply_to_service;
     }
 }
 
 #[doc(hidden)]
 impl Context<'_> {
-    pub fn refuse_login(&mut self, reply_to: ReplyTo, cause: Step) {
-        self.reject_authentication(reply_to, cause);
+    renamed_methods! {
+        fn refuse_login(&mut self, reply_to: ReplyTo, cause: Step) = reject_authentication;
     }
 }
 
 #[doc(hidden)]
 impl PartitionFacts {
-    pub fn is_moving(&self) -> bool {
-        self.is_reassigning()
+    renamed_methods! {
+        fn is_moving(&self) -> bool = is_reassigning;
     }
 }
 
 #[doc(hidden)]
 impl KeyEncoding {
-    pub fn of(partition: &str) -> Self {
-        Self::for_partition(partition)
-    }
-
-    pub fn longest(self) -> usize {
-        self.max_width()
-    }
-
-    pub fn words(self, key: &[u8], max_chars: usize) -> String {
-        self.format_key(key, max_chars)
+    renamed_methods! {
+        fn of(partition: &str) -> Self = for_partition;
+        fn longest(self) -> usize = max_width;
+        fn words(self, key: &[u8], max_chars: usize) -> String = format_key;
     }
 }
 
 #[doc(hidden)]
 impl RecoveryFacts {
-    pub fn of_nothing(partition: TopicPartition) -> Self {
-        Self::empty(partition)
+    renamed_methods! {
+        fn of_nothing(partition: TopicPartition) -> Self = empty;
     }
 }
 
 #[doc(hidden)]
 impl Event {
-    pub fn is_beat(&self) -> bool {
-        self.is_key_event()
+    renamed_methods! {
+        fn is_beat(&self) -> bool = is_key_event;
     }
 }
 
 #[doc(hidden)]
 impl Names {
-    pub fn of(events: &[Event]) -> Self {
-        Self::from_events(events)
-    }
-
-    pub fn place(&self, partition: TopicPartition, offset: Offset) -> String {
-        self.location(partition, offset)
-    }
-
-    pub fn fault_in_short(&self, fault: FaultIndex) -> String {
-        self.fault_summary(fault)
+    renamed_methods! {
+        fn of(events: &[Event]) -> Self = from_events;
+        fn place(&self, partition: TopicPartition, offset: Offset) -> String = location;
+        fn fault_in_short(&self, fault: FaultIndex) -> String = fault_summary;
     }
 }
 
 #[doc(hidden)]
 impl Symbol {
-    pub fn sign(self) -> char {
-        self.as_char()
+    renamed_methods! {
+        fn sign(self) -> char = as_char;
     }
 }
 
 #[doc(hidden)]
 impl SegmentFile {
-    pub fn of(self, base: Offset) -> FileName {
-        self.file_name(base)
+    renamed_methods! {
+        fn of(self, base: Offset) -> FileName = file_name;
     }
 }
 
 #[doc(hidden)]
 impl BrokerId {
-    pub fn of(process: ProcessId) -> Option<Self> {
-        Self::from_process(process)
+    renamed_methods! {
+        fn of(process: ProcessId) -> Option<Self> = from_process;
     }
 }
 
 #[doc(hidden)]
 impl Sequence {
-    pub fn back(self, count: u32) -> Self {
-        self.minus(count)
-    }
-
-    pub fn before(self) -> Self {
-        self.previous()
+    renamed_methods! {
+        fn back(self, count: u32) -> Self = minus;
+        fn before(self) -> Self = previous;
     }
 }
 
 #[doc(hidden)]
 impl Step {
-    pub fn some(self) -> Option<Self> {
-        self.to_option()
+    renamed_methods! {
+        fn some(self) -> Option<Self> = to_option;
     }
 }
 
 #[doc(hidden)]
 impl BrokerSet {
-    pub fn covers(self, other: Self) -> bool {
-        self.is_superset(other)
+    renamed_methods! {
+        fn covers(self, other: Self) -> bool = is_superset;
     }
 }
 
 #[doc(hidden)]
 impl Pattern {
-    pub fn read(text: &str) -> Result<Self, ErrorCode> {
-        Self::compile(text)
+    renamed_methods! {
+        fn read(text: &str) -> Result<Self, ErrorCode> = compile;
     }
 }
 
 #[doc(hidden)]
 impl FetchedPartition {
-    pub fn refused(
-        partition: TopicPartition,
-        error: ErrorCode,
-        current_leader: Option<LeaderIdAndEpoch>,
-    ) -> Self {
-        Self::from_error(partition, error, current_leader)
+    renamed_methods! {
+        fn refused(
+            partition: TopicPartition, error: ErrorCode, current_leader: Option<LeaderIdAndEpoch>
+        ) -> Self = from_error;
     }
 }
 
 #[doc(hidden)]
 impl ItemResults {
-    pub fn refused(code: ErrorCode) -> Self {
-        Self::from_error(code)
+    renamed_methods! {
+        fn refused(code: ErrorCode) -> Self = from_error;
     }
 }
 
 #[doc(hidden)]
 impl ResourceKind {
-    pub fn refusal(self) -> ErrorCode {
-        self.authorization_error()
-    }
-
-    pub fn named(self, name: &str) -> String {
-        self.describe(name)
+    renamed_methods! {
+        fn refusal(self) -> ErrorCode = authorization_error;
+        fn named(self, name: &str) -> String = describe;
     }
 }
 
 #[doc(hidden)]
 impl Acl {
-    pub fn covers(&self, kind: ResourceKind, name: &str) -> bool {
-        self.matches_resource(kind, name)
-    }
-
-    pub fn concerns(&self, client: &Identity) -> bool {
-        self.matches_client(client)
-    }
-
-    pub fn decides(&self, operation: Operation) -> bool {
-        self.matches_operation(operation)
+    renamed_methods! {
+        fn covers(&self, kind: ResourceKind, name: &str) -> bool = matches_resource;
+        fn concerns(&self, client: &Identity) -> bool = matches_client;
+        fn decides(&self, operation: Operation) -> bool = matches_operation;
     }
 }
 
 #[doc(hidden)]
 impl AclFilter {
-    pub fn of(acl: Acl) -> Self {
-        Self::from_acl(acl)
-    }
-
-    pub fn selects(&self, acl: &Acl) -> bool {
-        self.matches(acl)
+    renamed_methods! {
+        fn of(acl: Acl) -> Self = from_acl;
+        fn selects(&self, acl: &Acl) -> bool = matches;
     }
 }
 
 #[doc(hidden)]
 impl Access {
-    pub fn of(config: &BrokerConfig, client: &Identity) -> Self {
-        Self::for_client(config, client)
+    renamed_methods! {
+        fn of(config: &BrokerConfig, client: &Identity) -> Self = for_client;
     }
 }
 
 #[doc(hidden)]
 impl<'a> Permissions<'a> {
-    pub fn may(&self, operation: Operation, kind: ResourceKind, name: &str) -> bool {
-        self.is_authorized(operation, kind, name)
-    }
-
-    pub fn may_on_cluster(&self, operation: Operation) -> bool {
-        self.is_authorized_on_cluster(operation)
-    }
-
-    pub fn may_on_some(&self, operation: Operation, kind: ResourceKind) -> bool {
-        self.is_authorized_on_any(operation, kind)
+    renamed_methods! {
+        fn may(&self, operation: Operation, kind: ResourceKind, name: &str) -> bool = is_authorized;
+        fn may_on_cluster(&self, operation: Operation) -> bool = is_authorized_on_cluster;
+        fn may_on_some(
+            &self, operation: Operation, kind: ResourceKind
+        ) -> bool = is_authorized_on_any;
     }
 }
 
 #[doc(hidden)]
 impl Identity {
-    pub fn of_user(user: &str, host: &str) -> Self {
-        Self::from_user(user, host)
+    renamed_methods! {
+        fn of_user(user: &str, host: &str) -> Self = from_user;
     }
 }
 
@@ -312,15 +278,17 @@ impl Secret {
 
 #[doc(hidden)]
 impl Credential {
-    pub fn of(secret: Secret) -> Self {
-        Self::new(secret)
+    renamed_methods! {
+        fn of(secret: Secret) -> Self = new;
     }
 }
 
 #[doc(hidden)]
 impl Authentication {
-    pub fn of_token(issued: Option<Timestamp>, expires: Timestamp, now: Timestamp) -> Self {
-        Self::from_token(issued, expires, now)
+    renamed_methods! {
+        fn of_token(
+            issued: Option<Timestamp>, expires: Timestamp, now: Timestamp
+        ) -> Self = from_token;
     }
 }
 
@@ -334,3 +302,7 @@ impl crate::protocol::Request {
         self.refers_to_partition(by_id, by_name)
     }
 }
+
+#[deprecated(note = "renamed to `StorageError`")]
+#[doc(hidden)]
+pub type Fault = crate::error::StorageError;

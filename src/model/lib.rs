@@ -14,6 +14,7 @@ pub mod ids;
 pub mod pattern;
 pub mod protocol;
 pub mod record;
+mod renames;
 pub mod security;
 pub mod sorted;
 pub mod time;

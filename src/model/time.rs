@@ -215,6 +215,4 @@ impl<K: Ord + Clone> Timers<K> {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::CausalContext as Trail;
+crate::former_names::aliases!(time);

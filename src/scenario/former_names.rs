@@ -1,5 +1,5 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile.
-//! Do not use them in new code.
+//! The former names of renamed items, kept so that existing programs still compile. Do not use them
+//! in new code.
 
 use crate::{
     CountSpec, Document, Expectation, FaultAction, Geography, Literal, Omissions, ResponseFault,
@@ -10,82 +10,80 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal_checks::check::Guarantees;
 use tribunal_model::event::{FaultIndex, RunFacts};
 use tribunal_model::ids::ProcessId;
+use tribunal_model::renamed_methods;
+
+tribunal_model::renamed_items! {
+    crate {
+        ANSWERED_APIS = RESPONSE_FAULT_APIS,
+        AnswerHarm = ResponseFaultEffect,
+        AnswerSpec = ResponseFault,
+        DiskLaw,
+        Doing,
+        LeftOut = Omissions,
+        Line = ClusterLink,
+        Mistake = ScenarioError,
+        MomentSpec = GuideStepSpec,
+        NetworkLaw,
+        ORDER_TIMEOUT = ADMIN_TIMEOUT,
+        Promise = ProcessingGuarantee,
+        Readers = ConsumerSelector,
+        disk_fault_word = disk_fault_name,
+        order_text = admin_command_text,
+        stories = builtin_scenarios,
+        time_text = format_time,
+    }
+}
 
 #[doc(hidden)]
 impl Scenario {
-    pub fn of_run(run: &RunFacts) -> Result<Self, ScenarioError> {
-        Self::from_run(run)
-    }
-
-    pub fn promises(&self) -> Guarantees {
-        self.guarantees()
-    }
-
-    pub fn judged_by(&self, settings: &[(String, String)]) -> Option<&Expectation> {
-        self.expectation_for(settings)
-    }
-
-    pub fn line_faults(&self) -> BTreeMap<FaultIndex, String> {
-        self.link_faults()
-    }
-
-    pub fn left_out(&self, seed: u64) -> Omissions {
-        self.omissions(seed)
-    }
-
-    pub fn draws(&self, seed: u64) -> Vec<(String, String)> {
-        self.sampled_settings(seed)
-    }
-
-    pub fn drawn(&self, seed: u64) -> Cow<'_, Self> {
-        self.for_seed(seed)
+    renamed_methods! {
+        fn of_run(run: &RunFacts) -> Result<Self, ScenarioError> = from_run;
+        fn promises(&self) -> Guarantees = guarantees;
+        fn judged_by(
+            &self, settings: &[(String, String)]
+        ) -> Option<&Expectation> = expectation_for;
+        fn line_faults(&self) -> BTreeMap<FaultIndex, String> = link_faults;
+        fn left_out(&self, seed: u64) -> Omissions = omissions;
+        fn draws(&self, seed: u64) -> Vec<(String, String)> = sampled_settings;
+        fn drawn(&self, seed: u64) -> Cow<'_, Self> = for_seed;
     }
 }
 
 #[doc(hidden)]
 impl FaultAction {
-    pub fn is_of_security(&self) -> bool {
-        self.is_security_fault()
+    renamed_methods! {
+        fn is_of_security(&self) -> bool = is_security_fault;
     }
 }
 
 #[doc(hidden)]
 impl Role {
-    pub fn is_of_servers(&self) -> bool {
-        self.selects_servers()
-    }
-
-    pub fn is_of_several(&self) -> bool {
-        self.selects_multiple()
+    renamed_methods! {
+        fn is_of_servers(&self) -> bool = selects_servers;
+        fn is_of_several(&self) -> bool = selects_multiple;
     }
 }
 
 #[doc(hidden)]
 impl Geography {
-    pub fn places(&self) -> impl Iterator<Item = &str> {
-        self.locations()
-    }
-
-    pub fn place_of(&self, process: ProcessId) -> Option<&str> {
-        self.location_of(process)
+    renamed_methods! {
+        fn places(&self) -> impl Iterator<Item = &str> = locations;
+        fn place_of(&self, process: ProcessId) -> Option<&str> = location_of;
     }
 }
 
 #[doc(hidden)]
 impl Expectation {
-    pub fn decided(&self) -> BTreeSet<String> {
-        self.listed_checks()
-    }
-
-    pub fn named(&self) -> BTreeSet<String> {
-        self.allowed_violations()
+    renamed_methods! {
+        fn decided(&self) -> BTreeSet<String> = listed_checks;
+        fn named(&self) -> BTreeSet<String> = allowed_violations;
     }
 }
 
 #[doc(hidden)]
 impl UserSpec {
-    pub fn can_log_in(&self) -> bool {
-        self.can_authenticate()
+    renamed_methods! {
+        fn can_log_in(&self) -> bool = can_authenticate;
     }
 }
 
@@ -96,21 +94,42 @@ impl Validity {
 
 #[doc(hidden)]
 impl ResponseFault {
-    pub fn client_in(text: &str) -> Option<&str> {
-        Self::client_filter(text)
+    renamed_methods! {
+        fn client_in(text: &str) -> Option<&str> = client_filter;
     }
 }
 
 #[doc(hidden)]
 impl CountSpec {
-    pub fn wanted(&self) -> String {
-        self.expected()
+    renamed_methods! {
+        fn wanted(&self) -> String = expected;
     }
 }
 
 #[doc(hidden)]
 impl Document {
-    pub fn of(key: &str, value: impl Into<Literal>) -> Self {
-        Self::from_entry(key, value)
+    renamed_methods! {
+        fn of(key: &str, value: impl Into<Literal>) -> Self = from_entry;
+    }
+}
+
+#[deprecated(note = "renamed to `ClientAction`")]
+#[doc(hidden)]
+pub type Doing = crate::ClientAction;
+
+#[deprecated(note = "renamed to `DiskSpec`")]
+#[doc(hidden)]
+pub type DiskLaw = crate::DiskSpec;
+
+#[deprecated(note = "renamed to `NetworkSpec`")]
+#[doc(hidden)]
+pub type NetworkLaw = crate::NetworkSpec;
+
+#[doc(hidden)]
+impl Scenario {
+    renamed_methods! {
+        fn with_luck(
+            &self, randomness: tribunal_model::choice::Randomness
+        ) -> Result<Self, ScenarioError> = with_randomness;
     }
 }

@@ -64,8 +64,6 @@ pub use embedded::{
     CHAOS, EXERCISES, FOUND, LESSONS, MUSEUM, USE_CASES, builtin_scenarios, embedded,
 };
 pub use error::ScenarioError;
-#[doc(hidden)]
-pub use error::ScenarioError as Mistake;
 pub use format::schema::schema;
 pub use model::allowance::Allowance;
 #[doc(hidden)]
@@ -107,25 +105,4 @@ pub use parser::swarm::Omissions;
 pub use tribunal_model::protocol::NewTopic;
 pub use value::{Document, Literal};
 
-/// The former name of [`ClientAction`].
-#[doc(hidden)]
-#[deprecated(note = "renamed to `ClientAction`")]
-pub type Doing = ClientAction;
-/// The former name of [`DiskSpec`].
-#[doc(hidden)]
-#[deprecated(note = "renamed to `DiskSpec`")]
-pub type DiskLaw = DiskSpec;
-/// The former name of [`NetworkSpec`].
-#[doc(hidden)]
-#[deprecated(note = "renamed to `NetworkSpec`")]
-pub type NetworkLaw = NetworkSpec;
-
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    ADMIN_TIMEOUT as ORDER_TIMEOUT, ClusterLink as Line, ConsumerSelector as Readers,
-    GuideStepSpec as MomentSpec, Omissions as LeftOut, ProcessingGuarantee as Promise,
-    RESPONSE_FAULT_APIS as ANSWERED_APIS, ResponseFault as AnswerSpec,
-    ResponseFaultEffect as AnswerHarm, admin_command_text as order_text,
-    builtin_scenarios as stories, disk_fault_name as disk_fault_word, format_time as time_text,
-};
+crate::former_names::aliases!(crate);

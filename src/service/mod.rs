@@ -92,13 +92,6 @@ impl Env {
         self.incarnation
     }
 
-    /// The former name of [`Env::incarnation`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn life(&self) -> u32 {
-        self.incarnation()
-    }
-
     /// Returns the value to use for `bootstrap.servers`.
     #[must_use]
     pub fn bootstrap_servers(&self) -> &str {
@@ -255,6 +248,4 @@ where
     ServiceTrial::new(Service::new(name, program))
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::ServiceReturn as Ending;
+crate::former_names::aliases!(service);

@@ -59,9 +59,7 @@ fn record_panic(panic: &PanicHookInfo<'_>) -> bool {
     })
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::catch_assertion as guarded;
+crate::former_names::aliases!(assertion);
 
 #[cfg(test)]
 mod tests {

@@ -37,11 +37,6 @@ use bytes::Bytes;
 
 pub use faults::{DiskRule, FaultedCall, RuleScope, SECTOR_BYTES};
 
-/// A deprecated alias for [`RuleScope`].
-#[doc(hidden)]
-#[deprecated(note = "renamed to `RuleScope`")]
-pub type Place = RuleScope;
-
 pub use power::{Loss, PowerLossModel};
 
 use entries::{DirectoryChange, DirectoryEntries};
@@ -436,6 +431,4 @@ impl DiskView for SimDisk {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{FaultedCall as Faulted, PowerLossModel as PowerLuck};
+crate::former_names::aliases!(disk);

@@ -7,11 +7,6 @@ use std::fmt;
 
 use tribunal_model::time::Duration;
 
-/// A deprecated alias for [`Impact`].
-#[doc(hidden)]
-#[deprecated(note = "renamed to `Impact`")]
-pub type Proof = Impact;
-
 /// The measured impact of one fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Impact {
@@ -101,3 +96,5 @@ impl fmt::Display for Impact {
         f.write_str(&parts.join(", "))
     }
 }
+
+crate::former_names::aliases!(impact);

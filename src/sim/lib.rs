@@ -64,6 +64,4 @@ pub mod world;
 #[doc(hidden)]
 pub use setup::setup_commands;
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{external_clients as outside, impact as effect};
+crate::former_names::aliases!(crate);

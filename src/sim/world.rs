@@ -59,11 +59,6 @@ const STALL_THRESHOLD: Duration = Duration::from_secs(1);
 /// An event and the source location that emitted it.
 pub type LocatedEvent = (Event, &'static Location<'static>);
 
-/// A deprecated alias for [`LocatedEvent`].
-#[doc(hidden)]
-#[deprecated(note = "renamed to `LocatedEvent`")]
-pub type Told = LocatedEvent;
-
 /// The complete state of a simulation between two state machine steps. Each part owns its state and
 /// makes its own decisions, and `World` passes the results from one part to another.
 #[derive(Clone, Debug)]
@@ -118,14 +113,6 @@ impl Turn {
     /// Returns the index of the process that handles the input.
     #[must_use]
     pub fn process_index(&self) -> ProcessIndex {
-        self.index
-    }
-
-    /// A deprecated alias for [`Turn::process_index`].
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `process_index`")]
-    #[must_use]
-    pub fn place(&self) -> ProcessIndex {
         self.index
     }
 
@@ -507,3 +494,5 @@ impl World {
         );
     }
 }
+
+crate::former_names::aliases!(world);

@@ -75,12 +75,9 @@ mod workloads;
 
 #[doc(inline)]
 pub use crate::trial::TestFailure;
-pub use assertion::{assert_passed, assert_passed_with, check_seeds, check_seeds_with};
-// Aliases that keep the former names of the assertions working.
 #[doc(hidden)]
-pub use assertion::{
-    assert_kept, assert_kept_with, check_seeds as kept, check_seeds_with as kept_with,
-};
+pub use assertion::{assert_kept, assert_kept_with};
+pub use assertion::{assert_passed, assert_passed_with, check_seeds, check_seeds_with};
 pub use clusters::{clusters, scenarios};
 pub use faults::{faults_for, faults_of};
 pub use generated::GeneratedScenario;
@@ -89,6 +86,4 @@ pub use runner::config;
 pub use whole_test::whole_test;
 pub use workloads::loads_for;
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{GeneratedScenario as DrawnScenario, TestFailure as NotKept};
+crate::former_names::aliases!(testing);

@@ -104,24 +104,9 @@ impl ServiceTrial {
     }
 }
 
-/// The former names of the assertions.
+/// The assertions of earlier releases. Unlike their replacements, these ignore doubts.
 #[doc(hidden)]
 impl ServiceTrial {
-    #[track_caller]
-    pub fn kept(&self, scenario: &Scenario, seeds: Range<u64>) -> Result<(), TestFailure> {
-        self.check_seeds(scenario, seeds)
-    }
-
-    #[track_caller]
-    pub fn kept_with<C: CustomCheck>(
-        &self,
-        scenario: &Scenario,
-        seeds: Range<u64>,
-        check: impl Fn() -> C + Sync,
-    ) -> Result<(), TestFailure> {
-        self.check_seeds_with(scenario, seeds, check)
-    }
-
     #[track_caller]
     pub fn assert_kept(&self, scenario: &Scenario, seeds: Range<u64>) {
         assert_ok(self.test(scenario, seeds, Mode::LegacyAssert, None));

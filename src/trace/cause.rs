@@ -126,6 +126,4 @@ pub fn effects_of(events: &[Event], step: Step) -> impl Iterator<Item = &Event> 
     later.iter().filter(move |event| cause_of(event) == Some(step))
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::causal_chain as why;
+crate::former_names::aliases!(cause);

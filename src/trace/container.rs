@@ -154,6 +154,4 @@ pub fn body(bytes: &[u8], kind: Kind) -> Result<(String, &[u8]), ContainerError>
     Ok((written_by, body))
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{ContainerError as Unsealed, ContainerWriter as SealedFile};
+crate::former_names::aliases!(container);

@@ -79,6 +79,4 @@ impl Cursor {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::Cursor as Course;
+crate::former_names::aliases!(cursor);

@@ -141,6 +141,4 @@ fn requests(events: &[Event], view: &View) -> Vec<MetricReading> {
     readings
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::MetricReading as Reading;
+crate::former_names::aliases!(dashboard);

@@ -198,6 +198,4 @@ pub fn key_events(events: &[Event]) -> Vec<Step> {
     events.iter().filter(|event| event.is_key_event()).map(|event| event.step).collect()
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::key_events as beats;
+crate::former_names::aliases!(find);

@@ -600,8 +600,4 @@ pub fn thousands(count: impl std::fmt::Display) -> String {
     groups.join(",")
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    CollapsedEvents as Folded, before_first_activity as before_opening, first_activity as opening,
-};
+crate::former_names::aliases!(fold);

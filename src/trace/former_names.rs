@@ -1,5 +1,5 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile.
-//! Do not use them in new code.
+//! The former names of renamed items, kept so that existing programs still compile. Do not use them
+//! in new code.
 
 use crate::cursor::Cursor;
 use crate::dashboard::Dashboard;
@@ -8,119 +8,147 @@ use crate::view::{
     RoleStatus,
 };
 use crate::{Trace, View};
-use tribunal_model::event::Event;
+use tribunal_model::event::{Event, EventText, Names};
 use tribunal_model::ids::{BrokerId, Digest, Offset, ProcessId, TopicPartition};
+use tribunal_model::renamed_methods;
+
+tribunal_model::renamed_items! {
+    crate {
+        Keys = KeyEncoding,
+        course = cursor,
+        life = record_history,
+        sealed = container,
+        story = explanation,
+    }
+    cause { why = causal_chain }
+    container { SealedFile = ContainerWriter, Unsealed = ContainerError }
+    cursor { Course = Cursor }
+    dashboard { Reading = MetricReading }
+    find { beats = key_events }
+    fold {
+        Folded = CollapsedEvents,
+        before_opening = before_first_activity,
+        opening = first_activity,
+    }
+    narration { life = record_history, listed = join_names, story = explanation }
+    narration::caption { Fate = RecordOutcome }
+    narration::explanation { Story = EventExplanation, story = explain }
+    narration::label { mark = symbol, several = repeated }
+    narration::line { Mark = Symbol, Told, is_beat, told }
+    narration::record_history { Moment = HistoryEntry, life = record_history }
+    narration::timeline { of_record = for_record, of_run = for_run }
+    stream { ends = boundary_events }
+    view {
+        Acked = AckedRecord,
+        Belief = RoleStatus,
+        Cell = RecordView,
+        Holding = OwnershipPeriod,
+        OwnedView = OwnershipView,
+        Pages = PagedMap,
+        Reader = PartitionConsumer,
+        Standing = FencingState,
+    }
+}
 
 #[doc(hidden)]
 impl Cursor {
-    pub fn of(events: &[Event]) -> Self {
-        Self::from_events(events)
+    renamed_methods! {
+        fn of(events: &[Event]) -> Self = from_events;
     }
 }
 
 #[doc(hidden)]
 impl Dashboard {
-    pub fn of(events: &[Event]) -> Self {
-        Self::from_events(events)
+    renamed_methods! {
+        fn of(events: &[Event]) -> Self = from_events;
     }
 }
 
 #[doc(hidden)]
 impl Trace {
-    pub fn is_whole(&self) -> bool {
-        self.is_complete()
+    renamed_methods! {
+        fn is_whole(&self) -> bool = is_complete;
     }
 }
 
 #[doc(hidden)]
 impl RoleStatus {
-    pub fn is_wrong(self) -> bool {
-        self.is_conflicting()
+    renamed_methods! {
+        fn is_wrong(self) -> bool = is_conflicting;
     }
 }
 
 #[doc(hidden)]
 impl PartitionView {
-    pub fn belief(&self, replica: &ReplicaView) -> RoleStatus {
-        self.role_status(replica)
-    }
-
-    pub fn is_disputed(&self) -> bool {
-        self.has_role_conflict()
-    }
-
-    pub fn untouched(partition: TopicPartition, replicas: &[BrokerId]) -> Self {
-        Self::empty(partition, replicas)
-    }
-
-    pub fn authority(&self) -> Option<&ReplicaView> {
-        self.live_leader()
-    }
-
-    pub fn is_forgotten(&self, offset: Offset) -> bool {
-        self.is_cleaned_up(offset)
-    }
-
-    pub fn is_kept(&self, offset: Offset, digest: Digest) -> bool {
-        self.is_accounted_for(offset, digest)
-    }
-
-    pub fn holders(&self, offset: Offset, digest: Digest) -> impl Iterator<Item = &ReplicaView> {
-        self.replicas_with_record(offset, digest)
-    }
-
-    pub fn reader(&self, consumer: ProcessId) -> Option<&PartitionConsumer> {
-        self.consumer_view(consumer)
+    renamed_methods! {
+        fn belief(&self, replica: &ReplicaView) -> RoleStatus = role_status;
+        fn is_disputed(&self) -> bool = has_role_conflict;
+        fn untouched(partition: TopicPartition, replicas: &[BrokerId]) -> Self = empty;
+        fn authority(&self) -> Option<&ReplicaView> = live_leader;
+        fn is_forgotten(&self, offset: Offset) -> bool = is_cleaned_up;
+        fn is_kept(&self, offset: Offset, digest: Digest) -> bool = is_accounted_for;
+        fn holders(
+            &self, offset: Offset, digest: Digest
+        ) -> impl Iterator<Item = &ReplicaView> = replicas_with_record;
+        fn reader(&self, consumer: ProcessId) -> Option<&PartitionConsumer> = consumer_view;
     }
 }
 
 #[doc(hidden)]
 impl ConsumerView {
-    pub fn is_in(&self) -> bool {
-        self.is_active()
+    renamed_methods! {
+        fn is_in(&self) -> bool = is_active;
     }
 }
 
 #[doc(hidden)]
 impl View {
-    pub fn of(events: &[Event]) -> Self {
-        Self::from_events(events)
-    }
-
-    pub fn is_cut(&self, from: ProcessId, to: ProcessId) -> bool {
-        self.is_link_down(from, to)
-    }
-
-    pub fn cut_from(&self, process: ProcessId) -> Vec<ProcessId> {
-        self.partitioned_peers(process)
+    renamed_methods! {
+        fn of(events: &[Event]) -> Self = from_events;
+        fn is_cut(&self, from: ProcessId, to: ProcessId) -> bool = is_link_down;
+        fn cut_from(&self, process: ProcessId) -> Vec<ProcessId> = partitioned_peers;
     }
 }
 
 #[doc(hidden)]
 impl<T: Clone> PagedMap<T> {
-    pub fn cut_from(&mut self, offset: Offset) {
-        self.remove_from(offset);
-    }
-
-    pub fn cut_below(&mut self, offset: Offset) {
-        self.remove_below(offset);
+    renamed_methods! {
+        fn cut_from(&mut self, offset: Offset) = remove_from;
+        fn cut_below(&mut self, offset: Offset) = remove_below;
     }
 }
 
 #[doc(hidden)]
 impl ReplicaView {
-    pub fn cell(&self, offset: Offset) -> Option<RecordView<'_>> {
-        self.record(offset)
-    }
-
-    pub fn cells(&self, from: Offset, end: Offset) -> impl Iterator<Item = RecordView<'_>> {
-        self.records(from, end)
+    renamed_methods! {
+        fn cell(&self, offset: Offset) -> Option<RecordView<'_>> = record;
+        fn cells(
+            &self, from: Offset, end: Offset
+        ) -> impl Iterator<Item = RecordView<'_>> = records;
     }
 }
 
 #[doc(hidden)]
 impl ProcessView {
-    pub fn is_misjudged(&self) -> bool {
-        self.has_stale_registration()
+    renamed_methods! {
+        fn is_misjudged(&self) -> bool = has_stale_registration;
     }
+}
+
+#[deprecated(note = "renamed to `event::EventText`")]
+#[doc(hidden)]
+pub type Told = EventText;
+
+#[deprecated(note = "renamed to `Event::text`")]
+#[doc(hidden)]
+#[must_use]
+pub fn told(event: &Event, names: &Names, events: &[Event]) -> EventText {
+    event.text(names, events)
+}
+
+#[deprecated(note = "renamed to `Event::is_key_event`")]
+#[doc(hidden)]
+#[must_use]
+pub fn is_beat(event: &Event) -> bool {
+    event.is_key_event()
 }

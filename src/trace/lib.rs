@@ -74,9 +74,4 @@ pub const FORMAT: u32 = 1;
 /// The version of this program, which is recorded in trace files.
 pub const PROGRAM: &str = env!("CARGO_PKG_VERSION");
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    KeyEncoding as Keys, container as sealed, cursor as course, explanation as story,
-    record_history as life,
-};
+crate::former_names::aliases!(crate);

@@ -187,6 +187,4 @@ impl Drop for TraceStream {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::boundary_events as ends;
+crate::former_names::aliases!(stream);

@@ -40,12 +40,12 @@ fn layers() -> BTreeMap<&'static str, u32> {
         let layer: u32 = cells.next()?.trim().parse().ok()?;
         Some(cells.next()?.split('`').skip(1).step_by(2).map(move |module| (module, layer)))
     };
-    // Any module may re-export the deprecated paths in `compat`.
+    // Any module may declare its former names.
     include_str!("../../book/src/architecture.md")
         .lines()
         .filter_map(row)
         .flatten()
-        .chain([("compat", 0)])
+        .chain([("former_names", 0)])
         .collect()
 }
 
@@ -53,9 +53,6 @@ fn layers() -> BTreeMap<&'static str, u32> {
 /// from `event`, while events in turn contain configurations, records and messages.
 const EXCEPTIONS: &[(&str, &str)] =
     &[("config", "event"), ("record", "event"), ("protocol", "event")];
-
-/// The file that holds the deprecated re-exports of modules that have moved to higher layers.
-const MOVED: &str = "../src/core/compat.rs";
 
 /// The only files that may use madsim, threads or the wall clock. `test_output` reads the name of
 /// the test's thread.
@@ -66,10 +63,7 @@ const HOSTS: &[&str] =
 fn module_imports_only_from_lower_layers() {
     let layers = layers();
     let mut violations = Vec::new();
-    for file in rust_files(SOURCE)
-        .into_iter()
-        .filter(|file| file != Path::new(MOVED) && !file.starts_with(WIRE))
-    {
+    for file in rust_files(SOURCE).into_iter().filter(|file| !file.starts_with(WIRE)) {
         let module = top_module(&file);
         if module == "former_names" || SINGLE_LAYER_CRATES.contains(&module.as_str()) {
             continue;

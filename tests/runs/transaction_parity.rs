@@ -207,7 +207,7 @@ impl Observations {
                 self.transactions.insert(id.to_string(), Arc::clone(now));
             }
             Fact::Transaction(TransactionFact::TransactionalIdExpired { id }) => {
-                drop(self.transactions.remove(id.as_str()))
+                self.transactions.remove(id.as_str());
             }
             Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) => {
                 self.committed.insert((group.to_string(), partition.partition), *offset);

@@ -18,6 +18,5 @@ pub mod export {
     pub use tribunal_screen::export::*;
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::catalog as stories;
+mod former_names;
+pub use former_names::*;

@@ -132,6 +132,4 @@ pub fn back_up(directory: &Path, exercise: &Exercise) -> io::Result<Option<PathB
     Err(io::Error::from(io::ErrorKind::AlreadyExists))
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{back_up as set_aside, write_starter as start};
+crate::former_names::aliases!(learn::answer_files);

@@ -78,6 +78,4 @@ fn reauthentications(events: &[Event]) -> Vec<Step> {
     by_connection.into_values().max_by_key(Vec::len).into_iter().flatten().skip(1).collect()
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::EventCounter as Tally;
+crate::former_names::aliases!(learn::event_counter);

@@ -448,6 +448,4 @@ pub(super) fn built_in_scenario(name: &str) -> Result<(&'static str, &'static st
     })
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::WrongAnswer as LazyAnswer;
+crate::former_names::aliases!(learn::exercise);

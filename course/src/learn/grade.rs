@@ -730,6 +730,4 @@ pub(crate) fn graded_step(trace: &Trace, step: Step) -> Option<GradedStep> {
     Some(GradedStep { step, time: event.at.to_string(), text })
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{GoalFailure as Miss, GoalResult as Judged};
+crate::former_names::aliases!(learn::grade);

@@ -39,6 +39,4 @@ pub use exercise::Exercise;
 pub use grade::{Report, RunSpec, grade};
 pub use pack::Pack;
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{answer_files as folder, event_counter as tally, submission as receipt};
+crate::former_names::aliases!(learn);

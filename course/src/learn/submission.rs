@@ -209,8 +209,4 @@ pub fn csv_field(text: &str) -> String {
     format!("\"{guard}{}\"", text.replace('"', "\"\""))
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    SUFFIX as ENDING, Submission as Receipt, Submissions as Receipts, csv_field as field,
-};
+crate::former_names::aliases!(learn::submission);

@@ -272,6 +272,4 @@ pub fn hints(exercise: &Exercise, seen: usize) -> String {
     text
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{failure_rows as explained, passed_message as after};
+crate::former_names::aliases!(learn::text);

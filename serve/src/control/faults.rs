@@ -57,7 +57,7 @@ impl ClusterControl {
         self.await_signals(live);
         match action {
             Some(FaultAction::Crash { .. } | FaultAction::ShutDown { .. }) => {
-                drop(self.stopped.insert(id, affected.clone()))
+                self.stopped.insert(id, affected.clone());
             }
             Some(FaultAction::Restart { .. }) => self.record_restart(live, &affected),
             _ => {}

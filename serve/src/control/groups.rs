@@ -129,7 +129,7 @@ impl TrackedGroup {
             }
             GroupFact::MemberReconciled { member, owned, .. } => self.assign(member, owned),
             GroupFact::OffsetCommitted { partition, offset, .. } => {
-                drop(self.offsets.insert(*partition, Some(*offset)))
+                self.offsets.insert(*partition, Some(*offset));
             }
             GroupFact::OffsetExpired { partition, .. }
             | GroupFact::OffsetDeleted { partition, .. } => {

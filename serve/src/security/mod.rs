@@ -275,6 +275,4 @@ impl PortSecurity {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{ClientSecurity as Protected, rejections as refusals};
+crate::former_names::aliases!(security);

@@ -143,6 +143,4 @@ impl Rejections {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::Rejections as Refusals;
+crate::former_names::aliases!(security::rejections);

@@ -68,8 +68,6 @@ pub use client_summary::ClientSummary;
 pub use counts::Counts;
 
 #[doc(hidden)]
-pub use custom::CustomCheck as OwnCheck;
-#[doc(hidden)]
 pub use custom::CustomCheckSet;
 pub use custom::{CustomCheck, CustomCheckRunner};
 pub use excuse::{Excuse, ExcuseReason};
@@ -236,11 +234,4 @@ impl CheckResult {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    CheckInfo as Claim, ClientStart as Begin, ClientSummary as Account,
-    CustomCheckRunner as Watched, Guarantees as Promises, KnownKafkaBug as KafkaFault,
-    LogPosition as Place, ProcessingGuarantees as Processing, RebalanceProtocol as Rebalancing,
-    check_info as claim, client_summary as account,
-};
+crate::former_names::aliases!(check);

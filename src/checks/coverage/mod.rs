@@ -57,6 +57,4 @@ impl Coverage {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{Coverage as Marks, CoveragePoint as Mark};
+crate::former_names::aliases!(coverage);

@@ -243,6 +243,4 @@ fn seconds(at: Instant) -> String {
     format_time(Duration(at.0))
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::GuideStep as Moment;
+crate::former_names::aliases!(guide);

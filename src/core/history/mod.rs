@@ -264,9 +264,4 @@ fn merged(ranges: &mut Vec<(u64, u64)>) {
     *ranges = merged;
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    AllowedAnomaly as Unpromised, CheckerOptions as JudgeOptions, CheckerResult as Judgement,
-    HistoryPoint as Moment, ParsedHistory as ReadHistory, Severity as Standing, evaluate as judge,
-};
+crate::former_names::aliases!(history);

@@ -436,6 +436,4 @@ pub(super) fn run_facts(scenario: &Scenario, seed: u64) -> RunFacts {
     World::new(scenario, seed, &[], true).run_facts(scenario, seed)
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{ExchangeStatus as Pace, Gateway as Gate};
+crate::former_names::aliases!(live::external_clients);

@@ -676,11 +676,4 @@ fn client(number: usize) -> ProcessId {
     )
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    AdminResult as Answer, ClusterDefinition as ClusterText, ConsumerOptions as ReaderText,
-    InjectionResult as Struck, RecordOptions as RecordText, RecordingExtent as Recorded,
-    SendOutcome as Sent, ShareConsumerOptions as ShareConsumerText,
-    TransactionCallOutcome as Transacted, external_clients as outside,
-};
+crate::former_names::aliases!(live);

@@ -13,7 +13,7 @@ use crate::scenario::Scenario;
 use crate::time::Duration;
 
 #[allow(deprecated, reason = "the deprecated names are still exported")]
-pub use crate::compat::batch::*;
+pub use crate::former_names::replaced::batch::*;
 
 pub use super::verdict::FailureKind;
 
@@ -522,6 +522,4 @@ fn add_runs<K: Ord>(entry: Entry<'_, K, (u64, u64)>, (first, runs): (u64, u64)) 
     entry.and_modify(|sum| *sum = (sum.0.min(first), sum.1 + runs)).or_insert((first, runs));
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{CheckFailures as Distinct, Duplicates as Repeats, ProtectedDisks as Spared};
+crate::former_names::aliases!(trial::batch);

@@ -45,7 +45,7 @@ use crate::trace::Trace;
 use verdict::{RunEvidence, ServiceCode, Verdict};
 
 #[allow(deprecated, reason = "the deprecated names are still exported")]
-pub use crate::compat::trial::*;
+pub use crate::former_names::replaced::trial::*;
 pub use failure::TestFailure;
 pub use options::Trial;
 #[doc(hidden)]
@@ -294,8 +294,4 @@ fn is_violated(check: &CheckResult) -> bool {
     check.status == Status::Violated
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    count_mismatches as miscounts, evaluate as judge, fixes as remedy, point_of_no_return as doom,
-};
+crate::former_names::aliases!(trial);

@@ -103,12 +103,6 @@ impl<'a> Trial<'a> {
         Self { keeps_client_summary: true, ..self }
     }
 
-    /// The former name of [`Trial::with_client_summary`].
-    #[doc(hidden)]
-    pub fn with_account(self) -> Self {
-        self.with_client_summary()
-    }
-
     /// Sets whether a batch keeps only the worst of the runs that did not fail (see
     /// [`Batch::condense`]), so that the memory of a search does not grow with its seeds. The
     /// default is `false`.

@@ -241,9 +241,4 @@ fn failure_time(mut paused: PausedRun, check: &str) -> Option<Instant> {
     step.and_then(|step| times.get(step)).or(times.last()).copied()
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    ForkPoint as DoomedMoment, PointOfNoReturn as Doom, point_of_no_return as doom,
-    point_of_no_return_until as doom_until, point_of_no_return_with_jobs as doom_with_jobs,
-};
+crate::former_names::aliases!(trial::point_of_no_return);

@@ -413,7 +413,7 @@ impl Machine for Broker {
     }
 }
 
-// These former names remain available for existing programs.
-pub use self::{delayed_operations as release, periodic_tasks as upkeep};
 #[doc(hidden)]
 pub use lifecycle::REGISTRATION_TIMED_OUT;
+
+crate::former_names::aliases!(broker);

@@ -205,6 +205,4 @@ impl Broker {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::PeriodicTasks as Upkeep;
+crate::former_names::aliases!(broker::periodic_tasks);

@@ -196,7 +196,7 @@ impl GroupCoordinator {
             match response {
                 _ if response.facts().error.is_some() => {}
                 Response::InitializeShareGroupState(_) => {
-                    drop(partitions.insert(key.partition, true))
+                    partitions.insert(key.partition, true);
                 }
                 _ => drop(partitions.remove(&key.partition)),
             }

@@ -286,6 +286,4 @@ fn time_entries(base: Offset, bytes: &[u8]) -> Vec<TimeEntryDump> {
     bytes.as_chunks().0.iter().map(entry).collect()
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::TrailingBytesDump as RestDump;
+crate::former_names::aliases!(log::dump);

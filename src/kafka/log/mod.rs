@@ -88,11 +88,4 @@ pub use retention::RetentionView;
 pub use start::finish_deletion;
 pub use transactions::TransactionEnd;
 
-/// A deprecated alias for [`LogLocation`].
-#[deprecated(note = "renamed to `LogLocation`")]
-#[doc(hidden)]
-pub type LogPlace = LogLocation;
-
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::LoadState as Known;
+crate::former_names::aliases!(log);

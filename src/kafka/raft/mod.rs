@@ -134,6 +134,4 @@ fn to_storage_error(log: &PartitionLog, code: ErrorCode) -> StorageError {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{CommittedMetadata as Drained, RaftNotification as RaftNews};
+crate::former_names::aliases!(raft);

@@ -461,6 +461,4 @@ impl Observer {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::CommittedMetadata as Drained;
+crate::former_names::aliases!(raft::observer);

@@ -97,6 +97,4 @@ pub fn successor_backoff(index: usize, successors: usize, max_backoff: Duration)
     Duration(min_backoff.saturating_mul(factor).min(max_backoff.0))
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{EpochAndOffset as LogLength, majority_end_offset as held_by_majority};
+crate::former_names::aliases!(raft::quorum);

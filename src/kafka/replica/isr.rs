@@ -350,6 +350,4 @@ impl Leader {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::ProposalOutcome as Answered;
+crate::former_names::aliases!(replica::isr);

@@ -286,11 +286,4 @@ impl Membership {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    DelayedDelete as ParkedDelete, DelayedFetch as ParkedFetch, DelayedId as ParkedId,
-    DelayedProduce as ParkedProduce, FetchOrigin as Reader, PendingDelete as OpenDelete,
-    ProposalOutcome as Answered, ReadResult as Found, TruncationProtocol as Alignment,
-    Watchers as Waiting,
-};
+crate::former_names::aliases!(replica);

@@ -322,10 +322,4 @@ fn remove_watcher(list: &mut Vec<DelayedId>, id: DelayedId) {
     list.drain(first..end);
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    DelayedDelete as ParkedDelete, DelayedFetch as ParkedFetch, DelayedId as ParkedId,
-    DelayedProduce as ParkedProduce, PendingDelete as OpenDelete, PendingProduce as OpenProduce,
-    Watchers as Waiting,
-};
+crate::former_names::aliases!(replica::purgatory);

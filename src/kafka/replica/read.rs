@@ -356,6 +356,4 @@ impl Partition {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{FetchOrigin as Reader, OffsetLookup as Listed, ReadResult as Found};
+crate::former_names::aliases!(replica::read);

@@ -499,9 +499,4 @@ impl Context<'_> {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    GroupAdminCommand as GroupOrder, StepInfo as Moment,
-    TransactionAdminCommand as TransactionOrder,
-};
+crate::former_names::aliases!(context);

@@ -159,6 +159,4 @@ pub fn readable(bytes: &[u8], max_chars: usize) -> String {
     truncated
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{KeyEncoding as Keys, is_printable as is_plain};
+crate::former_names::aliases!(event::keys);

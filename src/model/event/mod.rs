@@ -259,6 +259,4 @@ categories! {
     World(WorldFact),
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{GlossaryEntry as Entry, KeyEncoding as Keys, Symbol as Mark};
+crate::former_names::aliases!(event);

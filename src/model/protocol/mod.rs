@@ -400,6 +400,4 @@ fn empty_facts(api: ApiKey, is_response: bool) -> MessageFacts {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{ItemResults as ItemsDone, Rejectable as Refusable};
+crate::former_names::aliases!(protocol);

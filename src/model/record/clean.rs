@@ -161,6 +161,4 @@ fn empty_batch(old: &BatchHeader) -> Bytes {
     finish(&header, vec![0; HEADER_BYTES])
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{BatchRetention as BatchRule, with_delete_horizon as keep_until};
+crate::former_names::aliases!(record::clean);

@@ -158,9 +158,7 @@ fn read_all(mut decompressed: impl Read) -> std::io::Result<Vec<u8>> {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{MAX_DECOMPRESSED_BYTES as MOST_BYTES, decompress_batch as unpack};
+crate::former_names::aliases!(record::codec);
 
 #[cfg(test)]
 mod tests {

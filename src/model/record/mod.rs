@@ -38,6 +38,4 @@ pub use batch::{facts_of, verify, verify_body, with_records};
 pub use codec::decompress_batch;
 pub use wire::each_record;
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::decompress_batch as unpack;
+crate::former_names::aliases!(record);

@@ -131,6 +131,4 @@ pub struct Peer {
     pub login: Option<Authentication>,
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{Authentication as Login, Permissions as Rights};
+crate::former_names::aliases!(security);

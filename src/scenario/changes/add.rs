@@ -71,12 +71,6 @@ impl Scenario {
         })
     }
 
-    /// The former name of [`Scenario::with_randomness`].
-    #[doc(hidden)]
-    pub fn with_luck(&self, randomness: Randomness) -> Result<Self, ScenarioError> {
-        self.with_randomness(randomness)
-    }
-
     /// Returns a copy of the scenario with a different seed.
     pub fn with_seed(&self, seed: u64) -> Result<Self, ScenarioError> {
         Ok(Self {

@@ -19,14 +19,6 @@ impl World {
         self.slots.0.len()
     }
 
-    /// A deprecated alias for [`World::process_count`].
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `process_count`")]
-    #[must_use]
-    pub fn place_count(&self) -> usize {
-        self.process_count()
-    }
-
     /// Returns the current simulated time, which is unaffected by clock faults.
     #[must_use]
     pub fn now(&self) -> Instant {

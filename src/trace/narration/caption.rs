@@ -693,6 +693,4 @@ fn seconds(time: Duration) -> String {
     format!("{}.{} s", tenths / 10, tenths % 10)
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::RecordOutcome as Fate;
+crate::former_names::aliases!(narration::caption);

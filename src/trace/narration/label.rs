@@ -477,6 +477,4 @@ pub fn without_acks(event: &Event, names: &Names, events: &[Event]) -> String {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{repeated as several, symbol as mark};
+crate::former_names::aliases!(narration::label);

@@ -23,27 +23,4 @@ pub fn line(event: &Event, names: &Names, events: &[Event]) -> String {
     format!("{time:>8}  {process:<4} {} {words:<58} {cause_text}", mark.as_char())
 }
 
-/// The text of an event.
-#[deprecated(note = "renamed to `event::EventText`")]
-#[doc(hidden)]
-pub type Told = EventText;
-
-/// Returns the text of an event.
-#[deprecated(note = "renamed to `Event::text`")]
-#[doc(hidden)]
-#[must_use]
-pub fn told(event: &Event, names: &Names, events: &[Event]) -> EventText {
-    event.text(names, events)
-}
-
-/// Returns whether an event is a key event.
-#[deprecated(note = "renamed to `Event::is_beat`")]
-#[doc(hidden)]
-#[must_use]
-pub fn is_beat(event: &Event) -> bool {
-    event.is_key_event()
-}
-
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::Symbol as Mark;
+crate::former_names::aliases!(narration::line);

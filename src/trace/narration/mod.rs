@@ -43,6 +43,4 @@ pub fn join_names<T: AsRef<str>>(names: &[T]) -> String {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{explanation as story, join_names as listed, record_history as life};
+crate::former_names::aliases!(narration);

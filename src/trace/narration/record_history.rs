@@ -505,6 +505,4 @@ impl HistoryBuilder<'_> {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{HistoryEntry as Moment, record_history as life};
+crate::former_names::aliases!(narration::record_history);

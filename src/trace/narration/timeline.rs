@@ -658,6 +658,4 @@ fn truncation(
     format!("truncates {offsets}{partition} {reason}")
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{for_record as of_record, for_run as of_run};
+crate::former_names::aliases!(narration::timeline);

@@ -277,10 +277,4 @@ impl View {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    AckedRecord as Acked, FencingState as Standing, OwnershipPeriod as Holding,
-    OwnershipView as OwnedView, PagedMap as Pages, PartitionConsumer as Reader, RecordView as Cell,
-    RoleStatus as Belief,
-};
+crate::former_names::aliases!(view);

@@ -507,17 +507,17 @@ impl Runner {
                 self.with_log(out, |log, cx| log.append_as_follower(&batches, BrokerId(2), cx))?;
             }
             Command::StartEpoch(epoch) => {
-                drop(self.with_log(out, |log, cx| log.start_epoch(LeaderEpoch(*epoch), cx))?)
+                self.with_log(out, |log, cx| log.start_epoch(LeaderEpoch(*epoch), cx))?;
             }
             Command::Truncate(to) => {
                 let reason = TruncationReason::DivergingEpoch;
                 self.with_log(out, |log, cx| log.truncate_to(Offset(*to), reason, cx))?;
             }
             Command::RestartAt(at) => {
-                drop(self.with_log(out, |log, cx| log.restart_at(Offset(*at), cx))?)
+                self.with_log(out, |log, cx| log.restart_at(Offset(*at), cx))?;
             }
             Command::DeleteRecords(to) => {
-                drop(self.with_log(out, |log, cx| log.advance_start(Offset(*to), cx))?)
+                self.with_log(out, |log, cx| log.advance_start(Offset(*to), cx))?;
             }
             Command::Flush => drop(self.with_log(out, PartitionLog::flush)?),
             Command::FlushClosed => drop(self.with_log(out, PartitionLog::flush_closed)?),

@@ -142,6 +142,4 @@ pub fn suggestion(name: &str) -> String {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{GETTING_STARTED as DOOR, ScenarioCategory as StoryGroup};
+crate::former_names::aliases!(catalog);

@@ -1,69 +1,97 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile.
-//! Do not use them in new code.
+//! The former names of renamed items, kept so that existing programs still compile. Do not use them
+//! in new code.
+
+use tribunal_core::renamed_methods;
+
+tribunal_core::renamed_items! {
+    crate {
+        #[cfg(not(target_family = "wasm"))]
+        doom = point_of_no_return,
+        stories = catalog,
+    }
+    catalog { DOOR = GETTING_STARTED, StoryGroup = ScenarioCategory }
+    json {
+        TraceJudgement = TraceEvaluation,
+        of_account = client_summary_json,
+        of_checks = checks_json,
+        of_counts = counts_json,
+        of_run = run_json,
+        of_trace = trace_json,
+    }
+    museum::exhibit { Many = SeedResults, ShownRule = ExhibitRun }
+    output { cut_short = early_exit_verdict, in_line = escape_line, written = check_write }
+    run { distances = region_latency }
+    run::region_latency { DistanceCosts = RegionLatencies }
+    search::file { ReadResults = ResultsInfo }
+    search::report { Repeat = RerunCommand }
+    search::results {
+        Head = ResultsHeader,
+        line_of = format_line,
+        of_batch = batch_json,
+        of_failure = failure_json,
+    }
+    search::run { note_interrupts = flag_on_interrupt }
+    source {
+        Fortune = RandomnessArg,
+        exact_step_of = resolve_exact_step,
+        kind_word = kind_name,
+        scenario_of = scenario_from_trace,
+        step_of = resolve_step,
+        without_additions = without_overrides,
+    }
+}
 
 #[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
 impl crate::museum::exhibit::Exhibit {
-    pub fn behaves(&self) -> bool {
-        self.meets_expectations()
+    renamed_methods! {
+        fn behaves(&self) -> bool = meets_expectations;
     }
 }
 
 #[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
 impl crate::museum::exhibit::ExhibitRun {
-    pub fn many_result(&self) -> Option<String> {
-        self.seed_summary()
-    }
-
-    pub fn measured(&self) -> String {
-        self.format_counts()
-    }
-
-    pub fn place(&self, check: &tribunal_core::check::CheckResult) -> String {
-        self.violation_location(check)
+    renamed_methods! {
+        fn many_result(&self) -> Option<String> = seed_summary;
+        fn measured(&self) -> String = format_counts;
+        fn place(&self, check: &tribunal_core::check::CheckResult) -> String = violation_location;
     }
 }
 
 #[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
 impl<'s> crate::run::region_latency::RegionLatencies<'s> {
-    pub fn of(
-        geography: &'s tribunal_core::scenario::Geography,
-        trace: Option<&tribunal_core::trace::Trace>,
-    ) -> Option<Self> {
-        Self::from_trace(geography, trace)
-    }
-
-    pub fn costs_text(&self) -> String {
-        self.latencies_text()
+    renamed_methods! {
+        fn of(
+            geography: &'s tribunal_core::scenario::Geography,
+            trace: Option<&tribunal_core::trace::Trace>,
+        ) -> Option<Self> = from_trace;
+        fn costs_text(&self) -> String = latencies_text;
     }
 }
 
 #[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
 impl crate::search::file::ResultsFile {
-    pub fn take_former(&mut self) -> tribunal_core::Batch {
-        self.take_previous()
+    renamed_methods! {
+        fn take_former(&mut self) -> tribunal_core::Batch = take_previous;
     }
 }
 
 #[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
 impl crate::search::results::ResultsHeader {
-    pub fn repeat(&self) -> crate::search::report::RerunCommand {
-        self.rerun()
-    }
-
-    pub fn is_like(&self, other: &Self) -> bool {
-        self.is_same_search(other)
+    renamed_methods! {
+        fn repeat(&self) -> crate::search::report::RerunCommand = rerun;
+        fn is_like(&self, other: &Self) -> bool = is_same_search;
     }
 }
 
 #[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
 impl crate::source::RandomnessArg {
-    pub fn word(self) -> &'static str {
-        self.as_str()
+    renamed_methods! {
+        fn word(self) -> &'static str = as_str;
     }
 }

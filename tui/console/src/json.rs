@@ -98,9 +98,4 @@ pub fn counts_json(counts: &Counts) -> Value {
     Value::Object(map)
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    TraceEvaluation as TraceJudgement, checks_json as of_checks, client_summary_json as of_account,
-    counts_json as of_counts, run_json as of_run, trace_json as of_trace,
-};
+crate::former_names::aliases!(json);

@@ -49,9 +49,4 @@ pub mod text;
 #[cfg(not(target_family = "wasm"))]
 pub mod verdict;
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::catalog as stories;
-#[cfg(not(target_family = "wasm"))]
-#[doc(hidden)]
-pub use self::point_of_no_return as doom;
+crate::former_names::aliases!(crate);

@@ -67,6 +67,4 @@ pub fn escape_line(text: &str) -> Cow<'_, str> {
     one_line(text)
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{check_write as written, early_exit_verdict as cut_short, escape_line as in_line};
+crate::former_names::aliases!(output);

@@ -493,10 +493,4 @@ pub fn saved_session(file: &Path, recorded: RecordingExtent) -> String {
     )
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    RandomnessArg as Fortune, kind_name as kind_word, resolve_exact_step as exact_step_of,
-    resolve_step as step_of, scenario_from_trace as scenario_of,
-    without_overrides as without_additions,
-};
+crate::former_names::aliases!(source);

@@ -50,6 +50,4 @@ pub use menu::{Choice, Menu, MenuId};
 pub use playground::{Effect, Message, Playground, SavedSession};
 pub use setting::Setting;
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{SavedSession as Saved, Severity as Mood, TimelineMarker as TimelineSign};
+crate::former_names::aliases!(crate);

@@ -79,6 +79,4 @@ pub fn render_svg(
     animated_svg(&frames, frames.len().saturating_sub(1))
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{key_events as beats, render_svg as picture};
+crate::former_names::aliases!(clip);

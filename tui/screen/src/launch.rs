@@ -169,9 +169,4 @@ pub fn size(text: &str) -> Result<Size, String> {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    comparison_model as compared, detect_appearance as terminal_look,
-    printed_colors as printed_colours,
-};
+crate::former_names::aliases!(launch);

@@ -112,6 +112,4 @@ fn history_file() -> Option<PathBuf> {
     Some(state.join("tribunal").join("shell-history"))
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::EditResult as Edited;
+crate::former_names::aliases!(edit);

@@ -1,5 +1,5 @@
-//! The former names of renamed methods and constants, kept so that existing programs still compile.
-//! Do not use them in new code.
+//! The former names of renamed items, kept so that existing programs still compile. Do not use them
+//! in new code.
 
 use crate::page::Page;
 use crate::page::link::FrameLink;
@@ -9,6 +9,35 @@ use tribunal_core::trace::Trace;
 /// The path, the media type and the contents of the files that a server once had to provide. A page
 /// that is completed from [`INDEX`](crate::html::INDEX) now contains its scripts and styles, so
 /// these files are empty.
+use tribunal_core::renamed_methods;
+
+tribunal_core::renamed_items! {
+    page {
+        ListedStory = ListedScenario,
+        ShownFrame = RenderedFrame,
+        StoryList = ScenarioList,
+        picture = animation,
+        words = alt_text,
+    }
+    page::animation {
+        PICTURE = ANIMATION,
+        PictureChoice = AnimationChoice,
+        PictureFuture = AnimatedRun,
+        PictureReply = AnimationReply,
+        PictureRequest = AnimationRequest,
+        PictureSentence = AnimationCaption,
+        Strike = InjectedFault,
+        answer = handle,
+        with_first_picture = with_first_animation,
+    }
+    page::course { Graded = GradeReply }
+    page::link { packed = compress, unpacked = decompress }
+    page::rows { RowPiece = RowSpan }
+    page::run { Texts = ScenarioSources }
+    scene { NoScene = SceneError, Wanted = RecordSelector }
+    site { Beside = SiteExtras }
+}
+
 pub const ASSETS: [(&str, &str, &str); 6] = [
     ("/course.js", "text/javascript", ""),
     ("/picture.js", "text/javascript", ""),
@@ -20,26 +49,25 @@ pub const ASSETS: [(&str, &str, &str); 6] = [
 
 #[doc(hidden)]
 impl FrameLink {
-    pub fn of_command(command: &str) -> Self {
-        Self::from_command(command)
+    renamed_methods! {
+        fn of_command(command: &str) -> Self = from_command;
     }
 }
 
 #[doc(hidden)]
 impl Page {
-    pub fn answer(&mut self, request: &str) -> String {
-        self.handle_json(request)
+    renamed_methods! {
+        fn answer(&mut self, request: &str) -> String = handle_json;
     }
 }
 
 #[doc(hidden)]
 impl Scene {
-    pub fn of_flows(runs: &[FlowRun<'_>], form: SceneForm) -> Vec<Self> {
-        Self::from_flows(runs, form)
-    }
-
-    pub fn of(trace: &Trace, focus: &Focus, form: SceneForm) -> Result<Self, SceneError> {
-        Self::from_trace(trace, focus, form)
+    renamed_methods! {
+        fn of_flows(runs: &[FlowRun<'_>], form: SceneForm) -> Vec<Self> = from_flows;
+        fn of(
+            trace: &Trace, focus: &Focus, form: SceneForm
+        ) -> Result<Self, SceneError> = from_trace;
     }
 
     pub fn beside(
@@ -53,7 +81,7 @@ impl Scene {
 
 #[doc(hidden)]
 impl Focus {
-    pub fn of(trace: &Trace, selector: RecordSelector<'_>) -> Result<Self, SceneError> {
-        Self::from_trace(trace, selector)
+    renamed_methods! {
+        fn of(trace: &Trace, selector: RecordSelector<'_>) -> Result<Self, SceneError> = from_trace;
     }
 }

@@ -116,6 +116,4 @@ impl ShopStage {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{ShopStage as ShopPiece, append_missing_sections as grown, run_summary as today};
+crate::former_names::aliases!(learn::shop);

@@ -110,7 +110,7 @@ impl RequestPermissions {
                 self.on_request(*sent, event.process, *connection);
             }
             Fact::Network(NetworkFact::ConnectionClosed { connection, .. }) => {
-                drop(self.clients.remove(connection))
+                self.clients.remove(connection);
             }
             _ => {}
         }

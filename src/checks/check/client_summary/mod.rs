@@ -444,11 +444,4 @@ fn keep_longest(longest: &mut Span, from: Instant, to: Instant) {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    CallSummary as CallAccount, ClientSummary as Account, ConsumerSummary as ReaderAccount,
-    LagEndpoint as Handled, MissingRecords as Missing, ProducerSummary as ProducerAccount,
-    ShareGroupSummary as ShareGroupAccount, SkippedRecords as Skipped,
-    TopicSummary as TopicAccount,
-};
+crate::former_names::aliases!(check::client_summary);

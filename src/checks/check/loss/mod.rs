@@ -32,10 +32,6 @@ use tribunal_trace::narration::join_names;
 use tribunal_trace::narration::timeline::FollowedRecord;
 use tribunal_trace::record_index::Removal;
 
-/// The former name of [`Explanation`].
-#[doc(hidden)]
-pub use Explanation as Verdict;
-
 /// The explanation of a violated check. [`fmt::Display`] prints its [lines](Explanation::lines).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Explanation {
@@ -495,3 +491,5 @@ impl<'a> VerdictWriter<'a> {
 fn line(label: &str, text: &str) -> String {
     format!("  {label:<10}{text}")
 }
+
+crate::former_names::aliases!(check::loss);

@@ -363,6 +363,4 @@ fn describe(mut draft: Draft, goal: &Goal, symptom: &Symptom) -> Scenario {
     draft.to_scenario().or(undescribed).unwrap_or(scenario)
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::TestOutcome as Tested;
+crate::former_names::aliases!(trial::shrink);

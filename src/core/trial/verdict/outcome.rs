@@ -51,24 +51,6 @@ impl Outcome {
         }
     }
 
-    /// The former name of [`Outcome::explain`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn verdict(&self, check: &CheckResult) -> Explanation {
-        self.explain(check)
-    }
-
-    /// The former name of [`Outcome::explain_with_command`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn verdict_with_command(
-        &self,
-        check: &CheckResult,
-        rerun_command: Option<&str>,
-    ) -> Explanation {
-        self.explain_with_command(check, rerun_command)
-    }
-
     /// Returns the result of the run as a sentence. See
     /// [`Verdict::conclusion`](super::Verdict::conclusion).
     #[must_use]

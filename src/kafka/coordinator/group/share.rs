@@ -101,7 +101,7 @@ impl ShareGroup {
                 metadata.iter().for_each(|metadata| self.metadata = metadata.clone())
             }
             ShareGroupRecord::Member(id, Some(member)) => {
-                drop(self.members.insert(id.clone(), Arc::clone(member)))
+                self.members.insert(id.clone(), Arc::clone(member));
             }
             ShareGroupRecord::Member(id, None) => drop(self.members.remove(id)),
             ShareGroupRecord::Partitions(partitions) => {

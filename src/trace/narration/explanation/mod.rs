@@ -83,6 +83,4 @@ pub fn explain(events: &[Event], names: &Names, cursor: &Cursor, step: Step) -> 
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{EventExplanation as Story, explain as story};
+crate::former_names::aliases!(narration::explanation);

@@ -302,6 +302,4 @@ fn is_violated(check: &CheckResult) -> bool {
     check.status == Status::Violated
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{ExhibitRun as ShownRule, SeedResults as Many};
+crate::former_names::aliases!(museum::exhibit);

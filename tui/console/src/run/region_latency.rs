@@ -207,6 +207,4 @@ fn millis(Duration(us): Duration) -> String {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::RegionLatencies as DistanceCosts;
+crate::former_names::aliases!(run::region_latency);

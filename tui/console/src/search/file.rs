@@ -286,6 +286,4 @@ fn read_from(file: &File, path: &Path, runs: &mut CombinedRuns) -> Result<Result
     info.ok_or_else(wrong_format)
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::ResultsInfo as ReadResults;
+crate::former_names::aliases!(search::file);

@@ -223,6 +223,4 @@ fn describe_duplicates(worst: Duplicates) -> String {
     parts.join(" and ")
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::RerunCommand as Repeat;
+crate::former_names::aliases!(search::report);

@@ -351,12 +351,7 @@ pub(super) fn read_line_with_digests(text: &str) -> Result<(Batch, Vec<StoredDig
     Ok((batch, line.digests))
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    ResultsHeader as Head, batch_json as of_batch, failure_json as of_failure,
-    format_line as line_of,
-};
+crate::former_names::aliases!(search::results);
 
 #[cfg(test)]
 mod tests {

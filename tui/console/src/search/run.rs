@@ -309,10 +309,4 @@ impl JsonStream {
     }
 }
 
-// These former names remain available for existing programs.
-#[cfg(unix)]
-#[doc(hidden)]
-pub use self::flag_on_interrupt as note_interrupts;
-#[cfg(not(unix))]
-#[doc(hidden)]
-pub use self::flag_on_interrupt as note_interrupts;
+crate::former_names::aliases!(search::run);

@@ -48,12 +48,7 @@ fn rows(buffer: &Buffer) -> impl Iterator<Item = &[Cell]> {
     buffer.content.chunks(usize::from(buffer.area.width).max(1))
 }
 
-// These former names remain available for existing programs.
-#[cfg(not(target_family = "wasm"))]
-#[doc(hidden)]
-pub use self::{
-    TimedFrame as Shot, animated_svg as moving, display_time as time_of, record_asciicast as cast,
-};
+crate::former_names::aliases!(export);
 
 #[cfg(test)]
 mod tests {

@@ -265,6 +265,4 @@ impl Flow {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::point_along as along;
+crate::former_names::aliases!(flow);

@@ -355,9 +355,7 @@ fn single_width(glyph: char) -> char {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::shorten_distinct as distinct;
+crate::former_names::aliases!(panes::canvas);
 
 #[cfg(test)]
 mod tests {

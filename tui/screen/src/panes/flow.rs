@@ -210,6 +210,4 @@ pub fn draw_caption(model: &Model, caption: &str, pane: &mut Pane<'_>) {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::reserve_rows as make_room;
+crate::former_names::aliases!(panes::flow);

@@ -190,6 +190,4 @@ fn answer(model: &Model, question: &Question, reply: &Reply, columns: i32) -> Ve
     paragraphs
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::reserve_rows as make_room;
+crate::former_names::aliases!(panes::guide);

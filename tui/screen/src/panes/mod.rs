@@ -138,9 +138,4 @@ fn notice(area: Rect, buffer: &mut Buffer) {
 #[cfg(test)]
 mod tests;
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    canvas as put, comparison as futures, explanation as story, logs as lanes,
-    record_history as life, symbols as shapes,
-};
+crate::former_names::aliases!(panes);

@@ -23,6 +23,4 @@ pub(crate) const TIMELINE_SYMBOLS: &[(&str, &str)] = &[
     ("▽ ▸", "cleanup; your action"),
 ];
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::for_view as of;
+crate::former_names::aliases!(panes::symbols);

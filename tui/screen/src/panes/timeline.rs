@@ -220,6 +220,4 @@ fn marker_appearance(marker_kind: MarkKind) -> (char, &'static str, ratatui_core
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::reserve_rows as make_room;
+crate::former_names::aliases!(panes::timeline);

@@ -206,6 +206,4 @@ impl Model {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::normalized_text as comparable;
+crate::former_names::aliases!(screen::compare);

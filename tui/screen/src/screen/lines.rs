@@ -83,6 +83,4 @@ impl Model {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::NarrativeLine as StoryLine;
+crate::former_names::aliases!(screen::lines);

@@ -77,25 +77,3 @@ pub enum ScreenMessage {
     Unknown(char),
     Command(super::command::Command),
 }
-
-#[allow(non_upper_case_globals, reason = "the deprecated names must keep working")]
-impl ScreenMessage {
-    #[deprecated(note = "use `ScreenMessage::Show` instead")]
-    #[doc(hidden)]
-    pub const ShowCluster: Self = Self::Show(ViewKind::Cluster);
-    #[deprecated(note = "use `ScreenMessage::Show` instead")]
-    #[doc(hidden)]
-    pub const ShowLogs: Self = Self::Show(ViewKind::Logs);
-    #[deprecated(note = "use `ScreenMessage::Show` instead")]
-    #[doc(hidden)]
-    pub const ShowMessages: Self = Self::Show(ViewKind::Messages);
-    #[deprecated(note = "use `ScreenMessage::Show` instead")]
-    #[doc(hidden)]
-    pub const ShowGroups: Self = Self::Show(ViewKind::Groups);
-    #[deprecated(note = "use `ScreenMessage::Show` instead")]
-    #[doc(hidden)]
-    pub const ShowStory: Self = Self::Show(ViewKind::Story);
-    #[deprecated(note = "use `ScreenMessage::Show` instead")]
-    #[doc(hidden)]
-    pub const ShowFutures: Self = Self::Show(ViewKind::Futures);
-}

@@ -79,12 +79,4 @@ mod navigation_tests;
 #[cfg(test)]
 pub(crate) mod tests;
 
-// These former names remain available for existing programs.
-#[cfg(not(target_family = "wasm"))]
-#[doc(hidden)]
-pub use self::picker as chooser;
-#[doc(hidden)]
-pub use self::{
-    Appearance as Look, ExpectedPartition as Expected, analysis as prove, problems as trouble,
-    shortcuts as offers,
-};
+crate::former_names::aliases!(screen);

@@ -104,9 +104,7 @@ fn is_error(fact: &ClientFact) -> bool {
     )
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::problems as troubles;
+crate::former_names::aliases!(screen::problems);
 
 #[cfg(test)]
 mod tests {

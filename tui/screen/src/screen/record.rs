@@ -63,6 +63,4 @@ pub fn record(
     Ok((Recording::from_run(recorder.into_trace(), scenario, Some(checks.into())), summary))
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::event_budget as room;
+crate::former_names::aliases!(screen::record);

@@ -494,6 +494,4 @@ pub fn broker_name(names: &Names, broker: BrokerId) -> String {
     names.process(ProcessId::Broker(broker)).into_owned()
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{ConsumerSpace as Room, ExpectedPartition as Expected};
+crate::former_names::aliases!(screen::recording);

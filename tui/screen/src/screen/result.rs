@@ -181,6 +181,4 @@ fn lost_records(recording: &Recording) -> (u64, Vec<String>) {
     (count, record_names)
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{Evaluation as Judgement, Fixes as Remedies};
+crate::former_names::aliases!(screen::result);

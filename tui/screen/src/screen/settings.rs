@@ -302,6 +302,4 @@ fn add(
     all.push(Change { text: format!("{}{notes}", texts.join(", ")), argument });
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{abbreviate as short, override_value as given};
+crate::former_names::aliases!(screen::settings);

@@ -114,9 +114,7 @@ pub fn fit_to_width(mut shortcuts: Vec<Shortcut>, columns: usize) -> Vec<Shortcu
     shortcuts
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{Shortcut as Offer, fit_to_width as fitting, shortcuts as offers};
+crate::former_names::aliases!(screen::shortcuts);
 
 #[cfg(test)]
 mod tests {

@@ -368,9 +368,7 @@ fn restore_terminal() {
     let _ = stdout().flush();
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::with_raw_terminal as hold;
+crate::former_names::aliases!(screen::terminal);
 
 #[cfg(test)]
 mod tests {

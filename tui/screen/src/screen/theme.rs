@@ -368,12 +368,7 @@ pub fn contrast(a: Color, b: Color) -> f64 {
     (a.max(b) + 0.05) / (a.min(b) + 0.05)
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    Appearance as Look, BACKGROUND as INK, Colors as Colours, HIGHLIGHT as HERE,
-    plain_symbols as plain_signs,
-};
+crate::former_names::aliases!(screen::theme);
 
 #[cfg(test)]
 mod tests {

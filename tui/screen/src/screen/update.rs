@@ -373,6 +373,4 @@ fn save(model: &mut Model) {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{speed_label as speed_words, step_duration as beat_length};
+crate::former_names::aliases!(screen::update);

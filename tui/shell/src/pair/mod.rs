@@ -123,9 +123,7 @@ pub fn labelled(cluster: &str, text: &str) -> String {
     text.lines().map(|line| format!("{cluster}: {line}")).collect::<Vec<_>>().join("\n")
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::file_for_cluster as file_of;
+crate::former_names::aliases!(pair);
 
 #[cfg(test)]
 mod tests {

@@ -235,6 +235,4 @@ pub fn park() {
     std::thread::park_timeout(std::time::Duration::from_millis(100));
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{ClusterState as Hosted, LinkEnd as LineEnd, park as rest};
+crate::former_names::aliases!(pair::thread);

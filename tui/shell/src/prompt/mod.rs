@@ -54,6 +54,4 @@ pub use commands::Completer;
 pub use session::{LineReply, NextAction, PromptSession};
 pub use tokenizer::split_words;
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::NextAction as AfterLine;
+crate::former_names::aliases!(prompt);

@@ -37,6 +37,4 @@ pub fn print_rejections(caller: &WakeHandle) {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{print_rejections as print_refusals, two_clusters as two};
+crate::former_names::aliases!(served);

@@ -198,6 +198,4 @@ pub fn summary(
     .to_string()
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::summary as described;
+crate::former_names::aliases!(served::security);

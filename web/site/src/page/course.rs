@@ -243,6 +243,4 @@ fn link(run: &RunSpec, texts: &mut ScenarioSources) -> String {
     run.at.map_or(link.clone(), |Step(at)| link.with("at", at.to_string())).to_string()
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::GradeReply as Graded;
+crate::former_names::aliases!(page::course);

@@ -242,9 +242,7 @@ pub fn decompress(compressed: &str) -> Result<String, String> {
     String::from_utf8(text).map_err(|_| corrupt())
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{compress as packed, decompress as unpacked};
+crate::former_names::aliases!(page::link);
 
 #[cfg(test)]
 mod tests {

@@ -415,9 +415,4 @@ mod site_tests;
 #[cfg(test)]
 mod tests;
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    ListedScenario as ListedStory, RenderedFrame as ShownFrame, ScenarioList as StoryList,
-    alt_text as words, animation as picture,
-};
+crate::former_names::aliases!(page);

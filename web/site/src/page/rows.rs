@@ -60,9 +60,7 @@ fn class(cell: &Cell) -> String {
     class
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::RowSpan as RowPiece;
+crate::former_names::aliases!(page::rows);
 
 #[cfg(test)]
 mod tests {

@@ -205,6 +205,4 @@ pub(super) fn add_source(text: String, sources: &mut ScenarioSources) -> Result<
     Ok(name)
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::ScenarioSources as Texts;
+crate::former_names::aliases!(page::run);

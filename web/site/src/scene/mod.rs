@@ -280,6 +280,4 @@ impl Scene {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{RecordSelector as Wanted, SceneError as NoScene};
+crate::former_names::aliases!(scene);

@@ -389,9 +389,7 @@ pub(crate) fn anchor(heading: &str) -> String {
     heading.trim().chars().filter_map(letter).collect()
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::SiteExtras as Beside;
+crate::former_names::aliases!(site);
 
 #[cfg(test)]
 mod tests {

@@ -5,7 +5,6 @@
 //! through the records that the application writes (see [`Applications::compare`]).
 
 mod comparison;
-mod compat;
 mod findings;
 mod group_progress;
 
@@ -41,7 +40,7 @@ pub struct Applications {
     transactions: BTreeMap<TransactionalId, TransactionState>,
     now: Instant,
     has_ended: bool,
-    is_interrupted: bool,
+    pub(crate) is_interrupted: bool,
     fired_faults: BTreeSet<FaultIndex>,
     /// The faults that ended before any client connected and therefore did not affect the
     /// application.
@@ -317,9 +316,7 @@ fn visible_offsets(
     (offsets.start.0..offsets.end.0).map(Offset).filter(is_visible)
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{Problem as Complaint, TopicComparison as Compared};
+crate::former_names::aliases!(check::client_summary::applications);
 
 #[cfg(test)]
 mod tests {

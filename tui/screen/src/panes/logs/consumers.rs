@@ -219,6 +219,4 @@ pub(super) fn legend(
     entries
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::ConsumerRow as ReaderMark;
+crate::former_names::aliases!(panes::logs::consumers);

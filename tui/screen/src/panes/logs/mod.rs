@@ -576,6 +576,4 @@ fn key_columns(
     cells.filter_map(|cell| text(&cell)).map(|text| width(&text)).max().unwrap_or(1)
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::consumers as readers;
+crate::former_names::aliases!(panes::logs);

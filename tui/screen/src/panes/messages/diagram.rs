@@ -513,6 +513,4 @@ fn assign_slots(arrows: &mut [DiagramArrow]) {
     }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::ProcessLifeline as ProcessLane;
+crate::former_names::aliases!(panes::messages::diagram);

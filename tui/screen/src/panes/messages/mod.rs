@@ -236,6 +236,4 @@ fn title(model: &Model, process: ProcessId) -> LifelineTitle {
     LifelineTitle { sign: symbol, name, state, style }
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::neighbor as neighbour;
+crate::former_names::aliases!(panes::messages);

@@ -220,11 +220,4 @@ pub fn with_first_animation(html: &str) -> String {
     )
 }
 
-// These former names remain available for existing programs.
-#[doc(hidden)]
-pub use self::{
-    ANIMATION as PICTURE, AnimatedRun as PictureFuture, AnimationCaption as PictureSentence,
-    AnimationChoice as PictureChoice, AnimationReply as PictureReply,
-    AnimationRequest as PictureRequest, InjectedFault as Strike, handle as answer,
-    with_first_animation as with_first_picture,
-};
+crate::former_names::aliases!(page::animation);
