@@ -34,7 +34,7 @@ use tribunal_model::renamed_methods;
 use tribunal_model::time::{Duration, Instant};
 
 tribunal_model::renamed_items! {
-    broker {  }
+    broker { release = delayed_operations, upkeep = periodic_tasks }
     broker::periodic_tasks { Upkeep = PeriodicTasks }
     log { Known = LoadState, LogPlace }
     log::dump { RestDump = TrailingBytesDump }

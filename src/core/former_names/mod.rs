@@ -130,6 +130,7 @@ impl Plan {
 impl<'a> Trial<'a> {
     renamed_methods! {
         fn of(scenario: &'a Scenario) -> Self = new;
+        fn with_account(self) -> Self = with_client_summary;
     }
 }
 
@@ -156,13 +157,6 @@ impl Verdict {
 impl VerdictStatus {
     renamed_methods! {
         fn word(self) -> &'static str = as_str;
-    }
-}
-
-#[doc(hidden)]
-impl Trial<'_> {
-    renamed_methods! {
-        fn with_account(self) -> Self = with_client_summary;
     }
 }
 

@@ -88,6 +88,9 @@ mod shutdown;
 mod transactions;
 mod verification;
 
+#[doc(hidden)]
+pub use lifecycle::REGISTRATION_TIMED_OUT;
+
 use crate::controller::authorization::Authorizer;
 use crate::controller::image::MetadataImage;
 use crate::raft::{Observer, ObserverSetup};
@@ -412,8 +415,5 @@ impl Machine for Broker {
             .filter(|first| *first != never)
     }
 }
-
-#[doc(hidden)]
-pub use lifecycle::REGISTRATION_TIMED_OUT;
 
 crate::former_names::aliases!(broker);
