@@ -51,7 +51,9 @@ fn serve<G: Gate + 'static, H>(
         cluster.create_topic("orders", 1);
         application(&cluster);
     });
+    let started = std::time::Instant::now();
     while !application.is_finished() {
+        assert!(started.elapsed() < tribunal_tests::TIMEOUT, "the application hangs");
         live.wait(Duration::from_millis(10));
     }
     application.join().expect("the application succeeds");

@@ -124,13 +124,16 @@ fn committed_hashes_are_never_replaced() {
             "the frozen scenario {name} was removed"
         );
     }
-    // A source archive has no history to compare with.
-    let Ok(log) = Command::new("git")
+    if tribunal_tests::skips_without("git") {
+        return;
+    }
+    let log = Command::new("git")
         .args(["log", "--patch", "--no-color", "--format=", "--", HASHES])
         .output()
-    else {
-        return;
-    };
+        .expect("git is installed");
+    if !log.status.success() {
+        return tribunal_tests::report_skipped("git cannot read the history of this directory");
+    }
     let log = String::from_utf8_lossy(&log.stdout);
     for row in
         log.lines().filter_map(|line| line.strip_prefix('+')).filter(|row| !row.starts_with('+'))

@@ -15,8 +15,10 @@ pub mod quorum;
 mod runs;
 mod sampling;
 mod server;
+mod tools;
 pub mod traces;
 pub mod verdict_rules;
+mod waiting;
 
 pub use cluster::{Cluster, Envelope, ReceivedResponse};
 pub use disk::{TestDisk, empty_disk};
@@ -26,3 +28,5 @@ pub use proptest_config::cases;
 pub use runs::{parse_valid, run_text};
 pub use sampling::{is_thorough, sample};
 pub use server::Server;
+pub use tools::{report_skipped, skips_without};
+pub use waiting::{TIMEOUT, wait_for};

@@ -4,7 +4,7 @@
 /// Returns whether the tests should run all of their cases.
 #[allow(clippy::disallowed_methods, reason = "the variable selects only the number of cases")]
 pub fn is_thorough() -> bool {
-    std::env::var_os("TRIBUNAL_PROGRAM").is_some()
+    std::env::var_os("TRIBUNAL_THOROUGH").is_some()
 }
 
 /// Returns one of every `interval` cases, or all cases in a thorough run.

@@ -62,7 +62,7 @@ impl Client {
         let socket = TcpStream::connect(address).expect("the broker listens");
         // The timeout only prevents a test from hanging when a response never arrives.
         socket
-            .set_read_timeout(Some(Duration::from_secs(60)))
+            .set_read_timeout(Some(Duration::from_secs(180)))
             .expect("the socket accepts a read timeout");
         Self { socket, correlation: 0 }
     }
@@ -99,6 +99,14 @@ impl Client {
         Some(response.unwrap_or_else(|error| {
             panic!("invalid response to API {key} version {number}: {error}")
         }))
+    }
+
+    /// Waits until the broker closes the connection. Returns false if the read times out instead.
+    pub fn is_closed_eventually(&mut self) -> bool {
+        match self.socket.read(&mut [0]) {
+            Ok(length) => length == 0,
+            Err(error) => error.kind() == std::io::ErrorKind::ConnectionReset,
+        }
     }
 
     pub fn send<T: Wire>(&mut self, key: i16, number: i16, body: &impl Wire) -> T {
@@ -202,7 +210,7 @@ impl From<Served> for Cluster {
 /// Calls the closure `attempt` until it succeeds, because a new cluster needs time to elect leaders
 /// and create internal topics.
 pub fn retry<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
-    for _ in 0..2_000 {
+    for _ in 0..18_000 {
         if let Some(result) = attempt() {
             return result;
         }

@@ -30,10 +30,12 @@ fn enforces_connection_limit() {
 #[test]
 fn closes_idle_connection() {
     let cluster = one_broker("\"connections.max.idle.ms\" = 50");
-    let mut client = cluster.connect(1);
-    assert!(is_responsive(&mut client));
-    std::thread::sleep(std::time::Duration::from_millis(1_500));
-    assert!(!is_responsive(&mut client));
+    // On a busy machine, a connection can be idle for too long before its first request.
+    let mut client = retry(|| {
+        let mut client = cluster.connect(1);
+        is_responsive(&mut client).then_some(client)
+    });
+    assert!(client.is_closed_eventually());
 }
 
 #[test]

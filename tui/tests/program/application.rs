@@ -14,8 +14,9 @@ use tribunal_core::record::stamp_producer;
 use tribunal_wire::Uuid;
 
 use super::serve::{Client, batch};
+use crate::environment::program;
 use crate::files::Directory;
-use crate::process::{PipedProcess, finish, next_line, program};
+use crate::process::{PipedProcess, finish, next_line};
 
 fn tribunal_test(arguments: &[&str]) -> (Option<i32>, String) {
     finish(program(["test"]).args(arguments))
@@ -295,8 +296,7 @@ fn interrupt_stops_command_and_saves_run() {
         "echo $$; sleep 3600 & wait",
     ]));
     test.line();
-    let sent = Command::new("kill").args(["-TERM", &test.child.id().to_string()]).status();
-    assert!(sent.expect("`kill` can be run").success());
+    crate::process::send_signal(test.child.id(), rustix::process::Signal::TERM);
     // The output pipe closes only after every process that the command started has exited.
     let (status, verdict) = test.end();
     assert!(status == Some(1) && verdict.contains("the test was interrupted"), "{verdict}");
@@ -310,7 +310,7 @@ fn command_that_tests_nothing_does_not_pass() {
         status == Some(1) && output_text.contains("the application never connected"),
         "{output_text}"
     );
-    let (status, output_text) = tribunal_test(&["--timeout", "1", "--", "sleep", "30"]);
+    let (status, output_text) = tribunal_test(&["--timeout", "1", "--", "sleep", "3600"]);
     assert!(
         status == Some(1) && output_text.contains("exceeded --timeout and was killed"),
         "{output_text}"

@@ -1,19 +1,14 @@
 //! Tests the binary in a real pseudo-terminal: key presses, resizing, and restoring the terminal on
 //! exit.
 
-use portable_pty::CommandBuilder;
-
+use crate::environment::terminal_program;
 use crate::files::Directory;
 use crate::process::Terminal;
 
 const HOME: &str = "\x1b[H";
 
 fn open(arguments: &[&str]) -> Terminal {
-    let mut command = CommandBuilder::new(env!("CARGO_BIN_EXE_tribunal"));
-    command.args(arguments);
-    command.env("TERM", "xterm-256color");
-    command.env("LANG", "C.UTF-8");
-    Terminal::start(command)
+    Terminal::start(terminal_program(arguments))
 }
 
 #[test]
@@ -49,11 +44,7 @@ fn signal_restores_terminal() {
     terminal.wait_for("the leader", |screen| screen.contains("★ leader"));
     assert!(!terminal.is_restored(), "the UI still controls the terminal");
     let id = terminal.child.process_id().expect("the program is running");
-    let printed = std::process::Command::new("kill")
-        .args(["-TERM", &id.to_string()])
-        .status()
-        .expect("kill can be run");
-    assert!(printed.success());
+    crate::process::send_signal(id, rustix::process::Signal::TERM);
     assert_ne!(terminal.wait_for_exit(), 0);
     assert!(terminal.is_restored(), "{}", terminal.parser.screen().contents());
 }

@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 mod chapters;
 mod events;
@@ -26,6 +26,7 @@ use excerpts::{CHAPTERS, Excerpt};
 use museum::museum;
 use tribunal_tests::files_below;
 
+use crate::environment::program;
 use crate::files::Directory;
 use crate::process::stdout as text;
 
@@ -389,14 +390,6 @@ fn chapters_are_short() {
     }
 }
 
-/// Returns the program named by `TRIBUNAL_PROGRAM`, which is used to run every command in the book.
-/// `.ci/full` sets the variable to the release build. If the variable is not set, only a sample of
-/// the commands is run.
-#[allow(clippy::disallowed_methods, reason = "a test is told so by whoever runs it")]
-fn full_test_program() -> Option<PathBuf> {
-    std::env::var_os("TRIBUNAL_PROGRAM").map(|path| root().join(path))
-}
-
 #[allow(clippy::disallowed_methods, reason = "a test is told so by whoever runs it")]
 fn is_update() -> bool {
     std::env::var_os("UPDATE_BOOK").is_some()
@@ -404,7 +397,7 @@ fn is_update() -> bool {
 
 /// Returns every fifteenth item, or all items if the whole book is being tested or regenerated.
 fn sample<T>(all: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
-    let is_full_test = full_test_program().is_some() || is_update();
+    let is_full_test = tribunal_tests::is_thorough() || is_update();
     all.into_iter().step_by(if is_full_test { 1 } else { 15 })
 }
 
@@ -507,13 +500,8 @@ fn generate_excerpt(excerpt: &Excerpt) -> Result<String, String> {
 
 /// Runs the program with arguments in shell syntax.
 fn tribunal(command: &str) -> Output {
-    let mut program =
-        Command::new(full_test_program().unwrap_or_else(|| env!("CARGO_BIN_EXE_tribunal").into()));
-    program
-        .args(split_command(command))
-        .current_dir(root())
-        .env("LANG", "C.UTF-8")
-        .env("NO_COLOR", "1");
+    let mut program = program(split_command(command));
+    program.current_dir(root()).env("NO_COLOR", "1");
     if !command.starts_with("learn") {
         return program.output().expect("the binary was built");
     }

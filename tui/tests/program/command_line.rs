@@ -8,7 +8,8 @@
 use std::path::PathBuf;
 use std::process::Output;
 
-use crate::process::{combined_output, program, run_with_stdin};
+use crate::environment::program;
+use crate::process::{combined_output, run_with_stdin};
 
 fn tribunal(arguments: &[&str]) -> Output {
     program(arguments).env("NO_COLOR", "1").output().expect("the binary was built")

@@ -21,8 +21,9 @@ use tribunal_wire::messages::produce::{
     PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
 };
 
+use crate::environment::{PROGRAM, program, shell_script};
 use crate::files::Directory;
-use crate::process::{PipedProcess, finish, next_line, program};
+use crate::process::{PipedProcess, finish, next_line};
 use crate::serve::{Client, batch};
 
 /// A connection to a control port.
@@ -483,8 +484,7 @@ fn failed_verdict_keeps_trace_and_its_command_opens_it() {
         step > failed["verdict"]["failures"][0]["step"].as_u64(),
         "the command opens after the duplicate was sent: {watch}"
     );
-    let (status, frame) =
-        finish(Command::new("sh").args(["-c", &format!("{watch} --snapshot 120x40")]));
+    let (status, frame) = finish(&mut shell_script(&format!("{watch} --snapshot 120x40")));
     assert!(
         status == Some(0) && frame.matches("second").count() >= 2 && !frame.contains(" ahea"),
         "{frame}"
@@ -501,11 +501,8 @@ fn failed_verdict_keeps_trace_and_its_command_opens_it() {
 
 #[test]
 fn server_exits_when_its_parent_is_killed() {
-    let mut parent = PipedProcess::start(Command::new("sh").args([
-        "-c",
-        "\"$0\" serve --fixture & wait",
-        env!("CARGO_BIN_EXE_tribunal"),
-    ]));
+    let mut parent =
+        PipedProcess::start(shell_script("\"$0\" serve --fixture & wait").arg(PROGRAM));
     let control = parent.line().replace("control: ", "");
     parent.line();
     parent.child.kill().expect("the shell is running");

@@ -13,8 +13,9 @@ use tribunal_core::scenario::{Document, ScenarioFile};
 use tribunal_serve::{ClusterOptions, Served};
 
 use crate::control_api::Api;
+use crate::environment::program;
 use crate::files::Directory;
-use crate::process::{PipedProcess, program};
+use crate::process::PipedProcess;
 
 const CLUSTER: &str = r#"name = "west"
 duration = "3s"

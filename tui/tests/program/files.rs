@@ -7,7 +7,8 @@ use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::process::{finish, program};
+use crate::environment::program;
+use crate::process::finish;
 
 pub(super) const TINY: &str = r#"name = "tiny"
 duration = "1s"
@@ -278,18 +279,18 @@ fn shrink_saves_result_at_time_limit() {
 #[cfg(unix)]
 #[test]
 fn shrink_saves_result_after_signal() {
-    for signal in ["-INT", "-TERM"] {
+    use rustix::process::Signal;
+
+    for signal in [Signal::INT, Signal::TERM] {
         let directory = Directory::empty();
-        let mut command = portable_pty::CommandBuilder::new(env!("CARGO_BIN_EXE_tribunal"));
-        command
-            .args("shrink storm --seed 0 --set truncation=high-watermark --jobs 1 -o".split(' '));
+        let mut command = crate::environment::terminal_program(
+            "shrink storm --seed 0 --set truncation=high-watermark --jobs 1 -o".split(' '),
+        );
         command.arg(directory.path("small.toml"));
         let mut terminal = crate::process::Terminal::start(command);
         terminal.wait_for("the progress line", |screen| screen.contains("events"));
-        let id = terminal.child.process_id().expect("the program is running").to_string();
-        assert!(
-            Command::new("kill").args([signal, &id]).status().expect("`kill` can be run").success()
-        );
+        let id = terminal.child.process_id().expect("the program is running");
+        crate::process::send_signal(id, signal);
         terminal.wait_for("the result", |screen| screen.contains("stopped early"));
         assert_eq!(terminal.wait_for_exit(), 0);
         assert!(directory.read("small.toml").contains("violated"));

@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::process::{combined_output, program, run_with_stdin};
+use crate::environment::program;
+use crate::process::{combined_output, run_with_stdin};
 
 /// Runs the program with `input` on its standard input. Returns the exit status and everything that
 /// the program printed.

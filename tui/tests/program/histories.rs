@@ -11,7 +11,7 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
-use crate::process::program;
+use crate::environment::program;
 
 /// Runs the program. Returns the exit status, standard output and standard error.
 fn tribunal(arguments: &[&str]) -> (Option<i32>, String, String) {

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use tribunal_tests::skips_without;
+
 use crate::files::Directory;
 
 const SOLUTION: &str = include_str!("../../../course/exercises/private/log-lab/python/broker.py");
@@ -21,6 +23,9 @@ fn run(directory: &Directory, line: &str) -> (i32, String) {
 
 #[test]
 fn lost_record_is_shrunk_and_opens_with_debug_output() {
+    if skips_without("python3") {
+        return;
+    }
     let directory = with_broker(&SOLUTION.replace("if request[\"acks\"] == \"all\":", "if False:"));
     let (status, text) = run(&directory, "learn check log-4-watermark");
     assert!(
@@ -44,6 +49,9 @@ fn lost_record_is_shrunk_and_opens_with_debug_output() {
 
 #[test]
 fn misbehaving_program_gets_explanation() {
+    if skips_without("python3") {
+        return;
+    }
     let reply = |actions: &str| {
         format!(
             "import json, sys\n\
@@ -95,6 +103,9 @@ fn misbehaving_program_gets_explanation() {
 
 #[test]
 fn teacher_runs_programs_only_on_request() {
+    if skips_without("python3") {
+        return;
+    }
     let directory = with_broker(SOLUTION);
     assert_eq!(directory.run("learn receipt ann").0, 0);
     fs::create_dir(directory.path("pack")).expect("the directory can be created");

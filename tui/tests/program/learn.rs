@@ -12,8 +12,9 @@ use tribunal_tests::{is_thorough, sample};
 use tribunal_tui::learn::grade::{FIRST_SEED, first_seed};
 use tribunal_tui::learn::{Exercise, Report, StudentAnswer, grade, text};
 
+use crate::environment::program;
 use crate::files::Directory;
-use crate::process::{finish, program};
+use crate::process::finish;
 
 fn grade_answer(exercise: &Exercise, answer: &str) -> Result<Report, ScenarioError> {
     grade_from_seed(exercise, answer, FIRST_SEED)
@@ -327,13 +328,8 @@ fn compile_error_has_location_and_explanation() {
 impl Directory {
     /// Runs `tribunal learn` in the student's directory. Returns the exit status and the output.
     fn learn(&self, arguments: &[&str]) -> (i32, String) {
-        let (status, text) = finish(
-            program(["learn"])
-                .args(arguments)
-                .current_dir(&self.0)
-                .env("LANG", "C.UTF-8")
-                .env("NO_COLOR", "1"),
-        );
+        let (status, text) =
+            finish(program(["learn"]).args(arguments).current_dir(&self.0).env("NO_COLOR", "1"));
         assert!(!text.contains("panicked"), "{arguments:?}: {text}");
         (status.expect("the program exits without a signal"), text)
     }

@@ -10,6 +10,7 @@ mod binary;
 mod book;
 mod command_line;
 mod control_api;
+mod environment;
 mod exhaustive;
 mod fault_kinds;
 mod files;

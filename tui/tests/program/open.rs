@@ -3,8 +3,9 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
+use crate::environment::program;
 use crate::files::Directory;
-use crate::process::{PipedProcess, program};
+use crate::process::PipedProcess;
 
 struct Program {
     /// The pipe stays open, because the program exits when its standard output is closed.

@@ -4,7 +4,8 @@ use std::path::Path;
 
 use serde_json::json;
 
-use crate::process::{finish, program};
+use crate::environment::program;
+use crate::process::finish;
 use crate::secured::file_contains;
 use crate::serve::{ServeProcess, send_control};
 

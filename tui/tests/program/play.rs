@@ -3,19 +3,17 @@
 
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
-use portable_pty::CommandBuilder;
+use tribunal_tests::wait_for;
 use tribunal_wire::messages::metadata::{MetadataRequest, MetadataResponse};
 
+use crate::environment::{program, terminal_program};
 use crate::files::Directory;
-use crate::process::{Terminal, finish, program};
+use crate::process::{Terminal, finish};
 use crate::serve::Client;
 
 pub(super) fn start(directory: &Directory, arguments: &[&str]) -> Terminal {
-    let mut command = CommandBuilder::new(env!("CARGO_BIN_EXE_tribunal"));
-    command.args(arguments);
+    let mut command = terminal_program(arguments);
     command.cwd(directory.path(""));
-    command.env("TERM", "xterm");
-    command.env("LC_ALL", "C.UTF-8");
     Terminal::start(command)
 }
 
@@ -83,11 +81,10 @@ fn serve_watch_shows_external_client_and_injects_faults_chosen_in_menu() {
         .port;
     let mut client = Client::connect(&format!("127.0.0.1:{port}")).with_client_id("shop");
     // The broker rejects the record until it has learned that it is the leader.
-    while client.produce(topic, b"pan").expect("the broker responds").responses[0]
-        .partition_responses[0]
-        .error_code
-        != 0
-    {}
+    wait_for("an acknowledgment", || {
+        let response = client.produce(topic, b"pan").expect("the broker responds");
+        (response.responses[0].partition_responses[0].error_code == 0).then_some(())
+    });
     let screen = press_and_wait(&mut terminal, "", "1 acknowledged");
     assert!(
         screen.contains("shop") && !screen.contains("ahea"),

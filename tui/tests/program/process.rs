@@ -6,23 +6,13 @@
     reason = "a thread reads a terminal, which responds in real time"
 )]
 
-use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Read as _, Write};
 use std::process::{Child, ChildStderr, ChildStdout, Command, Output, Stdio};
-use std::sync::mpsc::{Receiver, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::{Duration, Instant};
 
 use portable_pty::{CommandBuilder, MasterPty, PtySize, native_pty_system};
-
-/// The timeout for each wait. Even on a slow, busy machine, this timeout expires only if the
-/// program hangs.
-const TIMEOUT: Duration = Duration::from_secs(180);
-
-pub(super) fn program(arguments: impl IntoIterator<Item: AsRef<OsStr>>) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-    command.args(arguments);
-    command
-}
+use tribunal_tests::TIMEOUT;
 
 /// Runs a command to its end, with `input` on its standard input.
 pub(super) fn run_with_stdin(command: &mut Command, input: impl AsRef<[u8]>) -> Output {
@@ -58,10 +48,33 @@ pub(super) fn next_line(output: &mut impl BufRead) -> String {
     line.trim_end().to_owned()
 }
 
+/// Sends a signal to a process that the test has started.
+#[cfg(unix)]
+pub(super) fn send_signal(id: u32, signal: rustix::process::Signal) {
+    let id = i32::try_from(id).ok().and_then(rustix::process::Pid::from_raw);
+    rustix::process::kill_process(id.expect("the process ID is valid"), signal)
+        .expect("the process exists");
+}
+
+/// Kills a process unless the result is dropped within [`TIMEOUT`]. That ends any wait for the
+/// process's output.
+fn start_watchdog(id: u32) -> Sender<()> {
+    let (sender, receiver) = channel();
+    std::thread::spawn(move || {
+        if receiver.recv_timeout(TIMEOUT) == Err(RecvTimeoutError::Timeout) {
+            eprintln!("process {id} is still running after {TIMEOUT:?}");
+            #[cfg(unix)]
+            send_signal(id, rustix::process::Signal::KILL);
+        }
+    });
+    sender
+}
+
 /// A process whose standard input and output are pipes. The process is killed on drop.
 pub(super) struct PipedProcess {
     pub child: Child,
     pub output: BufReader<ChildStdout>,
+    _watchdog: Sender<()>,
 }
 
 impl PipedProcess {
@@ -71,7 +84,8 @@ impl PipedProcess {
             .stdout(Stdio::piped())
             .spawn()
             .expect("the program starts");
-        Self { output: BufReader::new(child.stdout.take().expect("the output is a pipe")), child }
+        let output = BufReader::new(child.stdout.take().expect("the output is a pipe"));
+        Self { output, _watchdog: start_watchdog(child.id()), child }
     }
 
     pub fn line(&mut self) -> String {
@@ -112,10 +126,9 @@ pub(super) struct Terminal {
 
 impl Terminal {
     pub fn start(mut command: CommandBuilder) -> Self {
-        // A test must not change the progress of the person who runs it.
-        let state = concat!(env!("CARGO_TARGET_TMPDIR"), "/progress.txt");
-        let progress = if command.get_cwd().is_some() { "progress.txt" } else { state };
-        command.env("TRIBUNAL_PROGRESS", progress);
+        if command.get_cwd().is_some() {
+            command.env("TRIBUNAL_PROGRESS", "progress.txt");
+        }
         let pair = native_pty_system()
             .openpty(PtySize { rows: 24, cols: 80, ..PtySize::default() })
             .expect("a pseudo-terminal opens");
@@ -163,7 +176,9 @@ impl Terminal {
     /// Reads output until the terminal is closed or no output has arrived for the duration of
     /// `silence`.
     fn read_until_silent(&mut self, silence: Duration) {
+        let started = Instant::now();
         while let Ok(bytes) = self.output.recv_timeout(silence) {
+            assert!(started.elapsed() < TIMEOUT, "the program never stops printing");
             self.parser.process(&bytes);
             self.raw_output += &String::from_utf8_lossy(&bytes);
         }

@@ -4,10 +4,10 @@
 
 use serde_json::Value;
 
-use crate::process::program;
+use crate::environment::program;
 
 fn tribunal(arguments: &[&str]) -> String {
-    let output = program(arguments).env("LANG", "C.UTF-8").output().expect("the program runs");
+    let output = program(arguments).output().expect("the program runs");
     assert!(output.stderr.is_empty(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).expect("the output is UTF-8")
 }

@@ -5,10 +5,10 @@ use std::io::Read as _;
 use std::process::Stdio;
 
 #[cfg(unix)]
-use portable_pty::{CommandBuilder, PtySize, native_pty_system};
+use portable_pty::{PtySize, native_pty_system};
 use serde_json::Value;
 
-use crate::process::program;
+use crate::environment::program;
 
 /// Runs a `tribunal …` command line with its output in a pipe, checks that it succeeds and returns
 /// the output.
@@ -30,10 +30,7 @@ fn run_on_terminal(rows: u16, cols: u16) -> String {
     let pair = native_pty_system()
         .openpty(PtySize { rows, cols, ..PtySize::default() })
         .expect("a pseudo-terminal opens");
-    let mut command = CommandBuilder::new(env!("CARGO_BIN_EXE_tribunal"));
-    command.args(["run", "06-lost-ack"]);
-    command.env("TERM", "xterm-256color");
-    command.env_remove("NO_COLOR");
+    let command = crate::environment::terminal_program(["run", "06-lost-ack"]);
     let mut child = pair.slave.spawn_command(command).expect("the program starts");
     drop(pair.slave);
     let mut bytes = Vec::new();

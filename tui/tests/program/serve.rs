@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use tribunal_core::Trace;
 use tribunal_core::ids::ProcessId;
+use tribunal_tests::{TIMEOUT, wait_for};
 use tribunal_wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use tribunal_wire::messages::create_topics::{
     CreatableTopic, CreateTopicsRequest, CreateTopicsResponse,
@@ -26,8 +27,9 @@ use tribunal_wire::messages::produce::{
 use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use tribunal_wire::{Reader, Uuid, Version, Wire};
 
+use crate::environment::program;
 use crate::files::Directory;
-use crate::process::{PipedProcess, finish, next_line, program};
+use crate::process::{PipedProcess, finish, next_line};
 
 /// A running `tribunal serve` process, which is killed on drop.
 pub(super) struct ServeProcess {
@@ -91,9 +93,7 @@ pub(super) struct Client {
 impl Client {
     pub(super) fn connect(address: &str) -> Self {
         let socket = TcpStream::connect(address).expect("the broker listens");
-        socket
-            .set_read_timeout(Some(Duration::from_secs(20)))
-            .expect("the read timeout can be set");
+        socket.set_read_timeout(Some(TIMEOUT)).expect("the read timeout can be set");
         Self { socket, correlation: 0, id: "tests" }
     }
 
@@ -197,7 +197,7 @@ impl Client {
     /// Returns the topic's ID and the zero-based index of the broker that leads the topic's first
     /// partition.
     pub(super) fn leader(&mut self, name: &str) -> (Uuid, usize) {
-        loop {
+        wait_for("a leader", || {
             let topics = Some(vec![MetadataRequestTopic {
                 name: Some(name.to_owned()),
                 ..Default::default()
@@ -206,17 +206,10 @@ impl Client {
                 .call(3, 12, 9, &MetadataRequest { topics, ..Default::default() })
                 .expect("the broker responds");
             let topic = response.topics.first().expect("the response has the topic");
-            if let Some(partition) =
-                topic.partitions.first().filter(|partition| partition.leader_id > 0)
-            {
-                return (
-                    topic.topic_id,
-                    usize::try_from(partition.leader_id).expect("the leader ID is not negative")
-                        - 1,
-                );
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
+            let partition = topic.partitions.first().filter(|partition| partition.leader_id > 0)?;
+            let leader = usize::try_from(partition.leader_id).expect("the leader ID is positive");
+            Some((topic.topic_id, leader - 1))
+        })
     }
 }
 
@@ -308,12 +301,10 @@ fn session_replays_without_clients() {
     let crashed = served.command(&format!("crash b{}", leader + 1));
     assert!(crashed.contains("down"), "{crashed}");
     assert!(client.produce(topic_id, b"lost").is_none(), "the connection is closed");
-    let next = loop {
+    let next = wait_for("another leader", || {
         let (_, next) = served.connect((leader + 1) % 3).leader("orders");
-        if next != leader {
-            break next;
-        }
-    };
+        (next != leader).then_some(next)
+    });
     assert!(served.connect(next).produce(topic_id, b"after").is_some());
     let reply = served.command(&format!("save {saved}"));
     assert!(reply.contains("Saved the session"), "{reply}");

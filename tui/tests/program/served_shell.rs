@@ -10,8 +10,9 @@ use tribunal_wire::messages::create_topics::{
 };
 use tribunal_wire::messages::metadata::{MetadataRequest, MetadataResponse};
 
+use crate::environment::program;
 use crate::files::Directory;
-use crate::process::{finish, program};
+use crate::process::finish;
 use crate::serve::{ServeProcess, send_control};
 
 fn command(control: &str, line: &str) -> String {

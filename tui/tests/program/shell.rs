@@ -1,7 +1,8 @@
 //! Tests `tribunal shell` with commands from a pipe, including its output and its recovery from
 //! errors.
 
-use crate::process::{finish, program, run_with_stdin, stdout};
+use crate::environment::program;
+use crate::process::{finish, run_with_stdin, stdout};
 
 /// Runs `lines` in the shell, checks the exit status and returns the output.
 fn shell(arguments: &[&str], lines: &str) -> String {

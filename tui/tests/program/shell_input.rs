@@ -1,7 +1,8 @@
 //! Tests `tribunal shell` with unusual input: text that is not a command, invalid UTF-8, and
 //! slightly wrong names and numbers.
 
-use crate::process::{combined_output, program, run_with_stdin};
+use crate::environment::program;
+use crate::process::{combined_output, run_with_stdin};
 
 /// Runs the shell with `input` on its standard input. Returns the output and the exit status.
 fn shell(input: &[u8]) -> (String, Option<i32>) {

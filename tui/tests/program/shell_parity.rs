@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::process::{program, run_with_stdin, stdout};
+use crate::environment::program;
+use crate::process::{run_with_stdin, stdout};
 
 /// Runs a script. Returns the output and the exit status.
 fn shell(script: &str, directory: &Path) -> (String, Option<i32>) {

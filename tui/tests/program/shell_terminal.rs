@@ -1,16 +1,13 @@
 //! Tests `tribunal shell` on a terminal: command history, Ctrl-C and pasted lines.
 
-use portable_pty::CommandBuilder;
-
+use crate::environment::terminal_program;
 use crate::files::Directory;
 use crate::process::Terminal;
 
 impl Terminal {
     fn shell(state: &Directory) -> Self {
-        let mut command = CommandBuilder::new(env!("CARGO_BIN_EXE_tribunal"));
-        command.arg("shell");
+        let mut command = terminal_program(["shell"]);
         command.env("XDG_STATE_HOME", state.path("state"));
-        command.env("TERM", "xterm");
         Self::start(command)
     }
 

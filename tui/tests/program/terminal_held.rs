@@ -4,10 +4,10 @@
 
 use std::sync::Arc;
 
-use portable_pty::CommandBuilder;
 use tribunal_tests::traces;
 use tribunal_tui::screen::{Appearance, Model, Recording, run, terminal};
 
+use crate::environment::terminal_command;
 use crate::process::Terminal;
 
 const ROLE: &str = "TRIBUNAL_TERMINAL_TEST";
@@ -29,7 +29,7 @@ fn runs_ui_when_spawned_as_child_of_another_test() {
 
 fn start(role: &str) -> Terminal {
     let mut command =
-        CommandBuilder::new(std::env::current_exe().expect("the test binary's path is known"));
+        terminal_command(std::env::current_exe().expect("the test binary's path is known"));
     command.args([
         "--exact",
         "terminal_held::runs_ui_when_spawned_as_child_of_another_test",

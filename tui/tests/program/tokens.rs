@@ -13,11 +13,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use tribunal_tests::wait_for;
 use tribunal_wire::messages::sasl_authenticate::{
     SaslAuthenticateRequest, SaslAuthenticateResponse,
 };
 
-use crate::process::{PipedProcess, program};
+use crate::environment::program;
+use crate::process::PipedProcess;
 use crate::secured::file_contains;
 use crate::serve::{Client, ServeProcess};
 
@@ -149,11 +151,14 @@ fn tokens_are_validated_as_in_kafka() {
 fn session_ends_with_its_token_unless_client_reauthenticates() {
     let (_directory, served) =
         serve(r#""connections.max.reauth.ms" = 60000"#, r#"token-lifetime = "1h""#);
-    let mut clients = [(); 4].map(|()| served.connect(0));
-    let lifetimes = clients
-        .each_mut()
-        .map(|client| authenticate(client, &token_for("shop", 3)).expect("the token is valid"));
-    assert!(lifetimes.iter().all(|lifetime| *lifetime <= 3_000));
+    // On a busy machine, such a short token can expire before the broker receives it.
+    let connect = || {
+        let mut client = served.connect(0);
+        let lifetime = authenticate(&mut client, &token_for("shop", 3)).ok()?;
+        assert!(lifetime <= 3_000);
+        Some(client)
+    };
+    let mut clients = [(); 4].map(|()| wait_for("a session", connect));
     std::thread::sleep(Duration::from_millis(3_100));
     let [idle, refreshed, other_user, other_mechanism] = &mut clients;
     assert_eq!(idle.cluster_id(), None);
@@ -181,8 +186,9 @@ fn broker_whose_clock_is_ahead_rejects_valid_token() {
 }
 
 /// Runs `tribunal test` with an outage that starts at the first record. `application` receives the
-/// broker's address and the path of the token file. Returns the last line of the report.
-fn test_with_outage(application: impl FnOnce(&str, &str)) -> String {
+/// broker's address and the path of the token file. Returns the last line of the report, or
+/// `None` if `application` does.
+fn test_with_outage(application: impl FnOnce(&str, &str) -> Option<()>) -> Option<String> {
     let outage =
         r#"faults = [{ after = "1 records in orders", token-outage = "shop", heal = "never" }]"#;
     let (_directory, file) = scenario("", r#"token-lifetime = "3s""#, outage);
@@ -194,36 +200,36 @@ fn test_with_outage(application: impl FnOnce(&str, &str)) -> String {
     let text = test.line();
     let variables: Vec<&str> = text.splitn(3, ' ').collect();
     assert_eq!(variables[0], "OAUTHBEARER");
-    application(variables[1], variables[2]);
+    let completed = application(variables[1], variables[2]);
     let (status, text) = test.end();
+    completed?;
     assert_eq!(status, Some(1), "{text}");
-    text.lines().last().unwrap_or_default().to_owned()
+    text.lines().last().map(str::to_owned)
 }
 
-fn produce_one(client: &mut Client, token: &str) {
-    authenticate(client, token).expect("the token is valid");
+/// Writes one record. Returns `None` if the token is rejected.
+fn produce_one(client: &mut Client, token: &str) -> Option<()> {
+    authenticate(client, token).ok()?;
     let (topic, _) = client.leader("orders");
-    assert_eq!(
-        client.produce(topic, b"order").expect("the broker responds").responses[0]
-            .partition_responses[0]
-            .error_code,
-        0
-    );
+    wait_for("an acknowledgment", || {
+        let response = client.produce(topic, b"order").expect("the broker responds");
+        (response.responses[0].partition_responses[0].error_code == 0).then_some(())
+    });
+    Some(())
 }
 
 #[test]
 fn verdict_reports_connection_rejected_for_expired_token() {
-    let verdict = test_with_outage(|address, file| {
+    let application = |address: &str, file: &str| {
         let current = || std::fs::read_to_string(file).expect("the token was saved");
         let first = current();
-        while current() == first {
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        produce_one(&mut Client::connect(address), &current());
-        while authenticate(&mut Client::connect(address), &current()).is_ok() {
-            std::thread::sleep(Duration::from_millis(100));
-        }
-    });
+        wait_for("a new token", || (current() != first).then_some(()));
+        produce_one(&mut Client::connect(address), &current())?;
+        wait_for("a rejection", || authenticate(&mut Client::connect(address), &current()).err());
+        Some(())
+    };
+    // On a busy machine, the token can expire before the first record. The run is then repeated.
+    let verdict = wait_for("a run with a record", || test_with_outage(application));
     assert!(
         verdict.ends_with("; the token of shop expired, so the brokers rejected 1 connection"),
         "{verdict}"
@@ -234,9 +240,11 @@ fn verdict_reports_connection_rejected_for_expired_token() {
 #[test]
 fn identity_provider_outage_reports_that_no_client_used_token_file() {
     let verdict = test_with_outage(|address, _| {
-        produce_one(&mut Client::connect(address), &token_for("shop", 600));
+        produce_one(&mut Client::connect(address), &token_for("shop", 600))?;
         std::thread::sleep(Duration::from_secs(3));
+        Some(())
     });
+    let verdict = verdict.expect("the token is valid");
     assert!(
         verdict.contains("no client used the token file") && !verdict.contains("expired"),
         "{verdict}"

@@ -15,8 +15,9 @@ use tribunal_core::event::{ClientFact, Fact, FaultFact};
 use tribunal_core::time::Instant;
 
 use super::serve::Client;
+use crate::environment::program;
 use crate::files::Directory;
-use crate::process::{PipedProcess, program};
+use crate::process::PipedProcess;
 
 /// The program, running in a directory that contains `west.toml` and `east.toml`. On drop, the
 /// process is killed and the directory is removed.

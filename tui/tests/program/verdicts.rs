@@ -19,7 +19,8 @@ use tribunal_core::{Scenario, Verdict};
 use tribunal_tests::verdict_rules::{Clients, Rule, rules_for};
 use tribunal_tui::learn::{Exercise, StudentAnswer, grade};
 
-use crate::process::{next_line, program, stdout};
+use crate::environment::program;
+use crate::process::{next_line, stdout};
 
 fn tribunal(directory: &Path, arguments: &[&str]) -> Output {
     program(arguments).current_dir(directory).output().expect("the binary was built")

@@ -12,7 +12,8 @@ use std::process::{Command, Stdio};
 use tribunal_wire::messages::metadata::{MetadataRequest, MetadataResponse};
 
 use super::{book, compare, links, report, root, split_command, text, tidy, tribunal};
-use crate::process::{PipedProcess, program};
+use crate::environment::program;
+use crate::process::{PipedProcess, run_with_stdin};
 use crate::serve::Client;
 
 const PAGES: [&str; 2] = ["questions.md", "error-messages.md"];
@@ -244,17 +245,7 @@ fn last_block(text: &str) -> &str {
 
 /// Runs a script in `tribunal shell` and returns its output.
 fn shell(script: &str) -> String {
-    let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-    program.arg("shell").current_dir(root()).env("LANG", "C.UTF-8").env("NO_COLOR", "1");
-    let mut child =
-        program.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the binary was built");
-    child
-        .stdin
-        .take()
-        .expect("the input is a pipe")
-        .write_all(script.as_bytes())
-        .expect("the shell reads its input");
-    text(&child.wait_with_output().expect("the shell exits"))
+    text(&run_with_stdin(program(["shell"]).current_dir(root()).env("NO_COLOR", "1"), script))
 }
 
 /// Runs a `serve` command on a free port instead of 9092, and returns one line for each broker in

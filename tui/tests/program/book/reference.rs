@@ -2,13 +2,13 @@
 //! they name exists.
 
 use std::fs;
-use std::process::Command;
 
 use tribunal_core::check::CLAIMS;
 
 use super::{book, code_spans, compare, files_below, links, report, root, text};
+use crate::environment::program;
+use crate::environment::program;
 use crate::files::Directory;
-use crate::process::program;
 
 #[test]
 fn checks_page_lists_every_check() {
@@ -72,14 +72,7 @@ fn parse_option(line: &str) -> Option<&str> {
 }
 
 fn help(command: &[&str]) -> String {
-    text(
-        &Command::new(env!("CARGO_BIN_EXE_tribunal"))
-            .args(command)
-            .arg("-h")
-            .env("NO_COLOR", "1")
-            .output()
-            .expect("the binary was built"),
-    )
+    text(&program(command).arg("-h").env("NO_COLOR", "1").output().expect("the binary was built"))
 }
 
 /// Compares the text between `<!-- table -->` and `<!-- /table -->` with `table`.

@@ -31,11 +31,9 @@ use crate::serve::Client;
 const GROUP: &str = "packers";
 const MEMBER: &str = "packer";
 
-/// Calls `attempt` until it returns a value, for at most a minute.
-fn retry<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
-    let mut attempts =
-        (0..3_000).map(|_| attempt().or_else(|| (sleep(Duration::from_millis(20)), None).1));
-    attempts.find_map(|result| result).expect("the cluster responds within a minute")
+#[track_caller]
+fn retry<T>(attempt: impl FnMut() -> Option<T>) -> T {
+    tribunal_tests::wait_for("a successful response", attempt)
 }
 
 /// An application with one producer and one group member. Broker 1 leads the only partition of
