@@ -144,7 +144,9 @@ fn list(
 
 /// Generates a constant that maps names to file contents.
 fn table(out: &mut String, name: &str, rows: impl Iterator<Item = (String, String)>) {
-    writeln!(out, "pub const {name}: &[(&str, &str)] = &[")
+    // Unlike a constant's data, a static's data is not copied into each crate that uses it.
+    writeln!(out, "pub const {name}: &[(&str, &str)] = {name}_TABLE;")
+        .and_then(|()| writeln!(out, "static {name}_TABLE: &[(&str, &str)] = &["))
         .expect("writing to a String cannot fail");
     for (name, file) in rows {
         writeln!(out, "    ({name:?}, include_str!({file:?})),")

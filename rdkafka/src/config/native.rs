@@ -58,7 +58,7 @@ impl NativeClientConfig {
     }
 
     pub(crate) fn text(&self, key: &str) -> &str {
-        debug_assert!(Property::find(key).is_some(), "librdkafka has no property {key}");
+        assert!(Property::find(key).is_some(), "librdkafka has no property {key}");
         self.value(key).unwrap_or_default()
     }
 

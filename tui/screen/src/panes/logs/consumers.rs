@@ -215,7 +215,7 @@ pub(super) fn legend(
     if !partition.commits.is_empty() {
         entries.push(("▲", theme::strong(), "committed offset"));
     }
-    debug_assert!(entries.iter().all(|(glyph, _, _)| width(glyph) == 1));
+    assert!(entries.iter().all(|(glyph, _, _)| width(glyph) == 1));
     entries
 }
 
