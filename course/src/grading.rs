@@ -7,12 +7,12 @@
 mod marks;
 mod table;
 
-use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_core::sorted::{SortedMap, StableSort};
 use tribunal_core::trial::explore::{Plan, explore};
 
 use crate::learn::submission::{SUFFIX, Submission, Submissions, is_name};
@@ -86,7 +86,7 @@ impl GradingOptions {
             file.map(|(name, file)| self.grade_student(name, file, &shared_salts, &grader))
         };
         let (mut buffered, mut next, mut printed, mut is_complete) =
-            (BTreeMap::new(), 0, Ok(()), true);
+            (SortedMap::new(), 0, Ok(()), true);
         explore(&Plan::from_seeds(0..files.len() as u64), grade_one, |index, student| {
             buffered.extend(student.map(|student| (index, student)));
             while let Some(student) = buffered.remove(&next).filter(|_| printed.is_ok()) {
@@ -125,7 +125,7 @@ impl GradingOptions {
         }
         // The exercises of the shop project follow the others, and newer exercises come last, so
         // that all columns keep their positions in teachers' existing spreadsheets.
-        exercises.sort_by_key(|exercise| (exercise.since, exercise.shop.is_some()));
+        exercises.stable_sort_by_key(|exercise| (exercise.since, exercise.shop.is_some()));
         Ok(exercises)
     }
 
@@ -197,7 +197,7 @@ fn find_receipts(directory: &Path) -> Result<Vec<(String, PathBuf)>, Problem> {
 
 /// Returns the salts that appear in a receipt of the same name and also in another receipt.
 fn shared_salts(files: &[(String, PathBuf)]) -> Vec<String> {
-    let mut names: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    let mut names: SortedMap<String, Vec<&str>> = SortedMap::new();
     for (name, file) in files {
         let salt = Submission::read(file).ok().and_then(|submission| submission.salt);
         salt.into_iter().for_each(|salt| names.entry(salt).or_default().push(name));

@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 use crate::learn::Exercise;
 use crate::learn::progress::CourseProgress;
 use tribunal_core::scenario::{self, Scenario};
+use tribunal_core::sorted::StableSort;
 
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -24,7 +25,7 @@ pub static LESSONS: LazyLock<Vec<Lesson>> = LazyLock::new(|| {
         lessons.iter().find(|it| Some(it.name) == lesson.next && it.chapter == lesson.chapter)
     };
     let mut sorted = lessons.clone();
-    sorted.sort_by_key(|lesson| {
+    sorted.stable_sort_by_key(|lesson| {
         let later = std::iter::successors(next_in_chapter(lesson), |it| next_in_chapter(it));
         (lesson.chapter, Reverse(later.take(lessons.len()).count()))
     });

@@ -5,13 +5,13 @@
 //! socket settings. As in Kafka, a dynamic setting takes precedence over the broker's configuration
 //! file, which takes precedence over Kafka's default.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use tribunal_core::config::Owner;
 use tribunal_core::ids::{BrokerId, ProcessId};
 use tribunal_core::protocol::ConfigResource;
 use tribunal_core::sim::world::World;
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::Duration;
 
 use crate::definitions;
@@ -35,7 +35,7 @@ pub(crate) struct HostSettings {
     pub cluster_id: String,
     /// The security protocol of the listeners, such as `SASL_SSL`.
     pub protocol: &'static str,
-    file: BTreeMap<&'static str, String>,
+    file: SortedMap<&'static str, String>,
     /// The values of [`HOST_KEYS`], ignoring dynamic overrides.
     values: [u64; 4],
 }
@@ -53,7 +53,7 @@ pub(crate) struct SocketLimits {
 
 impl HostSettings {
     pub fn new(setting: impl Fn(&str) -> Option<String>) -> Self {
-        let file: BTreeMap<&str, String> =
+        let file: SortedMap<&str, String> =
             HOST_KEYS.into_iter().filter_map(|key| Some((key, setting(key)?))).collect();
         let values = HOST_KEYS.map(|key| {
             let default = || definitions::find(Owner::Broker, key)?.default;

@@ -10,9 +10,8 @@
 //!
 //! Source: Kafka's `FetchSession`.
 
-use std::collections::BTreeMap;
-
 use tribunal_core::protocol::{FetchPartition, FetchedPartition};
+use tribunal_core::sorted::SortedMap;
 use tribunal_wire::Uuid;
 
 use crate::cluster::{code, error_to_wire};
@@ -53,7 +52,7 @@ struct FetchSession {
 /// One broker's fetch sessions, which are discarded when its process stops.
 #[derive(Debug, Default)]
 pub(crate) struct FetchSessions {
-    sessions: BTreeMap<i32, FetchSession>,
+    sessions: SortedMap<i32, FetchSession>,
     last_id: i32,
     requests: u64,
 }
@@ -108,7 +107,7 @@ impl FetchSessions {
         session.epoch = epoch.checked_add(1).unwrap_or(1);
         session.last_used = self.requests;
         session.partitions.retain(|(cached, _)| !forgotten.contains(&cached.name));
-        let mut indexes: BTreeMap<PartitionKey, usize> = BTreeMap::new();
+        let mut indexes: SortedMap<PartitionKey, usize> = SortedMap::new();
         if !requested.is_empty() {
             indexes.extend(
                 session

@@ -31,7 +31,9 @@ pub use tribunal_kafka::{broker, client, controller, coordinator, log, node, raf
 #[doc(inline)]
 pub use tribunal_model::{choice, config, error, event, files, ids, security, time};
 #[doc(hidden)]
-pub use tribunal_model::{context, pattern, protocol, record, renamed_items, renamed_methods};
+pub use tribunal_model::{
+    context, pattern, protocol, record, renamed_items, renamed_methods, sorted,
+};
 #[doc(inline)]
 pub use tribunal_scenario as scenario;
 #[doc(hidden)]

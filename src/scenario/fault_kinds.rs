@@ -6,6 +6,7 @@
 
 use toml::Spanned;
 use toml::de::DeValue;
+use tribunal_model::sorted::StableSort;
 
 use crate::format::fault_tables::FAULT;
 use crate::{Document, ResponseFault};
@@ -292,7 +293,7 @@ fn side_values(fault: &Document) -> Vec<&Value> {
         TargetSyntax::Pair => value.get_ref().as_array().into_iter().flatten().collect(),
         TargetSyntax::FromTo => LINK_KEYS.into_iter().filter_map(field).collect(),
     };
-    sides.sort_by_key(|side| side.span().start);
+    sides.stable_sort_by_key(|side| side.span().start);
     sides
 }
 

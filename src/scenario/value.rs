@@ -19,6 +19,7 @@ use crate::format::document::{descendants, parse, syntax_error};
 use crate::model::types::Scenario;
 use crate::parser::read::read_document;
 use crate::parser::units::format_time;
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Duration;
 
 /// A TOML table whose keys keep their order, such as a scenario or one of its faults.
@@ -207,7 +208,7 @@ impl Document {
     #[doc(hidden)]
     pub fn change_strings(&mut self, mut change: impl FnMut(&str, &str) -> Option<String>) {
         let mut all = descendants(&self.root);
-        all.sort_by_key(|(_, value)| value.span().start);
+        all.stable_sort_by_key(|(_, value)| value.span().start);
         let changed = all.iter().filter_map(|(key, value)| {
             Some((value.span(), change(key.get_ref(), value.get_ref().as_str()?)?))
         });
@@ -226,7 +227,7 @@ impl Document {
     pub(super) fn without(&self, keys: &[&str]) -> Self {
         let mut kept: Vec<_> =
             self.root.iter().filter(|(key, _)| !keys.contains(&key.get_ref().as_ref())).collect();
-        kept.sort_by_key(|(key, _)| key.span().start);
+        kept.stable_sort_by_key(|(key, _)| key.span().start);
         kept.into_iter().fold(Self::default(), |all, (key, value)| {
             all.with(key.get_ref(), Literal::from_source(&self.text, value))
         })
@@ -342,7 +343,7 @@ impl Literal {
 
     fn inline(source: &str, table: &DeTable<'_>) -> Self {
         let mut entries: Vec<_> = table.iter().collect();
-        entries.sort_by_key(|(key, _)| key.span().start);
+        entries.stable_sort_by_key(|(key, _)| key.span().start);
         let (mut text, mut inline) = (String::from("{ "), DeTable::new());
         for (key, value) in entries {
             let (spelling, value) =

@@ -3,7 +3,6 @@
 //! Invariant: Kafka accepts the settings of each change. A change that crosses one of Kafka's
 //! bounds also moves that bound.
 
-use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use tribunal_core::config::{
@@ -12,6 +11,7 @@ use tribunal_core::config::{
 use tribunal_core::event::Acks;
 use tribunal_core::protocol::NewTopic;
 use tribunal_core::scenario::{ConsumerSpec, ProcessingGuarantee};
+use tribunal_core::sorted::SortedSet;
 use tribunal_core::time::Duration;
 
 use super::placement::max_replicas_per_rack;
@@ -37,7 +37,7 @@ pub(super) fn candidates(cluster: &AuditedCluster, damage: Damage, is_normal: bo
         _ if is_normal => candidates.for_failover(),
         _ => candidates.for_damage(damage),
     };
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     changes.retain(|change| !change.settings.is_empty() && seen.insert(change.settings.clone()));
     changes
 }
@@ -56,7 +56,7 @@ fn settings_for_selected<'n>(
     key: &str,
     value: &str,
 ) -> Vec<Setting> {
-    let names: BTreeSet<(&str, bool)> = names.collect();
+    let names: SortedSet<(&str, bool)> = names.collect();
     let selected = names.iter().filter(|(_, is_selected)| *is_selected).map(|(name, _)| *name);
     let selected = if names.iter().all(|(_, is_selected)| *is_selected) {
         vec!["*"]
@@ -324,7 +324,7 @@ impl Candidates<'_> {
 
     fn for_redundancy(&self) -> Vec<Change> {
         let (scenario, cluster) = (&self.cluster.scenario, &self.cluster.scenario.cluster);
-        let racks: BTreeSet<&String> = cluster.racks.iter().collect();
+        let racks: SortedSet<&String> = cluster.racks.iter().collect();
         let voters = cluster.controllers();
         let is_quorum_exposed = !racks.is_empty()
             && 2 * max_replicas_per_rack(&voters, |voter| cluster.rack_of(*voter)) >= voters.len();
@@ -574,7 +574,7 @@ mod tests {
         let cluster = Subject::new(&scenario)
             .and_then(|subject| subject.with_settings(&[]))
             .expect("the scenario has topics");
-        let mut lines = BTreeSet::new();
+        let mut lines = SortedSet::new();
         for change in
             Damage::RANKED.into_iter().flat_map(|damage| candidates(&cluster, damage, false))
         {

@@ -1,10 +1,9 @@
 //! Measures the damage of one run.
 
-use std::collections::BTreeSet;
-
 use tribunal_console::problem::Problem;
 use tribunal_core::check::client_summary::{ClientSummary, MissingRecords};
 use tribunal_core::scenario::Scenario;
+use tribunal_core::sorted::SortedSet;
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::fingerprint::Fingerprint;
 use tribunal_core::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
@@ -127,7 +126,7 @@ pub(super) struct Measurement {
     pub target: Target,
     pub lag: Lag,
     pub acknowledged: u64,
-    pub lossy_topics: BTreeSet<String>,
+    pub lossy_topics: SortedSet<String>,
     /// Whether a coordinator lost a committed offset.
     pub has_lost_offsets: bool,
     pub fingerprint: Fingerprint,
@@ -241,7 +240,7 @@ impl AuditedCluster {
                 && effect.is_some_and(|effect| effect.started < self.servers().len() as u64));
 
         let (mut lost, mut failed, mut write_stall, mut lossy_topics) =
-            (0, 0, Duration::ZERO, BTreeSet::new());
+            (0, 0, Duration::ZERO, SortedSet::new());
         for producer in &summary.producers {
             let records = total(&producer.lost) + producer.never_stored + producer.stored_and_lost;
             let spec = scenario

@@ -1,8 +1,7 @@
 //! Lists the settings that decide an audit, each with its effective value and its source.
 
-use std::collections::BTreeMap;
-
 use tribunal_core::config::Release;
+use tribunal_core::sorted::SortedMap;
 
 use super::Setting;
 use super::subject::{AuditedCluster, Subject, effective_config};
@@ -102,7 +101,7 @@ pub(super) fn effective_settings(
             listing.add("producer", &id, key, config.get(key));
         }
     }
-    let consumers: BTreeMap<_, _> = scenario
+    let consumers: SortedMap<_, _> = scenario
         .consumers
         .iter()
         .map(|spec| (spec.crew.as_ref().unwrap_or(&spec.setup.name), &spec.setup.config))

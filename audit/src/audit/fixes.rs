@@ -5,7 +5,6 @@
 //! with all of the failure's runs. If another run still has the damage, the search repeats with
 //! that run too. A fix is dropped if it increases the loss in any failure.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use super::changes::{Change, candidates};
@@ -13,6 +12,7 @@ use super::damage::Measurement;
 use super::subject::{AuditedCluster, Subject};
 use super::targets::{Lag, RUNS_PER_TARGET};
 use super::{Damage, Failure, Finding, Row, Setting};
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 const ROUNDS_MAX: usize = 4;
 /// The damage of a run in which the changes break the cluster.
@@ -30,7 +30,7 @@ pub(super) struct Fix {
 }
 
 pub(super) fn settings_of(changes: &[Change]) -> Vec<Setting> {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     changes
         .iter()
         .flat_map(|change| &change.settings)
@@ -40,7 +40,7 @@ pub(super) fn settings_of(changes: &[Change]) -> Vec<Setting> {
 }
 
 /// Results that several threads share, and that are computed only once.
-struct Cache<K, V>(Mutex<BTreeMap<K, Arc<OnceLock<V>>>>);
+struct Cache<K, V>(Mutex<SortedMap<K, Arc<OnceLock<V>>>>);
 
 impl<K: Ord, V: Clone> Cache<K, V> {
     fn get(&self, key: K, compute: impl FnOnce() -> V) -> V {

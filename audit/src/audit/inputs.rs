@@ -1,10 +1,9 @@
 //! Reads what an audit must know about a scenario's origin: where its settings came from, and which
 //! parts were not understood.
 
-use std::collections::BTreeMap;
-
 use tribunal_core::config::Owner;
 use tribunal_core::scenario::{Document, Scenario};
+use tribunal_core::sorted::SortedMap;
 
 use super::overrides::OWNERS;
 use crate::import::{Defect, Gap, unmodeled_settings};
@@ -83,7 +82,7 @@ pub(super) fn defects(root: &Document) -> Vec<Defect> {
 
 /// Returns the scenario's file as the source of every setting that the scenario states, keyed as in
 /// `--set`.
-pub(super) fn sources(root: &Document, scenario: &Scenario) -> BTreeMap<String, String> {
+pub(super) fn sources(root: &Document, scenario: &Scenario) -> SortedMap<String, String> {
     let mut tables = vec![
         (String::new(), root.table("cluster").unwrap_or_default()),
         (String::new(), root.table("audit").unwrap_or_default()),
@@ -93,7 +92,7 @@ pub(super) fn sources(root: &Document, scenario: &Scenario) -> BTreeMap<String, 
             root.tables(list).map(|table| (format!("{section}.{}.", text(&table, id)), table)),
         );
     }
-    let mut sources = BTreeMap::new();
+    let mut sources = SortedMap::new();
     for (prefix, table) in tables {
         for key in table.keys().chain(table.table("config").unwrap_or_default().keys()) {
             let key = match key {

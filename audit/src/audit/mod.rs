@@ -23,10 +23,10 @@ pub mod report;
 mod subject;
 mod targets;
 
-use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use tribunal_console::problem::Problem;
+use tribunal_core::sorted::SortedSet;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::fingerprint::Fingerprint;
 use tribunal_core::trial::diagnosis::Incident;
@@ -139,7 +139,7 @@ struct Finding {
     /// Whether a fully replicated cluster with Kafka's defaults has the same damage.
     is_normal: bool,
     /// The topics that lost records in any run.
-    topics: BTreeSet<String>,
+    topics: SortedSet<String>,
     /// The diagnosis of this damage in the worst run.
     incident: Option<Incident>,
     fix: Option<Fix>,

@@ -1,13 +1,12 @@
 //! Collects the facts about a run that its client summary lacks.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_core::check::{CustomCheck, RunState};
 use tribunal_core::event::{ClientFact, ControllerFact, Event, Fact};
 use tribunal_core::ids::{
     BrokerId, Digest, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition,
 };
 use tribunal_core::scenario::Scenario;
+use tribunal_core::sorted::{SortedMap, SortedSet, StableSort};
 use tribunal_core::time::Instant;
 use tribunal_core::trace::fingerprint::RunDigest;
 use tribunal_core::trial::{Outcome, Trial};
@@ -18,32 +17,32 @@ pub(super) struct Observer {
     /// The active controller.
     pub controller: Option<ProcessId>,
     /// The times of the first and the last acknowledgment for each producer and partition.
-    pub acknowledgments: BTreeMap<(ProcessId, TopicPartition), (Instant, Instant)>,
+    pub acknowledgments: SortedMap<(ProcessId, TopicPartition), (Instant, Instant)>,
     /// The time at which each consumer last started a commit.
-    pub commits: BTreeMap<ProcessId, Instant>,
+    pub commits: SortedMap<ProcessId, Instant>,
     /// The time at which each consumer first had a position in a partition.
-    pub first_positions: BTreeMap<ProcessId, Instant>,
+    pub first_positions: SortedMap<ProcessId, Instant>,
     /// The consumers that have processed a record.
-    pub active_consumers: BTreeSet<ProcessId>,
+    pub active_consumers: SortedSet<ProcessId>,
     /// The time at which the controller last changed a setting.
     pub config_changed: Instant,
     /// The number of times that a group processed a record again. A record that was only polled
     /// twice does not count.
     pub reprocessed: u64,
     /// The time at which each follower first left the ISR of a partition with these replicas.
-    pub isr_exits: BTreeMap<(Vec<BrokerId>, BrokerId), Instant>,
-    topics: BTreeMap<String, TopicId>,
-    replicas: BTreeMap<TopicPartition, Vec<BrokerId>>,
+    pub isr_exits: SortedMap<(Vec<BrokerId>, BrokerId), Instant>,
+    topics: SortedMap<String, TopicId>,
+    replicas: SortedMap<TopicPartition, Vec<BrokerId>>,
     /// The first member of each consumer's group. Transactional consumers are absent, because an
     /// abort undoes their processing.
-    groups: BTreeMap<ProcessId, ProcessId>,
-    processed: BTreeSet<(ProcessId, TopicPartition, Offset, Digest)>,
+    groups: SortedMap<ProcessId, ProcessId>,
+    processed: SortedSet<(ProcessId, TopicPartition, Offset, Digest)>,
 }
 
 impl Observer {
     pub fn run(scenario: &Scenario, seed: u64) -> (Self, Outcome) {
         let mut observer = Self::default();
-        let mut first_members = BTreeMap::new();
+        let mut first_members = SortedMap::new();
         for setup in scenario.consumers.iter().map(|consumer| &consumer.setup) {
             if setup
                 .application
@@ -89,7 +88,7 @@ impl CustomCheck for Observer {
             }
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
                 let mut replicas = now.replicas.clone();
-                replicas.sort_by_key(|broker| Some(*broker) != now.leader);
+                replicas.stable_sort_by_key(|broker| Some(*broker) != now.leader);
                 let is_internal = self
                     .topics
                     .iter()

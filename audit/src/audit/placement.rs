@@ -1,14 +1,14 @@
 //! Places replicas across racks, and selects the partitions that represent a large topic.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 /// Returns the largest number of a partition's replicas that share a rack.
 pub(crate) fn max_replicas_per_rack<'r, B>(
     replicas: &[B],
     rack_of: impl Fn(&B) -> Option<&'r str>,
 ) -> usize {
-    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut counts: SortedMap<&str, usize> = SortedMap::new();
     replicas.iter().filter_map(rack_of).for_each(|rack| *counts.entry(rack).or_default() += 1);
     counts.into_values().max().unwrap_or(1)
 }
@@ -20,7 +20,7 @@ pub(crate) fn riskiest_partitions<'r, B: Clone + Ord>(
     count: usize,
     rack_of: impl Fn(&B) -> Option<&'r str>,
 ) -> Vec<Vec<B>> {
-    let mut leader_counts: BTreeMap<Option<&B>, usize> = BTreeMap::new();
+    let mut leader_counts: SortedMap<Option<&B>, usize> = SortedMap::new();
     let rank = |(index, replicas): (usize, &'_ Vec<B>)| {
         let earlier = leader_counts
             .entry(assignment.get(index).and_then(|replicas| replicas.first()))
@@ -28,8 +28,9 @@ pub(crate) fn riskiest_partitions<'r, B: Clone + Ord>(
         *earlier += 1;
         (Reverse(max_replicas_per_rack(replicas, &rack_of)), *earlier, index)
     };
-    let ranked: BTreeSet<_> = assignment.iter().enumerate().map(rank).collect();
-    let chosen: BTreeSet<usize> = ranked.into_iter().take(count).map(|(.., index)| index).collect();
+    let ranked: SortedSet<_> = assignment.iter().enumerate().map(rank).collect();
+    let chosen: SortedSet<usize> =
+        ranked.into_iter().take(count).map(|(.., index)| index).collect();
     chosen.into_iter().filter_map(|index| assignment.get(index).cloned()).collect()
 }
 

@@ -8,11 +8,10 @@
 //! The cluster elects its coordinators and its controller. To aim at one of them, the audit first
 //! simulates the start of the run, which the later faults cannot change.
 
-use std::collections::BTreeMap;
-
 use tribunal_console::problem::Problem;
 use tribunal_core::ids::{BrokerId, ProcessId};
 use tribunal_core::scenario::{ConsumerSpec, Document, Literal, format_time};
+use tribunal_core::sorted::{SortedMap, StableSort};
 use tribunal_core::time::Duration;
 
 use super::Failure;
@@ -272,7 +271,7 @@ impl AuditedCluster {
         seed: u64,
         at: Duration,
     ) -> Vec<(String, Duration)> {
-        let mut groups: BTreeMap<_, Vec<&ConsumerSpec>> = BTreeMap::new();
+        let mut groups: SortedMap<_, Vec<&ConsumerSpec>> = SortedMap::new();
         for consumer in self
             .scenario
             .consumers
@@ -471,7 +470,7 @@ impl RunPlan<'_> {
     /// waits until a broker is ready, but not until it has copied its replicas. In a run with
     /// followers outside the ISR, the copying takes longer than the replacements.
     fn replacements(&self, mut servers: Vec<ProcessId>) -> Vec<Document> {
-        servers.sort_by_key(|server| *server != self.victim);
+        servers.stable_sort_by_key(|server| *server != self.victim);
         let mut faults = Vec::new();
         for (number, server) in (0..).zip(&servers) {
             let start = number * REPLACEMENT_INTERVAL;
@@ -509,7 +508,7 @@ impl RunPlan<'_> {
     /// Powers off all servers. Followers that left the ISR return before the other brokers, which
     /// invites an unclean election.
     fn power_loss(&self, servers: &[ProcessId]) -> Vec<Document> {
-        let mut groups: BTreeMap<(Duration, &str), Vec<String>> = BTreeMap::new();
+        let mut groups: SortedMap<(Duration, &str), Vec<String>> = SortedMap::new();
         for server in servers {
             let is_late = self.lag == Lag::OutOfIsr
                 && matches!(server, ProcessId::Broker(id) if !self.lagging.contains(id));
@@ -531,7 +530,7 @@ impl RunPlan<'_> {
     /// records that it missed.
     fn overlapping_crashes(&self, servers: &[ProcessId]) -> Vec<Document> {
         let mut replicas = self.replicas.brokers.clone();
-        replicas.sort_by_key(|broker| self.lagging.contains(broker));
+        replicas.stable_sort_by_key(|broker| self.lagging.contains(broker));
         let mut candidates =
             replicas.into_iter().map(ProcessId::Broker).chain(servers.iter().copied());
         let first = candidates.find(|server| *server != self.victim).unwrap_or(self.victim);

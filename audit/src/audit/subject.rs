@@ -5,14 +5,14 @@
 //! affects in the same way are tested once, and each topic is tested with at most three partitions,
 //! so the time of an audit depends on the number of distinct configurations.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_console::problem::Problem;
 use tribunal_core::config::{Profile, Release, TopicConfig};
 use tribunal_core::event::counted;
 use tribunal_core::ids::{BrokerId, ProcessId};
 use tribunal_core::protocol::NewTopic;
 use tribunal_core::scenario::{Document, Literal, Scenario};
+use tribunal_core::sorted::StableSort;
+use tribunal_core::sorted::{SortedMap, SortedSet};
 use tribunal_core::time::Duration;
 
 use super::inputs;
@@ -54,11 +54,11 @@ pub struct Subject {
     /// The number of topics in the scenario.
     topics: usize,
     assumptions: Vec<String>,
-    configured_consumers: BTreeSet<String>,
+    configured_consumers: SortedSet<String>,
     pub(super) gaps: Vec<Gap>,
     pub(super) defects: Vec<Defect>,
     /// The source of each setting that does not have its default, keyed as in `--set`.
-    pub(super) sources: BTreeMap<String, String>,
+    pub(super) sources: SortedMap<String, String>,
     /// The files that were read.
     pub(super) files: Vec<String>,
 }
@@ -72,7 +72,7 @@ pub(super) struct AuditedCluster {
     pub ephemeral: Vec<String>,
     /// The IDs of the consumers that have a setting or a group name. The other consumers were only
     /// added to read the topics.
-    pub configured_consumers: BTreeSet<String>,
+    pub configured_consumers: SortedSet<String>,
     all_topics: usize,
 }
 
@@ -158,7 +158,7 @@ impl Subject {
         table.retain_tables("topics", |topic| {
             topic.string("name").is_some_and(|name| audited_topics.contains(name))
         });
-        let names: BTreeSet<String> = ["producers", "consumers"]
+        let names: SortedSet<String> = ["producers", "consumers"]
             .into_iter()
             .flat_map(|list| table.names(list, "id"))
             .collect();
@@ -240,7 +240,7 @@ impl Subject {
             // is the worst case.
             for replicas in &mut assignment {
                 let racks: Vec<&str> = replicas.iter().filter_map(rack_of).collect();
-                replicas.sort_by_key(|broker| {
+                replicas.stable_sort_by_key(|broker| {
                     std::cmp::Reverse(
                         racks.iter().filter(|rack| Some(**rack) == rack_of(broker)).count(),
                     )
@@ -305,9 +305,9 @@ impl Subject {
 }
 
 /// Returns the names of the topics that the audit runs.
-fn representatives(scenario: &Scenario) -> BTreeSet<&str> {
+fn representatives(scenario: &Scenario) -> SortedSet<&str> {
     // The `Debug` text identifies a client's settings, whose types are not ordered.
-    let mut clients: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
+    let mut clients: SortedMap<&str, SortedSet<String>> = SortedMap::new();
     for producer in scenario.producers.iter().map(|producer| &producer.setup) {
         let config = ProducerConfig { transactional_id: None, ..producer.config.clone() };
         clients
@@ -315,7 +315,7 @@ fn representatives(scenario: &Scenario) -> BTreeSet<&str> {
             .or_default()
             .insert(format!("{config:?} {:?} {:?}", producer.transactions, producer.variants));
     }
-    let mut audited_topics = BTreeSet::new();
+    let mut audited_topics = SortedSet::new();
     for consumer in scenario.consumers.iter().map(|consumer| &consumer.setup) {
         audited_topics
             .extend(consumer.application.writes.as_ref().map(|writes| writes.topic.as_str()));
@@ -323,7 +323,7 @@ fn representatives(scenario: &Scenario) -> BTreeSet<&str> {
             clients.entry(topic).or_default().insert(format!("{:?}", consumer.config.group_id));
         }
     }
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     for topic in &scenario.topics {
         let config = effective_config(scenario, topic);
         let policy = config.get("cleanup.policy").filter(|_| has_short_retention(&config));
@@ -356,7 +356,7 @@ fn representatives(scenario: &Scenario) -> BTreeSet<&str> {
 fn keep_clients(
     table: &mut Document,
     scenario: &Scenario,
-    audited_topics: &BTreeSet<&str>,
+    audited_topics: &SortedSet<&str>,
     assumptions: &mut Vec<String>,
 ) {
     let mut without_producer = audited_topics.clone();

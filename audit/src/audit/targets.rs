@@ -5,10 +5,10 @@
 //! together with the rest of its rack.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
 use tribunal_core::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC, offsets_partition};
 use tribunal_core::ids::{BrokerId, ProcessId};
+use tribunal_core::sorted::{SortedSet, StableSort};
 
 use super::observer::Observer;
 use super::placement::max_replicas_per_rack;
@@ -128,7 +128,7 @@ impl AuditedCluster {
                 min_isr: effective_config(&self.scenario, topic).min_insync_replicas,
             });
         }
-        chosen.sort_by_key(|replicas| (replicas.min_isr, exposure(&replicas.brokers)));
+        chosen.stable_sort_by_key(|replicas| (replicas.min_isr, exposure(&replicas.brokers)));
         chosen
     }
 
@@ -149,7 +149,7 @@ impl AuditedCluster {
 
     fn targets(&self) -> Vec<Target> {
         let partitions = self.partitions();
-        let mut racks: BTreeSet<_> =
+        let mut racks: SortedSet<_> =
             partitions.iter().map(|replicas| self.rack_of(replicas.leader())).collect();
         let mut targets: Vec<Target> = partitions.into_iter().map(Target::Leader).collect();
         targets.extend([Target::GroupCoordinator, Target::ActiveController]);
@@ -222,8 +222,9 @@ impl AuditedCluster {
     /// leave the ISR.
     pub fn lagging_followers(&self, replicas: &Replicas, lag: Lag) -> Vec<BrokerId> {
         let mut followers = replicas.followers().to_vec();
-        followers
-            .sort_by_key(|follower| self.rack_of(*follower) == self.rack_of(replicas.leader()));
+        followers.stable_sort_by_key(|follower| {
+            self.rack_of(*follower) == self.rack_of(replicas.leader())
+        });
         followers.truncate(match lag {
             Lag::None => 0,
             Lag::Brief => followers.len(),

@@ -3,12 +3,11 @@
 //! A client's configuration does not name its topics, so every producer writes to every topic, and
 //! every consumer reads all topics.
 
-use std::collections::BTreeSet;
-
 use tribunal_console::problem::Problem;
 use tribunal_core::config::Owner;
 use tribunal_core::protocol::QuotaEntity;
 use tribunal_core::scenario::is_reserved;
+use tribunal_core::sorted::SortedSet;
 
 use super::inventory::{BACKGROUND_COMMIT, ClientFile, Inventory, Location, last_entry};
 use super::notes::Notes;
@@ -30,9 +29,9 @@ pub(super) fn to_toml(
     topics: &[ImportedTopic],
     notes: &mut Notes,
 ) -> Result<String, Problem> {
-    let mut ids = BTreeSet::new();
+    let mut ids = SortedSet::new();
     let mut text = String::new();
-    let mut transactional_ids = BTreeSet::new();
+    let mut transactional_ids = SortedSet::new();
     for producer in distinct_clients(Owner::Producer, inventory, notes)? {
         text += &format!("\n# {}", producer.origin);
         for topic in topics {
@@ -59,7 +58,7 @@ pub(super) fn to_toml(
             text += "load = { from = \"10s\", until = \"170s\", rate = 1 }\n";
         }
     }
-    let mut groups = BTreeSet::new();
+    let mut groups = SortedSet::new();
     let names: Vec<String> = topics.iter().map(|topic| quoted(&topic.name)).collect();
     for mut consumer in distinct_clients(Owner::Consumer, inventory, notes)? {
         let id = unique_name(consumer.id, &mut ids);
@@ -119,7 +118,7 @@ fn distinct_clients(
     notes: &mut Notes,
 ) -> Result<Vec<ImportedClient>, Problem> {
     let mut clients = Vec::new();
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     for client in inventory.all_clients().filter(|client| client.owner == owner) {
         let ClientFile { location, config, commit, .. } = &*client;
         let mut client_settings = settings::accept(owner, config, notes)?;
@@ -210,7 +209,7 @@ fn sanitize_name(name: &str) -> String {
 
 /// Returns `requested`, with a number appended if the name is taken. An underscore separates the
 /// number, because `count` appends `-1`.
-fn unique_name(requested: String, taken: &mut BTreeSet<String>) -> String {
+fn unique_name(requested: String, taken: &mut SortedSet<String>) -> String {
     let name = if taken.contains(&requested) {
         format!("{requested}_{}", taken.len() + 1)
     } else {

@@ -1,12 +1,12 @@
 //! What the files say, before it is merged and validated.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::rc::Rc;
 
 use tribunal_console::problem::Problem;
 use tribunal_core::config::{Owner, Release};
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use super::notes::Notes;
 
@@ -79,7 +79,7 @@ pub(super) fn last_entry<'e>(entries: &'e [Entry], key: &str) -> Option<&'e Entr
 
 /// Adds `overrides` to `entries`, and removes the entries that they replace.
 pub(super) fn overlay(entries: &mut Vec<Entry>, overrides: Vec<Entry>) {
-    let replaced: BTreeSet<&str> = overrides.iter().map(|entry| entry.key.as_str()).collect();
+    let replaced: SortedSet<&str> = overrides.iter().map(|entry| entry.key.as_str()).collect();
     entries.retain(|entry| !replaced.contains(entry.key.as_str()));
     entries.extend(overrides);
 }
@@ -105,7 +105,7 @@ pub(super) struct TopicFile {
     pub partitions: Option<Entry>,
     pub replication_factor: Option<Entry>,
     /// The replicas of each partition, with the preferred leader first.
-    pub assignment: BTreeMap<u32, Vec<u32>>,
+    pub assignment: SortedMap<u32, Vec<u32>>,
     pub config: Vec<Entry>,
 }
 
@@ -117,7 +117,7 @@ impl TopicFile {
             location,
             partitions: None,
             replication_factor: None,
-            assignment: BTreeMap::new(),
+            assignment: SortedMap::new(),
             config: Vec::new(),
         }
     }

@@ -1,10 +1,9 @@
 //! The list of what an import used, what has no effect on the simulation, and what it assumed.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_console::output::escape_line;
 use tribunal_console::text::wrapped;
 use tribunal_core::event::counted;
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use super::findings::{Defect, Gap, SettingSource};
 use super::inventory::{Entry, Location};
@@ -18,24 +17,24 @@ const LISTED_MAX: usize = 60;
 #[derive(Clone, Debug, Default)]
 pub struct Notes {
     /// The notes about each file, by file name.
-    files: BTreeMap<String, FileNotes>,
+    files: SortedMap<String, FileNotes>,
     assumptions: Vec<String>,
-    seen_assumptions: BTreeSet<String>,
-    gaps: BTreeSet<Gap>,
-    defects: BTreeSet<Defect>,
-    sources: BTreeMap<String, String>,
+    seen_assumptions: SortedSet<String>,
+    gaps: SortedSet<Gap>,
+    defects: SortedSet<Defect>,
+    sources: SortedMap<String, String>,
     /// The servers that lose their data when they are replaced, by their names in the scenario.
-    pub(super) ephemeral_servers: BTreeSet<String>,
+    pub(super) ephemeral_servers: SortedSet<String>,
 }
 
 #[derive(Clone, Debug, Default)]
 struct FileNotes {
     kind: &'static str,
-    used: BTreeSet<String>,
-    no_effect: BTreeSet<String>,
+    used: SortedSet<String>,
+    no_effect: SortedSet<String>,
     /// The lines whose keys are not shown, because they may be a part of a password or a private
     /// key.
-    redacted: BTreeSet<usize>,
+    redacted: SortedSet<usize>,
 }
 
 impl FileNotes {

@@ -1,9 +1,8 @@
 //! Merges the files that describe brokers and controllers into one entry for each node.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_console::problem::Problem;
 use tribunal_core::config::{Owner, Release};
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use super::inventory::{Entry, Inventory, Location, ServerFile, last_entry};
 use super::notes::Notes;
@@ -60,8 +59,8 @@ pub(super) struct Controller {
 
 #[derive(Debug, Default)]
 pub(super) struct Nodes {
-    pub brokers: BTreeMap<u32, Broker>,
-    pub controllers: BTreeMap<u32, Controller>,
+    pub brokers: SortedMap<u32, Broker>,
+    pub controllers: SortedMap<u32, Controller>,
     /// The static settings of each controller that has a file, including the combined nodes.
     pub controller_settings: Vec<Settings>,
     /// The line that selects ZooKeeper mode.
@@ -73,7 +72,7 @@ pub(super) struct Nodes {
     /// The brokers that get their IDs at startup. A combined node also has a controller.
     unnumbered: Vec<(Broker, Option<Controller>)>,
     /// The voters that the files of combined nodes list.
-    combined_voters: BTreeSet<u32>,
+    combined_voters: SortedSet<u32>,
 }
 
 pub(super) fn is_controller_key(key: &str) -> bool {
@@ -94,7 +93,7 @@ pub(super) fn collect(inventory: &Inventory, notes: &mut Notes) -> Result<Nodes,
     }
     // The other voters of a combined node are most likely combined nodes too, unless a file says
     // that they are not.
-    let described: BTreeSet<u32> = inventory
+    let described: SortedSet<u32> = inventory
         .servers
         .iter()
         .filter_map(|server| node_id(&server.config, &mut Notes::default()))
@@ -242,7 +241,7 @@ impl Nodes {
                 );
                 continue;
             }
-            let addresses: BTreeSet<&str> = entry
+            let addresses: SortedSet<&str> = entry
                 .value
                 .split(',')
                 .map(str::trim)

@@ -3,9 +3,8 @@
 //! The values come from `--var` and from the files. The environment of the process is never read,
 //! so the same files always give the same scenario, and no secret can enter from there.
 
-use std::collections::BTreeMap;
-
 use super::inventory::{Entry, Location};
+use tribunal_core::sorted::SortedMap;
 
 /// The maximum number of placeholders that are replaced in one value, which also ends circular
 /// references.
@@ -14,7 +13,7 @@ const REPLACEMENTS_MAX: u32 = 32;
 const VALUE_BYTES_MAX: usize = 1_024;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Variables(BTreeMap<String, String>);
+pub(super) struct Variables(SortedMap<String, String>);
 
 impl Variables {
     pub fn new(values: &[(String, String)]) -> Self {

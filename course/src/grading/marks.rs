@@ -1,12 +1,12 @@
 //! Turns one answer into a status and points.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use crate::lab;
 use crate::learn::grade::first_seed;
 use crate::learn::project::Project;
 use crate::learn::{Exercise, Pack, Report, StudentAnswer, grade, text};
+use tribunal_core::sorted::{SortedMap, StableSort};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Status {
@@ -37,7 +37,7 @@ pub(super) struct Grader {
     runs_programs: bool,
     /// Many answers in a class differ only in their explanations and comments, and grading one
     /// answer can take hundreds of runs.
-    cache: Mutex<BTreeMap<String, Arc<OnceLock<Mark>>>>,
+    cache: Mutex<SortedMap<String, Arc<OnceLock<Mark>>>>,
 }
 
 impl Status {
@@ -98,7 +98,7 @@ impl Grader {
             return mark;
         }
         let mut earlier = exercise.earlier_versions();
-        earlier.sort_by_key(|(version, _)| std::cmp::Reverse(*version));
+        earlier.stable_sort_by_key(|(version, _)| std::cmp::Reverse(*version));
         let mut marks =
             earlier.iter().map(|(version, earlier)| (*version, self.mark_version(earlier, answer)));
         match marks.find(|(_, mark)| mark.status == Status::Passed) {

@@ -1,10 +1,9 @@
 //! Prints a student's grades as text, CSV or JSON.
 
-use std::collections::BTreeSet;
-
 use serde_json::{Value, json};
 use tribunal_console::output::{self, escape_line};
 use tribunal_console::problem::Problem;
+use tribunal_core::sorted::SortedSet;
 
 use super::marks::{Mark, Status};
 use super::{GradeFormat, Student};
@@ -49,7 +48,7 @@ pub(super) fn print(
     version: u32,
 ) -> Result<(), Problem> {
     let Student { name, salt, submission, marks } = student;
-    let reasons: BTreeSet<&str> = marks
+    let reasons: SortedSet<&str> = marks
         .iter()
         .filter(|(_, mark)| mark.status == Status::Ungraded)
         .map(|(_, mark)| mark.feedback.as_str())

@@ -8,6 +8,7 @@ use toml::de::{DeTable, DeValue};
 use tribunal_core::config::nearest;
 use tribunal_core::scenario::fault_kinds::{FaultKind, is_timing_key};
 use tribunal_core::scenario::{Scenario, ScenarioError};
+use tribunal_core::sorted::StableSort;
 
 use super::exercise::Exercise;
 use super::shop;
@@ -227,7 +228,7 @@ fn entries<'a>(table: &'a DeTable<'a>) -> Vec<SpannedEntry<'a>> {
             span: value.span(),
         })
         .collect();
-    entries.sort_by_key(|entry| entry.key_span.start);
+    entries.stable_sort_by_key(|entry| entry.key_span.start);
     entries
 }
 

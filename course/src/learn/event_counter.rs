@@ -1,10 +1,9 @@
 //! Counts of events that a goal can limit, in addition to the counters that every run reports.
 
-use std::collections::BTreeMap;
-
 use serde::Deserialize;
 use tribunal_core::event::{Acks, ClientFact, Event, Fact, LogFact, NetworkFact};
 use tribunal_core::ids::Step;
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::trace::Trace;
 
 /// A kind of event that the grader counts in a run's trace.
@@ -69,7 +68,7 @@ impl EventCounter {
 
 /// Returns every authentication except the first on the connection that authenticated most often.
 fn reauthentications(events: &[Event]) -> Vec<Step> {
-    let mut by_connection: BTreeMap<_, Vec<Step>> = BTreeMap::new();
+    let mut by_connection: SortedMap<_, Vec<Step>> = SortedMap::new();
     for event in events {
         if let Fact::Network(NetworkFact::ClientAuthenticated { connection, .. }) = &event.fact {
             by_connection.entry(*connection).or_default().push(event.step);

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
+use tribunal_core::sorted::StableSort;
 
 use super::exercise::Exercise;
 use super::project::Project;
@@ -184,7 +185,7 @@ impl LabTask {
         let mut languages: Vec<String> =
             directories.map(|(language, _)| language.to_owned()).collect();
         languages.dedup();
-        languages.sort_by_key(|language| (language != "python", language == "other"));
+        languages.stable_sort_by_key(|language| (language != "python", language == "other"));
         languages
     }
 

@@ -4,13 +4,12 @@
 //!
 //! Source: Kafka's `GroupCoordinatorRecordHelpers`.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use tribunal_core::coordinator::group::consumer::{
     ClassicMemberMetadata, ConsumerRecord, CurrentAssignment, MemberMetadata, MemberState,
 };
 use tribunal_core::ids::{TopicId, TopicPartition};
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::Duration;
 use tribunal_wire::Version;
 use tribunal_wire::messages::group_records as wire;
@@ -175,7 +174,7 @@ fn topic_to_wire(
 fn by_topic(
     partitions: &[TopicPartition],
 ) -> impl Iterator<Item = (TopicId, Vec<TopicPartition>)> + use<> {
-    let mut topics: BTreeMap<TopicId, Vec<TopicPartition>> = BTreeMap::new();
+    let mut topics: SortedMap<TopicId, Vec<TopicPartition>> = SortedMap::new();
     for partition in partitions {
         topics.entry(partition.topic).or_default().push(*partition);
     }

@@ -1,7 +1,6 @@
 //! The APIs of the consumer group protocol (KIP-848): ConsumerGroupHeartbeat and
 //! ConsumerGroupDescribe.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tribunal_core::error::ErrorCode;
@@ -12,6 +11,7 @@ use tribunal_core::protocol::{
     DescribedGroup as GroupReply, DescribedMember, NamedPartition,
 };
 use tribunal_core::security::{Operation, ResourceKind};
+use tribunal_core::sorted::SortedMap;
 use tribunal_wire::messages::consumer_group_describe::{
     Assignment as Described, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse,
     DescribedGroup, Member, TopicPartitions as DescribedPartitions,
@@ -85,7 +85,7 @@ pub(super) fn heartbeat(request: ConsumerGroupHeartbeatRequest, call: &ClientCal
 }
 
 fn assignment(partitions: &[TopicPartition]) -> Assignment {
-    let mut topics: BTreeMap<TopicId, Vec<i32>> = BTreeMap::new();
+    let mut topics: SortedMap<TopicId, Vec<i32>> = SortedMap::new();
     for partition in partitions {
         topics.entry(partition.topic).or_default().push(partition.partition.to_wire());
     }

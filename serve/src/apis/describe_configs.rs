@@ -6,8 +6,6 @@
 //!
 //! Source: KIP-226; Kafka's `ConfigHelper`, `DynamicBrokerConfig.brokerConfigSynonyms`.
 
-use std::collections::BTreeMap;
-
 use tribunal_core::config::{Key, Lookup, Owner, SYNONYMS};
 use tribunal_core::error::ErrorCode;
 use tribunal_core::protocol::{
@@ -15,6 +13,7 @@ use tribunal_core::protocol::{
     DescribeConfigsResponse as DescribeReply,
 };
 use tribunal_core::security::Operation;
+use tribunal_core::sorted::{SortedMap, StableSort};
 use tribunal_wire::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
     DescribeConfigsResponse, DescribeConfigsResult, DescribeConfigsSynonym,
@@ -141,7 +140,7 @@ impl ConfigLayers<'_> {
     fn describe(&self, resource: &ConfigResource) -> Vec<DescribeConfigsResourceResult> {
         match resource {
             ConfigResource::Topic(_) => {
-                let overrides: BTreeMap<&str, &str> = self.0.image.config_of(resource).collect();
+                let overrides: SortedMap<&str, &str> = self.0.image.config_of(resource).collect();
                 definitions::for_owner(Owner::Topic)
                     .map(|key| self.topic_entry(&key, overrides.get(key.name).copied()))
                     .collect()
@@ -174,7 +173,7 @@ impl ConfigLayers<'_> {
             // No resource type of DescribeConfigs selects a quota.
             ConfigResource::Quota(_) => Vec::new(),
             ConfigResource::Group(_) => {
-                let mut overrides: BTreeMap<&str, &str> =
+                let mut overrides: SortedMap<&str, &str> =
                     self.0.image.config_of(resource).collect();
                 let mut entries: Vec<_> = definitions::for_group()
                     .map(|key| self.group_entry(&key, overrides.remove(key.name)))
@@ -184,7 +183,7 @@ impl ConfigLayers<'_> {
                         .into_iter()
                         .map(|(key, value)| stored_entry(key, value, ConfigSource::Group)),
                 );
-                entries.sort_by(|a, b| a.name.cmp(&b.name));
+                entries.stable_sort_by(|a, b| a.name.cmp(&b.name));
                 entries
             }
         }

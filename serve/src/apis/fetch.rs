@@ -13,6 +13,7 @@ use tribunal_core::protocol::{
     LeaderIdAndEpoch as Leader,
 };
 use tribunal_core::security::Operation;
+use tribunal_core::sorted::StableSort;
 use tribunal_core::time::Duration;
 use tribunal_wire::Version;
 use tribunal_wire::messages::fetch::{
@@ -126,7 +127,7 @@ fn build_response(
 ) -> CallPlan {
     let mut leaders: Vec<Leader> =
         results.iter().filter_map(|(_, partition)| partition.current_leader).collect();
-    leaders.sort_by_key(|leader| leader.leader);
+    leaders.stable_sort_by_key(|leader| leader.leader);
     leaders.dedup_by_key(|leader| leader.leader);
     let mut responses: Vec<FetchableTopicResponse> = Vec::new();
     for (name, mut fetched) in results {

@@ -9,8 +9,7 @@
 //! Source: Kafka's `SaslServerAuthenticator.handleSaslToken` and the `getErrorResponse` method of
 //! each request.
 
-use std::collections::BTreeSet;
-
+use tribunal_core::sorted::SortedSet;
 use tribunal_wire::{Reader, Version, Wire, messages};
 
 use crate::cluster::code::ILLEGAL_SASL_STATE as CODE;
@@ -221,7 +220,7 @@ responses! {
     };
     51 alter_user_scram_credentials AlterUserScramCredentialsRequest AlterUserScramCredentialsResponse => {
         let deleted = request.deletions.into_iter().map(|deletion| deletion.name);
-        let users: BTreeSet<String> = deleted.chain(request.upsertions.into_iter().map(|upsertion| upsertion.name)).collect();
+        let users: SortedSet<String> = deleted.chain(request.upsertions.into_iter().map(|upsertion| upsertion.name)).collect();
         push_each(&mut out.results, users, |out, user| (out.user, out.error_code, out.error_message) = (user, CODE, message()));
     };
     55 describe_quorum DescribeQuorumRequest DescribeQuorumResponse => (out.error_code, out.error_message) = (CODE, Some(GENERIC_MESSAGE.to_owned()));

@@ -1,12 +1,11 @@
 //! The DescribeLogDirs API, which reports the size of each replica on a broker. The simulated
 //! broker does not implement DescribeLogDirs, so the sizes are read directly from the logs.
 
-use std::collections::BTreeMap;
-
 use tribunal_core::config::Value as _;
 use tribunal_core::ids::LogDirectory;
 use tribunal_core::protocol::{MetadataRequest, MetadataResponse};
 use tribunal_core::security::Operation;
+use tribunal_core::sorted::SortedMap;
 use tribunal_wire::messages::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse,
     DescribeLogDirsResult, DescribeLogDirsTopic,
@@ -34,8 +33,8 @@ pub(super) fn describe(request: DescribeLogDirsRequest, call: &ClientCall<'_>) -
                 topics.iter().any(|item| item.topic == topic && item.partitions.contains(&index))
             })
         };
-        let mut directories: BTreeMap<LogDirectory, Vec<(String, DescribeLogDirsPartition)>> =
-            BTreeMap::new();
+        let mut directories: SortedMap<LogDirectory, Vec<(String, DescribeLogDirsPartition)>> =
+            SortedMap::new();
         for replica in cluster.replicas() {
             let (topic, partition_index) =
                 (cluster.name(replica.partition().topic), replica.partition().partition.to_wire());

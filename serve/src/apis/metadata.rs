@@ -8,6 +8,7 @@ use tribunal_core::protocol::{
     MetadataPartition, MetadataRequest as Query, MetadataResponse as Reply, MetadataTopic,
 };
 use tribunal_core::security::{CLUSTER_NAME, Operation, ResourceKind};
+use tribunal_core::sorted::StableSort;
 use tribunal_wire::messages::describe_cluster::{
     DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
 };
@@ -209,7 +210,7 @@ pub(super) fn describe_topic_partitions(
     let sim_request = Query { topics: names, all: all_topics, may_create: false };
     CallPlan::forward(sim_request, move |mut sim_response: Reply, cluster| {
         let live_brokers = sim_response.brokers;
-        sim_response.topics.sort_by(|a, b| a.name.cmp(&b.name));
+        sim_response.topics.stable_sort_by(|a, b| a.name.cmp(&b.name));
         let (mut topics, mut count, mut next) = (Vec::new(), 0, None);
         for topic in sim_response.topics.iter().filter(|topic| topic.name >= first.0) {
             // The response holds a limited number of partitions and includes a cursor for the next

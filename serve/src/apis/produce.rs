@@ -12,6 +12,7 @@ use tribunal_core::protocol::{
 };
 use tribunal_core::record::{BatchHeader, Compression, RecordBatch};
 use tribunal_core::security::{Operation, ResourceKind};
+use tribunal_core::sorted::StableSort;
 use tribunal_core::time::Duration;
 use tribunal_wire::Version;
 use tribunal_wire::messages::produce::{
@@ -277,7 +278,7 @@ fn build_response(
         }
     });
     let responses = responses.collect();
-    leaders.sort_by_key(|leader| leader.leader);
+    leaders.stable_sort_by_key(|leader| leader.leader);
     leaders.dedup_by_key(|leader| leader.leader);
     let node_endpoints = leaders.iter().map(|leader| endpoint(*leader, cluster)).collect();
     CallPlan::respond(

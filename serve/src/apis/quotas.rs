@@ -6,7 +6,6 @@
 //! Kafka differs: Kafka resolves the name of an `ip` entity as a host name, whereas this server
 //! accepts only IP addresses.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use tribunal_core::error::ErrorCode;
@@ -15,6 +14,7 @@ use tribunal_core::protocol::{
     IncrementalAlterConfigsResponse as Reply, QuotaEntity, QuotaName,
 };
 use tribunal_core::security::Operation;
+use tribunal_core::sorted::SortedSet;
 use tribunal_wire::messages::alter_client_quotas::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, AnsweredEntityData, AnsweredEntryData,
     EntityData, EntryData,
@@ -110,7 +110,7 @@ pub(super) fn describe(request: DescribeClientQuotasRequest, call: &ClientCall<'
 }
 
 fn check_filter(request: &DescribeClientQuotasRequest) -> Result<(), Rejection> {
-    let mut kinds = BTreeSet::new();
+    let mut kinds = SortedSet::new();
     for component in &request.components {
         let kind = component.entity_type.as_str();
         if kind.is_empty() {
@@ -186,7 +186,7 @@ pub(super) fn alter(request: AlterClientQuotasRequest, call: &ClientCall<'_>) ->
 
 fn parse_changes(entry: &EntryData) -> Result<Vec<ConfigChange>, Rejection> {
     let entity = parse_entity(&entry.entity)?;
-    let mut keys = BTreeSet::new();
+    let mut keys = SortedSet::new();
     let changes = entry.ops.iter().map(|op| {
         if !keys.insert(&op.key) {
             return Err(invalid(format!("Duplicate quota key {}", op.key)));

@@ -10,6 +10,7 @@ use tribunal_core::protocol::{
     MorePartitions, NamedPartition, NewTopic,
 };
 use tribunal_core::security::{Operation, ResourceKind};
+use tribunal_core::sorted::StableSort;
 use tribunal_wire::Uuid;
 use tribunal_wire::messages::create_partitions::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic,
@@ -172,7 +173,7 @@ fn new_topic(topic: &CreatableTopic, cluster: &ClusterView<'_>) -> NewTopic {
         .iter()
         .map(|item| (item.partition_index, brokers(&item.broker_ids)))
         .collect();
-    assignment.sort_by_key(|(index, _)| *index);
+    assignment.stable_sort_by_key(|(index, _)| *index);
     // A configuration key with a null value keeps its default.
     let config = topic
         .configs

@@ -1,7 +1,6 @@
 //! The admin APIs for transactions: ListTransactions, DescribeTransactions, DescribeProducers and
 //! WriteTxnMarkers. Operators use WriteTxnMarkers to end a hanging transaction.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tribunal_core::error::ErrorCode;
@@ -16,6 +15,7 @@ use tribunal_core::protocol::{
     WriteTxnMarkersResponse as MarkersReply,
 };
 use tribunal_core::security::Operation;
+use tribunal_core::sorted::SortedMap;
 use tribunal_wire::Uuid;
 use tribunal_wire::messages::describe_producers::{
     DescribeProducersRequest, DescribeProducersResponse, PartitionResponse, ProducerState,
@@ -162,7 +162,7 @@ fn transaction_state(
         }
     };
     let (producer_id, producer_epoch) = producer_to_wire(details.producer);
-    let mut topics: BTreeMap<TopicId, Vec<i32>> = BTreeMap::new();
+    let mut topics: SortedMap<TopicId, Vec<i32>> = SortedMap::new();
     for partition in &details.partitions {
         topics.entry(partition.topic).or_default().push(partition.partition.to_wire());
     }

@@ -6,14 +6,13 @@
 //!
 //! Source: Kafka's `ScramControlManager`, `ScramImage`.
 
-use std::collections::BTreeMap;
-
 use tribunal_core::error::ErrorCode;
 use tribunal_core::protocol::{
     AlterUserScramCredentialsRequest as AlterQuery,
     AlterUserScramCredentialsResponse as AlterReply, CredentialChange,
 };
 use tribunal_core::security::{Credential, Operation, ScramMechanism, Secret};
+use tribunal_core::sorted::SortedMap;
 use tribunal_wire::messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse,
     AlterUserScramCredentialsResult,
@@ -82,7 +81,7 @@ pub(super) fn describe(
             call.version,
         );
     }
-    let mut credentials: BTreeMap<&str, Vec<CredentialInfo>> = BTreeMap::new();
+    let mut credentials: SortedMap<&str, Vec<CredentialInfo>> = SortedMap::new();
     for (user, mechanism, credential) in call.cluster.image.credentials() {
         let mechanism = MECHANISMS
             .iter()
@@ -96,7 +95,7 @@ pub(super) fn describe(
         });
     }
     // Count how many times the request names each user.
-    let mut requested: BTreeMap<&str, usize> =
+    let mut requested: SortedMap<&str, usize> =
         credentials.keys().filter(|_| requested_users.is_empty()).map(|user| (*user, 1)).collect();
     requested_users.iter().for_each(|user| *requested.entry(user).or_default() += 1);
     let results = requested.into_iter().map(|(user, count)| {
@@ -167,7 +166,7 @@ pub(super) fn alter(request: AlterUserScramCredentialsRequest, call: &ClientCall
             });
             (change, item.name)
         });
-    let mut users = BTreeMap::new();
+    let mut users = SortedMap::new();
     for (change, user) in deletions.chain(upsertions) {
         let duplicate = (
             code::DUPLICATE_RESOURCE,

@@ -10,13 +10,13 @@
     reason = "a test waits in real time, outside the simulation"
 )]
 
-use std::collections::BTreeSet;
 use std::str::FromStr;
 use std::time::{Duration, Instant};
 
 use tribunal_core::event::{GroupState, counted};
 use tribunal_core::ids::BrokerId;
 use tribunal_core::live::Live;
+use tribunal_core::sorted::SortedSet;
 
 use super::{
     BrokerDescription, ClusterControl, ControlError, ControlErrorKind, GroupDescription,
@@ -67,7 +67,7 @@ enum GroupCondition {
 enum PartitionCondition {
     HasLeader,
     LedBy(u16),
-    Isr(BTreeSet<u16>),
+    Isr(SortedSet<u16>),
 }
 
 impl FromStr for Condition {
@@ -257,7 +257,7 @@ impl ClusterControl {
             PartitionCondition::HasLeader => running.is_some(),
             PartitionCondition::LedBy(broker) => running == Some(*broker),
             PartitionCondition::Isr(expected) => {
-                isr.iter().copied().collect::<BTreeSet<_>>() == *expected
+                isr.iter().copied().collect::<SortedSet<_>>() == *expected
             }
         };
         let leader = match (leader, running) {

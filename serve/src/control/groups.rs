@@ -1,13 +1,12 @@
 //! Tracks the members and committed offsets of consumer groups from their coordinators' events.
 
-use std::collections::BTreeMap;
-
 use serde::Serialize;
 use tribunal_core::event::{
     GroupFact, GroupId, GroupKind, GroupState, MemberId, OFFSETS_TOPIC, offsets_partition,
 };
 use tribunal_core::ids::{BrokerId, Offset, ProcessId, TopicPartition};
 use tribunal_core::live::Live;
+use tribunal_core::sorted::SortedMap;
 
 use super::{ClusterControl, ControlError, ControlErrorKind, suggestion};
 use crate::application::Applications;
@@ -54,15 +53,15 @@ pub struct GroupOffset {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Groups(BTreeMap<GroupId, TrackedGroup>);
+pub(crate) struct Groups(SortedMap<GroupId, TrackedGroup>);
 
 #[derive(Debug, Default)]
 struct TrackedGroup {
     /// The protocol and the state, or `None` if the group has only committed offsets.
     status: Option<(GroupKind, GroupState)>,
-    members: BTreeMap<MemberId, TrackedMember>,
+    members: SortedMap<MemberId, TrackedMember>,
     /// The committed offset of each partition that the group has used.
-    offsets: BTreeMap<TopicPartition, Option<Offset>>,
+    offsets: SortedMap<TopicPartition, Option<Offset>>,
 }
 
 #[derive(Debug, Default)]

@@ -1,9 +1,8 @@
 //! Closes the connections that are idle or that buffer too much data.
 
-use std::collections::BTreeMap;
-
 use tribunal_core::ids::BrokerId;
 use tribunal_core::sim::world::World;
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::Duration;
 
 use super::Host;
@@ -26,7 +25,7 @@ impl Host {
             .ports
             .iter()
             .filter_map(|port| Some((port.broker, self.settings.limits(port.broker, world)?.idle)));
-        let limits: BTreeMap<BrokerId, Duration> = brokers.collect();
+        let limits: SortedMap<BrokerId, Duration> = brokers.collect();
         let is_idle = |connection: &ClientConnection| {
             // A connection that is waiting for a response is not idle.
             let limit = limits

@@ -4,7 +4,7 @@
 //! is retried until a broker accepts it or rejects it permanently, and only its final outcome
 //! appears in the trace.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use bytes::Bytes;
 use tribunal_core::context::Message;
@@ -19,6 +19,7 @@ use tribunal_core::protocol::{
 use tribunal_core::record::{BatchBuilder, stamp_producer};
 use tribunal_core::sim::external_clients::{ExternalChange, Reachable};
 use tribunal_core::sim::world::World;
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::{Duration, Instant};
 
 use crate::control::InputRecord;
@@ -32,7 +33,7 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 pub(crate) struct InputWriter {
     /// The simulated process that sends the records, and whether it has been exempted from faults.
     process: Option<(ProcessId, bool)>,
-    partitions: BTreeMap<TopicPartition, PartitionWriter>,
+    partitions: SortedMap<TopicPartition, PartitionWriter>,
     /// The number of records that have no outcome yet.
     unfinished: usize,
     /// The outcome of each record that has been added since the last call to

@@ -4,13 +4,12 @@
 //! would come too late to affect it, so the request is held back until the outage's fault has
 //! fired.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use bytes::Bytes;
 use tribunal_core::event::ApiKey;
 use tribunal_core::ids::{BrokerId, ProcessId, TopicPartition};
 use tribunal_core::protocol::{NamedPartition, Request, Response};
 use tribunal_core::sim::world::World;
+use tribunal_core::sorted::{SortedMap, SortedSet};
 use tribunal_core::time::{Duration, Instant};
 
 use super::{Host, SharedState};
@@ -51,7 +50,7 @@ pub(crate) struct PendingOutages {
     pub list: Vec<PendingOutage>,
     /// The topics to which the test writes its input. Such a write starts only an outage that names
     /// the topic.
-    pub input_topics: BTreeSet<String>,
+    pub input_topics: SortedSet<String>,
     /// Whether only the instances of an application can start an outage.
     pub ignores_other_clients: bool,
     /// Whether the test is ending, so that no further outage starts.
@@ -64,7 +63,7 @@ pub(crate) struct PendingOutages {
     pub session_timeout: Option<Duration>,
     /// The time of each client's last AddOffsetsToTxn request, unless a later request has continued
     /// or ended the transaction.
-    pub unsent_offsets: BTreeMap<ProcessId, Instant>,
+    pub unsent_offsets: SortedMap<ProcessId, Instant>,
 }
 
 /// What must happen to a request.
@@ -129,7 +128,7 @@ impl PendingOutages {
             return None;
         }
         let inputs =
-            if sender.instance.is_some() { BTreeSet::new() } else { self.input_topics.clone() };
+            if sender.instance.is_some() { SortedSet::new() } else { self.input_topics.clone() };
         let mut strongest = None;
         for pending in self.candidates(sender, now) {
             let Some(topic) = plan
@@ -270,7 +269,7 @@ impl OutageSpec {
         &self,
         request: &Request,
         cluster: &ClusterView<'_>,
-        inputs: &BTreeSet<String>,
+        inputs: &SortedSet<String>,
     ) -> Option<Option<String>> {
         let is_requested =
             |topic: &str| self.topic.as_deref().is_none_or(|requested| requested == topic);

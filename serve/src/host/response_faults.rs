@@ -2,9 +2,8 @@
 
 #![allow(deprecated, reason = "this module implements the deprecated interface")]
 
-use std::collections::BTreeMap;
-
 use tribunal_core::sim::world::World;
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::Instant;
 
 use super::Host;
@@ -18,9 +17,9 @@ use crate::connection::{DisconnectReason, InFlightRequest, ResponseHeaderInfo};
 pub(super) struct ResponseFaults {
     faults: Vec<AnswerFault>,
     /// The effect on each connection's current request.
-    current: BTreeMap<usize, Harm>,
+    current: SortedMap<usize, Harm>,
     /// The time at which each delayed response is due.
-    delayed: BTreeMap<usize, Instant>,
+    delayed: SortedMap<usize, Instant>,
 }
 
 impl ResponseFaults {

@@ -11,11 +11,10 @@ mod instance;
 mod output;
 mod process_group;
 
-use std::collections::BTreeSet;
-
 use tribunal_core::event::{Event, Fact};
 use tribunal_core::ids::{ProcessId, Step};
 use tribunal_core::sim::world::World;
+use tribunal_core::sorted::SortedSet;
 use tribunal_core::time::Instant;
 
 use crate::lockstep::{Brokers, Lockstep};
@@ -49,7 +48,7 @@ pub(crate) struct InstanceFailure {
 #[derive(Debug, Default)]
 pub(crate) struct Problems {
     pub failures: Vec<InstanceFailure>,
-    pub warnings: BTreeSet<String>,
+    pub warnings: SortedSet<String>,
     /// The reason why the test cannot continue.
     pub fatal: Option<Fatal>,
 }

@@ -20,13 +20,13 @@ mod inspect;
 mod tree;
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{IpAddr, ToSocketAddrs as _};
 use std::rc::Rc;
 use std::str::FromStr;
 
 use tribunal_core::sim::world::World;
+use tribunal_core::sorted::SortedSet;
 use xxhash_rust::xxh64::xxh64;
 
 use crate::runner::Interrupt;
@@ -119,9 +119,9 @@ pub(crate) struct Lockstep {
     /// time.
     pub digest: u64,
     /// The destinations to which a connection was refused.
-    pub refused: BTreeSet<String>,
+    pub refused: SortedSet<String>,
     /// Clauses that name each reason why the run may not repeat.
-    pub real_influences: BTreeSet<String>,
+    pub real_influences: SortedSet<String>,
     /// Whether the operating system refused to disable address space randomization.
     pub has_random_addresses: bool,
 }
@@ -146,8 +146,8 @@ impl Lockstep {
             interrupt: Interrupt::clone(interrupt),
             processes: 0,
             digest: 0,
-            refused: BTreeSet::new(),
-            real_influences: BTreeSet::new(),
+            refused: SortedSet::new(),
+            real_influences: SortedSet::new(),
             has_random_addresses: false,
         }
     }

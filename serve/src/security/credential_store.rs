@@ -1,9 +1,9 @@
 //! Maps the simulator's numeric password IDs ([`Secret`]) to real passwords and keys.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 
 use tribunal_core::security::{Credential, ScramMechanism, Secret};
+use tribunal_core::sorted::SortedMap;
 
 use super::scram::{Keys, random_hex};
 
@@ -13,8 +13,8 @@ use super::scram::{Keys, random_hex};
 pub(crate) struct CredentialStore {
     /// The passwords of the scenario's users. For a password that a client has set, only the
     /// derived keys are known.
-    passwords: RefCell<BTreeMap<(String, Secret), String>>,
-    keys: RefCell<BTreeMap<(String, Secret, ScramMechanism), Keys>>,
+    passwords: RefCell<SortedMap<(String, Secret), String>>,
+    keys: RefCell<SortedMap<(String, Secret, ScramMechanism), Keys>>,
     stored_count: Cell<u32>,
 }
 

@@ -4,7 +4,6 @@
 //! validates a client's certificate against its simulated clock. The CA's private key is never
 //! written to disk, so only this module can issue valid certificates.
 
-use std::collections::BTreeMap;
 use std::io::{self, IoSlice, Read as _, Write as _};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,6 +20,7 @@ use rustls::{RootCertStore, ServerConfig, ServerConnection};
 use tribunal_core::ids::{BrokerId, ProcessId};
 use tribunal_core::scenario::{Holder, Validity};
 use tribunal_core::sim::world::World;
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::Timestamp;
 
 /// A certificate's validity period in simulated time, or `None` if the scenario does not specify
@@ -53,9 +53,9 @@ pub(crate) struct CertificateAuthority {
     needs_client_certificates: bool,
     /// The offset of real time from simulated time, in milliseconds.
     clock_offset_ms: i64,
-    clocks: BTreeMap<BrokerId, Arc<BrokerClock>>,
-    brokers: BTreeMap<BrokerId, (ValidityPeriod, Arc<ServerConfig>)>,
-    users: BTreeMap<String, ValidityPeriod>,
+    clocks: SortedMap<BrokerId, Arc<BrokerClock>>,
+    brokers: SortedMap<BrokerId, (ValidityPeriod, Arc<ServerConfig>)>,
+    users: SortedMap<String, ValidityPeriod>,
     /// All user certificates issued so far and their usernames, including certificates that have
     /// been replaced.
     issued: Vec<(CertificateDer<'static>, String)>,

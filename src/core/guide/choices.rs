@@ -7,6 +7,7 @@
 use super::gauge::GaugeValue;
 use crate::ids::{BrokerId, BrokerSet, ProcessId};
 use crate::scenario::{Measure, Scenario};
+use crate::sorted::StableSort;
 
 /// The maximum number of processes offered as options.
 const PROCESS_OPTIONS_MAX: usize = 6;
@@ -85,7 +86,7 @@ fn sets(brokers: &[BrokerId], correct: GaugeValue, initial: GaugeValue) -> Vec<G
     options.extend(all_but_one.chain(singletons));
     let mut options = first_distinct(options, OPTION_COUNT);
     // List the largest sets first, which is the order that learners expect.
-    options.sort_by_key(|value| {
+    options.stable_sort_by_key(|value| {
         if let GaugeValue::Brokers(set) = value {
             (usize::MAX - set.len(), set.0)
         } else {

@@ -28,12 +28,11 @@ mod gauge;
 mod steps;
 mod text;
 
-use std::collections::BTreeSet;
-
 use crate::check::CheckResult;
 use crate::event::{Event, Names};
 use crate::ids::Step;
 use crate::scenario::{QuestionOptions, Scenario, format_time};
+use crate::sorted::{SortedSet, StableSort};
 use crate::time::{Duration, Instant};
 use gauge::Gauge;
 
@@ -121,7 +120,7 @@ impl Guide {
         }
         // The sort is stable, so guide entries at the same step keep their order from the scenario
         // file.
-        found.sort_by_key(|(step, _)| *step);
+        found.stable_sort_by_key(|(step, _)| *step);
         let lesson = scenario.lesson();
         let mut gauges = Vec::new();
         for (index, (asked_at, spec)) in found.iter().enumerate() {
@@ -174,7 +173,7 @@ impl Guide {
 /// Returns whether the author's feedback applies to a run. With settings that the guide does not
 /// suggest, or with faults added to a built-in lesson, the same answer may have a different cause.
 fn is_covered_by_feedback(scenario: &Scenario) -> bool {
-    let settings: BTreeSet<_> = scenario.settings.iter().collect();
+    let settings: SortedSet<_> = scenario.settings.iter().collect();
     let mut questions = scenario.guide.iter().filter_map(|stop| stop.question.as_ref());
     let is_suggested = settings.is_empty()
         || questions.any(|question| settings == question.settings_to_try.iter().collect());

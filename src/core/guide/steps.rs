@@ -1,10 +1,9 @@
 //! Finds the simulation step at which each stop of a lesson's guide occurs.
 
-use std::collections::BTreeMap;
-
 use crate::event::{ControllerFact, Event, Fact};
 use crate::ids::{PartitionIndex, ProcessId, Step, TopicId, TopicPartition};
 use crate::scenario::{ActionCounter, GuideStepSpec, RecordCounter, Trigger, When};
+use crate::sorted::SortedMap;
 
 /// Returns the simulation step of each guide stop, or `None` for a stop whose triggering event does
 /// not occur in the run.
@@ -27,8 +26,8 @@ pub(super) fn trigger_steps(guide: &[GuideStepSpec], events: &[Event]) -> Vec<Op
             When::After(trigger, _) => waiting.push((index, trigger)),
         }
     }
-    let mut topics: BTreeMap<String, TopicId> = BTreeMap::new();
-    let mut counters: BTreeMap<ProcessId, ActionCounter> = BTreeMap::new();
+    let mut topics: SortedMap<String, TopicId> = SortedMap::new();
+    let mut counters: SortedMap<ProcessId, ActionCounter> = SortedMap::new();
     let mut records = RecordCounter::default();
     for event in events {
         if waiting.is_empty() {

@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use std::io::{self, Write};
 
 use super::{Action, Function, History, HistoryPoint, Key, Operation, OperationOutcome, Scalar};
+use crate::sorted::StableSort;
 
 impl History {
     /// Writes the history to `out` as EDN. Returns any I/O error from `out`.
@@ -24,7 +25,7 @@ impl History {
             }
         }
         entries.extend(self.faults.iter().map(|(at, text)| (*at, -1, EdnLine::Fault(text))));
-        entries.sort_by_key(|(point, process, _)| (point.order, *process));
+        entries.stable_sort_by_key(|(point, process, _)| (point.order, *process));
 
         let (mut line, mut index) = (String::new(), 0);
         let mut write_entry = |time: u64, text: &dyn Fn(&mut String)| {
@@ -153,7 +154,7 @@ impl History {
         // Group the consumed records by partition, because an EDN map can contain each partition
         // only once. The records of each partition keep their order.
         let mut reads: Vec<&Action> = reads.iter().collect();
-        reads.sort_by_key(|read| read.key);
+        reads.stable_sort_by_key(|read| read.key);
         line.push_str("[:poll {");
         let mut comma = "";
         for per_key in reads.chunk_by(|left, right| left.key == right.key) {

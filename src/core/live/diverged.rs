@@ -5,12 +5,11 @@
 //! number. After a divergence, the same turns take a different time, and the same numbers belong to
 //! other connections.
 
-use std::collections::BTreeMap;
-
 use crate::event::ConnectionNumber;
 use crate::ids::{ProcessId, Step};
 use crate::sim::inputs::WorldInput;
 use crate::sim::world::World;
+use crate::sorted::SortedMap;
 use crate::time::Instant;
 
 /// Returns, for each input, the latest time that the session can have reached at that input.
@@ -39,7 +38,7 @@ struct OpenedConnection {
 /// The replay's connection for each connection number in the recording.
 pub(super) struct ConnectionMap {
     divergence: Step,
-    by_recorded_number: BTreeMap<ConnectionNumber, OpenedConnection>,
+    by_recorded_number: SortedMap<ConnectionNumber, OpenedConnection>,
     /// The connections that were opened after the divergence and that no input has used yet.
     unused: Vec<OpenedConnection>,
     /// Whether the previous input opened a connection.
@@ -50,7 +49,7 @@ impl ConnectionMap {
     pub(super) fn new(divergence: Step) -> Self {
         Self {
             divergence,
-            by_recorded_number: BTreeMap::new(),
+            by_recorded_number: SortedMap::new(),
             unused: Vec::new(),
             has_just_connected: false,
         }

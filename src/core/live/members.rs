@@ -1,12 +1,11 @@
 //! Collects notifications about background consumers and about cluster changes that can delay a
 //! command. A background consumer keeps running between commands.
 
-use std::collections::BTreeMap;
-
 use crate::event::{ClientFact, ControllerFact, Event, Fact, GroupFact, ReplicaFact, ShareFact};
 use crate::ids::{Offset, ProcessId, TopicPartition};
 use crate::protocol::Response;
 use crate::record::{Record, RecordBatch};
+use crate::sorted::SortedMap;
 
 /// The maximum number of pending notifications. Further notifications are dropped, because
 /// thousands of lines after one command would not be useful.
@@ -18,7 +17,7 @@ pub(super) struct BackgroundConsumers {
     notifications: Vec<Event>,
     /// The records that brokers have sent to the background consumers. Keeping these records in
     /// memory is acceptable, because a session already retains every record that it produces.
-    fetched: BTreeMap<(TopicPartition, Offset), Record>,
+    fetched: SortedMap<(TopicPartition, Offset), Record>,
 }
 
 impl BackgroundConsumers {
@@ -35,7 +34,7 @@ impl BackgroundConsumers {
     pub(super) fn records_mut(
         &mut self,
         process: ProcessId,
-    ) -> Option<&mut BTreeMap<(TopicPartition, Offset), Record>> {
+    ) -> Option<&mut SortedMap<(TopicPartition, Offset), Record>> {
         self.processes.contains(&process).then_some(&mut self.fetched)
     }
 
@@ -73,7 +72,7 @@ impl BackgroundConsumers {
 
 pub(super) fn store_records(
     response: &Response,
-    fetched: &mut BTreeMap<(TopicPartition, Offset), Record>,
+    fetched: &mut SortedMap<(TopicPartition, Offset), Record>,
 ) {
     let partitions: Vec<_> = match response {
         Response::Fetch(response) => {

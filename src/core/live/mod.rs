@@ -28,7 +28,6 @@ mod script;
 mod session_file;
 mod startup;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -42,6 +41,7 @@ use crate::scenario::{DURATION_MAX, Document, Scenario, ScenarioError, When, wit
 use crate::sim::disk::SimDisk;
 use crate::sim::report::FaultEffect;
 use crate::sim::world::{LocatedEvent, World};
+use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant, Timestamp};
 
 pub use client_options::{ConsumerOptions, RecordOptions, ShareConsumerOptions};
@@ -69,7 +69,7 @@ pub struct Live {
     /// The responses that the admin client has received since its last command.
     responses: Vec<Response>,
     /// Every record passed to a producer, indexed by the digest of its contents.
-    records: BTreeMap<Digest, Arc<SentRecord>>,
+    records: SortedMap<Digest, Arc<SentRecord>>,
     /// The time at which the last fixed-duration fault ends.
     faults_end: Instant,
     /// A reusable buffer for new events.
@@ -77,7 +77,7 @@ pub struct Live {
     /// The most recently started consumer.
     consumer: Option<ProcessId>,
     /// The records that brokers have sent to `consumer`.
-    fetched: BTreeMap<(TopicPartition, Offset), Record>,
+    fetched: SortedMap<(TopicPartition, Offset), Record>,
     observed: ObservedState,
     members: BackgroundConsumers,
     names: Names,
@@ -92,7 +92,7 @@ pub struct Live {
     gateway: Option<Box<dyn Gateway>>,
     /// The external clients, indexed by `client.id`. Each client also has a scenario name, which
     /// cannot contain dots or spaces.
-    applications: BTreeMap<String, (String, ProcessId)>,
+    applications: SortedMap<String, (String, ProcessId)>,
     /// The startup events, which are buffered until [`Live::open`] is called, or `None` if no such
     /// call is expected.
     startup_events: Option<Vec<LocatedEvent>>,
@@ -152,7 +152,7 @@ impl Live {
             script,
             admin: scenario.admin.process,
             responses: Vec::new(),
-            records: BTreeMap::new(),
+            records: SortedMap::new(),
             faults_end,
             events: Vec::new(),
             consumer: None,
@@ -167,7 +167,7 @@ impl Live {
             startup_events,
             has_active_application: false,
             writer: None,
-            fetched: BTreeMap::new(),
+            fetched: SortedMap::new(),
         };
         live.wait_for_startup(&scenario);
         Ok(live)

@@ -4,13 +4,12 @@
 //! A fault that names a producer, a consumer or a service affects the application that uses that
 //! name as its `client.id`.
 
-use std::collections::BTreeSet;
-
 use crate::ids::ProcessId;
 use crate::scenario::fault_kinds::{ClientIds, FaultKind, change_sides};
 use crate::scenario::{
     Document, FaultAction, FaultSpec, Role, Scenario, ScenarioError, Target, Trigger, When,
 };
+use crate::sorted::SortedSet;
 
 /// The name of the first instance that `tribunal test` starts.
 const FIRST_INSTANCE: &str = "app1";
@@ -18,10 +17,10 @@ const FIRST_INSTANCE: &str = "app1";
 /// Returns the client names that the faults target. A target that selects several consumers is
 /// replaced with their names, because the session does not contain the scenario's `[[consumers]]`
 /// tables.
-pub(super) fn resolve(faults: &mut [Document], scenario: &Scenario) -> BTreeSet<String> {
-    let declared: BTreeSet<String> =
+pub(super) fn resolve(faults: &mut [Document], scenario: &Scenario) -> SortedSet<String> {
+    let declared: SortedSet<String> =
         names(scenario).chain(scenario.former_client_names()).collect();
-    let mut targeted = BTreeSet::new();
+    let mut targeted = SortedSet::new();
     let mut expand = |original: &[&str]| {
         let mut targets: Vec<String> = Vec::new();
         for target in original.iter().flat_map(|target| expand_target(target, scenario)) {

@@ -1,10 +1,10 @@
 //! Tracks the state of a live session's processes from its events.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::event::{ControllerFact, Event, Fact, GroupId, ReplicaFact, WorldFact};
 use crate::ids::{BrokerId, BrokerSet, Incarnation, ProcessId, TopicPartition};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Instant;
 
 /// A process that halted because of a fatal error.
@@ -18,17 +18,17 @@ pub struct Halt {
 
 #[derive(Debug, Default)]
 pub(super) struct ObservedState {
-    running: BTreeMap<ProcessId, Incarnation>,
-    paused: BTreeSet<ProcessId>,
+    running: SortedMap<ProcessId, Incarnation>,
+    paused: SortedSet<ProcessId>,
     /// The brokers whose current incarnation has registered.
-    registered: BTreeSet<BrokerId>,
+    registered: SortedSet<BrokerId>,
     pub(super) halts: Vec<Halt>,
     /// The consumer groups that a coordinator has handled.
-    pub(super) groups: BTreeSet<GroupId>,
+    pub(super) groups: SortedSet<GroupId>,
     /// The most recent ISR proposed by each partition's leader.
-    proposed_isr: BTreeMap<TopicPartition, BrokerSet>,
+    proposed_isr: SortedMap<TopicPartition, BrokerSet>,
     /// The partitions whose leader has changed the ISR at least once.
-    changed_by_leader: BTreeSet<TopicPartition>,
+    changed_by_leader: SortedSet<TopicPartition>,
 }
 
 impl ObservedState {

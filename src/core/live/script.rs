@@ -1,13 +1,12 @@
 //! Collects the commands of a live session into a scenario.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::cluster_definition::{ClusterDefinition, DeferredChaos};
 use super::external_clients::{response_fault_client, with_client};
 use crate::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::ids::ProcessId;
 use crate::scenario::fault_kinds::response_client;
 use crate::scenario::{Document, Literal, ScenarioError, is_reserved};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Duration, Instant};
 
 #[derive(Clone, Debug)]
@@ -190,9 +189,9 @@ impl SessionScript {
     ///
     /// The simulated process for an external client is normally created when the client connects.
     /// Creating the process at startup allows a fault to affect the client's first request.
-    pub(super) fn add_referenced_applications(&mut self) -> BTreeMap<String, (String, ProcessId)> {
-        let mut applications = BTreeMap::new();
-        let mut clients: BTreeSet<String> = self.cluster.expected.iter().cloned().collect();
+    pub(super) fn add_referenced_applications(&mut self) -> SortedMap<String, (String, ProcessId)> {
+        let mut applications = SortedMap::new();
+        let mut clients: SortedSet<String> = self.cluster.expected.iter().cloned().collect();
         clients.extend(self.cluster.faults.iter().filter_map(response_client).map(str::to_owned));
         for client in clients {
             let (id, number) = self.next_external_client(&client);

@@ -6,7 +6,6 @@
 //! [`SessionEntry`]s. The simulator's inputs appear in order, followed by the events that those
 //! inputs caused. The last entry marks the end of the session.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::panic::Location;
 use std::path::{Path, PathBuf};
@@ -19,6 +18,7 @@ use crate::event::canonical::{Field, tagged_union};
 use crate::event::{Event, RunFacts};
 use crate::sim::inputs::WorldInput;
 use crate::sim::world::World;
+use crate::sorted::SortedMap;
 use crate::time::Instant;
 use crate::trace::container::{ContainerWriter, Kind};
 use crate::trace::revision;
@@ -95,7 +95,7 @@ pub(super) struct SessionWriter {
     /// The encoded events that have not been written yet.
     events: Vec<u8>,
     /// The index of each source location, by the location's address.
-    sources: BTreeMap<usize, u16>,
+    sources: SortedMap<usize, u16>,
     /// A scratch buffer for collecting inputs.
     new_inputs: Vec<WorldInput>,
     /// The simulated time up to which the file has been written.
@@ -112,7 +112,7 @@ impl SessionWriter {
             file: ContainerWriter::create(path, KIND, &revision::writer())?,
             inputs: Vec::new(),
             events: Vec::new(),
-            sources: BTreeMap::new(),
+            sources: SortedMap::new(),
             new_inputs: Vec::new(),
             written_until: Instant::ZERO,
             is_full: false,

@@ -10,6 +10,7 @@ use super::{Outcome, Trial};
 use crate::check::{ClientSummary, Counts, KnownKafkaBug, Status};
 use crate::coverage::{CoveragePoint, MARKS};
 use crate::scenario::Scenario;
+use crate::sorted::StableSort;
 use crate::time::Duration;
 
 #[allow(deprecated, reason = "the deprecated names are still exported")]
@@ -375,7 +376,7 @@ impl Batch {
         /// Keeps the entry with the lowest key, and returns the number of removed entries.
         fn keep_min<T, K: Ord>(list: &mut Vec<T>, key: impl Fn(&T) -> K) -> u64 {
             let removed = list.len().saturating_sub(1);
-            list.sort_by_key(key);
+            list.stable_sort_by_key(key);
             list.truncate(1);
             removed as u64
         }
@@ -394,12 +395,12 @@ impl Batch {
     /// Sorts the lists by seed. Sorting is needed because results arrive in the order in which
     /// threads and machines finish.
     pub fn sort(&mut self) {
-        self.failures.sort_by_key(|failure| failure.seed);
-        self.losses.sort_by_key(|loss| loss.seed);
+        self.failures.stable_sort_by_key(|failure| failure.seed);
+        self.losses.stable_sort_by_key(|loss| loss.seed);
         self.doubts.sort_unstable();
         self.refusing.sort_unstable();
-        self.repeats.sort_by_key(|duplicates| duplicates.seed);
-        self.waits.sort_by_key(|wait| wait.seed);
+        self.repeats.stable_sort_by_key(|duplicates| duplicates.seed);
+        self.waits.stable_sort_by_key(|wait| wait.seed);
     }
 
     /// Returns the coverage points that no run reached.

@@ -12,6 +12,7 @@ use crate::ids::{ProcessId, Step};
 use crate::scenario::{
     Document, Literal, Scenario, ScenarioError, format_time, response_fault_apis,
 };
+use crate::sorted::StableSort;
 use crate::time::Duration;
 use crate::trace::View;
 use crate::trace::view::ProcessState;
@@ -103,7 +104,7 @@ pub fn targets(events: &[Event], step: Step) -> Vec<Target> {
     // List the process first unless the step is a network event, because process faults are easier
     // to understand than message faults.
     if !matches!(event.fact, Fact::Network(_)) {
-        targets.sort_by_key(|target| matches!(target, Target::Message(_)));
+        targets.stable_sort_by_key(|target| matches!(target, Target::Message(_)));
     }
     if let Some(sent) = targets
         .iter()

@@ -206,6 +206,15 @@ impl<K: Ord, V> SortedMap<K, V> {
         chunk.get(index).map(|(_, value)| value)
     }
 
+    #[must_use]
+    pub fn get_key_value<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(&K, &V)>
+    where
+        K: Borrow<Q>,
+    {
+        let position = self.find(key).ok()?;
+        self.chunk(position.chunk).get(position.index).map(|(key, value)| (key, value))
+    }
+
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,

@@ -1,6 +1,7 @@
 //! The implementation of [`SortedSet`]. See [`super`] for the design.
 
 use std::borrow::Borrow;
+use std::cmp::Ordering;
 use std::fmt;
 use std::ops::RangeBounds;
 
@@ -65,6 +66,14 @@ impl<T: Ord> SortedSet<T> {
         self.map.contains_key(value)
     }
 
+    #[must_use]
+    pub fn get<Q: Ord + ?Sized>(&self, value: &Q) -> Option<&T>
+    where
+        T: Borrow<Q>,
+    {
+        self.map.get_key_value(value).map(|(value, ())| value)
+    }
+
     /// Inserts a value and returns whether the value was newly added.
     pub fn insert(&mut self, value: T) -> bool {
         self.map.insert(value, ()).is_none()
@@ -108,6 +117,11 @@ impl<T: Ord> SortedSet<T> {
         self.iter().all(|value| other.contains(value))
     }
 
+    #[must_use]
+    pub fn is_disjoint(&self, other: &Self) -> bool {
+        !self.iter().any(|value| other.contains(value))
+    }
+
     /// Returns the values that are in both sets.
     pub fn intersection<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a T> {
         self.iter().filter(|value| other.contains(value))
@@ -128,6 +142,18 @@ impl<T> Default for SortedSet<T> {
 impl<T: fmt::Debug> fmt::Debug for SortedSet<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_set().entries(self.iter()).finish()
+    }
+}
+
+impl<T: Ord> PartialOrd for SortedSet<T> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl<T: Ord> Ord for SortedSet<T> {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.iter().cmp(other.iter())
     }
 }
 

@@ -12,6 +12,7 @@ use crate::format::tables::SCENARIO;
 use crate::model::types::Scenario;
 use crate::parser::units::format_time;
 use crate::value::Document;
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Duration;
 
 /// Builds a [`Scenario`], which consists of a cluster, its clients and its faults. The defaults are
@@ -178,7 +179,7 @@ fn text(document: &Document) -> String {
     let mut parts: Vec<(Option<usize>, String)> = document.entries().map(serialize).collect();
     // Plain values must precede tables, because a value that follows a table header belongs to that
     // table.
-    parts.sort_by_key(|(index, text)| (text.starts_with('['), *index));
+    parts.stable_sort_by_key(|(index, text)| (text.starts_with('['), *index));
     let mut text = String::new();
     for (_, part) in parts {
         if part.starts_with('[') {

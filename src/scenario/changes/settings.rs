@@ -14,6 +14,7 @@ use crate::parser::client_names::COUNT_MAX;
 use crate::parser::kafka_rules::is_timestamp_difference;
 use tribunal_model::config::known::is_listener_key;
 use tribunal_model::config::{ConfigError, Hint, Lookup, Owner, Synonym, nearest};
+use tribunal_model::sorted::StableSort;
 
 /// A key and its value, with their source locations.
 #[derive(Clone, Debug)]
@@ -374,8 +375,9 @@ pub(crate) fn configure<'a>(
     // `log.retention.ms` overrides `log.retention.minutes` regardless of the order in which they
     // are set. Among the synonyms of a topic key, the last one in the list has the highest
     // precedence.
-    defaults
-        .sort_by_key(|(synonym, _)| owner.synonyms().iter().position(|other| other == *synonym));
+    defaults.stable_sort_by_key(|(synonym, _)| {
+        owner.synonyms().iter().position(|other| other == *synonym)
+    });
     for (synonym, pair) in defaults {
         let value = in_topic_units(synonym, pair)?;
         Owner::Topic

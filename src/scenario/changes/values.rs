@@ -1,6 +1,7 @@
 //! Converts a scenario to and from plain TOML values, for programs that remove or change its keys.
 
 use toml::{Table, Value};
+use tribunal_model::sorted::StableSort;
 
 use crate::error::ScenarioError;
 use crate::model::types::Scenario;
@@ -121,7 +122,7 @@ impl Document {
 fn ordered_entries(table: &Table) -> Vec<(&String, &Value)> {
     let mut entries: Vec<_> = table.iter().collect();
     let is_duration = |key: &str| key.starts_with("heal") || key.ends_with("-after");
-    entries.sort_by_key(|(key, _)| {
+    entries.stable_sort_by_key(|(key, _)| {
         (
             is_duration(key),
             LEADING_KEYS

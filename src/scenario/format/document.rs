@@ -15,6 +15,7 @@ use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::format::shape::{KeySpec, Shape, TableSpec};
 use crate::parser::units;
 use tribunal_model::config::nearest;
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Duration;
 
 #[derive(Clone, Debug)]
@@ -192,7 +193,7 @@ fn entries<'a>(source: SourceText<'a>, table: &'a DeTable<'a>) -> Vec<TableEntry
     };
     let mut entries: Vec<_> = table.iter().map(entry).collect();
     // Sort by position rather than by name, so that the first error in the file is reported first.
-    entries.sort_by_key(|entry| entry.key_span.start);
+    entries.stable_sort_by_key(|entry| entry.key_span.start);
     entries
 }
 

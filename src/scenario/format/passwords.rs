@@ -10,6 +10,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use tribunal_model::config::known::{HIDDEN, is_password};
+use tribunal_model::sorted::StableSort;
 
 /// The keys whose values are tables of configuration keys or settings.
 const SETTING_TABLES: [&str; 3] = ["config", "set", "try"];
@@ -35,7 +36,7 @@ pub(crate) fn hide_passwords(text: &str, document: &DeTable<'_>) -> Option<Strin
     if found.is_empty() {
         return None;
     }
-    found.sort_by_key(|(span, _)| span.start);
+    found.stable_sort_by_key(|(span, _)| span.start);
     let (mut hidden, mut copied) = (String::with_capacity(text.len()), 0);
     for (span, value) in found {
         hidden += text.get(copied..span.start)?;

@@ -19,6 +19,7 @@ use tribunal_model::context::{Command, ConsumedOffsets, NewRecord};
 use tribunal_model::event::TransactionCall;
 use tribunal_model::ids::ProcessId;
 use tribunal_model::protocol::NewTopic;
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::{Duration, Instant};
 
 /// The complete description of a run, except for its seed.
@@ -251,7 +252,7 @@ impl ProducerSpec {
         });
         let mut commands: Vec<_> = sends.chain(calls).collect();
         if !self.calls.is_empty() {
-            commands.sort_by_key(|(at, rank, _)| (*at, *rank));
+            commands.stable_sort_by_key(|(at, rank, _)| (*at, *rank));
         }
         commands.into_iter().map(|(at, _, command)| (at, command)).collect()
     }

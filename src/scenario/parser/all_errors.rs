@@ -20,6 +20,7 @@ use crate::model::types::Scenario;
 use crate::parser::read::read_root;
 use crate::parser::units;
 use tribunal_model::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use tribunal_model::sorted::StableSort;
 
 /// The maximum number of reported errors. Each error holds a copy of the file, and the third stage
 /// reads the file once per error.
@@ -85,7 +86,7 @@ impl Scenario {
                     .and_then(|()| check_tables(source, root, &mut report))
             }
         };
-        errors.get_mut(1..).unwrap_or_default().sort_by_key(|error| error.span);
+        errors.get_mut(1..).unwrap_or_default().stable_sort_by_key(|error| error.span);
         errors
     }
 }

@@ -1,7 +1,7 @@
 //! Compares the sorted map with `BTreeMap`. The same calls must return the same results and leave
 //! the same entries in the same order.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use proptest::prelude::*;
@@ -93,6 +93,11 @@ proptest! {
         let set: SortedSet<u16> = model.keys().copied().collect();
         prop_assert!(set.iter().eq(model.keys()));
         prop_assert_eq!(set.contains(&from), model.contains_key(&from));
+        prop_assert_eq!(map.get_key_value(&from), model.get_key_value(&from));
+        let (model, other): (BTreeSet<u16>, _) = (model.into_keys().collect(), [from, to]);
+        prop_assert_eq!(set.get(&from), model.get(&from));
+        prop_assert_eq!(set.is_disjoint(&other.into()), model.is_disjoint(&other.into()));
+        prop_assert_eq!(set.cmp(&other.into()), model.cmp(&other.into()));
     }
 }
 

@@ -1,10 +1,10 @@
 //! Groups the embedded scenarios by category for the home screen and the web page.
 
-use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use tribunal_core::config::nearest;
 use tribunal_core::scenario::{self, CHAOS, LESSONS, MUSEUM, Scenario, USE_CASES};
+use tribunal_core::sorted::SortedMap;
 
 /// The first steps for a newcomer. The README and the start page list the same steps.
 pub const GETTING_STARTED: &str = "\
@@ -56,7 +56,7 @@ fn description(name: &str, text: &str) -> String {
 /// one, and the first sentence of its description.
 #[must_use]
 pub fn summary(choice: &Choice) -> String {
-    static TITLES: LazyLock<BTreeMap<&str, String>> = LazyLock::new(|| {
+    static TITLES: LazyLock<SortedMap<&str, String>> = LazyLock::new(|| {
         LESSONS
             .iter()
             .filter_map(|(name, text)| {

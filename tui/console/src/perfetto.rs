@@ -12,7 +12,7 @@
 //! <https://perfetto.dev/docs/getting-started/other-formats>
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::collections::BinaryHeap;
 
 use serde_json::{Value, json};
 use tribunal_core::event::{
@@ -20,6 +20,7 @@ use tribunal_core::event::{
     MessageFacts, Names, NetworkFact, Purpose, ReplicaFact, WorldFact, event_at,
 };
 use tribunal_core::ids::{CorrelationId, ProcessId, SendId, Step, TopicPartition};
+use tribunal_core::sorted::{SortedMap, SortedSet, StableSort};
 use tribunal_core::time::Instant;
 
 /// Returns a trace of everything that happened between `from` and `to` (inclusive). `events` must
@@ -30,9 +31,9 @@ pub fn perfetto(events: &[Event], names: &Names, from: Instant, to: Instant) -> 
         events,
         names,
         done: Vec::new(),
-        open: BTreeMap::new(),
-        acks_zero_producers: BTreeSet::new(),
-        connections: BTreeMap::new(),
+        open: SortedMap::new(),
+        acks_zero_producers: SortedSet::new(),
+        connections: SortedMap::new(),
     };
     for event in events {
         slices.observe(event);
@@ -41,7 +42,7 @@ pub fn perfetto(events: &[Event], names: &Names, from: Instant, to: Instant) -> 
     for ((process, _), slice) in std::mem::take(&mut slices.open) {
         slices.done.push(Slice { process, to: end, ..slice });
     }
-    let mut output = Output { names, rows: Vec::new(), tracks: 0, processes: BTreeSet::new() };
+    let mut output = Output { names, rows: Vec::new(), tracks: 0, processes: SortedSet::new() };
     output.write_slices(
         slices.done.into_iter().filter(|slice| slice.from <= to && slice.to >= from).collect(),
     );
@@ -87,11 +88,11 @@ struct Slices<'t> {
     events: &'t [Event],
     names: &'t Names,
     done: Vec<Slice>,
-    open: BTreeMap<(ProcessId, SliceKind), Slice>,
+    open: SortedMap<(ProcessId, SliceKind), Slice>,
     /// The producers with acks=0, whose requests receive no response.
-    acks_zero_producers: BTreeSet<ProcessId>,
+    acks_zero_producers: SortedSet<ProcessId>,
     /// The open connections, keyed by their client and number, with their server and purpose.
-    connections: BTreeMap<(ProcessId, ConnectionNumber), (ProcessId, Purpose)>,
+    connections: SortedMap<(ProcessId, ConnectionNumber), (ProcessId, Purpose)>,
 }
 
 impl Slices<'_> {
@@ -335,12 +336,12 @@ struct Output<'t> {
     /// The number of tracks created so far. Perfetto identifies threads by ID alone, so IDs must be
     /// unique across processes.
     tracks: u32,
-    processes: BTreeSet<ProcessId>,
+    processes: SortedSet<ProcessId>,
 }
 
 impl Output<'_> {
     fn write_slices(&mut self, mut slices: Vec<Slice>) {
-        slices.sort_by(|left, right| {
+        slices.stable_sort_by(|left, right| {
             (left.process, &left.track, left.from, left.step).cmp(&(
                 right.process,
                 &right.track,
@@ -399,7 +400,7 @@ impl Output<'_> {
         key_events: impl Iterator<Item = &'e Event>,
         events: &[Event],
     ) {
-        let mut threads: BTreeMap<ProcessId, u32> = BTreeMap::new();
+        let mut threads: SortedMap<ProcessId, u32> = SortedMap::new();
         for event in key_events {
             let existing = threads.get(&event.process).copied();
             let thread = existing.unwrap_or_else(|| self.track(event.process, "events"));
@@ -450,7 +451,7 @@ impl Output<'_> {
         // Write the metadata first and then everything else in time order. Perfetto binds an arrow
         // to the most recent slice on the track, so the arrow must be written after that slice. The
         // start of an arrow must also be written before its end.
-        self.rows.sort_by_key(|row| {
+        self.rows.stable_sort_by_key(|row| {
             let position = ["M", "X", "s", "f", "i"].iter().position(|phase| row["ph"] == *phase);
             (position != Some(0), row["ts"].as_u64(), position)
         });

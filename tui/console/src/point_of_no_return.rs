@@ -6,6 +6,7 @@ use std::ops::ControlFlow;
 
 use tribunal_core::check::CheckResult;
 use tribunal_core::check::group_failure::GroupFailure;
+use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::line::line;
 use tribunal_core::trial::point_of_no_return::{PointOfNoReturn, point_of_no_return_with_jobs};
 use tribunal_core::{Scenario, Status, Step};
@@ -28,7 +29,7 @@ pub fn print(recorded: &RecordedRun, name: &str, jobs: usize) -> Result<ExitVerd
     violated.retain(|check| check.status == Status::Violated);
     // List the checks that affect the verdict first, followed by those that are not guaranteed to
     // pass with these settings.
-    violated.sort_by_key(|check| !check.decides);
+    violated.stable_sort_by_key(|check| !check.decides);
     let selected = if name.is_empty() {
         main_violation(scenario, &violated)
     } else {

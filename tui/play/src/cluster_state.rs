@@ -7,6 +7,7 @@ use tribunal_core::config::Value as _;
 use tribunal_core::event::{FaultIndex, is_internal};
 use tribunal_core::ids::{BrokerId, ProcessId};
 use tribunal_core::scenario::{FaultAction, Target, When};
+use tribunal_core::sorted::StableSort;
 use tribunal_core::time::Instant;
 use tribunal_core::trace::View;
 use tribunal_core::trace::view::{PartitionView, ProcessState};
@@ -95,7 +96,7 @@ impl<'a> ClusterState<'a> {
             .filter(|it| it.list == list)
             .filter(is_present)
             .collect();
-        all.sort_by_key(|instance| {
+        all.stable_sort_by_key(|instance| {
             (instance.name == LOAD, instance.name != SHOP, instance.name.len(), &instance.name)
         });
         all.into_iter()

@@ -5,6 +5,7 @@ use tribunal_core::check::{CheckResult, Status};
 use tribunal_core::event::{counted, is_internal};
 use tribunal_core::ids::{ProcessId, TopicPartition};
 use tribunal_core::scenario::Layer;
+use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::view::{PartitionView, ProcessState};
 use tribunal_screen::flow::diagram::Snapshot;
 use tribunal_screen::flow::{FlowFrame, FlowOptions, StepKind, Totals};
@@ -122,7 +123,7 @@ impl Playground {
             .filter(|it| !it.note.is_empty())
             .map(|it| (it.at, it.note.clone(), Severity::Plain));
         let mut all: Vec<_> = steps.chain(notes).collect();
-        all.sort_by_key(|(at, ..)| std::cmp::Reverse(*at));
+        all.stable_sort_by_key(|(at, ..)| std::cmp::Reverse(*at));
         // A producer that retries would fill the list with one sentence.
         all.dedup_by(|(_, earlier, _), (_, later, _)| earlier == later);
         if all.is_empty() {

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use tribunal_core::client::partitioner::partition_of_key;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::ids::ProcessId;
+use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::narration::join_names;
 use tribunal_core::trace::view::ProcessState;
 
@@ -178,7 +179,7 @@ impl ClusterState<'_> {
         let producers = self.plan.iter().flat_map(|plan| &plan.scenario.producers);
         let mut sends: Vec<_> =
             producers.flat_map(|it| &it.sends).filter(|(at, _)| *at <= self.now).collect();
-        sends.sort_by_key(|(at, _)| *at);
+        sends.stable_sort_by_key(|(at, _)| *at);
         let limit = actions.len() + if self.is_compacted() { KEYS_OFFERED } else { 1 };
         for key in
             sends.iter().rev().filter_map(|(_, record)| str::from_utf8(record.key.as_deref()?).ok())

@@ -5,7 +5,6 @@
 //! names that resolve to the same address. The `Origin` header of a request for a run must also
 //! match the page's origin.
 
-use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,6 +13,7 @@ use std::time::Duration;
 
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_core::sorted::SortedMap;
 
 use crate::http::{self, Request, Response};
 use crate::page::Page;
@@ -90,7 +90,7 @@ struct Tabs {
     /// The initial state of a new tab.
     page: Page,
     /// The open tabs, keyed by the ID that each tab chose.
-    open: Mutex<BTreeMap<String, Tab>>,
+    open: Mutex<SortedMap<String, Tab>>,
     requests: AtomicU64,
 }
 
@@ -128,8 +128,11 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Handles requests until the server has been idle for [`IDLE_MINUTES`].
 fn serve(listener: TcpListener, site: Site, page: &Page) -> std::io::Result<()> {
-    let tabs =
-        Tabs { page: page.clone(), open: Mutex::new(BTreeMap::new()), requests: AtomicU64::new(0) };
+    let tabs = Tabs {
+        page: page.clone(),
+        open: Mutex::new(SortedMap::new()),
+        requests: AtomicU64::new(0),
+    };
     let (activity, requests) = mpsc::sync_channel(1);
     http::spawn(listener, move |request| {
         // If the channel is full, an earlier request is about to restart the idle time.

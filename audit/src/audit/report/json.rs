@@ -34,7 +34,7 @@ impl Report<'_> {
             "worst": finding.worst,
             "bad_runs": finding.bad_runs,
             "seed": finding.seed,
-            "topics": finding.topics,
+            "topics": Vec::from_iter(&finding.topics),
             "replay": self.replay_command(finding),
             "fix": fix,
             "normal": finding.is_normal,

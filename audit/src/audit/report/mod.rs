@@ -4,11 +4,10 @@ mod json;
 mod layout;
 mod problems;
 
-use std::collections::BTreeSet;
-
 use tribunal_console::files::quoted;
 use tribunal_console::output::escape_line;
 use tribunal_core::event::counted;
+use tribunal_core::sorted::SortedSet;
 
 use super::{Audit, Damage, Failure, Finding, Row, Setting};
 use layout::Block;
@@ -201,7 +200,7 @@ impl Report<'_> {
                 .map(|names| format!("This configuration can lose data: {names}.")),
         );
         let is_damaged = !sentences.is_empty();
-        let items: BTreeSet<String> =
+        let items: SortedSet<String> =
             audit.gaps.iter().map(|gap| format!("`{}`", gap.item)).collect();
         if !items.is_empty() {
             sentences.push(format!(

@@ -1,8 +1,7 @@
 //! Groups the findings by their fix, ranks the groups and describes them.
 
-use std::collections::BTreeSet;
-
 use tribunal_core::event::counted;
+use tribunal_core::sorted::{SortedSet, StableSort};
 use tribunal_core::trial::diagnosis::Incident;
 
 use super::layout::Block;
@@ -57,7 +56,7 @@ impl Fix {
     }
 
     pub(super) fn costs(&self) -> Vec<&'static str> {
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         self.changes.iter().map(|change| change.cost).filter(|cost| seen.insert(*cost)).collect()
     }
 }
@@ -115,7 +114,7 @@ impl Audit {
         let is_rare = |failure| {
             matches!(failure, Failure::PowerLoss | Failure::NewConsumerCrash | Failure::Overlapping)
         };
-        findings.sort_by_key(|finding| {
+        findings.stable_sort_by_key(|finding| {
             (
                 !self.counts(finding.failure),
                 finding.damage > Damage::Skipped,

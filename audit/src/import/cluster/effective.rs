@@ -7,10 +7,9 @@
 //! as the cluster's dynamic default. Any controller can become active and any broker can lead a
 //! partition, so the weakest of several values counts.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_console::problem::Problem;
 use tribunal_core::config::{Owner, Release};
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use super::{DEFAULT_FACTOR, MIN_ISR};
 use crate::import::inventory::{Entry, Inventory, Location};
@@ -26,7 +25,7 @@ const ELR_RELEASE: Release = Release { major: 4, minor: 1 };
 const CONTROLLER_DEFAULTS_RELEASE: Release = Release { major: 4, minor: 3 };
 
 /// The dynamic settings of each broker. The key `None` holds the defaults of the cluster.
-pub(super) type Dynamic = BTreeMap<Option<u32>, Settings>;
+pub(super) type Dynamic = SortedMap<Option<u32>, Settings>;
 
 #[derive(Debug)]
 pub(super) struct Effective {
@@ -68,7 +67,7 @@ pub(super) fn resolve(
         .map(|broker| broker.settings.get(MIN_ISR))
         .collect();
     let is_uniform =
-        minimums.iter().map(|setting| risk(MIN_ISR, *setting)).collect::<BTreeSet<_>>().len() < 2;
+        minimums.iter().map(|setting| risk(MIN_ISR, *setting)).collect::<SortedSet<_>>().len() < 2;
     let differing_minimum = minimums
         .into_iter()
         .flatten()
@@ -215,7 +214,7 @@ fn common_settings(
     role: &str,
     notes: &mut Notes,
 ) -> Result<Settings, Problem> {
-    let names: BTreeSet<&'static str> =
+    let names: SortedSet<&'static str> =
         servers.iter().flat_map(|server| server.keys().copied()).collect();
     let mut common = Settings::new();
     for name in names {

@@ -1,10 +1,9 @@
 //! Applies the descriptions of the internal topics. Simulated brokers create these topics, so only
 //! what a broker key can express is applied, and any other difference that matters is a gap.
 
-use std::collections::BTreeSet;
-
 use tribunal_console::problem::Problem;
 use tribunal_core::config::Owner;
+use tribunal_core::sorted::SortedSet;
 
 use super::{ImportedCluster, MIN_ISR, UNCLEAN_ELECTION};
 use crate::audit::placement::max_replicas_per_rack;
@@ -135,7 +134,7 @@ fn check_overrides(
 
 fn check_placement(cluster: &ImportedCluster, file: &TopicFile, notes: &mut Notes) {
     let rack_of = |id: &u32| cluster.brokers.get(id)?.rack.as_deref();
-    let racks = cluster.brokers.keys().filter_map(rack_of).collect::<BTreeSet<_>>().len().max(1);
+    let racks = cluster.brokers.keys().filter_map(rack_of).collect::<SortedSet<_>>().len().max(1);
     for (partition, replicas) in &file.assignment {
         let together = max_replicas_per_rack(replicas, rack_of);
         if together > replicas.len().div_ceil(racks) {

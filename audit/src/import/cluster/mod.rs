@@ -4,12 +4,11 @@ mod defects;
 mod effective;
 pub(super) mod internal_topics;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_console::problem::Problem;
 use tribunal_core::config::{Owner, Release};
 use tribunal_core::event::counted;
 use tribunal_core::ids::{BrokerId, BrokerSet};
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use self::effective::{Dynamic, Effective};
 use super::ImportOptions;
@@ -29,7 +28,7 @@ pub(super) const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
 #[derive(Debug)]
 pub(super) struct ImportedCluster {
     /// The brokers, by their IDs in the files.
-    pub brokers: BTreeMap<u32, ImportedBroker>,
+    pub brokers: SortedMap<u32, ImportedBroker>,
     /// The settings that all servers share.
     pub settings: Settings,
     /// Whether any file holds the static configuration of a server.
@@ -87,7 +86,7 @@ pub(super) fn resolve(
     let racks = racks(&nodes, notes);
     let (controllers, is_combined) = quorum(&nodes, notes);
     let mut cluster = ImportedCluster {
-        brokers: BTreeMap::new(),
+        brokers: SortedMap::new(),
         settings: shared,
         is_described: !inventory.servers.is_empty(),
         auto_creation_factor,
@@ -247,7 +246,7 @@ fn controller_racks(
     let mut racks: Vec<Option<String>> =
         nodes.controllers.values().map(|it| it.rack.as_deref().map(rack_name)).collect();
     racks.resize(count, None);
-    let candidates: BTreeSet<&String> = broker_racks.iter().collect();
+    let candidates: SortedSet<&String> = broker_racks.iter().collect();
     let mut taken: Vec<String> = racks.iter().flatten().cloned().collect();
     for rack in racks.iter_mut().filter(|rack| rack.is_none()) {
         let emptiest = candidates

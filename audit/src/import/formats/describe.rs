@@ -8,11 +8,11 @@
 mod brokers;
 mod lines;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use tribunal_console::problem::Problem;
 use tribunal_core::event::counted;
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use crate::import::inventory::{Entry, Inventory, Location, TopicFile};
 pub(super) use brokers::add_brokers;
@@ -70,11 +70,11 @@ struct DescribeParser<'i> {
     has_synonyms: bool,
     line_end: LineEnd,
     /// The index of each topic of this file in the inventory.
-    topics: BTreeMap<String, usize>,
+    topics: SortedMap<String, usize>,
     /// The lines that are not a part of the output, such as prompts.
     skipped: Vec<usize>,
     /// The lines that could not be read completely.
-    damaged: BTreeSet<usize>,
+    damaged: SortedSet<usize>,
     under_replicated: usize,
 }
 
@@ -92,9 +92,9 @@ pub(super) fn read(
         lists_all: false,
         has_synonyms: text.contains("_CONFIG:"),
         line_end: LineEnd::Complete,
-        topics: BTreeMap::new(),
+        topics: SortedMap::new(),
         skipped: Vec::new(),
-        damaged: BTreeSet::new(),
+        damaged: SortedSet::new(),
         under_replicated: 0,
     };
     let is_output_commented =
@@ -211,7 +211,8 @@ impl DescribeParser<'_> {
             .and_then(|index| index.parse().ok())
             .ok_or_else(|| invalid("partition number"))?;
         let replicas = ids_after(line, "replicas:");
-        if replicas.is_empty() || replicas.iter().collect::<BTreeSet<_>>().len() != replicas.len() {
+        if replicas.is_empty() || replicas.iter().collect::<SortedSet<_>>().len() != replicas.len()
+        {
             return Err(invalid("replicas"));
         }
         self.under_replicated += usize::from(ids_after(line, "isr:").len() < replicas.len());
@@ -363,7 +364,7 @@ impl DescribeParser<'_> {
 /// original and the target replicas.
 fn settled_replicas(line: &str, replicas: &[u32]) -> Vec<u32> {
     let without = |label: &str| -> Vec<u32> {
-        let excluded = BTreeSet::from_iter(ids_after(line, label));
+        let excluded = SortedSet::from_iter(ids_after(line, label));
         replicas.iter().copied().filter(|id| !excluded.contains(id)).collect()
     };
     let (target, original) = (without("removing replicas:"), without("adding replicas:"));

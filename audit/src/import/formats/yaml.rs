@@ -3,11 +3,11 @@
 
 mod lenient;
 
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use saphyr_parser::{Event, Parser, ScalarStyle, Tag};
 use tribunal_console::problem::Problem;
+use tribunal_core::sorted::{SortedMap, StableSort};
 
 use crate::import::inventory::Location;
 
@@ -135,7 +135,7 @@ impl Node {
             }
         }
         merged.extend(explicit);
-        let winners: BTreeMap<String, usize> =
+        let winners: SortedMap<String, usize> =
             merged.iter().enumerate().map(|(index, (key, _))| (key.clone(), index)).collect();
         let entries = merged
             .into_iter()
@@ -143,7 +143,7 @@ impl Node {
             .filter(|(index, (key, _))| winners.get(key) == Some(index));
         let entries: Vec<(String, Self)> = entries.map(|(_, entry)| entry).collect();
         let mut order: Vec<usize> = (0..entries.len()).collect();
-        order.sort_by_key(|index| entries.get(*index).map(|(key, _)| key));
+        order.stable_sort_by_key(|index| entries.get(*index).map(|(key, _)| key));
         Self {
             line,
             value: Rc::new(NodeValue::Map(entries, order)),
@@ -216,7 +216,7 @@ fn tag_name(tag: Option<&Tag>) -> Option<Rc<str>> {
 
 fn parse_strictly(text: &str, file: &Location) -> Result<Vec<Node>, Problem> {
     let (mut documents, mut open) = (Vec::new(), Vec::<OpenNode>::new());
-    let mut anchors: BTreeMap<usize, Node> = BTreeMap::new();
+    let mut anchors: SortedMap<usize, Node> = SortedMap::new();
     let (mut read_bytes, mut document_bytes) = (0_usize, 0_usize);
     let too_deep = |line| {
         file.at(line).error(

@@ -3,13 +3,12 @@
 pub(super) mod unmodeled;
 pub(super) mod weakest;
 
-use std::collections::BTreeMap;
-
 use tribunal_console::problem::Problem;
 use tribunal_core::config::{
     BrokerConfig, ConfigError, ConsumerConfig, ExtraBrokerConfig, Key, Owner, ProducerConfig,
     Profile, TopicConfig, known,
 };
+use tribunal_core::sorted::{SortedMap, StableSort};
 
 use super::inventory::Entry;
 use super::notes::Notes;
@@ -31,7 +30,7 @@ const NAME_VALUED_KEYS: [&str; 4] =
 /// The validated settings of a server, a topic or a client. A broker's topic default is stored
 /// under the name of the topic key, so that `log.retention.hours` and `log.retention.ms` are
 /// recognized as the same setting.
-pub(super) type Settings = BTreeMap<&'static str, Setting>;
+pub(super) type Settings = SortedMap<&'static str, Setting>;
 
 #[derive(Clone, Debug)]
 pub(super) struct Setting {
@@ -74,7 +73,7 @@ pub(super) fn accept(
     entries: &[Entry],
     notes: &mut Notes,
 ) -> Result<Settings, Problem> {
-    let latest: BTreeMap<&str, &Entry> =
+    let latest: SortedMap<&str, &Entry> =
         entries.iter().map(|entry| (entry.key.as_str(), entry)).collect();
     let mut accepted = Vec::new();
     for entry in entries {
@@ -110,7 +109,7 @@ pub(super) fn accept(
         notes.add_used(&entry.location, &entry.key);
     }
     // The later synonym takes precedence, as `log.retention.ms` does over `log.retention.hours`.
-    accepted.sort_by_key(|(rank, ..)| *rank);
+    accepted.stable_sort_by_key(|(rank, ..)| *rank);
     Ok(accepted.into_iter().map(|(_, name, setting)| (name, setting)).collect())
 }
 

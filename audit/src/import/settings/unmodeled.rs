@@ -4,10 +4,10 @@
 //! during a failover. The remaining keys of Kafka concern listeners, security, metrics, threads,
 //! buffers, compression, or requests that an audit does not send.
 
-use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use tribunal_core::config::{Owner, known};
+use tribunal_core::sorted::SortedSet;
 
 use self::Condition::{Above, Below, Not, OlderThan, Set};
 use crate::import::inventory::Entry;
@@ -192,7 +192,7 @@ fn apply(rules: &[Rule], entry: &Entry, notes: &mut Notes) -> bool {
 
 /// Returns whether Kafka or the simulator defines `key` for this kind of component.
 pub(in crate::import) fn is_known(owner: Owner, key: &str) -> bool {
-    static NAMES: LazyLock<[(Owner, BTreeSet<&str>); 4]> =
+    static NAMES: LazyLock<[(Owner, SortedSet<&str>); 4]> =
         LazyLock::new(|| Owner::ALL.map(|owner| (owner, owner.names().collect())));
     NAMES.iter().any(|(candidate, names)| *candidate == owner && names.contains(key))
 }

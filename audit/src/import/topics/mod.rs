@@ -2,11 +2,10 @@
 
 mod reduction;
 
-use std::collections::BTreeMap;
-
 use tribunal_console::problem::Problem;
 use tribunal_core::config::Owner;
 use tribunal_core::event::counted;
+use tribunal_core::sorted::SortedMap;
 
 use super::cluster::{DEFAULT_FACTOR, ImportedCluster, MIN_ISR, internal_topics};
 use super::inventory::{Entry, Inventory, Location, TopicFile};
@@ -24,7 +23,7 @@ pub(super) struct ImportedTopic {
     settings: Settings,
     /// The source of each key for `--set`, including the settings that are left out because the
     /// topic would inherit them.
-    sources: BTreeMap<&'static str, Location>,
+    sources: SortedMap<&'static str, Location>,
     /// The number of other topics that this topic stands for.
     others: usize,
 }
@@ -34,7 +33,7 @@ pub(super) fn resolve(
     cluster: &ImportedCluster,
     notes: &mut Notes,
 ) -> Result<Vec<ImportedTopic>, Problem> {
-    let mut by_name: BTreeMap<&str, Vec<&TopicFile>> = BTreeMap::new();
+    let mut by_name: SortedMap<&str, Vec<&TopicFile>> = SortedMap::new();
     for topic in inventory.topics.iter().filter(|topic| !internal_topics::is_internal(&topic.name))
     {
         if topic.name.starts_with("__") {
@@ -56,7 +55,7 @@ pub(super) fn resolve(
             notes.add_gap(&file.location.at(0), "replication-factor", reason);
         }
     }
-    let mut created: BTreeMap<&str, Vec<&TopicFile>> = BTreeMap::new();
+    let mut created: SortedMap<&str, Vec<&TopicFile>> = SortedMap::new();
     for topic in
         inventory.framework_topics.iter().filter(|topic| !by_name.contains_key(topic.name.as_str()))
     {
@@ -151,7 +150,7 @@ fn example(cluster: &ImportedCluster, notes: &mut Notes) -> ImportedTopic {
         replication_factor,
         assignment: Vec::new(),
         settings: Settings::new(),
-        sources: BTreeMap::from([
+        sources: SortedMap::from([
             ("replication-factor", factor_source),
             ("partitions", cluster.source("num.partitions")),
         ]),
@@ -203,7 +202,7 @@ fn merge(
         )?;
         notes.add_used(&file.location, "topics");
     }
-    let rows: BTreeMap<&u32, &Vec<u32>> = files.iter().flat_map(|file| &file.assignment).collect();
+    let rows: SortedMap<&u32, &Vec<u32>> = files.iter().flat_map(|file| &file.assignment).collect();
     let partitions = consistent_count(
         files.iter().filter_map(|file| file.partitions.as_ref()),
         &subject,
@@ -270,7 +269,7 @@ fn merge(
     if !topic_settings.contains_key(MIN_ISR) {
         cluster.rely_on(MIN_ISR, notes);
     }
-    let mut sources: BTreeMap<_, _> = topic_settings
+    let mut sources: SortedMap<_, _> = topic_settings
         .iter()
         .map(|(key, setting)| (*key, setting.entry.location.clone()))
         .collect();

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as MapEntry;
 
 use tribunal_core::config::Owner;
+use tribunal_core::sorted::StableSort;
 
 use super::ImportedTopic;
 use crate::audit::placement::{max_replicas_per_rack, riskiest_partitions};
@@ -90,7 +91,7 @@ fn group(
         }
     }
     let mut kept: Vec<ImportedTopic> = groups.into_values().collect();
-    kept.sort_by(|a, b| a.name.cmp(&b.name));
+    kept.stable_sort_by(|a, b| a.name.cmp(&b.name));
     kept
 }
 

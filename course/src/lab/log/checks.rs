@@ -1,9 +1,8 @@
 //! Compares what the clients have been told with what the disks contain.
 
-use std::collections::BTreeMap;
-
 use tribunal_core::error::ErrorCode;
 use tribunal_core::ids::{BrokerId, BrokerSet, ProcessId, Step};
+use tribunal_core::sorted::SortedMap;
 
 use super::clients::{FetchedRecord, MAX_RECORDS, RecordId, Request, RequestKind, Response};
 use super::disk::Record;
@@ -25,8 +24,8 @@ struct Confirmation {
 
 #[derive(Default)]
 pub(super) struct History {
-    sent: BTreeMap<String, RecordId>,
-    confirmed: BTreeMap<u64, Confirmation>,
+    sent: SortedMap<String, RecordId>,
+    confirmed: SortedMap<u64, Confirmation>,
     /// The highest log end offset that all in-sync replicas have reached at the same time. No high
     /// watermark can be higher.
     replicated_end: u64,

@@ -3,7 +3,6 @@
 //! A client learns the current leader whenever a request fails, so it can keep sending to a leader
 //! that has been replaced.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -15,6 +14,7 @@ use tribunal_core::event::{
     Acks, ClientFact, PollFacts, PositionReason, ReadRecord, SentRecord, WorldFact,
 };
 use tribunal_core::ids::{BrokerId, Incarnation, LeaderEpoch, Offset, ProcessId, SendId, Step};
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::Timestamp;
 
 use super::checks::History;
@@ -90,16 +90,16 @@ struct Client {
     sequence: u32,
     /// The unacknowledged records of an idempotent producer, each with the time of its retry if it
     /// is not in flight.
-    unacknowledged: BTreeMap<u32, Option<u64>>,
+    unacknowledged: SortedMap<u32, Option<u64>>,
     /// A consumer's position.
     position: u64,
 }
 
 #[derive(Default)]
 pub(super) struct Clients {
-    clients: BTreeMap<ProcessId, Client>,
+    clients: SortedMap<ProcessId, Client>,
     /// Every request of the run, by ID.
-    pub requests: BTreeMap<u64, Request>,
+    pub requests: SortedMap<u64, Request>,
     /// The IDs of the requests that have neither a response nor timed out.
     open: Vec<u64>,
     pub is_writing: bool,

@@ -1,12 +1,11 @@
 //! The lab's controller, which elects leaders from the ISR and decides on the leader's ISR
 //! proposals.
 
-use std::collections::BTreeMap;
-
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use tribunal_core::event::ControllerFact;
 use tribunal_core::ids::{BrokerEpoch, BrokerId, BrokerSet, Incarnation, LeaderEpoch};
+use tribunal_core::sorted::SortedMap;
 
 use super::events::{PARTITION, partition_changed};
 use super::network::{Network, object};
@@ -36,9 +35,9 @@ pub(super) struct AlterIsr {
 
 #[derive(Default)]
 pub(super) struct Controller {
-    sessions: BTreeMap<BrokerId, Session>,
+    sessions: SortedMap<BrokerId, Session>,
     /// The metadata of each version.
-    history: BTreeMap<u32, Metadata>,
+    history: SortedMap<u32, Metadata>,
 }
 
 impl AlterIsr {

@@ -4,10 +4,9 @@
 //! A client cannot distinguish a silent broker from a lost message, so these checks use the inputs
 //! that the broker has received. A duty ends when the broker loses power.
 
-use std::collections::BTreeMap;
-
 use tribunal_core::error::ErrorCode;
 use tribunal_core::ids::{BrokerId, BrokerSet, Incarnation};
+use tribunal_core::sorted::SortedMap;
 
 use super::checks::History;
 use super::clients::{Request, RequestKind, Response};
@@ -41,10 +40,10 @@ struct DueResponse {
 
 #[derive(Default)]
 pub(super) struct Duties {
-    responses: BTreeMap<u64, DueResponse>,
+    responses: SortedMap<u64, DueResponse>,
     /// For each leader and follower, the last time at which the leader had no reason to propose the
     /// follower's removal.
-    excused_at: BTreeMap<(BrokerId, BrokerId), u64>,
+    excused_at: SortedMap<(BrokerId, BrokerId), u64>,
     /// The last time at which the cluster was stable and free of faults.
     calm_at: u64,
     /// The leader's log end offset, and the time since which it has had that value.

@@ -1,6 +1,5 @@
 //! Describes a lab run with the simulator's events, so that the terminal UI can show it.
 
-use std::collections::BTreeMap;
 use std::panic::Location;
 use std::sync::Arc;
 
@@ -18,6 +17,7 @@ use tribunal_core::ids::{
     ProcessId, ProducerEpoch, ProducerId, Sequence, Step, TopicId, TopicPartition,
 };
 use tribunal_core::record::digest;
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::{CausalContext, Instant, Timestamp};
 use tribunal_core::trace::{FORMAT, Recorder, Trace};
 
@@ -41,7 +41,7 @@ pub(super) struct EventLog {
     faults: Vec<String>,
     brokers: u16,
     /// The high watermark that each broker has reported most recently.
-    high_watermarks: BTreeMap<BrokerId, u64>,
+    high_watermarks: SortedMap<BrokerId, u64>,
 }
 
 impl EventLog {
@@ -51,7 +51,7 @@ impl EventLog {
             trail: CausalContext::NONE,
             faults: Vec::new(),
             brokers: stage.brokers,
-            high_watermarks: BTreeMap::new(),
+            high_watermarks: SortedMap::new(),
         };
         // The first event is completed when the run's faults are known.
         log.emit(0, ProcessId::World, WorldFact::RunStarted { run: Arc::default() }.into());

@@ -3,6 +3,7 @@
 use tribunal_core::choice::{ChoiceKind, Choices, Distribution, Randomness, Subject};
 use tribunal_core::event::{CrashKind, FaultFact, FaultIndex, WorldFact};
 use tribunal_core::ids::{BrokerId, ProcessId};
+use tribunal_core::sorted::StableSort;
 use tribunal_core::time::{Duration, Instant};
 
 use super::controller::Controller;
@@ -103,7 +104,7 @@ pub(super) fn generate(stage: &LogStage, seed: u64) -> Vec<LabFault> {
             length: 0,
         });
     }
-    faults.sort_by_key(|fault| fault.at);
+    faults.stable_sort_by_key(|fault| fault.at);
     faults
 }
 

@@ -25,10 +25,10 @@ mod process;
 mod state;
 mod violation;
 
-use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::{Mutex, PoisonError};
 
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::trial::explore::{Plan, explore};
 
 use super::application::recorded_run;
@@ -107,7 +107,7 @@ impl<'a> Grader<'a> {
 
     fn first_failure_or_first_case<'c>(&self, cases: &'c [Case]) -> Option<(&'c Case, RunOutcome)> {
         let case_of = |index: u64| cases.get(usize::try_from(index).ok()?);
-        let mut kept = BTreeMap::new();
+        let mut kept = SortedMap::new();
         explore(
             &Plan::from_seeds(0..cases.len() as u64),
             |index| case_of(index).map(|case| self.run(case)),

@@ -6,7 +6,6 @@
     reason = "the limits for a student's program use real time"
 )]
 
-use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::process::Stdio;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
@@ -16,6 +15,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use tempfile::NamedTempFile;
 use tribunal_core::ids::BrokerId;
+use tribunal_core::sorted::SortedMap;
 use tribunal_serve::instances::ProcessGroup;
 
 use super::violation::ViolationKind;
@@ -70,12 +70,12 @@ pub(super) struct Programs<'a> {
     launcher: &'a Launcher,
     /// Whether a process also serves the later starts of its broker.
     reuses_processes: bool,
-    processes: BTreeMap<BrokerId, BrokerProcess>,
+    processes: SortedMap<BrokerId, BrokerProcess>,
 }
 
 impl<'a> Programs<'a> {
     pub fn reusing(launcher: &'a Launcher) -> Self {
-        Self { launcher, reuses_processes: true, processes: BTreeMap::new() }
+        Self { launcher, reuses_processes: true, processes: SortedMap::new() }
     }
 
     pub fn restarting(launcher: &'a Launcher) -> Self {

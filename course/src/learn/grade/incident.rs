@@ -5,6 +5,7 @@ use tribunal_console::incidents;
 use tribunal_core::check::Status;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::scenario::Scenario;
+use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::narration::timeline::TimelineLine;
 use tribunal_core::trial::Outcome;
 use tribunal_core::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
@@ -31,7 +32,7 @@ pub(super) fn explain(
     );
     // The exercise's own steps stay, because its explanation refers to them.
     failure.steps.extend(incident.timeline.iter().filter_map(graded_step));
-    failure.steps.sort_by_key(|step| step.step);
+    failure.steps.stable_sort_by_key(|step| step.step);
     failure.steps.dedup_by_key(|step| step.step);
 }
 

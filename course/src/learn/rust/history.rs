@@ -1,12 +1,12 @@
 //! Converts the events of a run into the simplified histories that a student's property receives.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tribunal_core::event::{
     Acks, ClientFact, Event, Fact, GroupFact, GroupId, LogFact, ReplicaFact,
 };
 use tribunal_core::ids::{Digest, Offset, ProcessId, Step, TopicPartition};
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::trace::Trace;
 
 /// The functions for which a history is defined.
@@ -58,9 +58,9 @@ type EncodedEvent = (String, Offset);
 #[derive(Default)]
 struct EncoderState {
     /// The group of each consumer.
-    groups: BTreeMap<ProcessId, GroupId>,
+    groups: SortedMap<ProcessId, GroupId>,
     /// The sending application and the numeric ID of each record that has been sent.
-    sent: BTreeMap<(TopicPartition, Digest), (Arc<String>, usize)>,
+    sent: SortedMap<(TopicPartition, Digest), (Arc<String>, usize)>,
 }
 
 /// Returns the histories that the property named `function` is evaluated on. Internal topics are
@@ -72,7 +72,7 @@ pub(super) fn histories(function: &str, trace: &Trace) -> Vec<History> {
     let is_internal = |partition: TopicPartition| {
         names.partition(partition).starts_with("__") || partition == TopicPartition::METADATA
     };
-    let mut histories: BTreeMap<HistoryKey, History> = BTreeMap::new();
+    let mut histories: SortedMap<HistoryKey, History> = SortedMap::new();
     let mut state = EncoderState::default();
     for event in &trace.events {
         let found = match function {

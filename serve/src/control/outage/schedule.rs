@@ -4,6 +4,7 @@
 //! tries each of them. In the first round, an outage starts as early as possible. In later rounds,
 //! it starts at a random time, and every second round adds other outages.
 
+use tribunal_core::sorted::StableSort;
 use tribunal_core::time::Duration;
 use xxhash_rust::xxh64::xxh64;
 
@@ -103,7 +104,7 @@ impl OutageSchedule {
                 ..variant.clone()
             });
         }
-        outages.sort_by_key(|outage| outage.from);
+        outages.stable_sort_by_key(|outage| outage.from);
         outages
     }
 }

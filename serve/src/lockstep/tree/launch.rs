@@ -1,6 +1,5 @@
 //! Prepares the environment in which a command runs in simulated time.
 
-use std::collections::BTreeSet;
 use std::ffi::CStr;
 use std::os::unix::net::UnixListener;
 use std::path::Path;
@@ -10,6 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use nix::sys::personality::{self, Persona};
 use rustix::fs::{StatVfsMountFlags, statvfs};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
+use tribunal_core::sorted::SortedSet;
 use tribunal_lockstep::LIBRARY;
 use tribunal_lockstep::protocol::{HOSTS_VARIABLE, SOCKET_VARIABLE};
 
@@ -21,7 +21,7 @@ use crate::instances::prepend_variable;
 const JVM_OPTIONS: &str = "-XX:-UsePerfData -XX:TieredStopAtLevel=1";
 
 /// The processors that the runs of this program have claimed.
-static CLAIMED: Mutex<BTreeSet<usize>> = Mutex::new(BTreeSet::new());
+static CLAIMED: Mutex<SortedSet<usize>> = Mutex::new(SortedSet::new());
 
 /// Writes the library to `directory`, adds it to the command, and returns the listener for the
 /// command's processes.

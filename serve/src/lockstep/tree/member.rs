@@ -1,11 +1,11 @@
 //! The link to one process, and the detection of a process that takes no step.
 
-use std::collections::BTreeMap;
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant as RealInstant};
 
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::Instant;
 use tribunal_lockstep::protocol::{FrameBuilder, FrameHeader, HEADER_BYTES, Message, messages};
 
@@ -52,7 +52,7 @@ pub(super) struct Member {
     /// The reading of the monotonic clock at which the process wants to run.
     deadline: u64,
     reply: FrameBuilder,
-    connections: BTreeMap<u32, ClientEnd>,
+    connections: SortedMap<u32, ClientEnd>,
 }
 
 /// Detects a process that neither takes a step nor exits.
@@ -75,7 +75,7 @@ impl Member {
             unlinked_since: RealInstant::now(),
             deadline: 0,
             reply: FrameBuilder::new(),
-            connections: BTreeMap::new(),
+            connections: SortedMap::new(),
         }
     }
 

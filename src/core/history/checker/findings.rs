@@ -3,6 +3,7 @@
 
 use super::policy::{ANOMALIES, Policy, Severity, WRITE_CYCLE, WRITE_CYCLE_REALTIME};
 use crate::history::Key;
+use crate::sorted::StableSort;
 
 /// The maximum number of examples kept per anomaly. Further occurrences are only counted.
 const EXAMPLES_MAX: usize = 3;
@@ -79,7 +80,7 @@ impl<'h> Findings<'h> {
     /// anomalies that could not be tested with this history.
     pub(super) fn finish(mut self) -> (Vec<Anomaly>, Vec<&'static str>) {
         let rank = |name: &str| ANOMALIES.iter().position(|kind| kind.name == name);
-        self.found.sort_by(|left, right| {
+        self.found.stable_sort_by(|left, right| {
             (&left.standing, rank(left.name)).cmp(&(&right.standing, rank(right.name)))
         });
         // Write cycles are checked only on request.

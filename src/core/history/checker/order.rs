@@ -1,8 +1,6 @@
 //! Checks that clients read and wrote records in log order. The checks detect skipped records and
 //! backward jumps, both within an operation and between consecutive operations.
 
-use std::collections::BTreeMap;
-
 use super::findings::Findings;
 use super::policy::{
     DUPLICATE, INT_NONMONOTONIC_POLL, INT_NONMONOTONIC_SEND, INT_POLL_SKIP, INT_SEND_SKIP,
@@ -10,9 +8,10 @@ use super::policy::{
 };
 use super::values::{ValueId, ValueIndex};
 use crate::history::{Function, Key, Operation, OperationOutcome};
+use crate::sorted::{SortedMap, StableSort};
 
 /// The last record that each Jepsen process read from or sent to each partition.
-type LastRecords = BTreeMap<(i64, Key), ObservedValue>;
+type LastRecords = SortedMap<(i64, Key), ObservedValue>;
 
 /// A value and the offset at which a client observed it.
 #[derive(Clone, Copy)]
@@ -57,7 +56,7 @@ fn by_key(values: &ValueIndex<'_>, operation: usize, is_read: bool) -> Vec<Vec<O
         .map(|(action, value)| (action.key, ObservedValue { value, offset: action.offset }))
         .collect();
     // The sort is stable, so the records of each partition keep their order.
-    all.sort_by_key(|(key, _)| *key);
+    all.stable_sort_by_key(|(key, _)| *key);
     all.chunk_by(|left, right| left.0 == right.0)
         .map(|key_records| key_records.iter().map(|(_, observed)| *observed).collect())
         .collect()

@@ -1,16 +1,15 @@
 //! Handles records that were stored in a different order than the producer sent them.
 
-use std::collections::BTreeMap;
-
 use super::HistoryRecorder;
 use crate::history::{Function, Key, Operation, OperationOutcome};
+use crate::sorted::{SortedMap, StableSort};
 
 impl HistoryRecorder<'_> {
     /// Merges two concurrent sends into one operation if they were stored in reverse order. As
     /// separate operations, the sends would belong to different processes, and the checker would
     /// not compare their order.
     pub(super) fn merge_reordered_sends(&mut self) {
-        let mut sends_by_partition: BTreeMap<(Option<u32>, Key), Vec<usize>> = BTreeMap::new();
+        let mut sends_by_partition: SortedMap<(Option<u32>, Key), Vec<usize>> = SortedMap::new();
         for (index, operation) in self.history.operations.iter().enumerate() {
             if let (Function::Send, OperationOutcome::Ok, [action]) =
                 (operation.function, operation.outcome, &*operation.actions)
@@ -21,7 +20,9 @@ impl HistoryRecorder<'_> {
         let mut merged = Vec::new();
         for sends in sends_by_partition.values_mut() {
             let operation = |index: &usize| self.history.operations.get(*index);
-            sends.sort_by_key(|index| operation(index).map(|operation| operation.invoked.order));
+            sends.stable_sort_by_key(|index| {
+                operation(index).map(|operation| operation.invoked.order)
+            });
             let mut last_merged = None;
             for pair in sends.windows(2) {
                 if let [earlier, later] = pair

@@ -4,10 +4,9 @@
 //! Jepsen requires unique values, but a simulated application can send identical records. A
 //! consumed record is therefore matched to the send that was acknowledged at the same offset.
 
-use std::collections::BTreeMap;
-
 use crate::event::{ClientFact, Event, Fact};
 use crate::ids::{Digest, Offset, ProcessId, SendId, TopicPartition};
+use crate::sorted::SortedMap;
 
 #[derive(Default)]
 pub(super) struct RecordNumbers {
@@ -15,14 +14,14 @@ pub(super) struct RecordNumbers {
     sent: Vec<TopicPartition>,
     /// The record numbers for each producer and `SendId`. One `SendId` can map to several records,
     /// because send IDs start again at 1 after the producer restarts.
-    by_send: BTreeMap<(ProcessId, SendId), Vec<usize>>,
+    by_send: SortedMap<(ProcessId, SendId), Vec<usize>>,
     /// The number of entries in `by_send` that have already been looked up, per producer and
     /// `SendId`.
-    lookups: BTreeMap<(ProcessId, SendId), usize>,
+    lookups: SortedMap<(ProcessId, SendId), usize>,
     /// The groups of identical records in each partition.
-    identical: BTreeMap<(TopicPartition, Digest), IdenticalRecords>,
+    identical: SortedMap<(TopicPartition, Digest), IdenticalRecords>,
     /// The number of the record that is known or assumed to be at each offset.
-    by_offset: BTreeMap<(TopicPartition, Offset, Digest), usize>,
+    by_offset: SortedMap<(TopicPartition, Offset, Digest), usize>,
     has_offset: Vec<bool>,
     /// The number to assign to the next record that a consumer reads but no producer sent.
     next_foreign: usize,

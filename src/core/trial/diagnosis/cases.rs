@@ -1,13 +1,12 @@
 //! Combines affected records into incidents. Records belong to one incident if the same rule and
 //! the same fault explain them.
 
-use std::collections::BTreeMap;
-
 use super::run::{Run, is_stop};
 use super::waits::Period;
 use super::{Incident, IncidentKind, Mechanism};
 use crate::event::{Event, Fact, FaultFact, event_at};
 use crate::ids::Step;
+use crate::sorted::SortedMap;
 
 /// The number of explanations that are computed for one subject. Any further records form an
 /// incident without a cause.
@@ -17,7 +16,7 @@ const EXPLANATIONS_MAX: usize = 256;
 pub(super) struct Cases {
     cases: Vec<Case>,
     /// The case that each explained origin belongs to.
-    origins: BTreeMap<Step, usize>,
+    origins: SortedMap<Step, usize>,
 }
 
 struct Case {

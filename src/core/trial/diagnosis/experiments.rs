@@ -3,13 +3,12 @@
 //!
 //! The budget counts events instead of time, so the result is the same on every machine.
 
-use std::collections::BTreeMap;
-
 use super::run::Run;
 use super::waits::MIN_WAIT;
 use super::{Diagnosis, Incident, IncidentKind, Remedy, Trigger, symptoms};
 use crate::choice::Randomness;
 use crate::scenario::{FaultSpec, Scenario};
+use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 use crate::trace::excerpt::Selection;
 use crate::trial::fixes::{apply_settings, is_already_set};
@@ -35,7 +34,7 @@ pub struct Experiments {
     events_per_run: u64,
     budget: u64,
     /// The runs without a fix for the current incident, by seed.
-    baselines: BTreeMap<u64, Observation>,
+    baselines: SortedMap<u64, Observation>,
 }
 
 /// What one run shows about the incident that is being tested.
@@ -133,7 +132,7 @@ impl Experiments {
             scenario: scenario.map(|scenario| Scenario { seed, ..scenario }),
             events_per_run,
             budget,
-            baselines: BTreeMap::new(),
+            baselines: SortedMap::new(),
         }
     }
 

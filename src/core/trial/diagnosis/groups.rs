@@ -1,8 +1,6 @@
 //! A consumer group or a standalone consumer, and the reasons why its members were busy or were
 //! removed.
 
-use std::collections::BTreeSet;
-
 use super::run::{Run, after, fraction, is_end, seconds, within};
 use super::waits::{MIN_WAIT, Period, Wait, explain};
 use super::{Mechanism, causes, partition_waits, stalls};
@@ -13,6 +11,7 @@ use crate::event::{
     ApiKey, ClientFact, Event, Fact, GroupFact, LeaveReason, MemberId, OFFSETS_TOPIC, counted,
 };
 use crate::ids::{ProcessId, TopicPartition};
+use crate::sorted::SortedSet;
 use crate::time::{Duration, Instant};
 
 pub(super) const COORDINATOR_APIS: &[ApiKey] = &[
@@ -30,7 +29,7 @@ pub(super) struct Group<'a> {
     pub summary: &'a ConsumerSummary,
     /// The subject of a sentence, such as `Group billing`.
     pub label: String,
-    pub processes: BTreeSet<ProcessId>,
+    pub processes: SortedSet<ProcessId>,
     pub events: &'a [&'a Event],
     pub members: Vec<Member<'a>>,
     /// The blockers of all rebalances, which are computed once because every partition shares them.
@@ -62,7 +61,7 @@ fn member_process(run: &Run<'_>, client_id: &str, joined: &Event) -> Option<Proc
 impl<'a> Group<'a> {
     pub fn new(run: &'a Run<'a>, summary: &'a ConsumerSummary) -> Self {
         let events = if summary.is_group { run.index.groups.get(&summary.name) } else { &[] };
-        let mut processes: BTreeSet<ProcessId> =
+        let mut processes: SortedSet<ProcessId> =
             run.process(&summary.name).filter(|_| !summary.is_group).into_iter().collect();
         let mut members: Vec<Member<'a>> = Vec::new();
         for &event in events {
@@ -133,7 +132,7 @@ impl<'a> Group<'a> {
     /// to the group.
     pub fn for_all(&self, setting: &str) -> Vec<String> {
         let specs = self.processes.iter().filter_map(|process| self.run.consumer(*process));
-        let entries: BTreeSet<&String> =
+        let entries: SortedSet<&String> =
             specs.map(|spec| spec.crew.as_ref().unwrap_or(&spec.setup.name)).collect();
         if entries.is_empty() {
             return vec![setting.to_owned()];

@@ -4,23 +4,22 @@
 //! Invariant: the index uses only events that an excerpt retains, so an excerpt and a complete
 //! trace have the same diagnosis.
 
-use std::collections::BTreeMap;
-
 use crate::event::{
     ApiKey, ClientFact, ControllerFact, DropReason, Event, Fact, FaultFact, FaultIndex, GroupFact,
     LogFact, NetworkFact, RaftFact, ReplicaFact, ShareFact, TransactionFact, event_at,
 };
 use crate::ids::{ProcessId, Step, TopicPartition};
+use crate::sorted::SortedMap;
 use crate::time::Instant;
 use crate::trace::excerpt::NOTABLE_DELAY;
 use crate::trace::fold;
 
 /// The events of each subject, in order.
-pub(super) struct Lists<'a, K>(BTreeMap<K, Vec<&'a Event>>);
+pub(super) struct Lists<'a, K>(SortedMap<K, Vec<&'a Event>>);
 
 impl<K> Default for Lists<'_, K> {
     fn default() -> Self {
-        Self(BTreeMap::new())
+        Self(SortedMap::new())
     }
 }
 
@@ -62,7 +61,7 @@ pub(super) struct Index<'a> {
     pub control: Vec<&'a Event>,
     /// The time at which each retransmitted message arrived or was abandoned, by the step at which
     /// it was sent.
-    pub arrivals: BTreeMap<Step, Option<Instant>>,
+    pub arrivals: SortedMap<Step, Option<Instant>>,
 }
 
 impl<'a> Index<'a> {

@@ -9,6 +9,7 @@ use super::run::Run;
 use super::{Incident, IncidentKind, Mechanism};
 use crate::check::loss::{Loss, LossCause, MetadataLossHistory};
 use crate::event::{Acks, counted, event_at};
+use crate::sorted::StableSort;
 use crate::time::Duration;
 use faults::Disruptions;
 
@@ -33,7 +34,7 @@ pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
 
 fn grouped(losses: &[Loss]) -> Vec<Vec<&Loss>> {
     let mut losses = Vec::from_iter(losses);
-    losses.sort_by_key(|loss| {
+    losses.stable_sort_by_key(|loss| {
         (loss.takeover.map_or(loss.time, |(_, since)| since), loss.first.offset)
     });
     let mut groups: Vec<Vec<&Loss>> = Vec::new();

@@ -1,7 +1,5 @@
 //! Finds the periods in which a partition could not serve a client or a coordinator.
 
-use std::collections::BTreeSet;
-
 use super::run::{Run, after, before, fraction, is_end, seconds, within};
 use super::waits::{MIN_WAIT, Period, Wait, explain};
 use super::{Mechanism, causes, quorum};
@@ -10,6 +8,7 @@ use crate::event::{
     SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, counted,
 };
 use crate::ids::{ProcessId, TopicPartition};
+use crate::sorted::SortedSet;
 use crate::time::{Duration, Instant};
 
 const REPLICA_COST: &str =
@@ -513,7 +512,7 @@ pub(super) fn coordinator(
     let created = partition
         .and_then(|partition| run.index.metadata.get(partition).first())
         .map_or(run.end, |event| event.at);
-    let (mut serving, period) = (BTreeSet::new(), Period::new(wait.period.from, created));
+    let (mut serving, period) = (SortedSet::new(), Period::new(wait.period.from, created));
     for event in within(
         &run.index.control,
         Period::new(Instant::ZERO, Instant(period.from.0.midpoint(period.to.0))),

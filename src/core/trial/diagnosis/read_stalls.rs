@@ -1,7 +1,6 @@
 //! Lists the periods in which a consumer group read nothing or fell behind.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
 use super::groups::Group;
 use super::run::{after, is_end, seconds, within};
@@ -16,6 +15,7 @@ use crate::event::{
     PositionReason, ReplicaFact, WorldFact, counted,
 };
 use crate::ids::{Offset, ProcessId, TopicPartition};
+use crate::sorted::SortedMap;
 use crate::time::Instant;
 
 const READ_APIS: &[ApiKey] =
@@ -26,7 +26,7 @@ const READ_APIS: &[ApiKey] =
 fn read_stalls(group: &Group<'_>, partition: TopicPartition) -> Vec<Stall> {
     let (run, reads) = (group.run, group.reads(partition));
     let Some(first) = reads.first() else { return Vec::new() };
-    let mut available = BTreeMap::new();
+    let mut available = SortedMap::new();
     for event in run.index.sends.get(partition) {
         if let Fact::Client(ClientFact::SendAcknowledged { offset: Some(offset), .. }) = event.fact
         {
@@ -417,7 +417,7 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
 
 /// Finds the partition and the period of the record that waited longest.
 fn longest_lag(group: &Group<'_>, lag: &TopicLag) -> Option<(TopicPartition, Period)> {
-    let (run, mut handled, mut starts) = (group.run, BTreeMap::new(), BTreeMap::new());
+    let (run, mut handled, mut starts) = (group.run, SortedMap::new(), SortedMap::new());
     let is_processed = lag.until == crate::check::client_summary::LagEndpoint::Processed;
     for event in group.processes.iter().flat_map(|process| run.index.clients.get(*process)) {
         match &event.fact {

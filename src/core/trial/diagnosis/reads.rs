@@ -1,8 +1,6 @@
 //! Explains why a consumer group skipped records, read them twice, or read the records of a key out
 //! of order.
 
-use std::collections::BTreeMap;
-
 use super::cases::Cases;
 use super::groups::Group;
 use super::run::{Run, after, before, fraction, is_end, seconds, within};
@@ -15,6 +13,7 @@ use crate::event::{
     PositionReason, ReplicaFact, TransactionCall, counted, event_at,
 };
 use crate::ids::{ProcessId, Step, TopicPartition};
+use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
 /// Explains why a group had no committed offset, or an older one, when a member started reading at
@@ -385,7 +384,7 @@ pub(super) fn skips(group: &Group<'_>) -> Vec<Incident> {
 
 /// Finds the records that were polled and committed, and that no member processed.
 fn unprocessed(group: &Group<'_>) -> Cases {
-    let (run, mut cases, mut polled) = (group.run, Cases::default(), BTreeMap::new());
+    let (run, mut cases, mut polled) = (group.run, Cases::default(), SortedMap::new());
     let has_stop = group
         .processes
         .iter()
@@ -503,7 +502,7 @@ fn unprocessed(group: &Group<'_>) -> Cases {
 pub(super) fn repetitions(group: &Group<'_>) -> Vec<Incident> {
     let (run, mut cases) = (group.run, Cases::default());
     for (partition, _) in run.index.reads.iter().filter(|_| group.summary.read_again > 0) {
-        let (mut polls, mut starts) = (BTreeMap::new(), BTreeMap::new());
+        let (mut polls, mut starts) = (SortedMap::new(), SortedMap::new());
         for event in group.reads(partition) {
             match &event.fact {
                 Fact::Client(ClientFact::PositionSet {
@@ -729,7 +728,7 @@ pub(super) fn moved_keys(run: &Run<'_>) -> Vec<Incident> {
         let Fact::Controller(ControllerFact::PartitionsAdded { topic, .. }) = change.fact else {
             return None;
         };
-        let (mut old, mut moved) = (BTreeMap::new(), BTreeMap::new());
+        let (mut old, mut moved) = (SortedMap::new(), SortedMap::new());
         let sends = || {
             run.index
                 .sends

@@ -1,8 +1,6 @@
 //! Explains long and repeated rebalances, and the other periods in which a partition had no
 //! consumer.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::groups::{Group, Member};
 use super::run::{after, before, fraction, seconds, within};
 use super::waits::{MIN_WAIT, Period, Wait, explain, periods};
@@ -13,6 +11,7 @@ use crate::event::{
     ApiKey, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupState, NetworkFact,
 };
 use crate::ids::{PartitionIndex, TopicId, TopicPartition};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Duration, Instant};
 
 /// The number of rebalances in close succession that is an incident.
@@ -224,7 +223,7 @@ fn barrier(group: &Group<'_>, wait: &mut Wait, start: &Event) {
 
 /// Lists the periods in which the coordinator kept a consumer out of the group.
 pub(super) fn rejections(group: &Group<'_>) -> Vec<(Period, Mechanism)> {
-    let (run, mut found, mut seen) = (group.run, Vec::new(), BTreeSet::new());
+    let (run, mut found, mut seen) = (group.run, Vec::new(), SortedSet::new());
     for event in group.events {
         let Fact::Client(ClientFact::MembershipLost { code, .. }) = event.fact else { continue };
         let rule = |rule, reason: &str| {
@@ -253,7 +252,7 @@ pub(super) fn rejections(group: &Group<'_>) -> Vec<(Period, Mechanism)> {
                     let lists: Vec<String> = configs()
                         .filter_map(|config| config.get("partition.assignment.strategy"))
                         .collect();
-                    let all: BTreeSet<&str> =
+                    let all: SortedSet<&str> =
                         lists.iter().flat_map(|list| list.split(',')).collect();
                     rule(
                         "no-common-assignor",
@@ -403,7 +402,7 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
 /// Returns the most frequent reason for the membership changes in a period, if it accounts for
 /// enough of the rebalances.
 fn churn(group: &Group<'_>, period: Period, rebalances: usize) -> Option<Mechanism> {
-    let (run, mut reasons, mut seen) = (group.run, BTreeMap::new(), BTreeSet::new());
+    let (run, mut reasons, mut seen) = (group.run, SortedMap::new(), SortedSet::new());
     let is_within = |event: &Event| (period.from..=period.to).contains(&event.at);
     let first_stable =
         group.events.iter().find(|event| state(event) == Some(GroupState::Stable))?;
@@ -476,7 +475,7 @@ fn churn(group: &Group<'_>, period: Period, rebalances: usize) -> Option<Mechani
 
 fn add_topic_change(
     group: &Group<'_>,
-    reasons: &mut BTreeMap<&str, (usize, Mechanism)>,
+    reasons: &mut SortedMap<&str, (usize, Mechanism)>,
     change: &Event,
     topic: TopicId,
 ) {

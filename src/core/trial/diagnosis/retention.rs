@@ -1,7 +1,5 @@
 //! Explains records that were deleted too early or were never deleted, and timestamps that go back.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::cases::Cases;
 use super::run::{Run, after, before, fraction, seconds, within};
 use super::waits::{MIN_WAIT, Period, explain};
@@ -11,6 +9,7 @@ use crate::event::{
     WorldFact, counted, is_internal,
 };
 use crate::ids::{Offset, ProcessId, Step, TopicPartition};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Duration, Instant, Timestamp};
 
 pub(super) const APPEND_TIME_COST: &str = "The leader then overwrites the producer's timestamps.";
@@ -244,7 +243,7 @@ fn timestamp_clock(run: &Run<'_>, partition: TopicPartition, append: &Event) -> 
 
 /// Lists at most one incident of each kind for each topic.
 pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
-    let mut found = BTreeMap::new();
+    let mut found = SortedMap::new();
     for (partition, _) in
         run.index.logs.iter().filter(|(partition, _)| !is_internal(&run.topic_name(*partition)))
     {
@@ -429,7 +428,7 @@ fn never_compacted(run: &Run<'_>, partition: TopicPartition) -> Option<Incident>
     let open = explain(Period::ending(run.end, Duration(run.end.0 / 2)), |wait| {
         transactions::open(run, wait, partition)
     });
-    let mut keys = BTreeSet::new();
+    let mut keys = SortedSet::new();
     let (append, _) = run
         .final_log(partition)
         .into_iter()

@@ -1,8 +1,6 @@
 //! Explains why a producer's records failed, were stored twice, were stored out of order, or piled
 //! up in one partition.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::cases::Cases;
 use super::run::{Run, after, before, seconds, within};
 use super::waits::{Period, explain};
@@ -15,14 +13,15 @@ use crate::event::{
     ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, counted,
 };
 use crate::ids::{Digest, ProcessId, Step, TopicPartition};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Duration;
 
 /// Lists the failed sends of the simulated producers. An external producer has an event for each
 /// attempt instead.
 pub(super) fn failures(run: &Run<'_>) -> Vec<Incident> {
-    let mut cases = BTreeMap::<(ProcessId, ErrorCode), Cases>::new();
+    let mut cases = SortedMap::<(ProcessId, ErrorCode), Cases>::new();
     for (partition, events) in run.index.sends.iter().filter(|_| run.summary.failed_sends() > 0) {
-        let mut origins = BTreeMap::new();
+        let mut origins = SortedMap::new();
         for event in events {
             match event.fact {
                 // A permanent error has the same cause even if other records succeed in between.
@@ -64,7 +63,7 @@ pub(super) fn failures(run: &Run<'_>) -> Vec<Incident> {
         }
     }
     for (process, events) in run.index.clients.iter() {
-        let mut origins = BTreeMap::new();
+        let mut origins = SortedMap::new();
         for event in events {
             let Fact::Client(ClientFact::SendRefused { code, .. }) = event.fact else { continue };
             let origin = *origins.entry(code).or_insert(event.step);
@@ -465,7 +464,7 @@ fn retry(
     .map(|setting| run.for_producer(producer, setting));
     Some(
         rule.with_fix(
-            BTreeSet::from(settings),
+            SortedSet::from(settings),
             "Idempotence requires acks=all, so each write waits for the followers.",
         )
         .caused_by(cause),
@@ -475,7 +474,7 @@ fn retry(
 /// Lists the records that a log contains twice, or behind a record that the same producer sent
 /// later.
 pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
-    let mut cases = BTreeMap::<(ProcessId, IncidentKind), Cases>::new();
+    let mut cases = SortedMap::<(ProcessId, IncidentKind), Cases>::new();
     for (partition, events) in run.index.sends.iter() {
         if run.summary.duplicates == 0
             && !events.iter().any(|event| {
@@ -488,14 +487,14 @@ pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
         {
             continue;
         }
-        let mut sends = BTreeMap::<Digest, Vec<&Event>>::new();
+        let mut sends = SortedMap::<Digest, Vec<&Event>>::new();
         for &event in events {
             if let Fact::Client(ClientFact::SendInvoked { record, .. }) = &event.fact {
                 sends.entry(record.digest).or_default().push(event);
             }
         }
         let (mut stored, mut latest) =
-            (BTreeMap::new(), BTreeMap::<ProcessId, (Step, Step)>::new());
+            (SortedMap::new(), SortedMap::<ProcessId, (Step, Step)>::new());
         for (append, batch) in run.final_log(partition) {
             for record in &batch.records {
                 let Some(&[sent]) = sends.get(&record.digest).map(Vec::as_slice) else { continue };

@@ -2,7 +2,6 @@
 //! things that the client depends on.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 
 use super::run::{Run, after, fraction, is_end, seconds, within};
 use super::waits::{MIN_WAIT, Period, Wait, explain};
@@ -14,6 +13,7 @@ use crate::event::{
     Acks, ApiKey, ClientFact, ControllerFact, Event, Fact, NetworkFact, counted, is_internal,
 };
 use crate::ids::{ProcessId, TopicPartition};
+use crate::sorted::{SortedMap, SortedSet, StableSort};
 use crate::time::{Duration, Instant};
 
 /// The number of waits of each client or group that are explained. Shorter ones are not listed.
@@ -33,9 +33,9 @@ pub(super) fn explain_longest(
     describe: impl Fn(&str, Period, Option<Mechanism>) -> Incident,
 ) -> Vec<Incident> {
     stalls.retain(|stall| stall.period.length() >= MIN_WAIT);
-    stalls.sort_by_key(|stall| Reverse(stall.period.length()));
+    stalls.stable_sort_by_key(|stall| Reverse(stall.period.length()));
     let (mut found, mut explained) =
-        (Vec::<(Stall, Option<Mechanism>, BTreeSet<TopicPartition>)>::new(), 0);
+        (Vec::<(Stall, Option<Mechanism>, SortedSet<TopicPartition>)>::new(), 0);
     for stall in stalls {
         let overlaps = |other: &Stall| other.period.intersection(stall.period).is_some();
         let ends_together = |other: &Stall| {
@@ -61,7 +61,7 @@ pub(super) fn explain_longest(
     let incident = |(Stall { partition, period }, mechanism, all): (
         Stall,
         Option<Mechanism>,
-        BTreeSet<TopicPartition>,
+        SortedSet<TopicPartition>,
     )| {
         let mut incident = describe(&run.partition_name(partition), period, mechanism);
         if all.len() > 1 {
@@ -309,14 +309,14 @@ pub(super) fn bootstrap(run: &Run<'_>, wait: &mut Wait, client: ProcessId) {
 /// acknowledgment.
 fn write_stalls(run: &Run<'_>, partition: TopicPartition) -> Vec<(ProcessId, Period)> {
     let (mut found, mut producers) =
-        (Vec::new(), BTreeMap::<ProcessId, (BTreeSet<_>, Period, Instant)>::new());
-    let closed = |(pending, period, end): &(BTreeSet<_>, Period, Instant)| {
+        (Vec::new(), SortedMap::<ProcessId, (SortedSet<_>, Period, Instant)>::new());
+    let closed = |(pending, period, end): &(SortedSet<_>, Period, Instant)| {
         if pending.is_empty() { *period } else { Period::new(period.from, *end) }
     };
     for event in run.index.sends.get(partition) {
         let start = || {
             (
-                BTreeSet::new(),
+                SortedSet::new(),
                 Period::new(event.at, event.at),
                 run.period(
                     event,

@@ -1,7 +1,6 @@
 //! Collects the incidents of a run and orders them by severity.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
 use super::groups::Group;
 use super::run::Run;
@@ -13,6 +12,7 @@ use super::{
 use crate::check::{Status, Violation};
 use crate::config::Variants;
 use crate::event::{Event, event_at};
+use crate::sorted::{SortedSet, StableSort};
 
 type Source = fn(&Run<'_>) -> Vec<Incident>;
 
@@ -90,7 +90,7 @@ pub(super) fn incidents(run: &Run<'_>, only: Option<IncidentKind>) -> Vec<Incide
     for incident in &mut found {
         incident.hypotheses.extend(hypotheses::for_incident(run, incident));
     }
-    found.sort_by_key(severity);
+    found.stable_sort_by_key(severity);
     found
 }
 
@@ -116,7 +116,7 @@ fn severity(incident: &Incident) -> (u8, Option<IncidentKind>, Reverse<u64>) {
 }
 
 fn add_violations(run: &Run<'_>, found: &mut Vec<Incident>) {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     let is_reported = |violation: &&Violation| {
         violation.known_bug().is_some()
             || run

@@ -1,7 +1,6 @@
 //! Explains why a transaction stayed open, why a transactional call waited, and why it failed.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
 use super::cases::Cases;
 use super::run::{Run, after, before, fraction, is_end, seconds, within};
@@ -15,6 +14,7 @@ use crate::event::{
     counted, is_internal,
 };
 use crate::ids::{ProcessId, TopicPartition};
+use crate::sorted::{SortedMap, StableSort};
 use crate::time::Duration;
 
 /// The time after which an open transaction is an incident.
@@ -71,7 +71,7 @@ pub(super) fn coordinator(run: &Run<'_>, wait: &mut Wait, id: &str, clients: &[P
 
 /// Returns the first event of each transaction in a partition, and the append of its marker.
 fn boundaries<'a>(run: &Run<'a>, partition: TopicPartition) -> Vec<(&'a Event, Option<&'a Event>)> {
-    let (mut found, mut open) = (Vec::new(), BTreeMap::new());
+    let (mut found, mut open) = (Vec::new(), SortedMap::new());
     for &event in run.index.logs.get(partition) {
         match event.fact {
             Fact::Log(LogFact::TransactionBegan { producer, first, .. }) => {
@@ -214,7 +214,7 @@ pub(super) fn hanging(run: &Run<'_>) -> Vec<Incident> {
         .filter(|_| run.index.transactions.iter().next().is_some())
         .flat_map(|(partition, _)| boundaries(run, partition))
         .collect();
-    all.sort_by_key(|(start, end)| Reverse(run.period(start, *end).length()));
+    all.stable_sort_by_key(|(start, end)| Reverse(run.period(start, *end).length()));
     let mut found: Vec<Incident> = Vec::new();
     for (start, end) in all {
         let Fact::Log(LogFact::TransactionBegan { partition, .. }) = start.fact else { continue };
@@ -281,7 +281,7 @@ pub(super) fn slow_calls<'a>(run: &Run<'a>, producer: ProcessId) -> Vec<(&'a Eve
         .map(|(call, end)| (call, run.period(call, end).min(run.period(call, stop(call)))))
         .filter(|(_, period)| period.length() >= MIN_WAIT)
         .collect();
-    calls.sort_by_key(|(_, period)| Reverse(period.length()));
+    calls.stable_sort_by_key(|(_, period)| Reverse(period.length()));
     calls.truncate(EXPLAINED_MAX);
     calls
 }

@@ -5,12 +5,12 @@
 //! If the blockers cover too little of the wait, its cause is unknown.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
 use super::Mechanism;
 use super::run::seconds;
 use crate::check::client_summary::Span;
 use crate::event::Event;
+use crate::sorted::SortedSet;
 use crate::time::{Duration, Instant};
 
 /// The shortest wait that is an incident.
@@ -104,7 +104,7 @@ impl Wait {
 
     /// Returns the number of microseconds that the blockers of the given rules cover.
     fn coverage(&self, rules: &[&str]) -> u64 {
-        let periods: BTreeSet<Period> = self
+        let periods: SortedSet<Period> = self
             .blockers
             .iter()
             .filter(|(_, found)| rules.contains(&found.rule))
@@ -128,7 +128,7 @@ impl Wait {
     /// Returns the first rule that covers nearly as much as any other, and a second rule if that
     /// covers another quarter of the wait.
     fn select(&self) -> Option<Mechanism> {
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         let rules: Vec<&str> = self
             .blockers
             .iter()

@@ -9,13 +9,12 @@
 //! three bursts therefore first shrinks the ISR of a partition, and then stops its leader while the
 //! ISR is smallest. That partition can also be the one that stores the offsets of a group.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use xxhash_rust::xxh64::xxh64;
 
 use super::menu::{FaultMenu, Length, hits_messages};
 use crate::ids::ProcessId;
 use crate::scenario::{ChaosKind, Target};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Duration, Instant};
 use crate::trial::simulation::checked_run::CheckedRun;
 use crate::trial::simulation::driver::{Driver, PlannedFault};
@@ -40,7 +39,7 @@ pub(super) struct Generator<'a> {
     baseline: &'a [ProtocolStep],
     overlap: u32,
     random: Random,
-    pub injected: BTreeSet<ChaosKind>,
+    pub injected: SortedSet<ChaosKind>,
 }
 
 /// A sequence of random numbers that depends only on its seed.
@@ -69,7 +68,7 @@ impl Random {
         if self.one_in(2) {
             return self.pick(steps);
         }
-        let mut classes: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        let mut classes: SortedMap<_, Vec<_>> = SortedMap::new();
         steps.for_each(|step| classes.entry(step.class()).or_default().push(step));
         let class = self.pick(classes.into_values())?;
         self.pick(class)
@@ -78,7 +77,7 @@ impl Random {
 
 impl<'a> Generator<'a> {
     pub fn new(menu: &'a FaultMenu, baseline: &'a [ProtocolStep], overlap: u32, seed: u64) -> Self {
-        Self { menu, baseline, overlap, random: Random(seed), injected: BTreeSet::new() }
+        Self { menu, baseline, overlap, random: Random(seed), injected: SortedSet::new() }
     }
 
     /// Injects up to `bursts` bursts into a run that has not started.

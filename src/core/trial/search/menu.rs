@@ -3,13 +3,12 @@
 //! A fault starts 1 µs after its step. The process has then changed its state, but the messages of
 //! that step have not left yet.
 
-use std::collections::BTreeSet;
-
 use crate::event::CrashKind;
 use crate::ids::ProcessId;
 use crate::scenario::{
     ChaosKind, FailureTimeouts, FaultAction, FaultModel, FaultModelError, Scenario, Target,
 };
+use crate::sorted::SortedSet;
 use crate::time::{Duration, Instant};
 use crate::trial::simulation::driver::{PlannedFault, TICK, Until};
 use crate::trial::simulation::steps::ProtocolStep;
@@ -65,7 +64,7 @@ impl FaultMenu {
     /// A fault hits the message or the process of its step. If the step concerns a client and a
     /// broker, it can hit either.
     pub fn all_faults(&self, steps: &[ProtocolStep]) -> Vec<(ChaosKind, PlannedFault)> {
-        let (mut faults, mut seen) = (Vec::new(), BTreeSet::new());
+        let (mut faults, mut seen) = (Vec::new(), SortedSet::new());
         let is_client = |process| matches!(process, ProcessId::Client(_));
         for step in steps {
             let peer = step.peer.filter(|peer| is_client(*peer) || is_client(step.process));

@@ -1,6 +1,5 @@
 //! Tests properties in random cases of a fault model.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::panic::Location;
 use std::sync::Arc;
@@ -12,6 +11,7 @@ use super::regressions::{Regressions, number_from_env};
 use super::{SearchError, SearchSummary, SearchTotals};
 use crate::event::counted;
 use crate::scenario::{ChaosKind, FaultModel, Scenario};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::trial::explore::{Plan, explore};
 use crate::trial::options::CheckSource;
 use crate::trial::simulation::checked_run::CheckedRun;
@@ -59,7 +59,7 @@ impl RandomCases {
         &self,
         seed: u64,
         source: Option<&dyn CheckSource>,
-    ) -> (SearchTotals, BTreeSet<ChaosKind>) {
+    ) -> (SearchTotals, SortedSet<ChaosKind>) {
         let setup = Arc::new(RunSetup::new(&self.baseline.setup.original, seed));
         // `[[vary]]` can give each seed different timeouts.
         let menu = FaultMenu::new(&setup.scenario, &self.model);
@@ -100,13 +100,14 @@ impl Trial<'_> {
         let baseline = Baseline::new(self.scenario, model, source)
             .and_then(Baseline::verified)
             .map_err(invalid)?;
-        let (mut totals, mut injected) = (baseline.totals.clone(), BTreeSet::new());
+        let (mut totals, mut injected) = (baseline.totals.clone(), SortedSet::new());
         if let Some(finding) = self.main_finding(&totals) {
             return Err(
                 self.refutation(finding, "The test failed without any generated fault".to_owned())
             );
         }
-        let (cases, mut failed) = (RandomCases { baseline, model: model.clone() }, BTreeMap::new());
+        let (cases, mut failed) =
+            (RandomCases { baseline, model: model.clone() }, SortedMap::new());
         let seed = |index: u64| {
             usize::try_from(index)
                 .ok()

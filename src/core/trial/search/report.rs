@@ -1,10 +1,9 @@
 //! The result of an exhaustive search, which states exactly what the search covered.
 
-use std::collections::BTreeMap;
-
 use super::{SearchTotals, grouped};
 use crate::event::counted;
 use crate::scenario::ChaosKind;
+use crate::sorted::SortedMap;
 use crate::trial::explore::Shard;
 use crate::trial::verdict::VerdictStatus;
 
@@ -36,7 +35,7 @@ pub struct Branch {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExhaustiveReport {
     space: SearchSpace,
-    branches: BTreeMap<u64, Branch>,
+    branches: SortedMap<u64, Branch>,
 }
 
 impl SearchSpace {
@@ -62,7 +61,7 @@ impl ExhaustiveReport {
     /// Creates the report of a search that has not started.
     #[must_use]
     pub fn new(space: SearchSpace) -> Self {
-        Self { space, branches: BTreeMap::new() }
+        Self { space, branches: SortedMap::new() }
     }
 
     #[must_use]

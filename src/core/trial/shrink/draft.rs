@@ -6,6 +6,7 @@ use toml::{Table, Value};
 
 use crate::protocol::NewTopic;
 use crate::scenario::Scenario;
+use crate::sorted::StableSort;
 
 /// The order in which a scenario's tables are printed. Unlisted tables come first.
 const TABLE_ORDER: [&str; 15] = [
@@ -157,7 +158,7 @@ impl Draft {
         let mut text = String::new();
         // Writing to a `String` cannot fail.
         let mut top_level: Vec<_> = self.0.iter().filter(|(_, value)| !is_section(value)).collect();
-        top_level.sort_by_key(|(key, _)| {
+        top_level.stable_sort_by_key(|(key, _)| {
             TOP_LEVEL_KEYS.iter().position(|first| first == key).unwrap_or(TOP_LEVEL_KEYS.len())
         });
         for (key, value) in top_level {
@@ -168,7 +169,7 @@ impl Draft {
         }
         let rank = |key: &str| TABLE_ORDER.iter().position(|candidate| *candidate == key);
         let mut sections: Vec<_> = self.0.iter().filter(|(_, value)| is_section(value)).collect();
-        sections.sort_by_key(|(key, _)| rank(key));
+        sections.stable_sort_by_key(|(key, _)| rank(key));
         // Prefer inline tables for readability. Print the inline tables first, because in TOML
         // every key after a section header belongs to that section.
         let (short, long): (Vec<_>, Vec<_>) =
@@ -236,7 +237,7 @@ fn entries(table: &Table, topics: &[NewTopic]) -> Vec<String> {
     {
         Some((topic, config)) => {
             let mut settings: Vec<_> = config.iter().collect();
-            settings.sort_by_key(|(key, _)| {
+            settings.stable_sort_by_key(|(key, _)| {
                 topic.config.iter().position(|(candidate, _)| candidate == *key)
             });
             format!(
@@ -247,7 +248,7 @@ fn entries(table: &Table, topics: &[NewTopic]) -> Vec<String> {
         None => format_entry((key, value)),
     };
     let mut entries: Vec<_> = table.iter().collect();
-    entries.sort_by_key(|(key, _)| {
+    entries.stable_sort_by_key(|(key, _)| {
         ID_KEYS.iter().position(|first| first == key).unwrap_or(ID_KEYS.len())
     });
     entries.into_iter().map(entry).collect()

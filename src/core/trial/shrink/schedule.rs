@@ -3,7 +3,6 @@
 //! Invariant: the new scenario produces the same events as the simulation, apart from the
 //! scenario's text in the first event.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use toml::{Table, Value};
@@ -13,6 +12,7 @@ use super::scripted::scripted;
 use crate::ids::{PartitionIndex, ProcessId};
 use crate::scenario::fault_kinds::{duration_key, missing_duration_key};
 use crate::scenario::{Document, FaultAction, FaultSpec, Scenario, format_time};
+use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 use crate::trial::batch::Failure;
 
@@ -67,7 +67,7 @@ impl Schedule {
         if base.chaos.is_none() {
             draft.0.remove("chaos");
         }
-        let names: BTreeMap<ProcessId, String> = base.processes().into_iter().collect();
+        let names: SortedMap<ProcessId, String> = base.processes().into_iter().collect();
         let mut end = self.end.since(Instant::ZERO);
         for fault in &self.faults {
             let generated = || {

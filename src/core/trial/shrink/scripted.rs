@@ -4,8 +4,6 @@
 //! Invariant: the scripted faults produce the same events as the random faults, apart from the
 //! events that announce the faults.
 
-use std::collections::BTreeMap;
-
 use super::draft::Draft;
 use super::edits::truncate_at;
 use super::search::RandomEvents;
@@ -17,6 +15,7 @@ use crate::scenario::{
     Document, FaultAction, FaultSpec, Literal, MessageSpec, Scenario, SecurityFault, Target,
 };
 use crate::scenario::{admin_command_text, disk_fault_name, format_time, permission_text};
+use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 
 /// One percent, in parts per million.
@@ -30,7 +29,7 @@ pub(super) fn with_scripted_faults(draft: &Draft, scenario: &Scenario) -> Option
     if scenario.skips_tail(scenario.seed) {
         draft = truncate_at(&draft, scenario.for_seed(scenario.seed).duration);
     }
-    let names: BTreeMap<ProcessId, String> = scenario.processes().into_iter().collect();
+    let names: SortedMap<ProcessId, String> = scenario.processes().into_iter().collect();
     let name =
         |process: ProcessId| names.get(&process).cloned().unwrap_or_else(|| process.to_string());
     for fault in RandomEvents::collect(scenario).faults {

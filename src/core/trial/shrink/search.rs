@@ -3,7 +3,6 @@
 //!
 //! Invariant: the result does not depend on the number of threads.
 
-use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use toml::Value;
@@ -15,6 +14,7 @@ use crate::choice::Pin;
 use crate::scenario::Scenario;
 use crate::sim::host::RunSummary;
 use crate::sim::world::World;
+use crate::sorted::SortedMap;
 use crate::trial::explore::{Plan, explore};
 
 /// The maximum number of passes over all edits. One successful edit can make another edit possible.
@@ -309,7 +309,7 @@ impl<'a> Search<'a> {
                 .and_then(Draft::to_scenario)
                 .map_or((None, 0), |scenario| evaluate(&scenario, limit))
         };
-        let mut results: BTreeMap<u64, (Option<Measurement>, u64)> = BTreeMap::new();
+        let mut results: SortedMap<u64, (Option<Measurement>, u64)> = SortedMap::new();
         let mut spent = self.spent;
         explore(
             &Plan { jobs: self.jobs, ..Plan::from_seeds(0..candidates.len() as u64) },

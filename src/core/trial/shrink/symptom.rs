@@ -9,6 +9,7 @@ use crate::check::client_summary::Span;
 use crate::check::{CheckResult, Checks, ClientSummary, KnownKafkaBug, Status, ViolationKind};
 use crate::scenario::Scenario;
 use crate::sim::host::{RunOptions, RunSummary, Session};
+use crate::sorted::StableSort;
 use crate::time::{Duration, Instant};
 
 /// The maximum number of simulator inputs that a run may process for each event in its budget. The
@@ -317,7 +318,7 @@ impl ObservedWait {
     ) -> Option<Self> {
         let mut waits = run_result.waits();
         waits.retain(|(_, span)| span.length >= length);
-        waits.sort_by_key(|(_, span)| std::cmp::Reverse(span.length));
+        waits.stable_sort_by_key(|(_, span)| std::cmp::Reverse(span.length));
         let longest = waits.first()?;
         let control = run_without_faults(scenario, seed);
         let (waiter, recovers) =

@@ -1,21 +1,20 @@
 //! Decides whether the consumers have processed every record that they can read.
 
-use std::collections::BTreeMap;
-
 use crate::check::RunState;
 use crate::event::{ClientFact, Event, Fact, WorldFact};
 use crate::ids::{Offset, ProcessId, TopicPartition};
 use crate::scenario::Scenario;
+use crate::sorted::SortedMap;
 
 /// The progress of each running client.
 #[derive(Clone, Default)]
-pub(super) struct ConsumerProgress(BTreeMap<ProcessId, Progress>);
+pub(super) struct ConsumerProgress(SortedMap<ProcessId, Progress>);
 
 #[derive(Clone, Default)]
 struct Progress {
     has_joined: bool,
     /// The position in each assigned partition, once the consumer has one.
-    positions: BTreeMap<TopicPartition, Option<Offset>>,
+    positions: SortedMap<TopicPartition, Option<Offset>>,
     /// The number of polled records that the application has not finished.
     unprocessed: usize,
     is_calling_coordinator: bool,

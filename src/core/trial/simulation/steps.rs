@@ -4,7 +4,6 @@
 //! before the first client has done anything, the replication of internal topics, and commits that
 //! repeat an offset. An idle cluster therefore has no steps.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::event::{
@@ -16,6 +15,7 @@ use crate::event::{PartitionFacts, Purpose, StepScope, TopicFacts, is_internal};
 use crate::ids::PartitionIndex;
 use crate::ids::{Offset, ProcessId, TopicId, TopicPartition};
 use crate::scenario::MessageSpec;
+use crate::sorted::SortedMap;
 use crate::time::Instant;
 
 #[derive(Clone, Debug)]
@@ -63,15 +63,15 @@ pub(super) struct StepTracker {
     /// The time and the process of the latest step.
     pub latest: Option<(Instant, ProcessId)>,
     /// The topics, except for Kafka's internal topics.
-    pub topics: BTreeMap<TopicId, Arc<TopicFacts>>,
-    pub partitions: BTreeMap<TopicPartition, Arc<PartitionFacts>>,
+    pub topics: SortedMap<TopicId, Arc<TopicFacts>>,
+    pub partitions: SortedMap<TopicPartition, Arc<PartitionFacts>>,
     offsets_topic: Option<Arc<TopicFacts>>,
-    offsets_partitions: BTreeMap<PartitionIndex, Arc<PartitionFacts>>,
+    offsets_partitions: SortedMap<PartitionIndex, Arc<PartitionFacts>>,
     /// The time, the receiver and the sender of the latest delivery.
     delivery: Option<(Instant, ProcessId, ProcessId)>,
     /// The latest commit of each consumer, and whether it differs from the previous commit.
-    commits: BTreeMap<ProcessId, (Arc<CommitFacts>, bool)>,
-    offsets: BTreeMap<(GroupId, TopicPartition), Offset>,
+    commits: SortedMap<ProcessId, (Arc<CommitFacts>, bool)>,
+    offsets: SortedMap<(GroupId, TopicPartition), Offset>,
 }
 
 impl StepTracker {

@@ -17,6 +17,7 @@ use crate::protocol::{ConfigResource, QuotaName, Request};
 use crate::scenario::{FaultAction, FaultSpec, Scenario, When};
 use crate::security::ANONYMOUS;
 use crate::sim::setup_commands;
+use crate::sorted::StableSort;
 use crate::time::Instant;
 
 /// The name of a scenario that records an interactive session, in which the user has already seen
@@ -96,7 +97,7 @@ impl Verdict {
         // A scenario that expects a violation breaks the cluster on purpose, so commands may time
         // out or never complete.
         let expects_violation = scenario.is_some_and(|it| !it.expect.violated.is_empty());
-        submissions.sort_by_key(|submission| submission.at);
+        submissions.stable_sort_by_key(|submission| submission.at);
         let mut results: Vec<_> =
             activity.admin_results.iter().filter(|result| !is_service(result.client)).collect();
         for Submission { at, command, name } in submissions {

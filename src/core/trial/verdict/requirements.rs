@@ -1,7 +1,5 @@
 //! The optional requirements of an application test, such as the number of records in a topic.
 
-use std::collections::BTreeSet;
-
 use super::{Allowance, FailureKind, FailureReason};
 use crate::check::client_summary::applications::{
     Applications, Contents, Findings, Mismatch, TopicRecords,
@@ -9,6 +7,7 @@ use crate::check::client_summary::applications::{
 use crate::config::nearest;
 use crate::event::counted;
 use crate::event::keys::escaped;
+use crate::sorted::SortedSet;
 use crate::time::Duration;
 use crate::trace::Names;
 
@@ -141,7 +140,7 @@ impl Requirements {
     pub fn input_topics(&self) -> Vec<&str> {
         let is_output = |topic: &str| self.one_to_one.iter().any(|each| each.to == topic);
         let local = self.one_to_one.iter().filter(|each| each.other_cluster.is_none());
-        let inputs: BTreeSet<&str> =
+        let inputs: SortedSet<&str> =
             local.map(|each| each.from.as_str()).filter(|topic| !is_output(topic)).collect();
         inputs.into_iter().collect()
     }

@@ -1,8 +1,6 @@
 //! The verdict on a run of a scenario, which compares the run with the scenario's description and
 //! its expected results.
 
-use std::collections::BTreeSet;
-
 use super::conclusion::LOSS_ALLOWED;
 use super::reason::{RECORDS, SERVICE, TOPICS};
 use super::{
@@ -14,6 +12,7 @@ use crate::check::{
 use crate::ids::ProcessId;
 use crate::scenario::{Comparison, CountSpec, Expectation, Scenario, Tail};
 use crate::sim::host::RunSummary;
+use crate::sorted::SortedSet;
 use crate::trace::{Names, Trace};
 use crate::trial::batch::COUNTS;
 use crate::trial::{failures, is_violated};
@@ -262,7 +261,7 @@ impl Verdict {
         let is_specific = scenario
             .expectation()
             .is_some_and(|it| !it.violated.is_empty() || !it.counts.is_empty());
-        let created: BTreeSet<&str> = names.topics().map(|(_, name)| name).collect();
+        let created: SortedSet<&str> = names.topics().map(|(_, name)| name).collect();
         for topic in scenario
             .topics
             .iter()

@@ -7,13 +7,13 @@
 //!
 //! Invariant: a check never changes an existing file and leaves no file behind.
 
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 use tribunal_core::live::replay::is_session_file;
+use tribunal_core::sorted::SortedMap;
 
 /// The maximum length of a chain of symbolic links, as on Linux.
 const LINKS_MAX: usize = 40;
@@ -54,7 +54,7 @@ enum FileId {
 #[derive(Clone, Debug, Default)]
 pub struct CommandPaths {
     /// A description of each file's role, such as `an input of this command`.
-    owners: BTreeMap<FileId, String>,
+    owners: SortedMap<FileId, String>,
 }
 
 impl CommandPaths {

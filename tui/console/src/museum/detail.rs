@@ -1,13 +1,12 @@
 //! Prints one museum exhibit (a reproduced Kafka failure) in detail: its description, the result of
 //! each run, its fix and its sources.
 
-use std::collections::BTreeSet;
-
 use super::WIDTH;
 use crate::run::diagnosis::DiagnosisReport;
 use crate::text::wrapped;
 use tribunal_core::check::Status;
 use tribunal_core::scenario::Scenario;
+use tribunal_core::sorted::SortedSet;
 use tribunal_core::trial::diagnosis::{Diagnosis, Experiments};
 
 use super::exhibit::{Exhibit, ExhibitRun};
@@ -82,7 +81,7 @@ fn title(run: &ExhibitRun) -> String {
 /// Returns a table with one column for each run. The table has one row for each violated check and
 /// for each counter that has an expected value.
 fn side_by_side(exhibit: &Exhibit) -> String {
-    let violated: BTreeSet<&str> =
+    let violated: SortedSet<&str> =
         exhibit.shown.iter().flat_map(|run| run.violated()).map(|check| check.name).collect();
     let rows = exhibit.shown.first().map(|run| run.outcome.checks.as_slice()).unwrap_or_default();
     let mut columns: Vec<Vec<String>> = vec![vec![String::new()]];

@@ -1,10 +1,10 @@
 //! Runs `explore --find`, which searches for a seed that fails one particular check.
 
-use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use tribunal_core::Trial;
 use tribunal_core::event::counted;
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::trace::fingerprint::Fingerprint;
 use tribunal_core::trial::explore::explore;
 use tribunal_core::trial::reporting::scenario_digest;
@@ -29,7 +29,7 @@ impl SeedSearch<'_> {
             let (outcome, digest) = trial.run_with_digest(seed);
             outcome.failure_detail(check).map(|detail| (detail.to_owned(), digest))
         };
-        let (mut found, mut runs) = (BTreeMap::new(), 0);
+        let (mut found, mut runs) = (SortedMap::new(), 0);
         explore(&self.plan, run, |seed, failure| {
             runs += 1;
             bar.show(runs, self.plan.count(), "seeds");

@@ -1,6 +1,5 @@
 //! Runs a scenario with many seeds, and reports progress and failures while the search continues.
 
-use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,6 +10,7 @@ use tribunal_core::Verdict;
 use tribunal_core::choice::Randomness;
 use tribunal_core::event::counted;
 use tribunal_core::scenario::Scenario;
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::trace::REVISION;
 use tribunal_core::trial::batch::{Batch, Failure};
 use tribunal_core::trial::explore::Plan;
@@ -190,7 +190,7 @@ impl SeedSearch<'_> {
     fn shrink_failures(&self, batch: &Batch, paths: &CommandPaths) -> Result<(), Problem> {
         let Self { scenario, plan, .. } = self;
         if let Some(directory) = self.shrink {
-            let mut numbers: BTreeMap<&str, u32> = BTreeMap::new();
+            let mut numbers: SortedMap<&str, u32> = SortedMap::new();
             for kind in batch.kinds() {
                 let number = numbers.entry(kind.shortest.check).or_insert(0);
                 let file = next_file(paths, directory, kind.shortest.check, number);

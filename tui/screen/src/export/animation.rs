@@ -7,10 +7,10 @@
 //!
 //! Invariant: the same frames always produce the same bytes.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use ratatui_core::buffer::Buffer;
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::Duration;
 
 use super::{rows, svg};
@@ -35,7 +35,7 @@ pub fn animated_svg(frames: &[TimedFrame], static_frame: usize) -> String {
     let Some(first) = frames.first() else { return String::new() };
     let mut versions: Vec<RowVersion> = Vec::new();
     for line in 0..usize::from(first.buffer.area.height) {
-        let mut contents: BTreeMap<String, Vec<bool>> = BTreeMap::new();
+        let mut contents: SortedMap<String, Vec<bool>> = SortedMap::new();
         for (index, frame) in frames.iter().enumerate() {
             let Some(row) = rows(&frame.buffer).nth(line) else { continue };
             let shapes = svg::row(row, line);

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use tribunal_core::event::Event;
 use tribunal_core::ids::{Offset, ProcessId, Step, TopicPartition};
 use tribunal_core::scenario::{FlowSpec, Layer, LessonSpec, Scenario};
+use tribunal_core::sorted::StableSort;
 
 use super::Flow;
 use super::participants::{Participants, PartitionRow};
@@ -73,7 +74,7 @@ impl LessonScript {
             Some(GuidePosition { step: step?, index, flow: lesson.stops.get(index).cloned()? })
         };
         let mut selections: Vec<GuidePosition> = steps.filter_map(guide_step).collect();
-        selections.sort_by_key(|guide_step| guide_step.step);
+        selections.stable_sort_by_key(|guide_step| guide_step.step);
         let guide_steps = if with_guide { selections.clone() } else { Vec::new() };
         Self {
             lesson,

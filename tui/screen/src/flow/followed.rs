@@ -1,11 +1,10 @@
 //! Follows one record: chooses a record that is worth following, and the steps that show its way
 //! through the cluster.
 
-use std::collections::BTreeSet;
-
 use tribunal_core::event::{ClientFact, Event, Fact, LogFact};
 use tribunal_core::ids::{Digest, Offset, Step, TopicPartition};
 use tribunal_core::scenario::Layer;
+use tribunal_core::sorted::SortedSet;
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::record_history::{at_offset, record_history};
 use tribunal_core::trace::view::{TransactionOutcome, TransactionRole};
@@ -85,7 +84,7 @@ impl Walkthrough {
     pub(crate) fn for_record(record: SentRecord, events: &[Event], names: &Names) -> Self {
         let offsets: Vec<Offset> =
             record.appends(events).take(COPIES_MAX).map(|(_, offset)| offset).collect();
-        let mut steps: BTreeSet<Step> =
+        let mut steps: SortedSet<Step> =
             record.send(events).map(|send| send.step).into_iter().collect();
         for offset in &offsets {
             for copy in at_offset(events, record.partition, *offset)
@@ -130,18 +129,18 @@ impl Flow {
         is_match: impl Fn(TopicPartition) -> bool,
     ) -> Option<SentRecord> {
         let history = &self.history;
-        let lost: BTreeSet<Digest> = history
+        let lost: SortedSet<Digest> = history
             .losses
             .values()
             .flat_map(|losses| losses.until(Step(u32::MAX)))
             .map(|(_, (_, digest))| *digest)
             .collect();
-        let duplicated: BTreeSet<Digest> =
+        let duplicated: SortedSet<Digest> =
             history.duplicates.keys().map(|(.., digest)| *digest).collect();
         let retries = events
             .iter()
             .filter(|event| matches!(event.fact, Fact::Client(ClientFact::SendRetried { .. })));
-        let retried: BTreeSet<Digest> =
+        let retried: SortedSet<Digest> =
             retries.filter_map(|event| Some(history.outcomes.get(&event.step)?.0)).collect();
         let (misread, mut end) = (self.misread_records(), View::new());
         events.iter().for_each(|event| end.apply(event));
@@ -155,7 +154,7 @@ impl Flow {
 
     /// Returns the records that never reached a log, or whose transaction is open or aborted at the
     /// `end` of the run.
-    fn unfinished_records(&self, end: &View) -> BTreeSet<Digest> {
+    fn unfinished_records(&self, end: &View) -> SortedSet<Digest> {
         let is_uncommitted = |(partition, offset): &(TopicPartition, Offset)| {
             let role = end.partition(*partition).and_then(|it| {
                 it.transactions_of(it.leader()?).role(&it.leader()?.record(*offset)?)
@@ -177,7 +176,7 @@ impl Flow {
 
     /// Returns the records that a consumer has skipped or has consumed more than once by the end of
     /// the run.
-    fn misread_records(&self) -> BTreeSet<Digest> {
+    fn misread_records(&self) -> SortedSet<Digest> {
         let end = Step(u32::MAX);
         let is_misread = |digest: Digest, (partition, offset): (TopicPartition, Offset)| {
             let Some(row) = self.participants.partition_row_index(partition) else { return false };

@@ -1,8 +1,8 @@
 //! Lists the partitions, producers and consumers of a whole run, so that each keeps its place from
 //! the first step to the last.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use bytes::Bytes;
 use tribunal_core::event::keys::{one_line, readable};
@@ -11,6 +11,7 @@ use tribunal_core::event::{
     event_at, is_internal,
 };
 use tribunal_core::ids::{BrokerId, Offset, ProcessId, Step, TopicPartition};
+use tribunal_core::sorted::StableSort;
 
 /// The maximum number of characters of a key or a value in a cell.
 pub(super) const LABEL_MAX: usize = 9;
@@ -22,7 +23,7 @@ pub(super) struct PartitionRow {
     pub topic: String,
     pub is_internal: bool,
     /// Every broker that ever hosts a replica, sorted by ID.
-    pub brokers: BTreeSet<BrokerId>,
+    pub brokers: SortedSet<BrokerId>,
     /// The highest log end offset that any replica reaches.
     pub end: u64,
     /// The number of records that leaders append.
@@ -31,7 +32,7 @@ pub(super) struct PartitionRow {
     pub key_width: i32,
 
     /// The offsets of the transaction markers.
-    pub markers: BTreeSet<Offset>,
+    pub markers: SortedSet<Offset>,
     pub has_transactions: bool,
     pub has_deletions: bool,
     pub is_compacted: bool,
@@ -43,7 +44,7 @@ pub(super) struct FlowProducer {
     pub name: String,
     pub acks: Acks,
     /// The indexes of the partitions that the producer writes to.
-    pub partition_rows: BTreeSet<usize>,
+    pub partition_rows: SortedSet<usize>,
 }
 
 /// The identity under which records are consumed.
@@ -65,7 +66,7 @@ pub(super) struct Subscriber {
     /// has none.
     pub members: Vec<ProcessId>,
     /// The indexes of the partitions that the reader consumes.
-    pub partition_rows: BTreeSet<usize>,
+    pub partition_rows: SortedSet<usize>,
 
     /// Whether the application reports each record that it has processed. Otherwise, a record
     /// counts as consumed when it is read.
@@ -87,12 +88,12 @@ pub(super) struct Participants {
     pub subscribers: Vec<Subscriber>,
     /// Whether the partitions belong to more than one topic, not counting internal topics.
     pub has_several_topics: bool,
-    by_id: BTreeMap<SubscriberId, usize>,
+    by_id: SortedMap<SubscriberId, usize>,
     /// The reader of each simulated consumer and of each `client.id`.
-    by_process: BTreeMap<ProcessId, usize>,
-    by_client: BTreeMap<Arc<String>, usize>,
+    by_process: SortedMap<ProcessId, usize>,
+    by_client: SortedMap<Arc<String>, usize>,
     /// The name of the client of each member ID.
-    pub clients: BTreeMap<Arc<String>, Arc<String>>,
+    pub clients: SortedMap<Arc<String>, Arc<String>>,
     /// The steps at which an application or a service printed a line.
     pub output: Vec<Step>,
 }
@@ -108,13 +109,13 @@ impl Participants {
     /// Adds the partitions and replicas that `events` mention. If existing partitions move, returns
     /// the new index of each of them.
     pub fn add_partition_rows(&mut self, events: &[Event], names: &Names) -> Option<Vec<usize>> {
-        let mut partition_rows: BTreeMap<TopicPartition, BTreeSet<BrokerId>> = BTreeMap::new();
+        let mut partition_rows: SortedMap<TopicPartition, SortedSet<BrokerId>> = SortedMap::new();
         for event in events {
             if let Fact::Controller(ControllerFact::PartitionChanged { partition, now }) =
                 &event.fact
                 && *partition != TopicPartition::METADATA
             {
-                partition_rows.entry(*partition).or_default().extend(&now.replicas);
+                partition_rows.entry(*partition).or_default().extend(now.replicas.iter().copied());
             }
         }
         self.partition_rows.iter_mut().for_each(|partition_row| {
@@ -139,8 +140,8 @@ impl Participants {
         let existing: Vec<TopicPartition> =
             self.partition_rows.iter().map(|partition_row| partition_row.id).collect();
         self.partition_rows.extend(partition_rows.into_iter().map(partition_row));
-        self.partition_rows.sort_by_key(|partition_row| partition_row.id);
-        let topics: BTreeSet<&str> = self
+        self.partition_rows.stable_sort_by_key(|partition_row| partition_row.id);
+        let topics: SortedSet<&str> = self
             .partition_rows
             .iter()
             .filter(|partition_row| !partition_row.is_internal)
@@ -261,7 +262,7 @@ impl Participants {
                         process,
                         name,
                         acks: *acks,
-                        partition_rows: BTreeSet::new(),
+                        partition_rows: SortedSet::new(),
                     });
                 }
                 self.producers
@@ -357,7 +358,7 @@ impl Participants {
                 id,
                 name,
                 members: Vec::new(),
-                partition_rows: BTreeSet::new(),
+                partition_rows: SortedSet::new(),
 
                 reports_processing: false,
                 is_share_group: false,

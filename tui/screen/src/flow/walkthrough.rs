@@ -1,11 +1,10 @@
 //! Turns the steps of a run into a walkthrough: it marks the steps that lead to an incident, adds a
 //! step for each long wait, writes the captions and merges repetitions.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_core::event::{ClientFact, Event, Fact, FaultFact, LogFact, ReplicaFact, event_at};
 use tribunal_core::ids::{Offset, Step, TopicPartition};
 use tribunal_core::scenario::Layer;
+use tribunal_core::sorted::{SortedMap, SortedSet};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::View;
 use tribunal_core::trial::diagnosis::{Incident, IncidentKind};
@@ -24,7 +23,7 @@ const WAIT_MIN: Duration = Duration::from_millis(300);
 pub(crate) struct Walkthrough {
     pub symptom: String,
     /// The events that matter.
-    pub events: BTreeSet<Step>,
+    pub events: SortedSet<Step>,
     pub partition: Option<TopicPartition>,
     pub offset: Option<Offset>,
     /// The layer that shows the symptom.
@@ -66,7 +65,7 @@ impl Walkthrough {
         place: Option<(TopicPartition, Offset)>,
     ) -> Self {
         use IncidentKind as Kind;
-        let steps: BTreeSet<Step> = incident
+        let steps: SortedSet<Step> = incident
             .timeline
             .iter()
             .filter(|line| line.mark.is_some())
@@ -219,7 +218,7 @@ impl Flow {
                 matches!(step.kind, StepKind::Controller | StepKind::Admin)
                     && first_topic.is_some_and(|first| step.events.first() < Some(&first.step))
             };
-            let others: BTreeMap<_, _> = ranks
+            let others: SortedMap<_, _> = ranks
                 .into_iter()
                 .zip(&mut self.steps)
                 .filter(|(rank, step)| {

@@ -1,12 +1,11 @@
 //! Draws the home screen. The menu and the list are on the left, and the boxes of the preview are
 //! on the right.
 
-use std::collections::BTreeMap;
-
 use crossterm::event::KeyCode;
 use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::{Margin, Rect};
 use ratatui_core::style::{Modifier, Style};
+use tribunal_core::sorted::SortedMap;
 
 use super::{Button, Destination, Entry, Focus, Home};
 use crate::flow::FlowFrame;
@@ -28,7 +27,7 @@ const LIST_HEIGHT_MIN: u16 = 10;
 /// A run, and the size of the grid for its diagram.
 pub(super) type DiagramKey = (Destination, (i32, i32));
 /// The diagrams that have been computed. A run with nothing to draw has `None`.
-pub(super) type Diagrams = BTreeMap<DiagramKey, Option<FlowFrame>>;
+pub(super) type Diagrams = SortedMap<DiagramKey, Option<FlowFrame>>;
 
 /// A picture of the screen, with the measurements that the next input refers to.
 #[derive(Default)]

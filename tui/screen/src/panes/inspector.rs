@@ -4,6 +4,7 @@
 use ratatui_core::style::Style;
 use tribunal_core::event::{Names, QuorumRole, counted};
 use tribunal_core::ids::{ProcessId, TopicPartition};
+use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::View;
 use tribunal_core::trace::narration::fault::FaultSentence;
 use tribunal_core::trace::view::{
@@ -116,7 +117,7 @@ fn partition(run: Snapshot<'_>, id: TopicPartition) -> Vec<(String, Style)> {
     let mut replicas: Vec<&ReplicaView> =
         partition.replicas.iter().filter(|replica| !replica.is_deleted).collect();
     // List the replicas with stale or wrong state first, because the last sentences may not fit.
-    replicas.sort_by_key(|replica| !partition.role_status(replica).is_conflicting());
+    replicas.stable_sort_by_key(|replica| !partition.role_status(replica).is_conflicting());
     sentences.extend(replicas.into_iter().map(|replica| replica_state(run, partition, replica)));
     sentences
 }

@@ -3,10 +3,9 @@
 //!
 //! Invariant: the rows are sorted by time, and the steps of each run keep their original order.
 
-use std::collections::BTreeSet;
-
 use tribunal_core::event::{Event, Fact, ReplicaFact, WorldFact};
 use tribunal_core::ids::Step;
+use tribunal_core::sorted::{SortedSet, StableSort};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::fold::Part;
 use tribunal_core::trace::narration::label;
@@ -54,7 +53,7 @@ impl RunComparison {
     pub fn new(original: &Recording, changed: &Recording) -> Self {
         let tolerance = Duration(original.end().max(changed.end()).0 / TOLERANCE_DIVISOR);
         let mut rows = Vec::new();
-        let mut matched = BTreeSet::new();
+        let mut matched = SortedSet::new();
         for step in visible_steps(original) {
             let Some(event) = original.trace.event(step) else { continue };
             let other = counterpart((original, event), changed, tolerance, &matched);
@@ -62,14 +61,14 @@ impl RunComparison {
             rows.push(ComparedRow { at: event.at, steps: [Some(step), other] });
         }
         let matched_before = matched;
-        let mut matched: BTreeSet<Step> = rows.iter().filter_map(|row| row.steps[0]).collect();
+        let mut matched: SortedSet<Step> = rows.iter().filter_map(|row| row.steps[0]).collect();
         for step in visible_steps(changed).filter(|step| !matched_before.contains(step)) {
             let Some(event) = changed.trace.event(step) else { continue };
             let other = counterpart((changed, event), original, tolerance, &matched);
             matched.extend(other);
             rows.push(ComparedRow { at: event.at, steps: [other, Some(step)] });
         }
-        rows.sort_by_key(|row| (row.at, row.steps));
+        rows.stable_sort_by_key(|row| (row.at, row.steps));
         let first =
             rows.iter().position(|row| !row.is_in_both()).unwrap_or(rows.len().saturating_sub(1));
         Self { rows, first }
@@ -94,7 +93,7 @@ fn counterpart(
     (recording, event): (&Recording, &Event),
     other: &Recording,
     tolerance: Duration,
-    matched: &BTreeSet<Step>,
+    matched: &SortedSet<Step>,
 ) -> Option<Step> {
     let time = |step: Step| other.trace.event(step).map_or(Instant::ZERO, |event| event.at);
     let distance = |step: Step| time(step).0.abs_diff(event.at.0);

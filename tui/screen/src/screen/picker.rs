@@ -1,12 +1,12 @@
 //! A home screen with a single list of scenarios. These functions remain available for existing
 //! programs.
 
-use std::collections::BTreeMap;
 use std::io;
 
 use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::Rect;
 use tribunal_console::catalog::ScenarioCategory;
+use tribunal_core::sorted::SortedMap;
 
 use super::theme::Appearance;
 use crate::home::{self, Destination, Entry, Home};
@@ -65,7 +65,7 @@ pub fn list(
 ) -> Buffer {
     let mut home = single_list(title, groups, selection);
     home.filter.clone_from(&filter.text);
-    home::frame(&home, &BTreeMap::new(), area).buffer
+    home::frame(&home, &SortedMap::new(), area).buffer
 }
 
 #[cfg(test)]

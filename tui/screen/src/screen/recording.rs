@@ -13,6 +13,7 @@ use tribunal_core::event::{
 use tribunal_core::guide::Guide;
 use tribunal_core::ids::{BrokerId, Digest, Offset, ProcessId, Step, TopicPartition};
 use tribunal_core::scenario::Scenario;
+use tribunal_core::sorted::StableSort;
 use tribunal_core::time::Instant;
 use tribunal_core::trace::cursor::Cursor;
 use tribunal_core::trace::dashboard::Dashboard;
@@ -377,7 +378,7 @@ fn partitions(
         }
     }
     // Internal topics come last.
-    recorded.sort_by_key(|recorded| is_internal(&recorded.name));
+    recorded.stable_sort_by_key(|recorded| is_internal(&recorded.name));
     recorded
 }
 
@@ -485,7 +486,7 @@ fn markers(trace: &Trace, names: &Names, findings: &[CheckFinding]) -> Vec<Timel
         .filter(|finding| finding.is_violation())
         .filter_map(|finding| trace.event(finding.step?));
     markers.extend(violated.map(|event| TimelineMark { at: event.at, sign: MarkKind::Violation }));
-    markers.sort_by_key(|marker| marker.at);
+    markers.stable_sort_by_key(|marker| marker.at);
     markers
 }
 

@@ -3,6 +3,7 @@
 use tribunal_core::Scenario;
 use tribunal_core::config::{Owner, Variants};
 use tribunal_core::event::{ClientFact, ControllerFact, Fact, LogFact, ReplicaFact, WorldFact};
+use tribunal_core::sorted::StableSort;
 use tribunal_core::trial::what_if::{Argument, Change};
 
 use super::Model;
@@ -33,7 +34,7 @@ pub fn value(scenario: &Scenario, key: &str) -> Option<String> {
     }
     // Try the longest name first, because topic names may contain dots.
     let mut topics: Vec<_> = scenario.topics.iter().collect();
-    topics.sort_by_key(|topic| std::cmp::Reverse(topic.name.len()));
+    topics.stable_sort_by_key(|topic| std::cmp::Reverse(topic.name.len()));
     for topic in topics {
         if let Some(key) = unqualified(&topic.name, Owner::Topic) {
             let has_owner_prefix = topic.config.iter().rev().find(|(existing, _)| existing == key);
@@ -175,7 +176,7 @@ impl Model {
             .event(self.cursor())
             .map_or(SettingSubject::Produce, |event| subject(&event.fact));
         let mut candidates = self.candidates(scenario);
-        candidates.sort_by_key(|candidate| candidate.subject != current);
+        candidates.stable_sort_by_key(|candidate| candidate.subject != current);
         let max = all.len() + SUGGESTIONS_MAX;
         for SettingCandidate { key, value, .. } in candidates {
             if all.len() < max {

@@ -4,11 +4,10 @@
 //! Kafka differs: Kafka also prints `clientTransactionVersion` in the records that are written
 //! before the first transaction is committed or aborted.
 
-use std::collections::BTreeMap;
-
 use serde_json::Value;
 use tribunal_core::coordinator::transaction::state::Transaction;
 use tribunal_core::event::{TransactionState, TransactionalId};
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::trace::Names;
 
 pub(super) fn key(id: &TransactionalId) -> String {
@@ -17,7 +16,7 @@ pub(super) fn key(id: &TransactionalId) -> String {
 
 pub(super) fn value(state: &Transaction, names: &Names) -> String {
     let metadata = &state.facts;
-    let mut topics: BTreeMap<String, Vec<u32>> = BTreeMap::new();
+    let mut topics: SortedMap<String, Vec<u32>> = SortedMap::new();
     for partition in &metadata.partitions {
         topics
             .entry(names.topic(partition.topic).into_owned())

@@ -1,7 +1,5 @@
 //! Sends admin client requests and extracts the results from their responses.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::TransactionFacts;
 use tribunal_core::event::keys::one_line;
@@ -13,6 +11,7 @@ use tribunal_core::protocol::{
     DescribedConfig, DescribedGroup, DescribedProducer, FetchedOffset, MetadataTopic,
     NamedPartition, Response,
 };
+use tribunal_core::sorted::{SortedMap, SortedSet, StableSort};
 use tribunal_core::time::Timestamp;
 
 use super::configs::ConfigEntity;
@@ -29,7 +28,7 @@ pub(super) struct LogBounds {
 #[derive(Clone, Debug)]
 pub(super) struct TopicBounds {
     pub(super) topic: TopicId,
-    pub(super) partitions: BTreeMap<PartitionIndex, LogBounds>,
+    pub(super) partitions: SortedMap<PartitionIndex, LogBounds>,
 }
 
 /// Runs an admin command. If the response contains an error, the error message names `subject`. If
@@ -74,7 +73,7 @@ pub(super) fn topics(live: &mut Live) -> Result<Vec<MetadataTopic>, CommandError
     });
     let mut topics = topics.unwrap_or_default();
     topics.retain(|topic| topic.error.is_none());
-    topics.sort_by(|a, b| a.name.cmp(&b.name));
+    topics.stable_sort_by(|a, b| a.name.cmp(&b.name));
     Ok(topics)
 }
 
@@ -84,7 +83,7 @@ pub(super) fn bounds(live: &mut Live, topic: &str) -> Result<TopicBounds, Comman
     let responses =
         request(live, &format!("list-offsets {topic}"), topic, ErrorCode::InvalidTopicException)?;
     let mut id = None;
-    let mut offsets: BTreeMap<PartitionIndex, Vec<Offset>> = BTreeMap::new();
+    let mut offsets: SortedMap<PartitionIndex, Vec<Offset>> = SortedMap::new();
     for response in responses {
         match response {
             Response::Metadata(metadata) => {
@@ -125,7 +124,7 @@ pub(super) fn offsets_for_time(
     live: &mut Live,
     topic: &str,
     at: Timestamp,
-) -> Result<BTreeMap<PartitionIndex, Offset>, CommandError> {
+) -> Result<SortedMap<PartitionIndex, Offset>, CommandError> {
     check_topic_name(topic)?;
     // ListOffsets has special meanings for negative timestamps: -1 is the latest offset, -2 the
     // earliest.
@@ -142,7 +141,7 @@ pub(super) fn offsets_for_time(
     });
     // The client requests the earliest and latest offsets first, so the last response for a
     // partition contains the result of the timestamp lookup.
-    let last: BTreeMap<_, _> =
+    let last: SortedMap<_, _> =
         listed.flatten().map(|listed| (listed.partition.partition, listed.offset)).collect();
     Ok(last.into_iter().filter_map(|(partition, offset)| Some((partition, offset?))).collect())
 }
@@ -184,7 +183,7 @@ pub(super) fn transactional_ids(live: &mut Live) -> Result<Vec<String>, CommandE
         Response::ListTransactions(listed) => Some(&listed.transactions),
         _ => None,
     });
-    let ids: BTreeSet<String> = listed.flatten().map(|(id, ..)| id.to_string()).collect();
+    let ids: SortedSet<String> = listed.flatten().map(|(id, ..)| id.to_string()).collect();
     Ok(ids.into_iter().collect())
 }
 
@@ -276,7 +275,7 @@ pub(super) struct CommittedOffset {
 pub(super) fn committed(
     live: &mut Live,
     group: &str,
-) -> Result<BTreeMap<(String, PartitionIndex), CommittedOffset>, CommandError> {
+) -> Result<SortedMap<(String, PartitionIndex), CommittedOffset>, CommandError> {
     let responses =
         request(live, &format!("group-offsets {group}"), group, ErrorCode::InvalidGroupId)?;
     let fetched = responses.into_iter().rev().find_map(|response| match response {

@@ -1,7 +1,6 @@
 //! The simulated cluster that commands operate on, together with the shell's state for that
 //! cluster.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -10,6 +9,7 @@ use tribunal_core::error::ErrorCode;
 use tribunal_core::ids::ProcessId;
 use tribunal_core::live::Live;
 use tribunal_core::scenario::Scenario;
+use tribunal_core::sorted::SortedMap;
 
 use super::delays::IsrByPartition;
 use super::error::CommandError;
@@ -32,7 +32,7 @@ pub(super) struct PromptCluster {
     /// The ISR of each partition before the current command.
     pub(super) isr: IsrByPartition,
     /// The transactional producers, keyed by transactional ID.
-    pub(super) transactional: BTreeMap<String, OpenProducer>,
+    pub(super) transactional: SortedMap<String, OpenProducer>,
     /// The files of the command that runs the shell, which `save` must not overwrite.
     pub(super) paths: CommandPaths,
     /// Set by Ctrl-C during a command, to interrupt any wait in `live`.
@@ -65,7 +65,7 @@ impl PromptCluster {
             producer_topics: Vec::new(),
             consumers: Vec::new(),
             isr: IsrByPartition::new(),
-            transactional: BTreeMap::new(),
+            transactional: SortedMap::new(),
             paths: CommandPaths::default(),
             interrupt,
         }

@@ -8,6 +8,7 @@ use tribunal_core::error::ErrorCode;
 use tribunal_core::ids::ProcessId;
 use tribunal_core::live::Live;
 use tribunal_core::protocol::{ConfigSource, DescribedConfig};
+use tribunal_core::sorted::StableSort;
 
 use super::admin;
 use super::commands::{LineAction, note_unused, tool_action, usage_error};
@@ -328,7 +329,7 @@ fn describe(live: &mut Live, resource: &ConfigEntity, all: bool) -> Result<Strin
     resource.check_name()?;
     let mut configs = admin::configs(live, resource)
         .map_err(|error| missing_broker(error, resource, "describeConfigs"))?;
-    configs.sort_by(|a, b| a.key.cmp(&b.key));
+    configs.stable_sort_by(|a, b| a.key.cmp(&b.key));
     let kind = if all { "All" } else { "Dynamic" };
     let mut text = match resource {
         ConfigEntity::Cluster => "Default configs for brokers in the cluster are:\n".to_owned(),

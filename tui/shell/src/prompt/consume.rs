@@ -3,14 +3,13 @@
 //! Kafka differs: Kafka's console consumer waits for more records until it is stopped, and it
 //! creates the topic if the topic does not exist.
 
-use std::collections::BTreeMap;
-
 use tribunal_core::config::Owner;
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::counted;
 use tribunal_core::event::{ClientFact, Event, Fact, ReadRecord};
 use tribunal_core::ids::{Offset, PartitionIndex, ProcessId, TopicPartition};
 use tribunal_core::live::{ConsumerOptions, Live};
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::Duration;
 
 use super::admin::{self, TopicBounds};
@@ -354,7 +353,7 @@ fn undefined_offset(topic: &str) -> CommandError {
 /// A consumer's positions and the records that it has read so far.
 #[derive(Debug, Default)]
 struct ConsumeProgress {
-    positions: BTreeMap<PartitionIndex, Offset>,
+    positions: SortedMap<PartitionIndex, Offset>,
     records: Vec<(PartitionIndex, ReadRecord)>,
     error: Option<ErrorCode>,
 }

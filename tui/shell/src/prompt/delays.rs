@@ -1,19 +1,18 @@
 //! Explains what a slow command was waiting for, based on the cluster's events during the command.
 
-use std::collections::BTreeMap;
-
 use tribunal_core::event::{
     Acks, ClientFact, ControllerFact, Event, Fact, GroupFact, LeaveReason, ReplicaFact,
 };
 use tribunal_core::ids::{BrokerSet, ProcessId, TopicPartition};
 use tribunal_core::live::Live;
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::{Duration, Instant};
 
 /// The minimum duration of a command for which the shell explains the delay.
 const SLOW_COMMAND: Duration = Duration::from_secs(3);
 
 /// The last known ISR of each partition.
-pub(super) type IsrByPartition = BTreeMap<TopicPartition, BrokerSet>;
+pub(super) type IsrByPartition = SortedMap<TopicPartition, BrokerSet>;
 
 /// Explains a delay, for example `44.9 s: b1 waited for b2 until the ISR shrank to {1,3}`. Returns
 /// an empty string if the command was fast or no relevant event occurred. `isr` holds each
@@ -27,7 +26,7 @@ pub(super) fn reason(
     let length = live.now().since(started);
     let is_named = |name: &str| line.split([' ', '\t', '=', '"', '\'']).any(|word| word == name);
     // A failed broker changes many partitions, but a send waits only for its own partition.
-    let mut sends = BTreeMap::new();
+    let mut sends = SortedMap::new();
     for event in new_events.iter().filter(|event| event.at >= started) {
         if let Fact::Client(ClientFact::SendInvoked { partition, acks, .. }) = event.fact {
             sends.insert(partition, acks);

@@ -7,12 +7,11 @@
 //! Kafka differs: Kafka's tool decodes the records of an internal topic only if the matching
 //! decoder option is given, and it can also print indexes.
 
-use std::collections::BTreeMap;
-
 use tribunal_core::files::FileName;
 use tribunal_core::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_core::live::Live;
 use tribunal_core::log::dump::{BatchDump, dump_log};
+use tribunal_core::sorted::SortedMap;
 
 use super::admin;
 use super::commands::LineAction;
@@ -69,7 +68,7 @@ fn dump_file(live: &mut Live, file: &str, has_records: bool) -> Result<String, C
             "`{name}` is not a log segment; the simulator can dump only .log files"
         ))
     })?;
-    let servers: BTreeMap<String, ProcessId> =
+    let servers: SortedMap<String, ProcessId> =
         live.servers().map(|(process, _)| (process.to_string(), process)).collect();
     let named_server = before.last().and_then(|name| servers.get(*name)).copied();
     let (partition, leader) = if log == TopicPartition::METADATA.to_string() {

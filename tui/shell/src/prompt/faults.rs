@@ -4,7 +4,6 @@
 //! Each command is translated into a scenario fault, which targets processes (`b1`) or roles
 //! (`leader(orders-0)`).
 
-use std::collections::BTreeMap;
 use std::fmt;
 
 use tribunal_core::error::ErrorCode;
@@ -12,6 +11,7 @@ use tribunal_core::ids::{BrokerId, ProcessId};
 use tribunal_core::live::{InjectionResult, Live};
 use tribunal_core::scenario::fault_kinds::{Ending, FaultKind};
 use tribunal_core::scenario::{Document, Literal, ResponseFault};
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::Duration;
 
 use super::cluster::PromptCluster;
@@ -136,7 +136,7 @@ pub(super) fn stop_servers(options: &Options) -> Result<LineAction, CommandError
         }
         // A broker needs the controller's permission to shut down, so the dedicated controllers
         // stop last, after the combined servers.
-        let mut stages: BTreeMap<_, Vec<ProcessId>> = BTreeMap::new();
+        let mut stages: SortedMap<_, Vec<ProcessId>> = SortedMap::new();
         for process in matched.concat() {
             let stage =
                 (live.world().is_controller(process), matches!(process, ProcessId::Controller(_)));

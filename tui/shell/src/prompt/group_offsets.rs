@@ -1,7 +1,6 @@
 //! `offsets`: resets and deletes a consumer group's committed offsets. This module also implements
 //! `--reset-offsets` and `--delete-offsets` for `kafka-consumer-groups.sh`.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::UNIX_EPOCH;
 
 use toml::value::{Datetime, Offset as ZoneOffset, Time};
@@ -9,6 +8,7 @@ use tribunal_core::config::iso_duration;
 use tribunal_core::error::ErrorCode;
 use tribunal_core::ids::{Offset, PartitionIndex};
 use tribunal_core::live::Live;
+use tribunal_core::sorted::{SortedMap, SortedSet};
 use tribunal_core::time::{Duration, Timestamp};
 
 use super::admin;
@@ -209,7 +209,7 @@ pub(super) fn reset(live: &mut Live, reset: &Reset) -> Result<String, CommandErr
     admin::check_group_id(group)?;
     let mut topics = reset.topics.clone();
     if topics.is_empty() {
-        let committed: BTreeSet<String> =
+        let committed: SortedSet<String> =
             admin::committed(live, group)?.into_keys().map(|(topic, _)| topic).collect();
         topics = committed
             .into_iter()
@@ -269,7 +269,7 @@ fn new_offsets(
         ResetTarget::Before(duration) => {
             admin::offsets_for_time(live, topic, now.minus(*duration))?
         }
-        _ => BTreeMap::new(),
+        _ => SortedMap::new(),
     };
     // Use signed offsets, because a shift can produce a negative value.
     let signed = |offset: Offset| i64::try_from(offset.0).unwrap_or(i64::MAX);

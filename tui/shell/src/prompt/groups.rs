@@ -4,14 +4,13 @@
 //! Kafka differs: Kafka's tool can reset or delete the offsets of several groups in one call, but
 //! the shell accepts only one group per command.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::event::{GroupKind, GroupState, MemberId};
 use tribunal_core::ids::{Offset, PartitionIndex};
 use tribunal_core::live::Live;
 use tribunal_core::protocol::{DescribedGroup, DescribedMember, NamedPartition, Response};
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use super::admin::{self, TopicBounds};
 use super::commands::{LineAction, note_unused, reject_misplaced, tool_action, usage_error};
@@ -254,9 +253,11 @@ fn canonical_values(
     })
 }
 
-fn list_groups(live: &mut Live) -> Result<BTreeMap<String, (GroupKind, GroupState)>, CommandError> {
+fn list_groups(
+    live: &mut Live,
+) -> Result<SortedMap<String, (GroupKind, GroupState)>, CommandError> {
     let responses = admin::request(live, "list-groups", "the groups", ErrorCode::InvalidRequest)?;
-    let mut groups = BTreeMap::new();
+    let mut groups = SortedMap::new();
     // Every broker lists the groups that it coordinates.
     for response in responses {
         if let Response::ListGroups(listed) = response {
@@ -393,7 +394,7 @@ fn member_width<'m>(members: impl Iterator<Item = &'m MemberId>) -> usize {
 
 /// Formats an assignment, such as `bills:1,orders:0,2`. An empty assignment is printed as `-`.
 fn assignment_text(assignment: &[NamedPartition]) -> String {
-    let mut topics: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    let mut topics: SortedMap<&str, Vec<String>> = SortedMap::new();
     for assigned in assignment {
         topics.entry(&assigned.topic).or_default().push(assigned.partition.to_string());
     }
@@ -413,7 +414,7 @@ fn offsets(
     with_epochs: bool,
 ) -> Result<String, CommandError> {
     let committed = admin::committed(live, group)?;
-    let mut owners: BTreeMap<(String, PartitionIndex), &DescribedMember> = BTreeMap::new();
+    let mut owners: SortedMap<(String, PartitionIndex), &DescribedMember> = SortedMap::new();
     for member in &described.members {
         owners.extend(
             member
@@ -423,7 +424,7 @@ fn offsets(
         );
     }
     // List an assigned partition even if the group has not committed an offset for it yet.
-    let keys: BTreeSet<_> = committed.keys().chain(owners.keys()).cloned().collect();
+    let keys: SortedSet<_> = committed.keys().chain(owners.keys()).cloned().collect();
     let mut text = inactive_note(group, described);
     if keys.is_empty() {
         return Ok(text);
@@ -444,7 +445,7 @@ fn offsets(
         "HOST"
     );
     let or_dash = |value: Option<String>| value.unwrap_or_else(|| "-".to_owned());
-    let mut bounds: BTreeMap<String, Option<TopicBounds>> = BTreeMap::new();
+    let mut bounds: SortedMap<String, Option<TopicBounds>> = SortedMap::new();
     for key in keys {
         let (topic, partition) = &key;
         // A deleted topic has no end offsets, so its columns are empty.

@@ -1,7 +1,6 @@
 //! `kafka-get-offsets.sh`, which prints the start and end offsets of logs, and
 //! `kafka-delete-records.sh`, which deletes the records before an offset.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
@@ -10,6 +9,7 @@ use tribunal_core::event::is_internal;
 use tribunal_core::ids::{Offset, PartitionIndex};
 use tribunal_core::live::Live;
 use tribunal_core::protocol::{MetadataTopic, Response};
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::Timestamp;
 
 use super::admin;
@@ -193,7 +193,7 @@ fn topic_offsets(
     live: &mut Live,
     topic: &str,
     spec: OffsetQuery,
-) -> Result<BTreeMap<PartitionIndex, Offset>, CommandError> {
+) -> Result<SortedMap<PartitionIndex, Offset>, CommandError> {
     if let OffsetQuery::Time(at) = spec {
         return admin::offsets_for_time(live, topic, at);
     }

@@ -4,8 +4,6 @@
 //! Kafka differs: Kafka's tool waits a minute for a topic that does not exist and then reports a
 //! timeout.
 
-use std::collections::BTreeMap;
-
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::event::{TransactionCall, TransactionFacts, TransactionState};
@@ -15,6 +13,7 @@ use tribunal_core::ids::{
 use tribunal_core::live::{Live, TransactionCallOutcome};
 use tribunal_core::pattern::Pattern;
 use tribunal_core::protocol::{DescribedProducer, MetadataTopic};
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::Timestamp;
 
 use super::admin;
@@ -489,7 +488,7 @@ fn find_hanging(live: &mut Live, scope: &SearchScope) -> Result<String, CommandE
                 .map(|active_producers| (partition_name.clone(), partition, active_producers)),
         );
     }
-    let mut transactions = BTreeMap::new();
+    let mut transactions = SortedMap::new();
     if !open.is_empty() {
         for id in admin::transactional_ids(live)? {
             if let Ok((_, metadata)) = admin::transaction(live, &id) {
@@ -521,7 +520,7 @@ fn find_hanging(live: &mut Live, scope: &SearchScope) -> Result<String, CommandE
 fn is_hanging(
     open: &DescribedProducer,
     partition: TopicPartition,
-    transactions: &BTreeMap<ProducerId, TransactionFacts>,
+    transactions: &SortedMap<ProducerId, TransactionFacts>,
 ) -> bool {
     let is_ended = |metadata: &TransactionFacts| {
         !metadata.partitions.contains(&partition) || metadata.state == TransactionState::Empty
@@ -593,7 +592,7 @@ mod tests {
         };
         let transactions = |state, partitions: &[TopicPartition]| {
             let (partitions, timeout) = (partitions.to_vec(), Duration::from_secs(60));
-            BTreeMap::from([(
+            SortedMap::from([(
                 producer.id,
                 TransactionFacts { producer, state, partitions, timeout, started: None },
             )])
@@ -607,7 +606,7 @@ mod tests {
         assert!(is_hanging(&open, first, &transactions(TransactionState::Ongoing, &[other])));
         assert!(is_hanging(&open, first, &transactions(TransactionState::CompleteAbort, &[])));
         assert!(
-            is_hanging(&open, first, &BTreeMap::new()),
+            is_hanging(&open, first, &SortedMap::new()),
             "a transaction whose ID has expired is hanging"
         );
     }

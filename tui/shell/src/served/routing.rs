@@ -1,12 +1,12 @@
 //! Routes each shell command to the cluster or clusters that it affects, and rewrites the command
 //! for each recipient.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use tribunal_console::files::quoted;
 use tribunal_core::scenario::Document;
 use tribunal_core::scenario::fault_kinds::{FaultKind, TargetSyntax};
+use tribunal_core::sorted::SortedSet;
 
 use crate::prompt::split_words;
 
@@ -98,7 +98,7 @@ impl Router {
         let is_link = FaultKind::from_document(&fault).is_some_and(FaultKind::is_link);
         // Any string can name the cluster, because some faults have no targets, as in
         // `response = "west/Produce=drop"`.
-        let (mut prefixes, mut clusters) = (BTreeSet::new(), BTreeSet::new());
+        let (mut prefixes, mut clusters) = (SortedSet::new(), SortedSet::new());
         fault.change_strings(|_, text| {
             clusters.extend(self.index_of(text));
             let (index, rest) = self.split(text)?;

@@ -1,7 +1,6 @@
 //! The options of `tribunal serve` for users, passwords and TLS. No option takes a password,
 //! because other users could read it in the process list.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -10,6 +9,7 @@ use tribunal_console::output;
 use tribunal_console::problem::Problem;
 use tribunal_core::live::{ClusterDefinition, Live};
 use tribunal_core::scenario::{Scenario, is_user_name};
+use tribunal_core::sorted::SortedSet;
 #[doc(hidden)]
 pub use tribunal_serve::runner::users_of;
 use tribunal_serve::security::{
@@ -93,7 +93,7 @@ impl SecurityOptions {
         let option = if self.tls.is_some() { "--tls" } else { "--passwords" };
         Ok(paths.writing(
             option,
-            files.chain([ControlToken::path(directory)]).collect::<BTreeSet<_>>(),
+            files.chain([ControlToken::path(directory)]).collect::<SortedSet<_>>(),
             OutputKind::Managed,
         )?)
     }

@@ -9,6 +9,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
+use tribunal_core::sorted::StableSort;
 use tribunal_course::learn::Exercise;
 
 /// The values that a list offers for the settings whose names end in the given text. Every other
@@ -85,7 +86,7 @@ type Entry<'a> = (&'a Spanned<toml::de::DeString<'a>>, &'a Spanned<DeValue<'a>>)
 
 fn in_order<'a>(table: &'a DeTable<'a>) -> Vec<Entry<'a>> {
     let mut entries: Vec<Entry<'a>> = table.iter().collect();
-    entries.sort_by_key(|(key, _)| key.span().start);
+    entries.stable_sort_by_key(|(key, _)| key.span().start);
     entries
 }
 

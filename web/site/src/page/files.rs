@@ -1,6 +1,5 @@
 //! The scenario files, traces and sessions that the user has opened in the web page.
 
-use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::sync::Arc;
 
@@ -10,6 +9,7 @@ use tribunal_core::Scenario;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::event::{ClientFact, Event, Fact};
 use tribunal_core::live::replay::{SessionError, SessionFile};
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::trace::{Trace, TraceError};
 use tribunal_screen::screen::Recording;
 
@@ -29,7 +29,7 @@ pub(crate) struct Files {
     /// The text of each scenario that is not built in. A trace has the scenario that it was
     /// recorded from.
     pub scenarios: ScenarioSources,
-    traces: BTreeMap<String, OpenTrace>,
+    traces: SortedMap<String, OpenTrace>,
 }
 
 #[derive(Clone, Debug)]

@@ -31,7 +31,6 @@ pub mod run;
 mod terminal;
 pub(crate) mod walkthrough;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ratatui_core::layout::{Position, Size};
@@ -39,6 +38,7 @@ use serde::{Deserialize, Serialize};
 use tribunal_console::catalog::{Choice, first_sentence, groups};
 use tribunal_core::Scenario;
 use tribunal_core::scenario::{FaultAction, FaultSpec, ScenarioError, embedded};
+use tribunal_core::sorted::SortedSet;
 use tribunal_core::time::Duration;
 use tribunal_play::Playground;
 use tribunal_screen::screen::keys;
@@ -397,7 +397,7 @@ fn list_entry(choice: Choice) -> ListedScenario {
         (!scenario.clocks.is_empty()).then_some("clock"),
         scenario.chaos.as_ref().map(|_| "chaos"),
     ];
-    let faults: BTreeSet<&str> =
+    let faults: SortedSet<&str> =
         scenario.faults.iter().map(label).chain(others).flatten().collect();
     let (producers, consumers) = (scenario.producers.len(), scenario.consumers.len());
     ListedScenario {

@@ -1,9 +1,8 @@
 //! Sends drawings to the browser. Consecutive drawings share most of their parts, so each distinct
 //! part is sent once.
 
-use std::collections::BTreeMap;
-
 use serde::Serialize;
+use tribunal_core::sorted::SortedMap;
 
 use crate::scene::drawing::{Drawing, Hotspot, Move};
 
@@ -13,10 +12,10 @@ pub(crate) struct PictureTable {
     parts: Vec<String>,
     hotspots: Vec<Hotspot>,
     #[serde(skip)]
-    part_indexes: BTreeMap<String, usize>,
+    part_indexes: SortedMap<String, usize>,
     /// The indexes of the hotspots with each label.
     #[serde(skip)]
-    hotspot_indexes: BTreeMap<String, Vec<usize>>,
+    hotspot_indexes: SortedMap<String, Vec<usize>>,
 }
 
 /// A drawing whose parts and hotspots are indexes into a [`PictureTable`].

@@ -4,10 +4,10 @@
 //! If animation is disabled, for example because the user prefers reduced motion, the file shows
 //! the last step.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use tribunal_console::markup;
+use tribunal_core::sorted::SortedMap;
 use tribunal_screen::flow::point_along;
 
 use super::STYLE_SHEET;
@@ -72,10 +72,10 @@ fn declarations((_, (x, y), opacity): Keyframe) -> String {
 
 /// Groups the parts that appear and disappear together, so that they share one animation.
 fn elements(shots: &[TimedShot<'_>]) -> Vec<(String, Vec<Keyframe>)> {
-    let mut groups: BTreeMap<(Layer, i64, Option<i64>), String> = BTreeMap::new();
-    let mut open: BTreeMap<(Layer, &str), i64> = BTreeMap::new();
+    let mut groups: SortedMap<(Layer, i64, Option<i64>), String> = SortedMap::new();
+    let mut open: SortedMap<(Layer, &str), i64> = SortedMap::new();
     for TimedShot { shot, from, .. } in shots {
-        let mut visible = BTreeMap::new();
+        let mut visible = SortedMap::new();
         for Part { layer, svg, arrives } in &shot.drawing.parts {
             let key = (*layer, svg.as_str());
             let since =

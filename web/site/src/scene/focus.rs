@@ -1,10 +1,9 @@
 //! Selects the record that an animation follows.
 
-use std::collections::BTreeSet;
-
 use tribunal_core::event::is_internal;
 use tribunal_core::ids::TopicPartition;
 use tribunal_core::scenario::Scenario;
+use tribunal_core::sorted::SortedSet;
 use tribunal_core::trace::Trace;
 use tribunal_core::trace::record_history::at_offset;
 use tribunal_screen::flow::{Flow, FlowInput, SentRecord};
@@ -51,7 +50,7 @@ impl Focus {
         };
         let main = main.ok_or(SceneError::NoRecord)?;
         let records: Vec<SentRecord> = main.previous(events).into_iter().chain([main]).collect();
-        let written: BTreeSet<_> =
+        let written: SortedSet<_> =
             SentRecord::all(events).map(|record| record.partition.topic).collect();
         let topics = names
             .topics()

@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 use tribunal_book::PAGES;
+use tribunal_core::sorted::StableSort;
 
 pub use self::sections::{Section, section_range};
 use self::words::{SYNONYMS, Term, Vocabulary};
@@ -284,7 +285,7 @@ impl Index {
         for (term, occurrences) in self.occurrences.iter().enumerate() {
             weights.insert(term.to_string(), flat(self.term_weights(term)));
             let mut by_next = occurrences.clone();
-            by_next.sort_by_key(|occurrence| occurrence.next);
+            by_next.stable_sort_by_key(|occurrence| occurrence.next);
             for found in by_next.chunk_by(|one, other| one.next == other.next) {
                 let (next, pair) =
                     (found.first().and_then(|it| it.next), flat(self.pair_weights(found)));

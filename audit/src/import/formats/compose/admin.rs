@@ -1,8 +1,7 @@
 //! Applies the `kafka-topics` and `kafka-configs` commands of a project in order.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_core::config::Owner;
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use super::images::{Family, Image};
 use super::service::{MountedFile, Service};
@@ -104,8 +103,8 @@ impl Topic {
 
 #[derive(Default)]
 pub(super) struct Changes {
-    topics: BTreeMap<String, Topic>,
-    brokers: BTreeMap<Option<u32>, Environment>,
+    topics: SortedMap<String, Topic>,
+    brokers: SortedMap<Option<u32>, Environment>,
     /// The stage and the name of the current service.
     writer: (usize, String),
 }
@@ -282,7 +281,7 @@ impl Changes {
             return Ok(());
         }
         require_known_values(&options)?;
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         for Entry { key, .. } in options
             .iter()
             .filter(|option| !option.key.is_empty() && !is_listed(CONNECTION_OPTIONS, &option.key))
@@ -421,12 +420,12 @@ fn count(options: &[Entry], name: &str) -> Result<Option<Entry>, Unapplied> {
 
 /// Parses an assignment such as `1:2,2:3`, in which commas separate the partitions and colons
 /// separate their replicas.
-fn parse_assignment(text: &str) -> Option<BTreeMap<u32, Vec<u32>>> {
-    let mut assignment: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
+fn parse_assignment(text: &str) -> Option<SortedMap<u32, Vec<u32>>> {
+    let mut assignment: SortedMap<u32, Vec<u32>> = SortedMap::new();
     for (partition, listed) in (0..).zip(text.split(',')) {
         let replicas: Vec<u32> =
             listed.split(':').map(|id| id.trim().parse().ok()).collect::<Option<_>>()?;
-        if BTreeSet::from_iter(&replicas).len() != replicas.len()
+        if SortedSet::from_iter(&replicas).len() != replicas.len()
             || assignment.get(&0).is_some_and(|first| first.len() != replicas.len())
         {
             return None;

@@ -1,10 +1,10 @@
 //! Finds the client settings in the variables and the arguments of a service that is not a broker.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use tribunal_console::problem::Problem;
 use tribunal_core::config::Owner;
+use tribunal_core::sorted::SortedSet;
 
 use super::images::{Image, to_key};
 use super::service::{Service, Source};
@@ -26,7 +26,7 @@ const DISTINCTIVE_KEYS: &str =
 pub(super) fn read(
     service: &Service,
     trace: &Trace,
-    named_files: &BTreeSet<PathBuf>,
+    named_files: &SortedSet<PathBuf>,
     inventory: &mut Inventory,
 ) -> Result<bool, Problem> {
     if Image::new(&service.attributes.image).is_auxiliary() {
@@ -213,7 +213,7 @@ fn add_clients(service: &Service, variables: &Environment, inventory: &mut Inven
 fn report_unread_files(
     service: &Service,
     trace: &Trace,
-    named_files: &BTreeSet<PathBuf>,
+    named_files: &SortedSet<PathBuf>,
     notes: &mut Notes,
 ) {
     let attributes = &service.attributes;

@@ -1,7 +1,7 @@
 //! Decides which services are brokers or controllers, and computes their configuration and storage.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use tribunal_console::problem::Problem;
 use tribunal_core::config::{Lookup, Owner};
@@ -45,7 +45,7 @@ pub(super) fn is_likely(service: &Service) -> bool {
     let image = Image::new(&attributes.image);
     // Setup containers conventionally set the required variables to `ignored`.
     let variables = attributes.environment.values().filter(|entry| entry.value != "ignored");
-    let keys: BTreeSet<String> = variables.filter_map(|entry| intended_key(&entry.key)).collect();
+    let keys: SortedSet<String> = variables.filter_map(|entry| intended_key(&entry.key)).collect();
     let server_keys = SERVER_KEYS.split(' ').filter(|key| keys.contains(*key)).count();
     if image.is_kafka() {
         return server_keys > 0
@@ -67,12 +67,12 @@ pub(super) fn is_likely(service: &Service) -> bool {
 /// The servers of all projects.
 pub(super) struct Brokers {
     servers: Vec<ServerFile>,
-    ids: BTreeSet<u32>,
+    ids: SortedSet<u32>,
     /// The addresses of the controllers or of ZooKeeper that the servers have named so far, by key.
-    quorums: BTreeMap<&'static str, BTreeSet<String>>,
+    quorums: SortedMap<&'static str, SortedSet<String>>,
     has_zookeeper_ensemble: bool,
     /// The configuration files that containers read.
-    mounted: BTreeSet<PathBuf>,
+    mounted: SortedSet<PathBuf>,
 }
 
 impl Brokers {
@@ -83,10 +83,10 @@ impl Brokers {
             variables.any(|name| is_listed("ZOO_SERVERS ZOOKEEPER_SERVERS", name));
         Self {
             servers: Vec::new(),
-            ids: BTreeSet::new(),
-            quorums: BTreeMap::new(),
+            ids: SortedSet::new(),
+            quorums: SortedMap::new(),
             has_zookeeper_ensemble,
-            mounted: BTreeSet::new(),
+            mounted: SortedSet::new(),
         }
     }
 
@@ -185,7 +185,7 @@ impl Brokers {
             // ensemble.
             let hosts =
                 if key == "zookeeper.connect" && self.has_zookeeper_ensemble { "" } else { hosts };
-            let addresses: BTreeSet<String> =
+            let addresses: SortedSet<String> =
                 hosts.split(',').take(64).map(|host| format!("{}/{chroot}", host.trim())).collect();
             let known = self.quorums.entry(key).or_default();
             if !known.is_empty() && known.is_disjoint(&addresses) {
@@ -216,7 +216,7 @@ struct Container<'c> {
     service: &'c Service,
     image: Image<'c>,
     inventory: &'c mut Inventory,
-    mounted: &'c mut BTreeSet<PathBuf>,
+    mounted: &'c mut SortedSet<PathBuf>,
     /// The path in the container of the mounted configuration file that the broker reads.
     config_path: Option<PathBuf>,
 }
@@ -450,7 +450,7 @@ impl Container<'_> {
     fn report_unapplied(&mut self, trace: &Trace, config: &[Entry]) {
         let (Service { name, location, attributes }, notes) =
             (self.service, &mut self.inventory.notes);
-        let applied: BTreeMap<&str, &str> =
+        let applied: SortedMap<&str, &str> =
             config.iter().map(|entry| (&*entry.key, &*entry.value)).collect();
         for Entry { key: variable, value, location, .. } in attributes.environment.values() {
             if is_listed(

@@ -2,6 +2,7 @@
 
 use super::{Environment, contains_any, is_listed};
 use crate::import::inventory::Entry;
+use tribunal_core::sorted::StableSort;
 
 /// The variables that configure the JVM or logging, without `KAFKA_`. They are not written to the
 /// configuration file.
@@ -181,7 +182,7 @@ impl<'i> Image<'i> {
     pub fn settings(&self, environment: &Environment) -> Vec<Entry> {
         let mut variables: Vec<&Entry> = environment.values().collect();
         // In Bitnami's image, an alias overwrites the variable with `CFG_`.
-        variables.sort_by_key(|entry| {
+        variables.stable_sort_by_key(|entry| {
             entry.key.starts_with("KAFKA_CFG_") != (self.family == Family::Bitnami)
         });
         let mut settings = Environment::new();

@@ -5,10 +5,10 @@
 //! matters.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use tribunal_console::problem::Problem;
+use tribunal_core::sorted::SortedMap;
 
 use super::shell::UNKNOWN;
 use super::{DEPTH_MAX, Environment};
@@ -60,7 +60,7 @@ impl<'v> Scope<'v> {
     }
 
     pub fn entry(&self, key: &str, text: &str, location: Location) -> Result<Entry, Problem> {
-        self.entry_with(key, text, location, &BTreeMap::new())
+        self.entry_with(key, text, location, &SortedMap::new())
     }
 
     fn entry_with(
@@ -86,7 +86,7 @@ impl<'v> Scope<'v> {
     pub fn command(&self, text: &str, location: Location) -> Result<String, Problem> {
         Expansion {
             scope: self,
-            earlier: &BTreeMap::new(),
+            earlier: &SortedMap::new(),
             is_command: true,
             entry: Entry::new("", "", location),
         }

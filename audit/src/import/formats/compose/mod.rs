@@ -15,10 +15,10 @@ mod project;
 mod service;
 mod shell;
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use tribunal_console::problem::Problem;
+use tribunal_core::sorted::{SortedMap, StableSort};
 
 use self::service::Service;
 use super::yaml::Node;
@@ -29,7 +29,7 @@ use crate::import::variables::Variables;
 const DEPTH_MAX: usize = 32;
 
 /// Variables by name.
-type Environment = BTreeMap<String, Entry>;
+type Environment = SortedMap<String, Entry>;
 
 pub(super) struct File {
     pub path: PathBuf,
@@ -167,7 +167,7 @@ fn group_by_project(mut files: Vec<File>) -> Vec<Vec<File>> {
 
 /// Sorts the services by their stage, which is the length of their longest chain of dependencies.
 fn start_order(services: &[Service]) -> Vec<(usize, &Service)> {
-    let mut stages: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut stages: SortedMap<&str, usize> = SortedMap::new();
     for _ in 0..DEPTH_MAX {
         for service in services {
             let latest =
@@ -179,6 +179,6 @@ fn start_order(services: &[Service]) -> Vec<(usize, &Service)> {
         .iter()
         .map(|service| (stages.get(&*service.name).copied().unwrap_or(0), service))
         .collect();
-    ordered.sort_by_key(|(stage, _)| *stage);
+    ordered.stable_sort_by_key(|(stage, _)| *stage);
     ordered
 }

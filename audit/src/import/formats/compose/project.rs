@@ -1,9 +1,9 @@
 //! Computes the active services of a project from its files, as `docker compose config` does.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use tribunal_console::problem::Problem;
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use super::interpolation::Scope;
 use super::service::{Attributes, Origin, Service, Source, expand_words, is_reset, one_or_more};
@@ -31,7 +31,7 @@ struct Loader<'l> {
     /// The services in the order of their first definitions, each with the variables of its
     /// project.
     services: Vec<(Service, Scope<'l>)>,
-    named_sources: BTreeMap<String, Source>,
+    named_sources: SortedMap<String, Source>,
 }
 
 fn parent(path: &Path) -> PathBuf {
@@ -45,7 +45,7 @@ pub(super) fn load(
 ) -> Result<Vec<Service>, Problem> {
     let Some(main) = files.first() else { return Ok(Vec::new()) };
     let (directory, location) = (parent(&main.path), main.location.clone());
-    let mut loader = Loader { inventory, services: Vec::new(), named_sources: BTreeMap::new() };
+    let mut loader = Loader { inventory, services: Vec::new(), named_sources: SortedMap::new() };
     let listed = variables.get("COMPOSE_ENV_FILES").into_iter().flat_map(|names| names.split(','));
     let env_files: Vec<PathBuf> = listed.map(|name| directory.join(name)).collect();
     let scope = loader.scope(&Scope::new(variables), &directory, &env_files, &location)?;
@@ -254,7 +254,7 @@ impl<'l> Loader<'l> {
         target.merge(definition, origin)
     }
 
-    fn finish(self, active: &BTreeSet<&str>) -> Result<Vec<Service>, Problem> {
+    fn finish(self, active: &SortedSet<&str>) -> Result<Vec<Service>, Problem> {
         let is_active = |service: &Service| {
             let profiles = &service.attributes.profiles;
             profiles.is_empty()

@@ -1,7 +1,7 @@
 //! Merges the definitions of one service, and finds the files that its container mounts.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use tribunal_console::problem::Problem;
 
@@ -77,19 +77,19 @@ pub(super) struct Attributes {
     pub post_start: Vec<Vec<Word>>,
     /// The attributes in which Compose drops a Kafka tool, because the tool follows an unquoted
     /// operator such as `&&`.
-    pub truncated: BTreeMap<String, Location>,
+    pub truncated: SortedMap<String, Location>,
     pub working_directory: PathBuf,
     pub profiles: Vec<String>,
-    pub dependencies: BTreeSet<String>,
+    pub dependencies: SortedSet<String>,
     pub replicas: Option<Entry>,
     /// The mounts, by their paths in the container.
-    pub mounts: BTreeMap<PathBuf, Mount>,
+    pub mounts: SortedMap<PathBuf, Mount>,
     /// The attribute that added each mount, which `!reset` needs.
-    mount_attributes: BTreeMap<String, Vec<PathBuf>>,
+    mount_attributes: SortedMap<String, Vec<PathBuf>>,
     pub has_foreign_volumes: bool,
     pub environment: Environment,
     /// The variables without a value, which only the shell that runs Compose could set.
-    pub unset: BTreeMap<String, Location>,
+    pub unset: SortedMap<String, Location>,
     env_files: Vec<EnvFile>,
     pub missing_env_files: Vec<(PathBuf, Location)>,
 }

@@ -1,8 +1,7 @@
 //! Combines the broker settings that `kafka-configs.sh` reports with the brokers' files.
 
-use std::collections::BTreeMap;
-
 use crate::import::inventory::{Entry, Inventory, Location, ServerFile, last_entry};
+use tribunal_core::sorted::SortedMap;
 
 /// The keys for which it matters if a file has a value that the running broker does not have.
 const DECIDING_KEYS: [&str; 5] = [
@@ -28,12 +27,12 @@ pub(super) enum Source {
 pub(in crate::import::formats) struct DescribedBroker {
     id: Option<u32>,
     location: Location,
-    configs: BTreeMap<Source, Vec<Entry>>,
+    configs: SortedMap<Source, Vec<Entry>>,
 }
 
 impl DescribedBroker {
     pub(super) fn new(id: Option<u32>, location: Location) -> Self {
-        Self { id, location, configs: BTreeMap::new() }
+        Self { id, location, configs: SortedMap::new() }
     }
 
     pub(super) fn config_mut(&mut self, source: Source) -> &mut Vec<Entry> {
@@ -48,7 +47,7 @@ pub(in crate::import::formats) fn add_brokers(
     inventory: &mut Inventory,
 ) {
     let mut has_broker_files = false;
-    let mut configured = BTreeMap::new();
+    let mut configured = SortedMap::new();
     for server in &inventory.servers {
         if last_entry(&server.config, "process.roles")
             .is_none_or(|roles| roles.value != "controller")

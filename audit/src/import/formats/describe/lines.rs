@@ -1,6 +1,7 @@
 //! Recognizes the lines that Kafka's tools print, and splits them into fields.
 
 use tribunal_core::config::Owner;
+use tribunal_core::sorted::StableSort;
 
 use crate::import::formats::is_simulated_key;
 use crate::import::inventory::{Entry, Location};
@@ -133,7 +134,7 @@ pub(super) fn quota_entity(mut tokens: &[&str]) -> Option<String> {
         tokens = rest;
     }
     // An admin command names the user first.
-    parts.sort_by_key(|part| !part.starts_with("user "));
+    parts.stable_sort_by_key(|part| !part.starts_with("user "));
     Some(parts.join(" ")).filter(|_| matches!(parts.len(), 1 | 2))
 }
 

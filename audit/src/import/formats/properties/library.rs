@@ -1,11 +1,11 @@
 //! Detects whether a client's file is for the Java client or for librdkafka. The key names are
 //! those of librdkafka 2.16.
 
-use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use tribunal_console::problem::Problem;
 use tribunal_core::config::Owner;
+use tribunal_core::sorted::SortedMap;
 
 use super::librdkafka;
 use crate::import::inventory::{Entry, Location};
@@ -85,8 +85,8 @@ pub(super) enum Scope {
 
 /// Returns the scope of a key, or `None` if librdkafka has no such key.
 pub(super) fn scope(key: &str) -> Option<Scope> {
-    static SCOPES: LazyLock<BTreeMap<&str, Scope>> = LazyLock::new(|| {
-        let mut scopes = BTreeMap::new();
+    static SCOPES: LazyLock<SortedMap<&str, Scope>> = LazyLock::new(|| {
+        let mut scopes = SortedMap::new();
         for (keys, scope) in [
             (PRODUCER_KEYS, Scope::Only(Owner::Producer)),
             (CONSUMER_KEYS, Scope::Only(Owner::Consumer)),

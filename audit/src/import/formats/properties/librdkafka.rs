@@ -1,9 +1,8 @@
 //! Translates the configuration of a librdkafka client into the keys of the simulated Java client.
 
-use std::collections::BTreeMap;
-
 use tribunal_console::problem::Problem;
 use tribunal_core::config::Owner;
+use tribunal_core::sorted::{SortedMap, StableSort};
 
 use super::library::without_topic_prefix;
 use super::{defaults, overlay};
@@ -64,7 +63,7 @@ pub(super) fn client(
     file: &Location,
     notes: &mut Notes,
 ) -> Result<ClientFile, Problem> {
-    let mut latest = BTreeMap::new();
+    let mut latest = SortedMap::new();
     for entry in entries {
         latest.insert(without_topic_prefix(&entry.key), entry);
     }
@@ -84,7 +83,7 @@ pub(super) fn client(
         }
     }
     // If a file has two names of one key, the later line wins.
-    explicit.sort_by_key(|entry| entry.location.line);
+    explicit.stable_sort_by_key(|entry| entry.location.line);
     report_conflicts(&explicit, notes);
     let (config, commit) = if owner == Owner::Producer {
         (producer(explicit, latest.get("request.timeout.ms").copied()), None)

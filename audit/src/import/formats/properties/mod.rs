@@ -4,12 +4,11 @@ pub(super) mod frameworks;
 mod library;
 mod librdkafka;
 
-use std::collections::BTreeMap;
-
 use java_properties::{LineContent, PropertiesIter};
 use tribunal_console::problem::Problem;
 use tribunal_core::config::Owner;
 use tribunal_core::config::known::{HIDDEN, is_password};
+use tribunal_core::sorted::SortedMap;
 
 use self::library::Scope;
 use crate::import::inventory::{
@@ -223,7 +222,7 @@ fn client_entries(owner: Owner, entries: &[Entry], notes: &mut Notes) -> Vec<Ent
 
 /// Reports keys such as `orders.kafka.acks`, which an application probably passes to a client.
 fn report_unknown_prefixes(entries: &[Entry], notes: &mut Notes) {
-    let mut unknown = BTreeMap::new();
+    let mut unknown = SortedMap::new();
     for entry in entries {
         let has_suffix =
             |name: &&str| entry.key.strip_suffix(*name).is_some_and(|prefix| prefix.ends_with('.'));

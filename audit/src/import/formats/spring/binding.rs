@@ -4,9 +4,8 @@
 //! A client's `properties` map overrides its named properties, which override the common
 //! `spring.kafka.properties`. This order applies regardless of the files that the values come from.
 
-use std::collections::BTreeMap;
-
 use tribunal_core::config::Owner;
+use tribunal_core::sorted::SortedMap;
 
 use super::Findings;
 use super::environment::{Environment, uniform};
@@ -15,7 +14,7 @@ use crate::import::variables::placeholder_in;
 
 pub(super) const ACK_MODE: &str = "spring.kafka.listener.ack-mode";
 
-pub(super) type Config = BTreeMap<String, Entry>;
+pub(super) type Config = SortedMap<String, Entry>;
 
 #[derive(Clone, Copy)]
 enum Unit {

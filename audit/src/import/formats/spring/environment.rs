@@ -1,10 +1,10 @@
 //! Looks up properties with Spring's relaxed binding, and resolves their placeholders.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use crate::import::inventory::Entry;
+use tribunal_core::sorted::SortedMap;
 
 /// The maximum number of placeholders that are resolved in one value, which also ends circular
 /// references.
@@ -44,9 +44,9 @@ pub(super) fn uniform(key: &str) -> String {
 /// One document of a file, or one set of variables.
 pub(super) struct Source {
     /// The entries by the key as it is written.
-    entries: BTreeMap<String, Entry>,
+    entries: SortedMap<String, Entry>,
     /// The first written key for each uniform name.
-    spellings: BTreeMap<String, String>,
+    spellings: SortedMap<String, String>,
     is_variables: bool,
     /// The number of steps that a pass over all entries takes.
     pub steps: usize,
@@ -63,7 +63,7 @@ impl Source {
 
     fn index(entries: Vec<Entry>, is_variables: bool) -> Rc<Self> {
         let mut source =
-            Self { entries: BTreeMap::new(), spellings: BTreeMap::new(), is_variables, steps: 1 };
+            Self { entries: SortedMap::new(), spellings: SortedMap::new(), is_variables, steps: 1 };
         for entry in entries {
             source.steps += 1 + (entry.key.len() + entry.value.len()) / BYTES_PER_STEP;
             let name = uniform(&source.property_name(&entry));
@@ -184,10 +184,10 @@ impl Environment {
 
     /// Returns the entries of a map under their keys. Spring merges a map from all sources, and
     /// keeps the spelling of its keys.
-    pub fn map(&self, name: &str) -> BTreeMap<String, Entry> {
+    pub fn map(&self, name: &str) -> SortedMap<String, Entry> {
         let prefix = format!("{name}.");
-        let mut map = BTreeMap::new();
-        let mut winners = BTreeMap::new();
+        let mut map = SortedMap::new();
+        let mut winners = SortedMap::new();
         for source in &self.sources {
             for (uniform_name, entry) in source.with_prefix(&prefix) {
                 let property = source.property_name(entry);

@@ -1,9 +1,9 @@
 //! Finds the files of an application, and parses each file once.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use tribunal_console::problem::Problem;
+use tribunal_core::sorted::SortedMap;
 
 use super::documents::{self, Documents};
 use crate::import::formats::load_referenced;
@@ -109,7 +109,7 @@ impl Reference {
 
 #[derive(Default)]
 pub(super) struct Files {
-    parsed: BTreeMap<PathBuf, Documents>,
+    parsed: SortedMap<PathBuf, Documents>,
     /// The files that the user named.
     pub given: Vec<PathBuf>,
 }

@@ -1,15 +1,14 @@
 //! Holds the notes about one evaluation of an application. The notes about an inactive profile are
 //! compared and then discarded.
 
-use std::collections::BTreeMap;
-
 use crate::import::inventory::Location;
 use crate::import::notes::Notes;
+use tribunal_core::sorted::SortedMap;
 
 #[derive(Default)]
 pub(super) struct Findings {
     /// The location and the reason of each gap, by item.
-    pub gaps: BTreeMap<String, (Location, String)>,
+    pub gaps: SortedMap<String, (Location, String)>,
     pub defects: Vec<(Location, &'static str)>,
     assumptions: Vec<String>,
 }

@@ -5,11 +5,11 @@
 //! the active profiles. A later document overrides an earlier one, an imported file overrides the
 //! document that imports it, and a profile's file overrides both. No file is loaded twice.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use tribunal_console::problem::Problem;
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use super::documents::Documents;
 use super::environment::{Environment, Source, uniform};
@@ -27,11 +27,11 @@ const FILE_STEPS: usize = 10;
 #[derive(Default)]
 pub(super) struct Loaded {
     pub environment: Environment,
-    pub profiles: BTreeSet<String>,
+    pub profiles: SortedSet<String>,
     /// The profiles and cloud platforms that the files mention, each as the property and the value
     /// that select it.
-    pub choices: BTreeMap<(&'static str, String), Location>,
-    pub paths: BTreeSet<PathBuf>,
+    pub choices: SortedMap<(&'static str, String), Location>,
+    pub paths: SortedSet<PathBuf>,
     pub findings: Findings,
 }
 

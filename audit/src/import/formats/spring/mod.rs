@@ -19,11 +19,11 @@ mod streams;
 mod strength;
 mod unapplied;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use tribunal_console::problem::Problem;
 use tribunal_core::config::Owner;
+use tribunal_core::sorted::{SortedMap, SortedSet, StableSort};
 
 use self::documents::Documents;
 
@@ -45,7 +45,7 @@ pub(super) fn is_spring_file(path: &Path, entries: &[Entry]) -> bool {
     let has_spring_key = entries
         .iter()
         .any(|entry| uniform(&entry.key).starts_with("spring.") && !is_serializer_key(&entry.key));
-    let kafka_keys: BTreeSet<&str> = [Owner::Broker, Owner::Producer, Owner::Consumer]
+    let kafka_keys: SortedSet<&str> = [Owner::Broker, Owner::Producer, Owner::Consumer]
         .into_iter()
         .flat_map(Owner::names)
         .collect();
@@ -80,7 +80,7 @@ struct Application {
 
 #[derive(Default)]
 pub(super) struct Applications {
-    by_identity: BTreeMap<PathBuf, Application>,
+    by_identity: SortedMap<PathBuf, Application>,
     files: Files,
 }
 
@@ -156,7 +156,7 @@ impl Applications {
                 ));
             }
         }
-        let assigned: BTreeSet<usize> = assignment.into_iter().flatten().flatten().collect();
+        let assigned: SortedSet<usize> = assignment.into_iter().flatten().flatten().collect();
         for (index, service) in services.iter().enumerate() {
             if !assigned.contains(&index) {
                 evaluator.import_service(service)?;
@@ -214,14 +214,14 @@ impl Evaluator<'_> {
         services: &[Service],
     ) -> Result<(Vec<Application>, Vec<Identity>), Problem> {
         // The files that can import others come first.
-        candidates.sort_by_key(|candidate| {
+        candidates.stable_sort_by_key(|candidate| {
             let name_length =
                 candidate.layout.custom_file.as_ref().map(|path| path.as_os_str().len());
             (name_length.is_some(), !candidate.has_import, name_length)
         });
         let has_several = candidates.len() > 1;
         let (mut applications, mut identities, mut reached) =
-            (Vec::new(), Vec::new(), BTreeSet::new());
+            (Vec::new(), Vec::new(), SortedSet::new());
         for application in candidates {
             if application.given.iter().all(|(path, _)| reached.contains(&files::identity(path))) {
                 continue;

@@ -1,8 +1,7 @@
 //! Determines the active profiles, and evaluates profile expressions such as `prod & !eu`.
 
-use std::collections::BTreeSet;
-
 use super::environment::{Environment, uniform};
+use tribunal_core::sorted::SortedSet;
 
 pub(super) const ACTIVE: &str = "spring.profiles.active";
 pub(super) const INCLUDE: &str = "spring.profiles.include";
@@ -25,7 +24,7 @@ pub(super) fn active(environment: &Environment) -> Vec<String> {
     if pending.is_empty() {
         pending.push("default".to_owned());
     }
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     let mut profiles = Vec::new();
     while let Some(profile) = pending.pop() {
         if seen.insert(profile.clone()) {
@@ -42,7 +41,7 @@ pub(super) fn names_in(expression: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns whether an expression is true, or `None` if it is malformed.
-pub(super) fn matches(expression: &str, active: &BTreeSet<String>) -> Option<bool> {
+pub(super) fn matches(expression: &str, active: &SortedSet<String>) -> Option<bool> {
     let mut parser = Parser { rest: expression, active };
     let value = parser.expression(0)?;
     parser.rest.trim().is_empty().then_some(value)
@@ -50,7 +49,7 @@ pub(super) fn matches(expression: &str, active: &BTreeSet<String>) -> Option<boo
 
 struct Parser<'p> {
     rest: &'p str,
-    active: &'p BTreeSet<String>,
+    active: &'p SortedSet<String>,
 }
 
 impl Parser<'_> {

@@ -1,7 +1,6 @@
 //! Turns `--var` and the variables of Compose services into property sources, and matches services
 //! with applications.
 
-use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use super::documents;
@@ -10,6 +9,7 @@ use crate::import::formats::yaml;
 use crate::import::inventory::{Entry, Location};
 use crate::import::notes::Notes;
 use crate::import::variables::Variables;
+use tribunal_core::sorted::SortedSet;
 
 /// Returns the sources for `--var`. A dotted name acts as a command-line argument, and any other
 /// name as an environment variable.
@@ -89,7 +89,7 @@ impl Service {
 pub(super) struct Identity {
     /// The application's `spring.application.name` and the name of its directory.
     pub names: Vec<String>,
-    pub profiles: BTreeSet<String>,
+    pub profiles: SortedSet<String>,
 }
 
 /// Removes the parts of a name that often differ between a service and its application.

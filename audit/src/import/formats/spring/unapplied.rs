@@ -1,14 +1,13 @@
 //! Reports the properties that can affect a Kafka client although Spring Boot does not pass them to
 //! the client.
 
-use std::collections::BTreeSet;
-
 use super::environment::{Environment, Source};
 use super::strength::DECIDING_KEYS;
 use super::{Findings, binding};
 use crate::import::inventory::{ClientFile, Entry};
 use crate::import::notes::{Notes, is_printable_key};
 use crate::import::variables::placeholder_in;
+use tribunal_core::sorted::SortedSet;
 
 /// The prefixes of the libraries that load properties from a server, and the names of their gaps.
 const EXTERNAL_SOURCES: [(&str, &str); 6] = [
@@ -23,7 +22,7 @@ const EXTERNAL_SOURCES: [(&str, &str); 6] = [
 /// Returns the entries of a source that do not become settings of a client, together with their
 /// uniform names.
 fn unbound(source: &Source) -> impl Iterator<Item = (&str, &Entry)> {
-    let bound: BTreeSet<&str> = binding::property_names()
+    let bound: SortedSet<&str> = binding::property_names()
         .filter_map(|name| Some(source.get(&name)?.key.as_str()))
         .collect();
     source.with_prefix("").filter(move |(name, entry)| {
@@ -59,7 +58,7 @@ pub(super) fn list(environment: &Environment, notes: &mut Notes) {
 pub(super) fn report(environment: &Environment, clients: &[ClientFile], findings: &mut Findings) {
     report_libraries(environment, findings);
     let applied = DECIDING_KEYS.each_ref().map(|key| key.weakest(clients));
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     for source in &environment.sources {
         for (name, entry) in unbound(source) {
             let is_overridden = !seen.insert(name.replace('.', ""));

@@ -1,8 +1,7 @@
 //! Finds the groups of nodes that the operator creates, and reads their storage.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_console::problem::Problem;
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use super::cluster::{CLUSTER_LABEL, Cluster};
 use super::resource::Resource;
@@ -100,7 +99,7 @@ fn select<'r>(
     resources: &[Resource<'r>],
     notes: &mut Notes,
 ) -> Result<Vec<Resource<'r>>, Problem> {
-    let (mut by_name, mut labels) = (BTreeMap::new(), BTreeSet::new());
+    let (mut by_name, mut labels) = (SortedMap::new(), SortedSet::new());
     for resource in resources {
         if !cluster.owns(*resource, cluster.namespace.as_deref(), notes) {
             continue;

@@ -1,8 +1,7 @@
 //! Reads the `KafkaTopic` resources, which take effect only if a Topic Operator applies them.
 
-use std::collections::BTreeSet;
-
 use tribunal_console::problem::Problem;
+use tribunal_core::sorted::SortedSet;
 
 use super::cluster::{CLUSTER_LABEL, Cluster, check_config};
 use super::resource::Resource;
@@ -23,7 +22,7 @@ pub(super) fn read(
     let namespace = operator
         .and_then(|operator| operator.text("watchedNamespace"))
         .or(cluster.namespace.clone());
-    let (mut labels, mut ignored) = (BTreeSet::new(), Vec::new());
+    let (mut labels, mut ignored) = (SortedSet::new(), Vec::new());
     for resource in resources {
         let name = resource.entry("spec/topicName").or(resource.entry("metadata/name"));
         let name = name.ok_or_else(|| {
@@ -63,7 +62,7 @@ pub(super) fn read(
     // A label can be wrong by accident. If no topic remains, the scenario's example topic already
     // has the brokers' defaults.
     if !topics.is_empty() && auto_creates_unsafe_topics(cluster) {
-        let names: BTreeSet<&String> = topics.iter().map(|topic| &topic.name).collect();
+        let names: SortedSet<&String> = topics.iter().map(|topic| &topic.name).collect();
         for name in ignored.iter().filter(|name| !names.contains(&name.value)) {
             let reason = "The label or namespace of this KafkaTopic does not match the cluster. \
                           If a client uses the topic here, Kafka creates it with defaults that \

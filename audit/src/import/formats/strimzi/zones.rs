@@ -5,13 +5,12 @@
 //! zone still fail together, but Kafka ignores the zones when it places replicas. A simulated rack
 //! stands for both the zone and `broker.rack`.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::cluster::Cluster;
 use super::pools::Pool;
 use super::resource::Resource;
 use crate::import::inventory::{Entry, Location};
 use crate::import::notes::Notes;
+use tribunal_core::sorted::{SortedMap, SortedSet, StableSort};
 
 /// The number of zones that a Kubernetes cluster is assumed to have, unless the files imply more.
 const ZONES: usize = 3;
@@ -49,8 +48,8 @@ impl<'k> Topology<'k> {
 #[derive(Default)]
 struct Selection {
     /// `None` allows every zone that is not excluded.
-    allowed: Option<BTreeSet<String>>,
-    excluded: BTreeSet<String>,
+    allowed: Option<SortedSet<String>>,
+    excluded: SortedSet<String>,
 }
 
 impl Selection {
@@ -63,7 +62,7 @@ impl Selection {
             .filter(|expression| topology.is_named_by(*expression, "key"))
         {
             let listed = expression.text("values").unwrap_or_default();
-            let mut values: BTreeSet<String> =
+            let mut values: SortedSet<String> =
                 listed.split_terminator(',').map(str::to_owned).collect();
             if expression.has_value("operator", "In") {
                 values.retain(|zone| {
@@ -160,7 +159,7 @@ impl Rules {
 
     /// Narrows the selection to the preferred zones with the highest weight.
     fn apply_preferences(&mut self, pod: Resource<'_>, topology: Topology<'_>, notes: &mut Notes) {
-        let mut weights: BTreeMap<String, u64> = BTreeMap::new();
+        let mut weights: SortedMap<String, u64> = SortedMap::new();
         for rule in pod.list(&format!("affinity/nodeAffinity/{PREFERRED}")) {
             let weight: u8 =
                 rule.text("weight").and_then(|weight| weight.parse().ok()).unwrap_or(1);
@@ -222,7 +221,7 @@ pub(super) fn assign(
         broker_zones.extend(racks.iter().map(|rack| &rack.value));
     }
     // Rack awareness changes nothing if all brokers share one zone, or if no two brokers do.
-    let distinct = broker_zones.iter().collect::<BTreeSet<_>>().len();
+    let distinct = broker_zones.iter().collect::<SortedSet<_>>().len();
     if !is_rack_aware && distinct > 1 && distinct < broker_zones.len() {
         let reason = "Several brokers share a zone, but their `broker.rack` is not that zone, so \
                       Kafka can place several replicas of a partition there. The simulator places \
@@ -301,7 +300,7 @@ fn apply_rack_variable(
     rules: &mut [Rules],
     notes: &mut Notes,
 ) -> bool {
-    let (mut racks, mut zones, mut pairs) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    let (mut racks, mut zones, mut pairs) = (SortedSet::new(), SortedSet::new(), SortedSet::new());
     for (pool, rules) in pools.iter().zip(rules).filter(|(pool, _)| pool.is_broker()) {
         let environment = pool
             .template(cluster, "kafkaContainer", notes)
@@ -321,7 +320,7 @@ fn apply_rack_variable(
         for zone in rules
             .selection
             .allowed
-            .get_or_insert_with(|| BTreeSet::from([rack.value.clone()]))
+            .get_or_insert_with(|| SortedSet::from([rack.value.clone()]))
             .iter()
             .take(ZONES_MAX)
         {
@@ -335,8 +334,8 @@ fn apply_rack_variable(
 
 /// Returns the zones that the rules name, and enough numbered zones to reach `count` and to
 /// schedule every pod.
-fn all_zones(rules: &[Rules], prefix: &str, mut count: usize) -> BTreeSet<String> {
-    let mut zones = BTreeSet::new();
+fn all_zones(rules: &[Rules], prefix: &str, mut count: usize) -> SortedSet<String> {
+    let mut zones = SortedSet::new();
     for Rules { selection, zones_needed, .. } in rules {
         zones.extend(
             selection
@@ -364,11 +363,11 @@ fn all_zones(rules: &[Rules], prefix: &str, mut count: usize) -> BTreeSet<String
 fn place(
     pools: &[Pool<'_>],
     rules: &[Rules],
-    zones: &BTreeSet<String>,
+    zones: &SortedSet<String>,
     fallback: &Location,
     notes: &mut Notes,
 ) -> Vec<Vec<Entry>> {
-    let mut totals: BTreeMap<(bool, &String), usize> = BTreeMap::new();
+    let mut totals: SortedMap<(bool, &String), usize> = SortedMap::new();
     let mut placed = Vec::new();
     for (pool, rules) in pools.iter().zip(rules) {
         let (location, is_broker) = (rules.location.as_ref().unwrap_or(fallback), pool.is_broker());
@@ -390,7 +389,7 @@ fn place(
                 candidates.len()
             ));
         }
-        candidates.sort_by_key(|zone| totals.get(&(is_broker, *zone)).copied());
+        candidates.stable_sort_by_key(|zone| totals.get(&(is_broker, *zone)).copied());
         let mut racks = Vec::new();
         for zone in candidates.into_iter().cycle().take(pool.replicas) {
             *totals.entry((is_broker, zone)).or_default() += 1;

@@ -20,6 +20,7 @@ use super::{Diagnosis, Incident, IncidentKind, Mechanism};
 use crate::check::{CheckResult, ClientSummary};
 use crate::event::{Event, counted};
 use crate::scenario::{Allowance, Scenario};
+use crate::sorted::StableSort;
 use crate::trace::Trace;
 use crate::trial::verdict::Verdict;
 use traffic::Traffic;
@@ -90,7 +91,7 @@ pub(super) fn revise(run: &Run<'_>, incidents: &mut Vec<Incident>) -> bool {
     let allowed = run.verdict.expected_records.iter().flat_map(|expected| &expected.allowed);
     incidents
         .retain(|incident| allowed.clone().all(|allowed| allowance(incident) != Some(*allowed)));
-    incidents.sort_by_key(|incident| (incident.is_minor, incident.kind));
+    incidents.stable_sort_by_key(|incident| (incident.is_minor, incident.kind));
     true
 }
 
@@ -161,7 +162,7 @@ fn explain_each<T>(
         .step_by(items.len().div_ceil(EXAMINED_MAX).max(1))
         .filter_map(explain)
         .collect();
-    examined.sort_by_key(|incident| incident.at);
+    examined.stable_sort_by_key(|incident| incident.at);
     let rule = |incident: &Incident| {
         (incident.kind, incident.mechanism.as_ref().map(|mechanism| mechanism.rule))
     };
@@ -182,6 +183,6 @@ fn explain_each<T>(
             counted(incident.size - 1, &format!("other {noun}"))
         );
     }
-    merged.sort_by_key(|incident| std::cmp::Reverse(incident.size));
+    merged.stable_sort_by_key(|incident| std::cmp::Reverse(incident.size));
     merged
 }

@@ -4,16 +4,15 @@
 //! Because such an application may filter its input or write several outputs on purpose, only
 //! failed sends and repeated fetches count as incidents there.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::traffic::{Append, Content, Group, Traffic};
 use super::{Incident, IncidentKind, Mechanism, explain_each, incident, reads, writes};
 use crate::event::{Event, counted};
 use crate::ids::TopicId;
 use crate::scenario::Allowance;
+use crate::sorted::{SortedMap, SortedSet, StableSort};
 
 /// The topics and names of the records that already have an incident.
-pub(super) type Explained<'a> = BTreeSet<(TopicId, &'a [u8])>;
+pub(super) type Explained<'a> = SortedSet<(TopicId, &'a [u8])>;
 
 const COMMIT_LATER: &str = "Commit an offset only after the output has been acknowledged, or \
                             commit both in one transaction. With enable.auto.commit=true, a \
@@ -28,7 +27,7 @@ struct Records<'a> {
     sends: Vec<&'a Event>,
 }
 
-type Topic<'a> = BTreeMap<&'a [u8], Records<'a>>;
+type Topic<'a> = SortedMap<&'a [u8], Records<'a>>;
 
 struct Pipeline<'a> {
     traffic: &'a Traffic<'a>,
@@ -62,7 +61,7 @@ pub(super) fn incidents<'a>(
             .collect(),
         None => recognized_pairs(traffic, &topics),
     };
-    let mut retried = BTreeMap::<_, Vec<_>>::new();
+    let mut retried = SortedMap::<_, Vec<_>>::new();
     for position in traffic.tracker.duplicate_positions() {
         if let Some((content, _)) = traffic.record_at(position.partition, position.offset) {
             retried.entry((content.topic, content.name())).or_default().push(position);
@@ -86,7 +85,7 @@ pub(super) fn incidents<'a>(
             known,
         };
         let (mut missing, mut extra) = (Vec::new(), Vec::new());
-        for name in inputs.keys().chain(outputs.keys()).collect::<BTreeSet<_>>() {
+        for name in inputs.keys().chain(outputs.keys()).collect::<SortedSet<_>>() {
             let [input, output] = [inputs, outputs].map(|topic| topic.get(name).unwrap_or(&none));
             let is_missing = output.visible.len() < input.visible.len();
             if is_missing
@@ -103,8 +102,8 @@ pub(super) fn incidents<'a>(
                 ));
             }
         }
-        missing.sort_by_key(|(input, _)| input.sends.first().map(|sent| sent.step));
-        extra.sort_by_key(|(_, output, _)| output.sends.first().map(|sent| sent.step));
+        missing.stable_sort_by_key(|(input, _)| input.sends.first().map(|sent| sent.step));
+        extra.stable_sort_by_key(|(_, output, _)| output.sends.first().map(|sent| sent.step));
         found.extend(explain_each(&missing, "input", |(input, output)| {
             pipeline.missing(input, output)
         }));
@@ -127,17 +126,17 @@ pub(super) fn incidents<'a>(
     (found, explained)
 }
 
-fn by_name<'a>(traffic: &'a Traffic<'a>) -> BTreeMap<TopicId, Topic<'a>> {
-    let mut topics = BTreeMap::<TopicId, Topic<'a>>::new();
+fn by_name<'a>(traffic: &'a Traffic<'a>) -> SortedMap<TopicId, Topic<'a>> {
+    let mut topics = SortedMap::<TopicId, Topic<'a>>::new();
     for content in traffic.contents.values() {
         let records = topics.entry(content.topic).or_default().entry(content.name()).or_default();
         records.contents.push(content);
         records.visible.extend(content.appends.iter().filter(|append| traffic.is_visible(append)));
         records.sends.extend(content.attempts.iter().map(|attempt| attempt.event));
     }
-    for records in topics.values_mut().flat_map(BTreeMap::values_mut) {
-        records.visible.sort_by_key(|append| (append.event.step, append.offset));
-        records.sends.sort_by_key(|event| event.step);
+    for records in topics.values_mut().flat_map(SortedMap::values_mut) {
+        records.visible.stable_sort_by_key(|append| (append.event.step, append.offset));
+        records.sends.stable_sort_by_key(|event| event.step);
     }
     topics
 }
@@ -146,7 +145,7 @@ fn by_name<'a>(traffic: &'a Traffic<'a>) -> BTreeMap<TopicId, Topic<'a>> {
 /// one such topic.
 fn recognized_pairs(
     traffic: &Traffic<'_>,
-    topics: &BTreeMap<TopicId, Topic<'_>>,
+    topics: &SortedMap<TopicId, Topic<'_>>,
 ) -> Vec<(TopicId, TopicId)> {
     let start = |records: &Records<'_>| records.sends.first().map(|sent| sent.step);
     let pair = |(to, outputs): (&TopicId, &Topic<'_>)| {

@@ -1,6 +1,5 @@
 //! Collects what the applications of a run sent, fetched and committed.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::super::run::Run;
@@ -12,6 +11,7 @@ use crate::event::{
 };
 use crate::ids::{Digest, Offset, ProcessId, SendId, Step, TopicId, TopicPartition};
 use crate::scenario::ConsumerSpec;
+use crate::sorted::{SortedMap, SortedSet};
 
 /// The maximum number of characters that are shown of a record's key or value.
 const NAME_MAX: usize = 40;
@@ -63,10 +63,10 @@ impl<'a> Content<'a> {
 pub(super) struct Group<'a> {
     pub name: &'a str,
     /// The `client.id` of each member, by member ID.
-    pub members: BTreeMap<&'a str, &'a str>,
-    pub processes: BTreeSet<ProcessId>,
-    pub topics: BTreeSet<TopicId>,
-    pub commits: BTreeMap<TopicPartition, Vec<(Offset, &'a Event)>>,
+    pub members: SortedMap<&'a str, &'a str>,
+    pub processes: SortedSet<ProcessId>,
+    pub topics: SortedSet<TopicId>,
+    pub commits: SortedMap<TopicPartition, Vec<(Offset, &'a Event)>>,
     /// The coordinator's other events.
     pub events: Vec<&'a Event>,
 }
@@ -86,13 +86,13 @@ pub(super) struct Traffic<'a> {
     /// The tracker that also supplies the verdict of a test, so that both agree on which records
     /// are affected.
     pub tracker: Applications,
-    pub applications: BTreeSet<ProcessId>,
-    pub contents: BTreeMap<(TopicId, Digest), Content<'a>>,
-    pub groups: BTreeMap<&'a str, Group<'a>>,
-    fetches: BTreeMap<TopicPartition, Vec<(Range<Offset>, &'a Event)>>,
+    pub applications: SortedSet<ProcessId>,
+    pub contents: SortedMap<(TopicId, Digest), Content<'a>>,
+    pub groups: SortedMap<&'a str, Group<'a>>,
+    fetches: SortedMap<TopicPartition, Vec<(Range<Offset>, &'a Event)>>,
     /// The first Fetch request of an application for each position. The event of a request names
     /// only one of its partitions.
-    pub first_requests: BTreeMap<(TopicPartition, Offset), &'a Event>,
+    pub first_requests: SortedMap<(TopicPartition, Offset), &'a Event>,
     /// Whether a record can have been read without an event, as in a share group or in the session
     /// of an earlier release.
     pub has_unseen_reads: bool,
@@ -119,10 +119,10 @@ impl<'a> Traffic<'a> {
             .filter(|spec| !is_placeholder(spec))
             .map(|spec| spec.setup.process);
         let producers = scenario.producers.iter().map(|spec| spec.setup.process);
-        let simulated: BTreeSet<ProcessId> =
+        let simulated: SortedSet<ProcessId> =
             consumers.chain(producers).chain([scenario.admin.process]).collect();
         let processes = run.verdict.names.processes().map(|(process, _)| process);
-        let applications: BTreeSet<_> = processes
+        let applications: SortedSet<_> = processes
             .filter(|it| matches!(it, ProcessId::Client(_)) && !simulated.contains(it))
             .collect();
         let is_request = |event: &Event| {
@@ -136,11 +136,11 @@ impl<'a> Traffic<'a> {
         let mut traffic = Self {
             run,
             tracker: track(run, &applications),
-            first_requests: BTreeMap::new(),
+            first_requests: SortedMap::new(),
             applications,
-            contents: BTreeMap::new(),
-            groups: BTreeMap::new(),
-            fetches: BTreeMap::new(),
+            contents: SortedMap::new(),
+            groups: SortedMap::new(),
+            fetches: SortedMap::new(),
             has_unseen_reads: false,
             changes: Vec::new(),
         };
@@ -154,7 +154,7 @@ impl<'a> Traffic<'a> {
     }
 
     fn index(&mut self) {
-        let (mut pending, mut has_fetched) = (BTreeMap::new(), false);
+        let (mut pending, mut has_fetched) = (SortedMap::new(), false);
         for event in self.run.events {
             match &event.fact {
                 Fact::Client(fact) => {
@@ -207,7 +207,7 @@ impl<'a> Traffic<'a> {
         }
         self.has_unseen_reads =
             (has_fetched && self.fetches.is_empty()) || !self.run.summary.share_groups.is_empty();
-        let topics: BTreeSet<TopicId> =
+        let topics: SortedSet<TopicId> =
             self.tracker.partitions().map(|partition| partition.topic).collect();
         self.contents.retain(|(topic, _), _| topics.contains(topic));
     }
@@ -217,7 +217,7 @@ impl<'a> Traffic<'a> {
         &mut self,
         event: &'a Event,
         fact: &'a ClientFact,
-        pending: &mut BTreeMap<(ProcessId, SendId), usize>,
+        pending: &mut SortedMap<(ProcessId, SendId), usize>,
     ) {
         match fact {
             ClientFact::SendInvoked {
@@ -393,17 +393,17 @@ impl<'a> Traffic<'a> {
 
 /// Passes the events to the tracker of applications, together with a number for the producer of
 /// each send.
-fn track(run: &Run<'_>, applications: &BTreeSet<ProcessId>) -> Applications {
+fn track(run: &Run<'_>, applications: &SortedSet<ProcessId>) -> Applications {
     let mut tracker = Applications::from_checks(run.scenario.checks());
     applications.iter().for_each(|process| tracker.register_client(&run.name(*process), *process));
-    let external: BTreeSet<_> = run
+    let external: SortedSet<_> = run
         .scenario
         .consumers
         .iter()
         .filter(|it| is_placeholder(it))
         .map(|it| it.setup.process)
         .collect();
-    let (requests, mut producers) = (produce_connections(run.events), BTreeMap::new());
+    let (requests, mut producers) = (produce_connections(run.events), SortedMap::new());
     for event in run.events {
         let mut sender = ConnectionNumber(u32::MAX - event.step.0);
         match &event.fact {
@@ -431,8 +431,8 @@ fn track(run: &Run<'_>, applications: &BTreeSet<ProcessId>) -> Applications {
 
 /// Returns the connection of each Produce request, if it is known. Several producers can share a
 /// `client.id`, but not a connection.
-fn produce_connections(events: &[Event]) -> BTreeMap<(ProcessId, Step), Option<ConnectionNumber>> {
-    let (mut requests, mut open) = (BTreeMap::new(), BTreeMap::new());
+fn produce_connections(events: &[Event]) -> SortedMap<(ProcessId, Step), Option<ConnectionNumber>> {
+    let (mut requests, mut open) = (SortedMap::new(), SortedMap::new());
     for event in events {
         match &event.fact {
             Fact::Network(NetworkFact::MessageSent { to, message })

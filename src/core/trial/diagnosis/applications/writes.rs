@@ -1,7 +1,5 @@
 //! Explains the records that an application sent, but that are missing, duplicated or out of order.
 
-use std::collections::BTreeMap;
-
 use super::outputs::Explained;
 use super::traffic::{Append, Attempt, Content, Traffic};
 use super::{Incident, IncidentKind, Mechanism, explain_each, incident};
@@ -12,6 +10,7 @@ use crate::event::{
     counted,
 };
 use crate::ids::{Step, TopicId};
+use crate::sorted::{SortedMap, StableSort};
 
 const REPLICATION_COST: &str = "Each write then waits for the followers.";
 
@@ -19,11 +18,11 @@ pub(super) fn incidents(traffic: &Traffic<'_>, explained: &Explained<'_>) -> Vec
     let counts = traffic.run.verdict.expected_records.iter().flat_map(|expected| &expected.counts);
     let short = counts
         .filter(|(topic, count)| traffic.tracker.count(&traffic.run.verdict.names, topic) < *count);
-    let short: BTreeMap<TopicId, u64> =
+    let short: SortedMap<TopicId, u64> =
         short.filter_map(|(topic, count)| Some((traffic.topic(topic)?, *count))).collect();
     let mut hidden: Vec<&Content<'_>> =
         traffic.contents.values().filter(|content| is_unwritten(traffic, content)).collect();
-    hidden.sort_by_key(|content| content.attempts.first().map(|attempt| attempt.event.step));
+    hidden.stable_sort_by_key(|content| content.attempts.first().map(|attempt| attempt.event.step));
     let is_open = |content: &&Content<'_>| {
         content.appends.iter().any(|it| is_in_open_transaction(traffic, it))
     };
@@ -479,7 +478,7 @@ fn reordering(traffic: &Traffic<'_>, position: LogPosition) -> Option<Incident> 
 }
 
 fn scattered_keys(traffic: &Traffic<'_>) -> Vec<Incident> {
-    let mut keys = BTreeMap::<_, Vec<_>>::new();
+    let mut keys = SortedMap::<_, Vec<_>>::new();
     for content in traffic.contents.values().filter(|content| content.key().is_some()) {
         let visible = content.appends.iter().filter(|append| traffic.is_visible(append));
         keys.entry((content.topic, content.name()))
@@ -487,7 +486,7 @@ fn scattered_keys(traffic: &Traffic<'_>) -> Vec<Incident> {
             .extend(visible.map(|append| (content, append)));
     }
     let scattered = keys.into_values().filter_map(|mut records| {
-        records.sort_by_key(|(_, append)| append.event.step);
+        records.stable_sort_by_key(|(_, append)| append.event.step);
         let (_, first) = *records.first()?;
         Some((first, records.into_iter().find(|(_, other)| other.partition != first.partition)?))
     });
@@ -499,7 +498,7 @@ fn scattered_keys(traffic: &Traffic<'_>) -> Vec<Incident> {
             "{client} wrote the key {} to {new}, although {old} already had that key.",
             content.label()
         );
-        let mut created = BTreeMap::new();
+        let mut created = SortedMap::new();
         for event in traffic.changes.iter().take_while(|event| event.step < second.event.step) {
             if let Fact::Controller(ControllerFact::PartitionChanged { partition, .. }) = event.fact
                 && partition.topic == content.topic

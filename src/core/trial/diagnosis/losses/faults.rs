@@ -1,14 +1,13 @@
 //! Selects the faults that concern a lost record: those that kept it from a replica, and those that
 //! removed its leader.
 
-use std::collections::BTreeSet;
-
 use crate::check::loss::{Loss, LossCause};
 use crate::event::{
     ApiKey, Event, Fact, FaultFact, FaultIndex, NetworkFact, Purpose, ReplicaFact, WorldFact,
     event_at,
 };
 use crate::ids::{ProcessId, Step, TopicPartition};
+use crate::sorted::SortedSet;
 use crate::time::{Duration, Instant};
 
 /// A period in which a process was down or paused, or in which a fault affected some links.
@@ -18,7 +17,7 @@ struct Disruption {
     end: Option<Step>,
     process: Option<ProcessId>,
     fault: Option<FaultIndex>,
-    links: BTreeSet<(ProcessId, ProcessId)>,
+    links: SortedSet<(ProcessId, ProcessId)>,
 }
 
 impl Disruption {

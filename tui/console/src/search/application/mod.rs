@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tribunal_core::VerdictStatus;
 use tribunal_core::event::counted;
+use tribunal_core::sorted::StableSort;
 use tribunal_core::time::Duration;
 
 use crate::output::{escape_line, line};
@@ -116,7 +117,7 @@ impl TestSummary {
                 Some(FailureGroup { count: runs.len(), example: runs.iter().min_by_key(simplest)? })
             })
             .collect();
-        groups.sort_by_key(|group| (std::cmp::Reverse(group.count), group.example.seed));
+        groups.stable_sort_by_key(|group| (std::cmp::Reverse(group.count), group.example.seed));
         groups
     }
 

@@ -4,6 +4,7 @@ use tribunal_core::event::{
     ControllerFact, CrashKind, DiskFault, Event, Fact, FaultFact, NetworkFact, RaftFact, WorldFact,
 };
 use tribunal_core::ids::{BrokerSet, ProcessId};
+use tribunal_core::sorted::{SortedMap, SortedSet};
 use tribunal_core::trace::view::{PartitionView, ProcessView};
 
 use super::{CaptionWriter, distinct, group_by_key, join_sentences};
@@ -83,7 +84,7 @@ impl CaptionWriter<'_> {
         };
         let FaultScope { cut, lossy, slow, delay, disk } = self.flow.history.faults.get(fault)?;
         let is_over = self.step.kind == StepKind::Heal;
-        let endpoints = |links: &std::collections::BTreeSet<(ProcessId, ProcessId)>| {
+        let endpoints = |links: &SortedSet<(ProcessId, ProcessId)>| {
             // A failure in both directions lists every link twice, so its sides follow from any one
             // link.
             let (first, _) = *links.first()?;
@@ -268,7 +269,7 @@ impl CaptionWriter<'_> {
             }
         };
         // When several brokers are fenced together, only the last election of each partition lasts.
-        let last: std::collections::BTreeMap<_, _> =
+        let last: SortedMap<_, _> =
             elected.map(|(outcome, partition)| (partition, outcome)).collect();
         join_sentences(
             group_by_key(last.into_iter().map(|(partition, outcome)| (outcome, partition)))

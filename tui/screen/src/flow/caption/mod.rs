@@ -9,12 +9,11 @@ mod groups;
 mod records;
 mod shares;
 
-use std::collections::BTreeSet;
-
 use tribunal_core::event::keys::one_line;
 use tribunal_core::event::{Event, counted, event_at};
 use tribunal_core::ids::{Digest, ProcessId, Step, TopicPartition};
 use tribunal_core::scenario::Layer;
+use tribunal_core::sorted::SortedSet;
 use tribunal_core::trace::View;
 use tribunal_core::trace::narration::fault::event_text;
 use tribunal_core::trace::narration::join_names;
@@ -120,7 +119,7 @@ impl CaptionWriter<'_> {
     fn names(&self, processes: impl IntoIterator<Item = ProcessId>, noun: &str) -> (String, usize) {
         let names: Vec<String> = processes
             .into_iter()
-            .collect::<BTreeSet<_>>()
+            .collect::<SortedSet<_>>()
             .into_iter()
             .map(|process| self.name(process))
             .collect();

@@ -1,10 +1,10 @@
 //! Describes the producers, the consumers and their groups.
 
-use std::collections::BTreeSet;
-
 use tribunal_core::event::{Acks, GroupKind, GroupState, counted};
 use tribunal_core::ids::{ProcessId, TopicPartition};
 use tribunal_core::scenario::Layer;
+use tribunal_core::sorted::SortedSet;
+use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::view::GroupView;
 
 use super::{Builder, ClientRecord, Detail, Group, Label, Object, bad, dim, plain};
@@ -77,7 +77,7 @@ impl Builder<'_> {
             .or(format!("{verb} {}", partitions.len()))
     }
 
-    fn uses_visible(&self, rows: &BTreeSet<usize>) -> bool {
+    fn uses_visible(&self, rows: &SortedSet<usize>) -> bool {
         // Among random faults, the clients of other topics only distract from a walkthrough.
         let followed = self
             .flow
@@ -180,7 +180,7 @@ impl Builder<'_> {
             .get(&process)
             .map(|records| records.until(self.step))
             .unwrap_or_default();
-        let (mut seen, mut details) = (BTreeSet::new(), Vec::new());
+        let (mut seen, mut details) = (SortedSet::new(), Vec::new());
         for (_, (digest, status)) in recent
             .iter()
             .rev()
@@ -247,7 +247,7 @@ impl Builder<'_> {
             it.members.is_empty()
                 || it.members.iter().any(|member| !self.options.hidden.contains(member))
         });
-        all.sort_by_key(|(_, subscriber)| subscriber.members.first());
+        all.stable_sort_by_key(|(_, subscriber)| subscriber.members.first());
         all.into_iter().map(|(index, subscriber)| (index, self.group(index, subscriber))).collect()
     }
 

@@ -4,6 +4,7 @@
 use tribunal_core::event::{ClientFact, Fact, LogFact, PartitionFacts, counted};
 use tribunal_core::ids::{Digest, Offset, ProcessId};
 use tribunal_core::scenario::Layer;
+use tribunal_core::sorted::StableSort;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::view::{
     LogTransactions, PartitionView, RecordView, ReplicaView, Role, TransactionOutcome,
@@ -117,7 +118,7 @@ impl Builder<'_> {
             log.broker == main.broker || (is_detailed && facts.replicas.contains(&log.broker))
         };
         let mut logs: Vec<&ReplicaView> = view.replicas.iter().filter(is_shown).collect();
-        logs.sort_by_key(|log| log.broker);
+        logs.stable_sort_by_key(|log| log.broker);
         let notes = match () {
             () if self.focus.has(Layer::Time) && row.has_deletions => Notes::SegmentAges,
             () if self.focus.has(Layer::Time) && self.flow.is_low_traffic => Notes::Timestamps,

@@ -1,7 +1,6 @@
 //! Indexes what each process has recently done: the events that reset its timers, its last records,
 //! its errors and its votes.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tribunal_core::error::ErrorCode;
@@ -10,6 +9,7 @@ use tribunal_core::event::{
     ShareFact, event_at,
 };
 use tribunal_core::ids::{Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::{Duration, Instant};
 
 use super::TimeSeries;
@@ -42,24 +42,24 @@ pub(in crate::flow) enum RecordStatus {
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::flow) struct Activity {
-    pub signals: BTreeMap<(Signal, ProcessId), TimeSeries<Instant>>,
-    pub records: BTreeMap<ProcessId, TimeSeries<(Digest, RecordStatus)>>,
-    pub errors: BTreeMap<ProcessId, TimeSeries<Option<ErrorCode>>>,
-    pub member_ids: BTreeMap<ProcessId, TimeSeries<Arc<String>>>,
+    pub signals: SortedMap<(Signal, ProcessId), TimeSeries<Instant>>,
+    pub records: SortedMap<ProcessId, TimeSeries<(Digest, RecordStatus)>>,
+    pub errors: SortedMap<ProcessId, TimeSeries<Option<ErrorCode>>>,
+    pub member_ids: SortedMap<ProcessId, TimeSeries<Arc<String>>>,
     /// The time of the poll whose records a consumer is still processing.
-    pub busy_since: BTreeMap<ProcessId, TimeSeries<Option<Instant>>>,
-    last_polled: BTreeMap<ProcessId, (TopicPartition, Offset)>,
+    pub busy_since: SortedMap<ProcessId, TimeSeries<Option<Instant>>>,
+    last_polled: SortedMap<ProcessId, (TopicPartition, Offset)>,
     /// The start and the length of each share consumer's latest lock.
-    pub locks: BTreeMap<ProcessId, TimeSeries<(Instant, Duration)>>,
+    pub locks: SortedMap<ProcessId, TimeSeries<(Instant, Duration)>>,
     /// The producer that has last used each transactional ID successfully.
-    pub transactions: BTreeMap<Arc<String>, TimeSeries<ProcessId>>,
+    pub transactions: SortedMap<Arc<String>, TimeSeries<ProcessId>>,
     /// The voters of each candidate in each epoch.
-    pub votes: BTreeMap<(ProcessId, LeaderEpoch), TimeSeries<ProcessId>>,
+    pub votes: SortedMap<(ProcessId, LeaderEpoch), TimeSeries<ProcessId>>,
     /// The first offset of each series of records with the same epoch in a metadata log.
-    epochs: BTreeMap<ProcessId, TimeSeries<(Offset, LeaderEpoch)>>,
+    epochs: SortedMap<ProcessId, TimeSeries<(Offset, LeaderEpoch)>>,
     /// The committed end of the metadata log, and the leader that committed it.
     committed: TimeSeries<(Offset, ProcessId)>,
-    pub isr_sizes: BTreeMap<TopicPartition, TimeSeries<u64>>,
+    pub isr_sizes: SortedMap<TopicPartition, TimeSeries<u64>>,
 }
 
 impl<T: PartialEq> TimeSeries<T> {

@@ -1,6 +1,5 @@
 //! Adds events to the [`History`].
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tribunal_core::error::ErrorCode;
@@ -9,6 +8,7 @@ use tribunal_core::event::{
     GroupFact, LogFact, NetworkFact, PositionReason, Purpose, ReplicaFact, WorldFact, event_at,
 };
 use tribunal_core::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
+use tribunal_core::sorted::{SortedMap, SortedSet};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::View;
 
@@ -26,12 +26,12 @@ const LOSS_SEARCH_OFFSETS: u64 = 1_000;
 pub(in crate::flow) struct BuilderState {
     /// The cluster after the last event that was added.
     pub view: View,
-    pending: BTreeMap<ProcessId, BTreeMap<SendId, (Instant, Digest)>>,
+    pending: SortedMap<ProcessId, SortedMap<SendId, (Instant, Digest)>>,
     /// The latest send of each producer that a partition has stored.
-    newest: BTreeMap<(ProcessId, TopicPartition), (Step, Digest)>,
-    lost: BTreeSet<(TopicPartition, Offset, Digest)>,
+    newest: SortedMap<(ProcessId, TopicPartition), (Step, Digest)>,
+    lost: SortedSet<(TopicPartition, Offset, Digest)>,
     /// The latest fault that has hit each process.
-    latest_faults: BTreeMap<ProcessId, FaultIndex>,
+    latest_faults: SortedMap<ProcessId, FaultIndex>,
 }
 
 pub(in crate::flow) struct HistoryBuilder<'a> {

@@ -8,8 +8,8 @@ mod activity;
 mod builder;
 mod shares;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use bytes::Bytes;
 use tribunal_core::event::{
@@ -140,7 +140,7 @@ pub(super) struct ConsumerProgress {
     pub floor: TimeSeries<Offset>,
 
     /// The steps at which each offset was consumed. The digest is unknown for external consumers.
-    consumed: BTreeMap<Offset, Vec<(Step, Option<Digest>)>>,
+    consumed: SortedMap<Offset, Vec<(Step, Option<Digest>)>>,
     /// The offset below which [`History::evict_before`] has dropped the entries of `consumed`.
     /// Those records count as consumed once.
     evicted_below: Offset,
@@ -167,9 +167,9 @@ pub(super) struct Consumption {
     pub revoked: TimeSeries<u64>,
     pub lag: TimeSeries<u64>,
     /// The latest record of each key, as the consumer has seen it.
-    pub table: BTreeMap<Bytes, TimeSeries<Digest>>,
+    pub table: SortedMap<Bytes, TimeSeries<Digest>>,
     /// The record of each key that was sent last, among those that were consumed.
-    newest: BTreeMap<Bytes, (Step, Digest)>,
+    newest: SortedMap<Bytes, (Step, Digest)>,
 }
 
 /// The links or the disk that a fault has affected.
@@ -177,9 +177,9 @@ pub(super) struct Consumption {
 pub(super) struct FaultScope {
     /// The one-way links that the fault has cut, on which it has dropped messages, and on which it
     /// has delayed messages.
-    pub cut: BTreeSet<(ProcessId, ProcessId)>,
-    pub lossy: BTreeSet<(ProcessId, ProcessId)>,
-    pub slow: BTreeSet<(ProcessId, ProcessId)>,
+    pub cut: SortedSet<(ProcessId, ProcessId)>,
+    pub lossy: SortedSet<(ProcessId, ProcessId)>,
+    pub slow: SortedSet<(ProcessId, ProcessId)>,
     pub delay: Duration,
     /// The server whose disk the fault has affected, and the way in which the disk failed.
     pub disk: Option<(ProcessId, DiskFault)>,
@@ -188,39 +188,39 @@ pub(super) struct FaultScope {
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
     pub activity: activity::Activity,
-    pub sent: BTreeMap<Digest, RecordSends>,
-    pub keys: BTreeMap<Bytes, Key>,
-    pub anomalies: BTreeMap<Step, Anomaly>,
+    pub sent: SortedMap<Digest, RecordSends>,
+    pub keys: SortedMap<Bytes, Key>,
+    pub anomalies: SortedMap<Step, Anomaly>,
     /// The producer of each appended batch.
-    pub batch_producers: BTreeMap<Step, ProcessId>,
+    pub batch_producers: SortedMap<Step, ProcessId>,
     /// The steps at which a controller that reloads its log reports an existing topic as created.
-    pub reloads: BTreeSet<Step>,
+    pub reloads: SortedSet<Step>,
     /// The record and the time since its send, for each acknowledgment and retry.
-    pub outcomes: BTreeMap<Step, (Digest, Duration)>,
-    pub duplicates: BTreeMap<(TopicPartition, Offset, Digest), Step>,
+    pub outcomes: SortedMap<Step, (Digest, Duration)>,
+    pub duplicates: SortedMap<(TopicPartition, Offset, Digest), Step>,
     /// The acknowledged records that each partition has lost, each with the step at which a leader
     /// first lacked it.
-    pub losses: BTreeMap<TopicPartition, TimeSeries<(Offset, Digest)>>,
-    pub send_state: BTreeMap<ProcessId, TimeSeries<SendState>>,
+    pub losses: SortedMap<TopicPartition, TimeSeries<(Offset, Digest)>>,
+    pub send_state: SortedMap<ProcessId, TimeSeries<SendState>>,
     /// A word or two about a client's current problem, or an empty string.
-    pub problems: BTreeMap<ProcessId, TimeSeries<&'static str>>,
+    pub problems: SortedMap<ProcessId, TimeSeries<&'static str>>,
     /// The progress of each reader in each partition, by their indexes.
-    pub tracks: BTreeMap<(usize, usize), ConsumerProgress>,
+    pub tracks: SortedMap<(usize, usize), ConsumerProgress>,
     pub consumption: Vec<Consumption>,
-    pub share_groups: BTreeMap<GroupId, ShareHistory>,
+    pub share_groups: SortedMap<GroupId, ShareHistory>,
     /// The number of records appended to each topic, by topic name.
-    pub written: BTreeMap<String, TimeSeries<u64>>,
-    pub configs: BTreeMap<(String, String), TimeSeries<Option<String>>>,
+    pub written: SortedMap<String, TimeSeries<u64>>,
+    pub configs: SortedMap<(String, String), TimeSeries<Option<String>>>,
     /// The faults that have affected a link or a disk.
-    pub faults: BTreeMap<FaultIndex, FaultScope>,
+    pub faults: SortedMap<FaultIndex, FaultScope>,
     /// The former ISR at each step at which the controller changed an ISR but kept the leader.
-    pub isr_changes: BTreeMap<Step, BrokerSet>,
+    pub isr_changes: SortedMap<Step, BrokerSet>,
     /// The former log end offset at each step at which a restarted broker recovered a shorter log.
-    pub recovery_truncations: BTreeMap<Step, Offset>,
+    pub recovery_truncations: SortedMap<Step, Offset>,
     /// The commits that changed a committed offset. Auto-commit also repeats unchanged offsets.
-    pub new_commits: BTreeSet<Step>,
+    pub new_commits: SortedSet<Step>,
     /// The time that each broker took to respond to its followers' fetch requests.
-    pub fetch_times: BTreeMap<ProcessId, TimeSeries<Duration>>,
+    pub fetch_times: SortedMap<ProcessId, TimeSeries<Duration>>,
     /// The offset of a correct clock in milliseconds. It is zero except in a served cluster, whose
     /// clocks show the real time.
     pub correct_clock_offset: i64,
@@ -312,11 +312,11 @@ impl History {
         sends.sort_unstable();
         let oldest =
             sends.iter().rev().nth(SENDS_RETAINED).map_or(Step(0), |oldest| step.min(*oldest));
-        let lost: BTreeSet<Digest> =
+        let lost: SortedSet<Digest> =
             self.losses.values().flat_map(|all| &all.0).map(|(_, (_, digest))| *digest).collect();
         self.sent.retain(|digest, sent| sent.step >= oldest || lost.contains(digest));
         if self.keys.len() > 2 * SENDS_RETAINED {
-            let used: BTreeSet<&Bytes> =
+            let used: SortedSet<&Bytes> =
                 self.sent.values().filter_map(|sent| sent.record.key.as_ref()).collect();
             self.keys.retain(|key, _| used.contains(key));
             self.consumption
@@ -335,12 +335,11 @@ impl History {
         for track in self.tracks.values_mut() {
             track.position.evict_before(step);
             while track.consumed.len() > OFFSETS_RETAINED
-                && let Some(first) = track
-                    .consumed
-                    .first_entry()
-                    .filter(|first| first.get().iter().all(|(at, _)| *at < step))
+                && let Some((offset, reads)) = track.consumed.first_key_value()
+                && reads.iter().all(|(at, _)| *at < step)
             {
-                track.evicted_below = track.evicted_below.max(first.remove_entry().0.next());
+                track.evicted_below = track.evicted_below.max(offset.next());
+                track.consumed.pop_first();
             }
         }
         for totals in &mut self.consumption {

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use tribunal_core::ids::{Offset, ProcessId};
+use tribunal_core::sorted::StableSort;
 
 use super::{Area, Painter, fit};
 use crate::flow::diagram::{ClientRecord, Detail, Group, Label, Object, ObjectId, Timer};
@@ -41,9 +42,9 @@ pub(super) fn is_routine(detail: &Detail) -> bool {
 /// Returns the `count` items with the highest priority, in their original order.
 fn most_important<T: Copy>(items: &[T], count: i32, priority: impl Fn(T) -> u8) -> Vec<T> {
     let mut ranked: Vec<(usize, T)> = items.iter().copied().enumerate().collect();
-    ranked.sort_by_key(|(_, item)| Reverse(priority(*item)));
+    ranked.stable_sort_by_key(|(_, item)| Reverse(priority(*item)));
     ranked.truncate(usize::try_from(count).unwrap_or(0));
-    ranked.sort_by_key(|(index, _)| *index);
+    ranked.stable_sort_by_key(|(index, _)| *index);
     ranked.into_iter().map(|(_, item)| item).collect()
 }
 
@@ -346,7 +347,7 @@ impl Painter<'_> {
                 .map(Detail::Text)
                 .chain(summary.details.iter().cloned())
                 .collect();
-            details.sort_by_key(|detail| {
+            details.stable_sort_by_key(|detail| {
                 (is_routine(detail), matches!(detail, Detail::Text(Label { tone: Tone::Good, .. })))
             });
             for (y, detail) in (heading.y..heading.bottom()).zip(&details) {

@@ -1,8 +1,7 @@
 //! Routes the links through the gutters between the boxes.
 
-use std::collections::BTreeSet;
-
 use tribunal_core::ids::TopicPartition;
+use tribunal_core::sorted::SortedSet;
 
 use super::Painter;
 use crate::flow::diagram::{Link, LinkKind, LinkState};
@@ -13,7 +12,7 @@ const MOVES_MAX: usize = 6;
 
 impl Painter<'_> {
     pub(super) fn links(&mut self) {
-        let mut failures = BTreeSet::new();
+        let mut failures = SortedSet::new();
         for link in &self.diagram.links {
             let Some((mut path, failure)) = self.route(link) else { continue };
             path.dedup();

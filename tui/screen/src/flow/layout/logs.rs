@@ -1,6 +1,7 @@
 //! Maps the offsets of a partition to columns, and draws the rows that share those columns.
 
 use tribunal_core::ids::Offset;
+use tribunal_core::sorted::StableSort;
 
 use super::Painter;
 use crate::flow::diagram::{Label, Log, Partition, Reader, Record};
@@ -158,7 +159,7 @@ impl Painter<'_> {
                 break;
             }
         }
-        scale.slots.sort_by_key(|slot| slot.index);
+        scale.slots.stable_sort_by_key(|slot| slot.index);
         let mut x = start + 1;
         for slot in &mut scale.slots {
             (slot.x, x) = (x, x + slot.width + 1);

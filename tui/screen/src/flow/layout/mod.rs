@@ -21,9 +21,8 @@ mod links;
 mod logs;
 mod topics;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_core::ids::{Offset, TopicPartition};
+use tribunal_core::sorted::{SortedMap, SortedSet, StableSort};
 
 use super::diagram::{Arrangement, Diagram, Label, Object, ObjectId};
 use super::participants::columns;
@@ -113,17 +112,17 @@ struct Painter<'a> {
     is_live: bool,
     frame: FlowFrame,
     objects: Vec<(ObjectId, Area)>,
-    symbols: BTreeSet<char>,
+    symbols: SortedSet<char>,
     /// The area of the logs.
     center: Area,
     /// The number of columns on each side of `center` for the links.
     gutters: (i32, i32),
     /// The box of each object, by name.
-    boxes: BTreeMap<String, Area>,
+    boxes: SortedMap<String, Area>,
     /// The row of each log, by partition and broker.
-    rows: BTreeMap<(TopicPartition, String), i32>,
+    rows: SortedMap<(TopicPartition, String), i32>,
     /// The middle column of each record.
-    offsets: BTreeMap<(TopicPartition, Offset), i32>,
+    offsets: SortedMap<(TopicPartition, Offset), i32>,
 }
 
 /// Returns the longest wording that fits.
@@ -139,19 +138,19 @@ pub(crate) fn lay_out(diagram: &Diagram, options: &FlowOptions, is_live: bool) -
         is_live,
         frame,
         objects: Vec::new(),
-        symbols: BTreeSet::new(),
+        symbols: SortedSet::new(),
         center: Area::default(),
         gutters: (0, 0),
-        boxes: BTreeMap::new(),
-        rows: BTreeMap::new(),
-        offsets: BTreeMap::new(),
+        boxes: SortedMap::new(),
+        rows: SortedMap::new(),
+        offsets: SortedMap::new(),
     };
     if options.columns >= 36 && options.rows >= 6 {
         painter.body(Area { x: 0, y: 0, width: options.columns, height: options.rows - 1 });
         painter.links();
         painter.legend(options.rows - 1);
     }
-    painter.frame.items.sort_by_key(|item| item.shape.depth());
+    painter.frame.items.stable_sort_by_key(|item| item.shape.depth());
     Layout { frame: painter.frame, objects: painter.objects }
 }
 

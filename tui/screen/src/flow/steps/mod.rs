@@ -8,11 +8,10 @@
 
 mod classify;
 
-use std::collections::BTreeMap;
-
 use tribunal_core::event::{Event, Fact, ReplicaFact, ShareFact, event_at};
 use tribunal_core::ids::{ProcessId, Step, TopicPartition};
 use tribunal_core::scenario::Layer;
+use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::{Duration, Instant};
 
 use super::focus::LessonScript;
@@ -332,7 +331,7 @@ impl StepInputs<'_> {
         let Some(intro_event) = self.intro_event() else { return Vec::new() };
         let is_low_traffic = self.is_low_traffic();
         let mut steps = vec![FlowStep::pause(intro_event, StepKind::Opening)];
-        let guide_steps: BTreeMap<Step, usize> = self
+        let guide_steps: SortedMap<Step, usize> = self
             .script
             .guide_steps
             .iter()
@@ -398,7 +397,7 @@ impl StepInputs<'_> {
     }
 
     /// Returns the partition of each step at which a loss is revealed.
-    pub fn losses(&self) -> BTreeMap<Step, TopicPartition> {
+    pub fn losses(&self) -> SortedMap<Step, TopicPartition> {
         let all = self.history.losses.iter();
         all.flat_map(|(partition, timeline)| {
             timeline.until(Step(u32::MAX)).iter().map(|(step, _)| (*step, *partition))
@@ -410,7 +409,7 @@ impl StepInputs<'_> {
     pub fn classify_with_losses(
         &self,
         event: &Event,
-        losses: &BTreeMap<Step, TopicPartition>,
+        losses: &SortedMap<Step, TopicPartition>,
     ) -> Option<FlowStep> {
         match losses.get(&event.step) {
             Some(partition) => Some(FlowStep {

@@ -4,6 +4,7 @@
 use ratatui_core::style::Style;
 use tribunal_core::event::{GroupState, counted};
 use tribunal_core::ids::{ProcessId, TopicPartition};
+use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::view::{ConsumerView, MemberView, ProcessState};
 use tribunal_core::trace::{Names, View};
 
@@ -358,7 +359,9 @@ fn summarize_hidden(rest: &[MemberRow]) -> String {
             None => counts.push((member_row, 1)),
         }
     }
-    counts.sort_by_key(|(member_row, count)| (member_row.is_quiet(), std::cmp::Reverse(*count)));
+    counts.stable_sort_by_key(|(member_row, count)| {
+        (member_row.is_quiet(), std::cmp::Reverse(*count))
+    });
     let states: Vec<String> = counts
         .iter()
         .map(|(member_row, count)| format!("{count} {}", member_row.state.label()))

@@ -3,6 +3,7 @@
 
 use ratatui_core::style::Style;
 use tribunal_core::ids::{Offset, ProcessId};
+use tribunal_core::sorted::StableSort;
 use tribunal_core::time::Instant;
 use tribunal_core::trace::view::{OwnershipPeriod, OwnershipView};
 
@@ -257,7 +258,7 @@ fn ownership(owned: &OwnershipView, from: Instant, end: Instant) -> Ownership {
     let mut periods: Vec<&OwnershipPeriod> =
         owned.holdings.iter().filter(|period| period.overlaps(from, end)).collect();
     let Some(last) = periods.last().copied() else { return Ownership::None };
-    periods.sort_by_key(|period| period.from);
+    periods.stable_sort_by_key(|period| period.from);
     let end_of = |period: &OwnershipPeriod| period.end.unwrap_or(end).min(end);
     let has_overlap = periods.iter().enumerate().any(|(index, earlier)| {
         periods.iter().skip(index + 1).any(|other| {

@@ -8,7 +8,6 @@
 //!    orders-0  start offset 2 · 3 accepted · 2 released · 0 archived
 //! ```
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tribunal_core::event::{
@@ -16,19 +15,20 @@ use tribunal_core::event::{
 };
 use tribunal_core::ids::{Offset, ProcessId, Step, TopicPartition};
 use tribunal_core::protocol::RecordState;
+use tribunal_core::sorted::SortedMap;
 
 use super::super::canvas::{Pane, width};
 use super::members::partitions_text;
 use crate::screen::{Model, theme};
 
-pub(crate) type ShareGroups = BTreeMap<GroupId, ShareGroup>;
+pub(crate) type ShareGroups = SortedMap<GroupId, ShareGroup>;
 
 /// The history of a share group. Each list has a value for every step that changed it.
 #[derive(Debug, Default)]
 pub(crate) struct ShareGroup {
     members: Vec<(Step, Vec<MemberId>)>,
     assignments: Vec<(Step, Arc<AssignmentFacts>)>,
-    partitions: BTreeMap<TopicPartition, Vec<(Step, Deliveries)>>,
+    partitions: SortedMap<TopicPartition, Vec<(Step, Deliveries)>>,
     members_max: usize,
 }
 

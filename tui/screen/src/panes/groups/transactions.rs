@@ -9,6 +9,7 @@
 //! ```
 
 use tribunal_core::event::{TransactionFacts, TransactionState, TransactionalId};
+use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::View;
 
 use super::super::canvas::{Pane, short_time};
@@ -90,7 +91,7 @@ pub(super) fn draw(model: &Model, pane: &mut Pane<'_>) {
     // If the IDs do not all fit, list the open transactions first.
     let mut visible: Vec<&TransactionalId> = ids.iter().collect();
     if ids.len() > rows {
-        visible.sort_by_key(|id| !model.view.transaction(id).is_some_and(is_open));
+        visible.stable_sort_by_key(|id| !model.view.transaction(id).is_some_and(is_open));
     }
     // If only one row is available, use it for a transactional ID instead of a count, because the
     // heading already shows the total.

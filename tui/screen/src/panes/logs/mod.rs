@@ -15,12 +15,12 @@
 //! Invariant: high watermarks, log end offsets and consumer positions are boundaries between
 //! records, so they are drawn between cells.
 
+use std::collections::BTreeMap;
+
 pub mod consumers;
 mod replica_row;
 mod rows;
 mod scale;
-
-use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use tribunal_core::event::keys::readable;

@@ -3,6 +3,7 @@
 
 use ratatui_core::style::Style;
 use tribunal_core::ids::{BrokerId, LeaderEpoch, Offset};
+use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::view::{AckedRecord, PartitionView, ReplicaView};
 
 use super::super::canvas::{Pane, width};
@@ -227,7 +228,7 @@ pub(super) fn risks(partition: &PartitionView) -> Vec<AtRiskRecord> {
                 || in_sync.is_empty()
         })
         .collect();
-    risks.sort_by_key(|risk| (!risk.is_lost, risk.holders.len(), risk.offset));
+    risks.stable_sort_by_key(|risk| (!risk.is_lost, risk.holders.len(), risk.offset));
     risks
 }
 

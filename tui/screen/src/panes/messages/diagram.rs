@@ -8,10 +8,10 @@
 //! needed to compute the diagram depends on the window size, not on the length of the run.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 
 use tribunal_core::event::{Event, Fact, FaultFact, NetworkFact, ReplicaFact, Symbol, event_at};
 use tribunal_core::ids::{ProcessId, Step};
+use tribunal_core::sorted::{SortedMap, StableSort};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::Names;
 
@@ -166,7 +166,7 @@ impl<'a> DiagramWindow<'a> {
         let groups = self.groups();
         let lifelines = self.choose_lifelines(&groups);
         let mut rows: Vec<DiagramRow> = Vec::new();
-        let mut row_of = BTreeMap::new();
+        let mut row_of = SortedMap::new();
         for group in &groups {
             let (Some(first), Some(last)) = (group.events.first(), group.events.last()) else {
                 continue;
@@ -291,7 +291,8 @@ impl<'a> DiagramWindow<'a> {
         let now = groups.iter().position(|group| group.side == Ordering::Equal).unwrap_or(0);
         let mut nearest: Vec<usize> = (0..groups.len()).collect();
         // Treat rows after the cursor as twice as far away, because past events matter more.
-        nearest.sort_by_key(|index| if *index > now { (index - now) * 2 } else { now - index });
+        nearest
+            .stable_sort_by_key(|index| if *index > now { (index - now) * 2 } else { now - index });
         let mut participants: Vec<ProcessId> = Vec::new();
         for event in nearest
             .into_iter()
@@ -315,7 +316,7 @@ impl<'a> DiagramWindow<'a> {
             others.truncate(self.lanes_with_room.saturating_sub(participants.len()));
             participants.append(&mut others);
         }
-        participants.sort_by_key(|process| (self.column(*process), *process));
+        participants.stable_sort_by_key(|process| (self.column(*process), *process));
         let lifelines = participants.into_iter().map(ProcessLifeline::Process);
         lifelines.chain((!folded.is_empty()).then_some(ProcessLifeline::Others(folded))).collect()
     }
@@ -406,7 +407,7 @@ impl<'a> DiagramWindow<'a> {
         self,
         groups: &[EventGroup<'a>],
         lifelines: &[ProcessLifeline],
-        row_of: &BTreeMap<Step, usize>,
+        row_of: &SortedMap<Step, usize>,
     ) -> Vec<DiagramArrow> {
         let mut departures: Vec<Step> = Vec::new();
         let steps = self.index.steps(self.with_routine);
@@ -446,7 +447,7 @@ impl<'a> DiagramWindow<'a> {
         self,
         departure: Step,
         lifelines: &[ProcessLifeline],
-        row_of: &BTreeMap<Step, usize>,
+        row_of: &SortedMap<Step, usize>,
     ) -> Option<DiagramArrow> {
         let event = event_at(self.events, departure)?;
         let send_step = match &event.fact {
@@ -498,7 +499,7 @@ fn index_of(lifelines: &[ProcessLifeline], process: ProcessId) -> Option<usize> 
 /// Assigns each in-flight message to the free column that is closest to the receiver's vertical
 /// line.
 fn assign_slots(arrows: &mut [DiagramArrow]) {
-    let mut occupied: BTreeMap<(usize, bool, usize), Vec<(usize, usize)>> = BTreeMap::new();
+    let mut occupied: SortedMap<(usize, bool, usize), Vec<(usize, usize)>> = SortedMap::new();
     for arrow in arrows {
         let rows = (arrow.sent.unwrap_or(0), arrow.end.unwrap_or(usize::MAX));
         let from_left = arrow.from < arrow.to;

@@ -9,13 +9,12 @@
 //! Invariant: the index is built once per recording, so drawing a frame never searches the whole
 //! run.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_core::event::{
     ApiKey, ClientFact, Event, Fact, LogFact, MessageFacts, NetworkFact, ReplicaFact, WorldFact,
     event_at, is_internal,
 };
 use tribunal_core::ids::{ProcessId, Step, TopicId, TopicPartition};
+use tribunal_core::sorted::{SortedMap, SortedSet};
 use tribunal_core::time::Duration;
 use tribunal_core::trace::{Names, fold};
 
@@ -42,9 +41,9 @@ pub struct MessageIndex {
     important_since: Vec<Step>,
     /// Maps the delivery step of a duplicate message to the step at which the message was
     /// duplicated.
-    duplicates: BTreeMap<Step, Step>,
+    duplicates: SortedMap<Step, Step>,
     /// The messages that a fault delays or that must be retransmitted.
-    late: BTreeMap<Step, Step>,
+    late: SortedMap<Step, Step>,
     /// The steps that the view shows by default, in order.
     default_steps: Vec<Step>,
     /// The steps that the view shows when routine messages are included.
@@ -52,11 +51,11 @@ pub struct MessageIndex {
     /// The steps at which routine messages were sent, in order.
     routine: [Vec<Step>; 3],
     /// The steps at which each process started (`true`) or stopped (`false`).
-    up_changes: BTreeMap<ProcessId, Vec<(Step, bool)>>,
+    up_changes: SortedMap<ProcessId, Vec<(Step, bool)>>,
     /// The steps at which each broker started (`true`) or stopped (`false`) leading a partition,
     /// according to its local state.
-    leadership_changes: BTreeMap<(ProcessId, TopicPartition), Vec<(Step, bool)>>,
-    producers: BTreeSet<ProcessId>,
+    leadership_changes: SortedMap<(ProcessId, TopicPartition), Vec<(Step, bool)>>,
+    producers: SortedSet<ProcessId>,
     has_many_partitions: bool,
 }
 
@@ -73,9 +72,9 @@ impl MessageIndex {
                 important_since: vec![Step::NONE; events.len()],
                 ..Self::default()
             },
-            duplicates: BTreeMap::new(),
-            lost: BTreeMap::new(),
-            partitions: BTreeSet::new(),
+            duplicates: SortedMap::new(),
+            lost: SortedMap::new(),
+            partitions: SortedSet::new(),
         };
         for event in events {
             builder.observe(event);
@@ -180,14 +179,14 @@ type Direction = (ProcessId, ProcessId, ApiKey, bool);
 
 struct IndexBuilder<'a> {
     events: &'a [Event],
-    internal: BTreeSet<TopicId>,
+    internal: SortedSet<TopicId>,
     index: MessageIndex,
     /// The duplicates that have not been delivered yet. Each entry maps the original send step and
     /// the connection to the step of the duplication.
-    duplicates: BTreeMap<(Step, u32), Step>,
+    duplicates: SortedMap<(Step, u32), Step>,
     /// Whether the last message in each direction was lost.
-    lost: BTreeMap<Direction, bool>,
-    partitions: BTreeSet<TopicPartition>,
+    lost: SortedMap<Direction, bool>,
+    partitions: SortedSet<TopicPartition>,
 }
 
 impl IndexBuilder<'_> {

@@ -1,5 +1,6 @@
 //! Arranges the cluster by broker: each broker is a card that contains its replicas.
 
+use tribunal_core::sorted::StableSort;
 use tribunal_screen::flow::Tone;
 use tribunal_screen::flow::diagram::{Detail, Label, Log, Object, Partition};
 
@@ -193,7 +194,7 @@ impl<'a> Painter<'a> {
         let is_timer = |detail: &Detail| matches!(detail, Detail::Timer(_));
         details.extend(of_logs.filter(|detail| !is_technical(detail)));
         details.retain(|detail| self.purpose != Purpose::Introduction || !is_timer(detail));
-        details.sort_by_key(|detail| is_technical(detail));
+        details.stable_sort_by_key(|detail| is_technical(detail));
         let mut y = area.y + HEADER_HEIGHT + 3;
         let status = Area { y: y - 4, height: STATUS_HEIGHT, ..inner };
         self.details(

@@ -1,8 +1,7 @@
 //! Connects the cards, and sends the records and responses of the current step along those links.
 
-use std::collections::BTreeMap;
-
 use tribunal_core::ids::TopicPartition;
+use tribunal_core::sorted::{SortedMap, StableSort};
 use tribunal_screen::flow::diagram::{Link, LinkKind, LinkState, Message};
 use tribunal_screen::flow::point_along;
 
@@ -56,7 +55,7 @@ fn traveler(message: &Message) -> String {
 impl Painter<'_> {
     pub(super) fn links(&mut self, cluster: Area) {
         // Several partitions can share a line, which then shows the worst of their states.
-        let mut lines: BTreeMap<String, (Route, Vec<&Link>)> = BTreeMap::new();
+        let mut lines: SortedMap<String, (Route, Vec<&Link>)> = SortedMap::new();
         // The links of several large groups would form a tangle, so only the group that the step
         // concerns keeps its idle links.
         let diagram = self.diagram;
@@ -114,7 +113,9 @@ impl Painter<'_> {
         // A client comes first, and two servers are named in the same order whichever of them
         // leads.
         let mut ends = [link.from.clone(), link.to.clone()];
-        ends.sort_by_key(|end| self.diagram.servers.iter().position(|server| server.name == *end));
+        ends.stable_sort_by_key(|end| {
+            self.diagram.servers.iter().position(|server| server.name == *end)
+        });
         let (label, subject) =
             (format!("Link between {}", ends.join(" and ")), Subject::Link(ends));
         let size = if self.is_narrow() { TOUCH_TARGET } else { POINTER_TARGET };

@@ -22,9 +22,8 @@ mod logs;
 mod tests;
 mod topics;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_core::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_core::sorted::{SortedMap, SortedSet, StableSort};
 use tribunal_screen::flow::FlowOptions;
 use tribunal_screen::flow::diagram::{Arrangement, Diagram, Object};
 
@@ -52,13 +51,13 @@ struct Painter<'a> {
     purpose: Purpose,
     drawing: Drawing,
     /// The card of each process.
-    cards: BTreeMap<&'a str, Area>,
+    cards: SortedMap<&'a str, Area>,
     /// The area at whose sides the clients' links to a replica end. The arrangement by topic has no
     /// broker in the key.
-    ports: BTreeMap<(TopicPartition, &'a str), Area>,
+    ports: SortedMap<(TopicPartition, &'a str), Area>,
     /// The center of each slot that is drawn.
-    slots: BTreeMap<(TopicPartition, &'a str, Offset), Point>,
-    symbols: BTreeSet<legend::Symbol>,
+    slots: SortedMap<(TopicPartition, &'a str, Offset), Point>,
+    symbols: SortedSet<legend::Symbol>,
 }
 
 /// Returns the options that make the model include as many partitions and offsets as a viewport can
@@ -89,17 +88,17 @@ pub(crate) fn draw(diagram: &Diagram, viewport: Viewport, purpose: Purpose) -> D
         viewport,
         purpose,
         drawing: Drawing::default(),
-        cards: BTreeMap::new(),
-        ports: BTreeMap::new(),
-        slots: BTreeMap::new(),
-        symbols: BTreeSet::new(),
+        cards: SortedMap::new(),
+        ports: SortedMap::new(),
+        slots: SortedMap::new(),
+        symbols: SortedSet::new(),
     };
     let (cluster, bottom) = if viewport.is_narrow() { painter.stack() } else { painter.columns() };
     painter.drawing.rect(Layer::Cluster, "cluster", cluster, 16);
     painter.links(cluster);
     let height = painter.legend(bottom);
     let mut drawing = painter.drawing;
-    drawing.parts.sort_by_key(|part| part.layer);
+    drawing.parts.stable_sort_by_key(|part| part.layer);
     // A record that followed a link along the edge would be cut off.
     for (x, _) in drawing.moves.iter_mut().flat_map(|it| &mut it.points) {
         *x = (*x).clamp(TRAVEL_MARGIN, viewport.width - TRAVEL_MARGIN);
@@ -118,9 +117,9 @@ fn highest<'a, T>(
     priority: impl Fn(&T) -> u8,
 ) -> Vec<&'a T> {
     let mut ranked: Vec<(usize, &T)> = things.into_iter().enumerate().collect();
-    ranked.sort_by_key(|(_, thing)| std::cmp::Reverse(priority(thing)));
+    ranked.stable_sort_by_key(|(_, thing)| std::cmp::Reverse(priority(thing)));
     ranked.truncate(limit);
-    ranked.sort_by_key(|(index, _)| *index);
+    ranked.stable_sort_by_key(|(index, _)| *index);
     ranked.into_iter().map(|(_, thing)| thing).collect()
 }
 

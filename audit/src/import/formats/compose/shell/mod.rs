@@ -9,7 +9,6 @@ mod expansion;
 mod syntax;
 mod trace;
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::rc::Rc;
 
@@ -19,6 +18,7 @@ pub(super) use self::trace::{Call, Trace, Word};
 use super::service::Service;
 use super::{DEPTH_MAX, admin};
 use crate::import::inventory::{Inventory, Location};
+use tribunal_core::sorted::SortedMap;
 
 /// Stands for unknown text. No argument of a real program can contain this character.
 pub(super) const UNKNOWN: &str = "\0";
@@ -71,8 +71,8 @@ struct Variable {
 /// The state that a subshell inherits.
 #[derive(Clone, Default)]
 struct State {
-    variables: BTreeMap<String, Variable>,
-    functions: BTreeMap<String, Rc<Command>>,
+    variables: SortedMap<String, Variable>,
+    functions: SortedMap<String, Rc<Command>>,
     arguments: Vec<String>,
     directory: PathBuf,
     exports_all: bool,
