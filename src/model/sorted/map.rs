@@ -185,7 +185,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         K: Borrow<Q>,
     {
         let chunk = if self.rest.is_empty() { 0 } else { self.chunk_of(key) };
-        match self.chunk(chunk).binary_search_by(|(other, _)| other.borrow().cmp(key)) {
+        match search(self.chunk(chunk), key) {
             Ok(index) => Ok(ChunkIndex { chunk, index }),
             Err(index) => Err(ChunkIndex { chunk, index }),
         }
@@ -202,7 +202,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         } else {
             self.chunk(self.chunk_of(key))
         };
-        let index = chunk.binary_search_by(|(other, _)| other.borrow().cmp(key)).ok()?;
+        let index = search(chunk, key).ok()?;
         chunk.get(index).map(|(_, value)| value)
     }
 
@@ -314,6 +314,21 @@ impl<K: Ord, V> SortedMap<K, V> {
     pub fn append(&mut self, other: &mut Self) {
         self.extend(std::mem::take(other));
     }
+}
+
+/// Like [`slice::binary_search`], but returns as soon as it finds the key. Most maps are so small
+/// that this saves a large share of the comparisons.
+fn search<K: Borrow<Q>, V, Q: Ord + ?Sized>(entries: &[(K, V)], key: &Q) -> Result<usize, usize> {
+    let (mut start, mut end) = (0, entries.len());
+    while start < end {
+        let middle = start.wrapping_add(end) / 2;
+        match entries[middle].0.borrow().cmp(key) {
+            Ordering::Less => start = middle + 1,
+            Ordering::Greater => end = middle,
+            Ordering::Equal => return Ok(middle),
+        }
+    }
+    Err(start)
 }
 
 /// A view of one key's slot in the map, which may be occupied or vacant.
