@@ -1,6 +1,5 @@
 //! Generates the lists of pages and pictures, so that a new page needs no code change.
 
-use std::fmt::Write as _;
 use std::path::Path;
 use std::{env, fs};
 
@@ -16,23 +15,20 @@ fn main() {
     let summary = fs::read_to_string(format!("{source}/SUMMARY.md"))
         .expect("the book should have a table of contents");
     let pages = summary.lines().filter_map(|line| line.split_once("](")?.1.strip_suffix(".md)"));
-    write_table("pages.rs", pages, ".md");
+    write_table("pages.rs", "PAGE_TABLE", pages, ".md");
 
     let files = fs::read_dir(format!("{source}/pictures")).expect("book/src/pictures should exist");
     let mut pictures: Vec<String> =
         files.flatten().map(|file| format!("pictures/{}", file.file_name().display())).collect();
     pictures.sort();
-    write_table("pictures.rs", pictures.iter().map(String::as_str), "");
+    write_table("pictures.rs", "PICTURE_TABLE", pictures.iter().map(String::as_str), "");
 }
 
-/// Writes a slice expression that pairs each name with the text of its file.
-fn write_table<'a>(file: &str, names: impl Iterator<Item = &'a str>, extension: &str) {
-    let mut rows = String::new();
-    for name in names {
-        writeln!(rows, "({name:?}, book_file!({:?})),", format!("{name}{extension}"))
-            .expect("writing to a String cannot fail");
-    }
+/// Writes a static array that pairs each name with the text of its file.
+fn write_table<'a>(file: &str, table: &str, names: impl Iterator<Item = &'a str>, extension: &str) {
+    let row = |name| format!("({name:?}, book_file!({:?})),\n", format!("{name}{extension}"));
+    let rows: Vec<String> = names.map(row).collect();
+    let text = format!("static {table}: [(&str, &str); {}] = [\n{}];", rows.len(), rows.concat());
     let directory = env::var_os("OUT_DIR").expect("cargo should set OUT_DIR");
-    fs::write(Path::new(&directory).join(file), format!("&[\n{rows}]"))
-        .expect("OUT_DIR should be writable");
+    fs::write(Path::new(&directory).join(file), text).expect("OUT_DIR should be writable");
 }

@@ -9,14 +9,15 @@ macro_rules! book_file {
 
 /// All pages in book order. Each entry holds the path under `book/src` without its extension and
 /// the page's Markdown.
-pub const PAGES: &[(&str, &str)] = PAGE_TABLE;
-
-/// Unlike a constant's data, a static's data is not copied into each crate that uses it.
-static PAGE_TABLE: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/pages.rs"));
+pub const PAGES: &[(&str, &str)] = &PAGE_TABLE;
 
 /// The book's pictures. Each entry holds an image's path, as written in the pages, and its SVG
 /// source.
-pub const PICTURES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/pictures.rs"));
+pub const PICTURES: &[(&str, &str)] = &PICTURE_TABLE;
+
+// Each crate that uses a constant gets a copy of its data, unless the data is in a static.
+include!(concat!(env!("OUT_DIR"), "/pages.rs"));
+include!(concat!(env!("OUT_DIR"), "/pictures.rs"));
 
 /// The table of contents, in Markdown.
 const SUMMARY: &str = book_file!("SUMMARY.md");

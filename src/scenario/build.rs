@@ -144,15 +144,13 @@ fn list(
 
 /// Generates a constant that maps names to file contents.
 fn table(out: &mut String, name: &str, rows: impl Iterator<Item = (String, String)>) {
-    // Unlike a constant's data, a static's data is not copied into each crate that uses it.
-    writeln!(out, "pub const {name}: &[(&str, &str)] = {name}_TABLE;")
-        .and_then(|()| writeln!(out, "static {name}_TABLE: &[(&str, &str)] = &["))
-        .expect("writing to a String cannot fail");
-    for (name, file) in rows {
-        writeln!(out, "    ({name:?}, include_str!({file:?})),")
-            .expect("writing to a String cannot fail");
-    }
-    out.push_str("];\n");
+    let rows: Vec<String> =
+        rows.map(|(name, file)| format!("    ({name:?}, include_str!({file:?})),\n")).collect();
+    // Each crate that uses a constant gets a copy of its data, unless the data is in a static.
+    *out += &format!("pub const {name}: &[(&str, &str)] = &{name}_TABLE;\n");
+    *out += &format!("static {name}_TABLE: [(&str, &str); {}] = [\n", rows.len());
+    *out += &rows.concat();
+    *out += "];\n";
 }
 
 /// Orders lessons by chapter number, and within a chapter according to [`FIRST`].
