@@ -1,8 +1,7 @@
 //! The former names of renamed items, kept so that existing programs still compile. Do not use them
 //! in new code.
 
-use tribunal_core::renamed_methods;
-
+#[cfg(any(feature = "service", feature = "testing"))]
 tribunal_core::renamed_items! {
     service { Ending = ServiceReturn }
     testing {
@@ -16,7 +15,7 @@ tribunal_core::renamed_items! {
 #[cfg(feature = "service")]
 #[doc(hidden)]
 impl crate::service::client::KafkaClient {
-    renamed_methods! {
+    tribunal_core::renamed_methods! {
         fn tell(&self, call: crate::context::ClientCall) = call_one_way;
         fn take_mail(&self) -> Option<(u32, crate::context::ClientReply)> = pop_mailbox;
         fn wait_for_mail(&self, timeout: Option<crate::time::Duration>) = wait_for_mailbox;
@@ -26,7 +25,7 @@ impl crate::service::client::KafkaClient {
 #[cfg(feature = "service")]
 #[doc(hidden)]
 impl crate::service::Env {
-    renamed_methods! {
+    tribunal_core::renamed_methods! {
         #[must_use]
         fn life(&self) -> u32 = incarnation;
     }
@@ -35,7 +34,7 @@ impl crate::service::Env {
 #[cfg(all(feature = "service", feature = "testing"))]
 #[doc(hidden)]
 impl crate::service::ServiceTrial {
-    renamed_methods! {
+    tribunal_core::renamed_methods! {
         #[track_caller]
         fn kept(
             &self, scenario: &crate::Scenario, seeds: std::ops::Range<u64>

@@ -94,6 +94,7 @@ pub type Told = crate::world::LocatedEvent;
 impl crate::world::Turn {
     renamed_methods! {
         #[deprecated(note = "renamed to `process_index`")]
+        #[doc(hidden)]
         #[must_use]
         fn place(&self) -> crate::process::ProcessIndex = process_index;
     }
@@ -103,6 +104,7 @@ impl crate::world::Turn {
 impl World {
     renamed_methods! {
         #[deprecated(note = "renamed to `process_count`")]
+        #[doc(hidden)]
         #[must_use]
         fn place_count(&self) -> usize = process_count;
     }

@@ -604,7 +604,9 @@ impl Cluster<'_, '_> {
             return Err(format!("the `type` of this response must be `{expected}`"));
         }
         self.network.send(&mut self.state, id.process(), client, body);
-        self.clients.requests.entry(response.id).and_modify(|request| request.held_by = None);
+        if let Some(request) = self.clients.requests.get_mut(&response.id) {
+            request.held_by = None;
+        }
         History::check_response(&mut self.state, &request, &response);
         self.duties.check_response(&mut self.state, &response);
         if response.error.is_none() && response.records.is_none_or(|records| !records.is_empty()) {

@@ -2,9 +2,10 @@
 //! application. The `}` and `{` keys jump between problems, and a run without a guide opens just
 //! before its first problem.
 
+use std::collections::BTreeMap;
+
 use tribunal_core::event::{ClientFact, Event, Fact, ReplicaFact};
 use tribunal_core::ids::{Offset, ProcessId, Step, TopicPartition};
-use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::fold;
 
@@ -26,7 +27,7 @@ pub fn problems(events: &[Event], findings: &[CheckFinding]) -> Vec<Step> {
     let opening = fold::first_activity(events).unwrap_or(Step(0));
     let mut acknowledged = AcknowledgedOffsets::default();
     // The time of each client's last error, and whether the client has succeeded since then.
-    let mut errors: SortedMap<ProcessId, (Instant, bool)> = SortedMap::new();
+    let mut errors: BTreeMap<ProcessId, (Instant, bool)> = BTreeMap::new();
     for event in events {
         match &event.fact {
             Fact::Client(ClientFact::SendAcknowledged {
@@ -67,7 +68,7 @@ pub fn problems(events: &[Event], findings: &[CheckFinding]) -> Vec<Step> {
 /// records. The check results cannot be used instead, because they report only the first data loss
 /// in a run.
 #[derive(Default)]
-struct AcknowledgedOffsets(SortedMap<TopicPartition, Vec<Offset>>);
+struct AcknowledgedOffsets(BTreeMap<TopicPartition, Vec<Offset>>);
 
 impl AcknowledgedOffsets {
     fn add(&mut self, partition: TopicPartition, offset: Offset) {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal_core::event::{Event, GroupId, MemberId, SettleReason, ShareFact};
 use tribunal_core::ids::{Offset, ProcessId, Step, TopicPartition};
 use tribunal_core::protocol::{RecordState, StateBatch};
+use tribunal_core::sorted::SortedMap;
 
 use super::{OFFSETS_RETAINED, TimeSeries};
 
@@ -103,7 +104,7 @@ pub(in crate::flow) struct ShareHistory {
 }
 
 impl ShareHistory {
-    pub(super) fn observe(groups: &mut BTreeMap<GroupId, Self>, event: &Event, fact: &ShareFact) {
+    pub(super) fn observe(groups: &mut SortedMap<GroupId, Self>, event: &Event, fact: &ShareFact) {
         let Some(group) = fact.group().map(|group| groups.entry(group.clone()).or_default()) else {
             return;
         };
