@@ -81,7 +81,8 @@ class ApiTest(unittest.TestCase):
         if not (library / "liblib.rmeta").exists():
             subprocess.run([*rustc, "lib.rs"], cwd=library, check=True)
         command = [*rustc, "--extern=lib=liblib.rmeta", "-"]
-        return subprocess.run(command, cwd=library, input=program, text=True, capture_output=True).returncode == 0
+        result = subprocess.run(command, cwd=library, input=program, text=True, capture_output=True, check=False)
+        return result.returncode == 0
 
     def check(self, cases, is_breaking):
         def source(column):

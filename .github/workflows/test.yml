@@ -27,6 +27,8 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the `docs` stage compares with an earlier release
       # A newer compiler may have new lints, so the workflow uses the version that Cargo.toml requires.
       - name: Install Rust
         run: |

@@ -46,7 +46,7 @@ fn buggy_services_fail_and_fixed_services_pass() {
 }
 
 #[test]
-#[ignore = "runs 12,000 simulations, which takes minutes with --release"]
+#[ignore = "runs 12,000 simulations, which takes minutes with --profile bench"]
 fn fixed_services_pass_1000_seeds() {
     assert_bug_pairs(0..50, 0..1_000);
 }
