@@ -10,8 +10,8 @@ use tribunal::ids::{
 };
 use tribunal::protocol::{CreateTopicsRequest, FetchResponse, MetadataRequest, NewTopic, Response};
 use tribunal::time::Duration;
-use tribunal_tests::Cluster;
 use tribunal_tests::fixtures::{batch_of_one, fetch_from, fetch_request, produce_request};
+use tribunal_tests::{Cluster, quick_or};
 
 const ORDERS: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 
@@ -263,7 +263,7 @@ fn delayed_fetch_completes_when_watermark_advances() {
 
 #[test]
 fn acked_records_survive_crashes_and_partitions() {
-    for seed in 1..40_u64 {
+    for seed in 1..quick_or(5, 40_u64) {
         let mut rng_state = seed;
         let mut random_below = |bound: u64| {
             rng_state = rng_state

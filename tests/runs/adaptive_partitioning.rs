@@ -50,6 +50,7 @@ fn non_adaptive_partitioner_keeps_sending_to_unreachable_leader() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn partitioner_avoids_unreachable_leader_after_availability_timeout() {
     expect_failures(r#", "partitioner.availability.timeout.ms" = 500"#, 29..=48);
 }

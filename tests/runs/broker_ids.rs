@@ -7,6 +7,7 @@ use tribunal::event::{Fact, WorldFact};
 use tribunal::ids::{BrokerId, BrokerSet, ProcessId};
 use tribunal::scenario::{Scenario, builtin_scenarios};
 use tribunal::trial::Trial;
+use tribunal_tests::first_or_all;
 
 const B0: ProcessId = ProcessId::Broker(BrokerId(0));
 
@@ -162,9 +163,8 @@ proptest! {
 fn chaos_scenarios_pass_with_non_default_broker_ids() {
     let scenarios = builtin_scenarios()
         .filter(|(name, _)| ["storm", "operators", "transactions"].contains(name));
-    for ((name, text), first) in
-        scenarios.flat_map(|scenario| [0, 62, 1_001].map(|first| (scenario, first)))
-    {
+    let cases = scenarios.flat_map(|scenario| [0, 62, 1_001].map(|first| (scenario, first)));
+    for ((name, text), first) in first_or_all(cases) {
         let text = text.replace("[cluster]\n", &format!("[cluster]\nfirst-broker-id = {first}\n"));
         // A scenario that names its brokers can only be tested with the IDs that it names.
         let Ok(scenario) =

@@ -7,7 +7,7 @@ use tribunal::event::{
 };
 use tribunal::time::{Duration, Instant};
 use tribunal::trial::Outcome;
-use tribunal_tests::{parse_valid, run_text};
+use tribunal_tests::{first_or_all, parse_valid, quick_or, run_text};
 
 const JUMP: Instant = Instant(20_250_000);
 
@@ -71,7 +71,8 @@ fn clock_jumps_have_same_outcome_as_in_kafka() {
         .map(|line| line.split('\t').collect::<Vec<_>>());
     let columns = rows.next().expect("the table has a header");
     let mut differences = Vec::new();
-    for row in rows {
+    // The first row is the control, which has no clock jump.
+    for row in first_or_all(rows.skip(quick_or(1, 0))) {
         let name = row.first().expect("a row has a name");
         // Some outcomes are races, so the majority of three seeds counts.
         let runs = [1, 2, 3].map(|seed| run_text(&situation(name), seed));

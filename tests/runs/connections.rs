@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use tribunal::event::{CloseReason, Event, Fact, NetworkFact, Purpose};
 use tribunal::ids::{ProcessId, Step};
 use tribunal::time::Duration;
-use tribunal_tests::run_text;
+use tribunal_tests::{quick_or, run_text};
 
 /// Asserts that each connection delivers its messages in send order, and that it skips no message.
 /// Returns the number of messages that had to wait for a retransmission.
@@ -115,7 +115,7 @@ fn unreliable_link(seed: u64) -> String {
 
 #[test]
 fn every_connection_keeps_its_order_under_random_link_faults() {
-    let held: usize = (0..300)
+    let held: usize = (0..quick_or(15, 300))
         .map(|seed| {
             assert_in_order(
                 run_text(&unreliable_link(seed), seed).events(),
@@ -123,7 +123,7 @@ fn every_connection_keeps_its_order_under_random_link_faults() {
             )
         })
         .sum();
-    assert!(held > 1_000, "only {held} messages waited for a retransmission");
+    assert!(held > quick_or(0, 1_000), "only {held} messages waited for a retransmission");
 }
 
 /// Returns the duration of each connection attempt that timed out.

@@ -8,6 +8,7 @@ use tribunal::check::Status;
 use tribunal::scenario::{Scenario, embedded};
 use tribunal::time::Duration;
 use tribunal::trial::Trial;
+use tribunal_tests::first_or_all;
 
 /// Each entry holds the text that identifies one kind of consumer in the scenario file, the old
 /// protocol rule to enable, and the check that must fail.
@@ -27,7 +28,7 @@ fn detects_disabled_safety_mechanism_for_every_consumer_type() {
     let (_, text) = embedded("readers").expect("the scenario is built in");
     let (head, rest) = text.split_once("[[consumers]]").expect("the scenario has consumers");
     let (consumers, tail) = rest.split_once("[chaos]").expect("the scenario has a `[chaos]` table");
-    for (consumer_kind, (rule, variant), check) in DISABLED_RULES {
+    for (consumer_kind, (rule, variant), check) in first_or_all(DISABLED_RULES) {
         let consumer = consumers
             .split("[[consumers]]")
             .find(|consumer| consumer.contains(consumer_kind))

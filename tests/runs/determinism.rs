@@ -7,15 +7,17 @@ use tribunal::ids::Step;
 use tribunal::scenario::{Scenario, builtin_scenarios};
 use tribunal::sim::host::{self, HostKind, RunOptions, Session};
 use tribunal::trial::Trial;
+use tribunal_tests::quick_or;
 
 fn hash(scenario: &Scenario, host: HostKind, seed: u64) -> u64 {
     Trial::new(scenario).host(host).keep_trace(false).run(seed).hash
 }
 
-/// Returns every eighth scenario. `.ci/full` checks all scenarios with more seeds in a release
-/// build, both against `hashes.tsv` and across simulator backends.
+/// Returns every eighth scenario, or only the first two of those in a quick run. `.ci/full` checks
+/// all scenarios with more seeds in a release build, both against `hashes.tsv` and across simulator
+/// backends.
 fn scenarios() -> impl Iterator<Item = Scenario> {
-    let sampled = builtin_scenarios().step_by(8);
+    let sampled = builtin_scenarios().step_by(8).take(quick_or(2, usize::MAX));
     sampled.map(|(name, text)| Scenario::read(text, name).expect("built-in scenarios are valid"))
 }
 
@@ -98,12 +100,13 @@ fn forked_run_matches_saved_scenario_on_every_runtime() {
             "the fault at step {} changes the run",
             at.0
         );
-        for (host, madsim_seed) in [
+        let hosts = [
             (HostKind::Plain, 0),
             (HostKind::Plain, 0),
             (HostKind::Inline, 3),
             (HostKind::Nodes, 9),
-        ] {
+        ];
+        for (host, madsim_seed) in hosts.into_iter().skip(quick_or(3, 0)) {
             let run = RunOptions { host, madsim_seed, ..RunOptions::from_seed(7) };
             assert_eq!(forked, hash_run(&saved, &run), "step {} on {}", at.0, host.name());
         }

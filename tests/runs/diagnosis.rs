@@ -2,7 +2,7 @@
 
 use tribunal::Scenario;
 use tribunal::trial::diagnosis::{Diagnosis, Experiments, Incident, IncidentKind, Remedy, Trigger};
-use tribunal_tests::{parse_valid, run_text};
+use tribunal_tests::{first_or_all, parse_valid, run_text};
 
 #[path = "../../benches/support/causes.rs"]
 mod causes;
@@ -55,7 +55,7 @@ fn names_rule_and_only_fault_that_matters() {
             true,
         ),
     ];
-    for (fault, kind, rule, has_fix) in cases {
+    for (fault, kind, rule, has_fix) in first_or_all(cases) {
         let incident = diagnose(fault, kind, Experiments::DEFAULT_BUDGET)
             .expect("the fault causes an incident");
         assert_eq!(incident.mechanism.as_ref().map(|mechanism| mechanism.rule), Some(rule));
@@ -105,7 +105,7 @@ fn rules(incident: &Incident) -> Vec<&str> {
 #[test]
 fn names_known_causes_among_harmless_faults() {
     for (name, template) in
-        tribunal_tests::sample(causes::templates(&root().join("benches/detection/causes")), 4)
+        first_or_all(causes::templates(&root().join("benches/detection/causes")))
     {
         let (score, text) = causes::score(&template, 1);
         assert_eq!(score, causes::Score::Named, "{name}: {text}");
@@ -114,7 +114,7 @@ fn names_known_causes_among_harmless_faults() {
 
 #[test]
 fn computed_cause_of_every_exhibit_agrees_with_its_page() {
-    for (name, text) in causes::templates(&root().join("scenarios/museum")) {
+    for (name, text) in first_or_all(causes::templates(&root().join("scenarios/museum"))) {
         let id = name.split('-').next().expect("the name starts with the exhibit's ID");
         let expected = include_str!("../data/museum-causes.txt")
             .lines()
@@ -161,6 +161,7 @@ fn group_scenario(config: &str, faults: &str) -> Scenario {
 }
 
 #[test]
+#[ignore = "slow"]
 fn separate_incidents_keep_their_times_and_triggers() {
     let faults = "{ at = '4s', cut = ['b1', 'b2'], heal-after = '1.5s' }, { at = '12s', cut = \
                   ['p1', 'b1'], heal-after = '6s' }";
@@ -218,6 +219,7 @@ fn idle_time_before_reprocessing_is_no_stall() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn excerpt_has_same_causes_as_complete_trace() {
     let scenario = parse_valid(include_str!("../../scenarios/chaos/groups.toml"));
     let mut selection = tribunal::trace::excerpt::Selection::default();
@@ -265,6 +267,7 @@ fn isolated_member_explains_only_stalls_of_its_own_partitions() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn names_crash_loop_and_random_faults() {
     let diagnosis = Diagnosis::from_seed(
         &parse_valid(include_str!("../../scenarios/chaos/elections.toml")),

@@ -8,7 +8,7 @@ use tribunal::trace::Names;
 use tribunal::trace::excerpt::Selection;
 use tribunal::trace::narration::timeline::{self, TimelineLine};
 use tribunal::{Outcome, Scenario, Status, Trial};
-use tribunal_tests::sample;
+use tribunal_tests::first_or_all;
 
 fn window(events: usize) -> Selection {
     let mut selection = Selection::default();
@@ -35,7 +35,8 @@ fn report(outcome: &Outcome) -> (Vec<TimelineLine>, Vec<Explanation>) {
 #[test]
 fn excerpt_gives_same_timelines_and_explanations() {
     let names = builtin_scenarios().chain(MUSEUM.iter().copied()).map(|(name, _)| name);
-    for name in sample(names, 16).chain(["06-lost-ack", "k5-wiped-voter", "c9-stuck-group"]) {
+    let names = ["06-lost-ack", "k5-wiped-voter", "c9-stuck-group"].into_iter().chain(names);
+    for name in first_or_all(names) {
         let scenario = Scenario::embedded(name)
             .and_then(Result::ok)
             .expect("the scenario is built in and valid");

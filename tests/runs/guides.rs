@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal::choice::Randomness;
 use tribunal::guide::Guide;
 use tribunal::scenario::{LESSONS, Layer, Scenario, builtin_scenarios};
+use tribunal_tests::first_or_all;
 
 /// The seeds to try in addition to the scenario's own seed.
 const SEEDS: [u64; 2] = [101, 102];
@@ -68,7 +69,7 @@ fn find_problems(scenario: &Scenario) -> Vec<String> {
 #[test]
 fn every_quiz_answer_is_computable_and_not_constant() {
     let mut problems = Vec::new();
-    for (name, text) in tribunal_tests::sample(builtin_scenarios(), 4) {
+    for (name, text) in first_or_all(builtin_scenarios()) {
         let scenario = Scenario::read(text, name).expect("built-in scenarios are valid");
         if !scenario.guide.is_empty() {
             problems.extend(
@@ -80,6 +81,7 @@ fn every_quiz_answer_is_computable_and_not_constant() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn detects_unreachable_quiz_questions_and_constant_answers() {
     let head = "name = \"calm\"\nduration = \"3s\"\n[cluster]\nbrokers = 3\n[[topics]]\n\
                 name = \"orders\"\nreplication-factor = 3\n[[producers]]\nid = \"p1\"\n\
@@ -127,7 +129,7 @@ fn every_lesson_asks_at_least_two_questions() {
 
 #[test]
 fn every_lesson_question_has_own_wording_and_feedback_for_suggested_settings() {
-    for (name, text) in LESSONS {
+    for (name, text) in first_or_all(LESSONS) {
         let lesson = Scenario::read(text, name).expect("built-in scenarios are valid");
         let mut suggestions = BTreeSet::from([Vec::new()]);
         for question in lesson.guide.iter().filter_map(|stop| stop.question.as_ref()) {

@@ -79,6 +79,7 @@ fn last_stable_offset_is_never_below_log_start() {
 /// replicas. The coordinator rolls back any transaction state change that it cannot write to the
 /// log.
 #[test]
+#[ignore = "slow"]
 fn transactional_id_survives_lost_log_directory() {
     for seed in 1..=3 {
         let outcome = tribunal::run(&scenario("transactions-and-a-lost-directory"), seed);

@@ -15,6 +15,7 @@ use tribunal::ids::{BrokerId, Offset, ProcessId, TopicId};
 use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant};
 use tribunal::trial::Trial;
+use tribunal_tests::first_or_all;
 
 /// The number of seeds, which is enough to expose a race that occurs in half of all runs.
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=8;
@@ -24,7 +25,7 @@ fn seconds(tenths: u64) -> Duration {
 }
 
 fn for_each_seed(name: &str, check: impl Fn(&ClientStats, &str)) {
-    for seed in SEEDS {
+    for seed in first_or_all(SEEDS) {
         check(&measure(name, seed, &[]), &format!("{name}, seed {seed}"));
     }
 }

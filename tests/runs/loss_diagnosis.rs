@@ -6,7 +6,7 @@ use tribunal::trace::excerpt::Selection;
 use tribunal::trace::record_history::{record_history, with_key};
 use tribunal::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
 use tribunal::{Outcome, Scenario, Trial};
-use tribunal_tests::parse_valid;
+use tribunal_tests::{parse_valid, sample};
 
 /// Diagnoses a run from the smallest possible excerpt.
 fn losses(scenario: &Scenario) -> (Vec<Incident>, Outcome) {
@@ -57,7 +57,7 @@ const UNREPLICATED: &str = "{ at = '5.9s', cut = ['b1', ['b2', 'b3']], heal-afte
 
 #[test]
 fn cause_and_fix_agree_with_each_exhibit() {
-    for (name, rule, fix) in [
+    let exhibits = [
         ("r1-truncate-hw", "truncation", "truncation=kip-279"),
         ("r6-join-at-high-watermark", "isr-join-rule", "isr-join-rule=epoch-start"),
         ("r9-delayed-isr-request", "isr-eligibility", "isr-eligibility=broker-epoch"),
@@ -72,7 +72,8 @@ fn cause_and_fix_agree_with_each_exhibit() {
         ("k5-wiped-voter", "voter-uuid", "voter-uuid=on"),
         ("found/reused-sequence", "reused-sequence", "transactions=version-2"),
         ("found/late-isr-change", "late-isr-change", "known bug"),
-    ] {
+    ];
+    for (name, rule, fix) in sample(exhibits, 5) {
         let (incidents, outcome) = losses(&embedded(name));
         assert_eq!(rules(&incidents), [rule], "{name}");
         let incident = incidents.first().expect("the diagnosis has an incident");

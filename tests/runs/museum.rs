@@ -6,6 +6,7 @@ use tribunal::event::{ClientFact, Event, Fact};
 use tribunal::ids::PartitionIndex;
 use tribunal::scenario::{MUSEUM, Scenario, ScenarioKind};
 use tribunal::trial::{Outcome, Trial};
+use tribunal_tests::sample;
 
 fn exhibits() -> Vec<(&'static str, Scenario)> {
     let read = |(name, text): &(&'static str, &'static str)| {
@@ -27,7 +28,7 @@ fn violated(outcome: &Outcome) -> Vec<String> {
 /// when the timing differs from the exhibit's.
 #[test]
 fn every_museum_scenario_and_alternative_meets_expectations() {
-    for (name, scenario) in exhibits() {
+    for (name, scenario) in sample(exhibits(), 20) {
         let outcome = run_scenario(&scenario, scenario.seed);
         assert_eq!(outcome.met, Some(true), "{name} as written: {:#?}", violated(&outcome));
         // If a fault has no effect, the exhibit does not demonstrate what it describes.

@@ -10,7 +10,7 @@ use std::ops::RangeInclusive;
 use tribunal::event::{ClientFact, CloseReason, Event, Fact, NetworkFact, RaftFact, ReplicaFact};
 use tribunal::ids::{BrokerId, ProcessId, TopicPartition};
 use tribunal::time::{Duration, Instant};
-use tribunal_tests::run_text;
+use tribunal_tests::{first_or_all, run_text};
 
 /// The time at which each fault is injected. The leaders check their ISRs every 15 s, and the fault
 /// starts between two of those checks.
@@ -89,7 +89,7 @@ fn assert_stall_with(
     is_combined: bool,
     measured: RangeInclusive<u64>,
 ) {
-    for seed in 1..=2 {
+    for seed in first_or_all(1..=2) {
         let events = with_faults(faults, seconds, is_combined, seed);
         let tenths =
             write_stalls(&events).into_iter().max().expect("the run has writes").as_millis() / 100;
@@ -111,19 +111,20 @@ fn partition_link(sides: &str, seconds: u64) -> String {
 
 #[test]
 fn link_failure_stalls_writes_up_to_twice_its_duration() {
-    for (seconds, measured) in [
+    for (seconds, measured) in first_or_all([
         (2, 33..=38),
         (5, 65..=76),
         (7, 133..=133),
         (12, 142..=156),
         (15, 271..=276),
         (28, 294..=311),
-    ] {
+    ]) {
         assert_stall(&[&partition_link("A, B", seconds)], seconds, measured);
     }
 }
 
 #[test]
+#[ignore = "slow"]
 fn long_link_failure_stalls_writes_until_isr_shrinks() {
     assert_stall(&[&partition_link("A, B", 45)], 45, 350..=389);
     let events = with_faults(&[&partition_link("A, B", 45)], 45, false, 1);
@@ -142,35 +143,37 @@ fn long_link_failure_stalls_writes_until_isr_shrinks() {
 
 #[test]
 fn isolated_leader_waits_for_followers() {
-    assert_stall(&[&partition_link("A, [B, K]", 5)], 5, 66..=74);
-    assert_stall(&[&partition_link("A, [B, K]", 40)], 40, 402..=424);
-    assert_stall(&[&partition_link("A, [B, K]", 60)], 60, 609..=609);
+    for (seconds, measured) in first_or_all([(5, 66..=74), (40, 402..=424), (60, 609..=609)]) {
+        assert_stall(&[&partition_link("A, [B, K]", seconds)], seconds, measured);
+    }
 }
 
 #[test]
 fn producers_resume_at_next_retransmission() {
     let clients = "[\"idem\", \"plain\"], A";
-    for (seconds, measured) in [
+    for (seconds, measured) in first_or_all([
         (2, 31..=32),
         (8, 150..=152),
         (20, 278..=298),
         (35, 353..=353),
         (45, 457..=467),
         (60, 627..=627),
-    ] {
+    ]) {
         assert_stall(&[&partition_link(clients, seconds)], seconds, measured);
     }
 }
 
 #[test]
 fn one_way_partition_stalls_both_directions() {
-    for sides in ["A, B", "B, A"] {
-        assert_stall(&[&format!("{}\none-way = true", partition_link(sides, 10))], 10, 132..=150);
+    let cases = [("A, B", 10, 132..=150), ("B, A", 10, 132..=150), ("A, B", 45, 378..=387)];
+    for (sides, seconds, measured) in first_or_all(cases) {
+        let fault = format!("{}\none-way = true", partition_link(sides, seconds));
+        assert_stall(&[&fault], seconds, measured);
     }
-    assert_stall(&[&format!("{}\none-way = true", partition_link("A, B", 45))], 45, 378..=387);
 }
 
 #[test]
+#[ignore = "slow"]
 fn light_packet_loss_barely_stalls_writes() {
     let lossy = |from: &str, to: &str, percent: u64| {
         format!("loss = {{ from = {from}, to = {to}, percent = {percent} }}\nheal-after = \"30s\"")
@@ -181,18 +184,20 @@ fn light_packet_loss_barely_stalls_writes() {
 
 #[test]
 fn broker_isolated_from_controllers_accepts_writes_until_it_is_fenced() {
-    assert_stall(&[&partition_link("A, \"controllers\"", 7)], 7, 0..=7);
-    assert_stall(&[&partition_link("A, \"controllers\"", 20)], 20, 115..=141);
-    assert_stall(&[&partition_link("A, \"controllers\"", 40)], 40, 299..=299);
+    for (seconds, measured) in first_or_all([(7, 0..=7), (20, 115..=141), (40, 299..=299)]) {
+        assert_stall(&[&partition_link("A, \"controllers\"", seconds)], seconds, measured);
+    }
 }
 
 #[test]
 fn isolating_combined_node_stalls_writes_as_long_as_in_real_kafka() {
-    assert_stall_with(&[&partition_link("K, [A, B]", 10)], 10, true, 111..=150);
-    assert_stall_with(&[&partition_link("K, [A, B]", 30)], 30, true, 300..=300);
+    for (seconds, measured) in first_or_all([(10, 111..=150), (30, 300..=300)]) {
+        assert_stall_with(&[&partition_link("K, [A, B]", seconds)], seconds, true, measured);
+    }
 }
 
 #[test]
+#[ignore = "slow"]
 fn isolated_broker_stalls_writes_until_session_or_request_timeout() {
     let isolation =
         partition_link("A, [B, K, \"controllers\", \"idem\", \"plain\", \"c2\", \"c3\"]", 50);

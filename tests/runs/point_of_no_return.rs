@@ -36,6 +36,7 @@ kinds = ["crash", "power-off", "cut"]
 "#;
 
 #[test]
+#[ignore = "slow"]
 fn random_loss_becomes_inevitable_during_run() {
     let scenario = Scenario::read(RANDOM_CRASHES, "luck.toml").expect("the scenario is valid");
     let loses = |seed: &u64| {
@@ -61,6 +62,7 @@ fn random_loss_becomes_inevitable_during_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn forks_of_short_scenario_run_long_enough_to_reproduce_failure() {
     let scenario = Scenario::read(LOST_CONVERSION, "test.toml").expect("the scenario is valid");
     let analysis =

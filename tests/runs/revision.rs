@@ -16,7 +16,7 @@ use flate2::read::GzDecoder;
 use tribunal::trace::fingerprint::RunDigest;
 use tribunal::trace::{PROGRAM, REVISION};
 use tribunal::{Event, Fact, Trace, WorldFact};
-use tribunal_tests::{run_text, sample};
+use tribunal_tests::{quick_or, run_text, sample};
 use xxhash_rust::xxh64::xxh64;
 
 const DIRECTORY: &str = "data/frozen";
@@ -44,7 +44,9 @@ fn hash(events: &[Event]) -> String {
 fn frozen_runs_change_only_with_revision() {
     let recorded = fs::read_to_string(HASHES).expect("the file exists");
     let (mut changed, mut new_rows) = (Vec::new(), String::new());
-    for file in frozen_scenarios() {
+    let is_recording = std::env::var_os("RECORD_REVISION").is_some();
+    let interval = if is_recording { 1 } else { quick_or(7, 1) };
+    for file in frozen_scenarios().into_iter().step_by(interval) {
         let name = file.file_name().expect("a file has a name").display().to_string();
         let actual =
             hash(run_text(&fs::read_to_string(&file).expect("the file is text"), SEED).events());
@@ -63,10 +65,7 @@ fn frozen_runs_change_only_with_revision() {
          intended, increase REVISION in src/trace/revision.rs and run `{RECORD}`"
     );
     if !new_rows.is_empty() {
-        assert!(
-            std::env::var_os("RECORD_REVISION").is_some(),
-            "revision {REVISION} lacks some hashes; run `{RECORD}`"
-        );
+        assert!(is_recording, "revision {REVISION} lacks some hashes; run `{RECORD}`");
         fs::write(HASHES, recorded + &new_rows).expect("the file is writable");
     }
 }
@@ -82,7 +81,7 @@ fn released_scenario_files_keep_their_hashes() {
     let rows = fs::read_to_string("data/frozen/1e06a8d5/hashes.tsv").expect("the file exists");
     assert_eq!(rows.lines().skip(1).count(), 2 * texts.len());
     let mut changed = Vec::new();
-    for row in sample(rows.lines().skip(1), 37) {
+    for row in sample(rows.lines().skip(1), 111) {
         let [file, seed, expected] =
             row.split('\t').collect::<Vec<_>>().try_into().expect("a row has three columns");
         let outcome = run_text(

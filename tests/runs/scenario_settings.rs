@@ -13,6 +13,7 @@ use tribunal::scenario::{
     FaultAction, Role, Scenario, ScenarioError, Target, When, builtin_scenarios,
 };
 use tribunal::time::{Duration, Instant};
+use tribunal_tests::quick_or;
 
 fn lost_ack() -> Scenario {
     Scenario::embedded("exercises/lost-ack")
@@ -348,9 +349,11 @@ fn mutated() -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    #![proptest_config(
-        ProptestConfig { cases: 512, failure_persistence: None, ..ProptestConfig::default() }
-    )]
+    #![proptest_config(ProptestConfig {
+        cases: quick_or(32, 512),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn parser_never_panics_on_arbitrary_text(text in "\\PC{0,200}") {

@@ -3,6 +3,7 @@
 use tribunal::live::{Live, RecordOptions};
 use tribunal::scenario::{Document, MUSEUM, Scenario, builtin_scenarios};
 use tribunal::time::Duration;
+use tribunal_tests::sample;
 
 const BASE: &str = r#"name = "base"
 duration = "5s"
@@ -76,7 +77,7 @@ fn all_errors_of_file_are_reported() {
 #[test]
 fn one_invalid_key_or_value_causes_at_most_one_error() {
     for (name, text) in builtin_scenarios().chain(MUSEUM.iter().copied()).step_by(16) {
-        for (at, _) in text.match_indices(" = ") {
+        for (at, _) in sample(text.match_indices(" = "), 16) {
             let (before, after) = text.split_at(at);
             let rest = after.split_once('\n').map_or("", |(_, rest)| rest);
             for invalid in

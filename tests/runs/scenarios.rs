@@ -2,6 +2,7 @@
 
 use tribunal::scenario::{EXERCISES, FOUND, Scenario, USE_CASES, builtin_scenarios};
 use tribunal::trial::{Outcome, Trial};
+use tribunal_tests::sample;
 
 fn run_scenario(scenario: &Scenario) -> Outcome {
     Trial::new(scenario).keep_trace(false).run(scenario.seed)
@@ -10,7 +11,8 @@ fn run_scenario(scenario: &Scenario) -> Outcome {
 /// `.ci/full` also runs each scenario with each of its alternative configurations (`[[rules]]`).
 #[test]
 fn scenarios_meet_expectations_and_all_faults_fire() {
-    for (name, text) in builtin_scenarios().chain(FOUND.iter().chain(EXERCISES).copied()) {
+    let scenarios = builtin_scenarios().chain(FOUND.iter().chain(EXERCISES).copied());
+    for (name, text) in sample(scenarios, 40) {
         let outcome =
             run_scenario(&Scenario::read(text, name).expect("built-in scenarios are valid"));
         let violated = outcome.checks.iter().filter(|check| check.status.as_str() == "violated");

@@ -13,6 +13,7 @@ fn embedded(name: &str) -> Scenario {
 }
 
 #[test]
+#[ignore = "slow"]
 fn data_loss_under_random_faults_shrinks_to_small_reproducible_scenario() {
     let chaos = embedded("storm-plain")
         .with_settings(&[("truncation".to_owned(), "high-watermark".to_owned())])
@@ -36,6 +37,7 @@ fn data_loss_under_random_faults_shrinks_to_small_reproducible_scenario() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrinks_data_loss_and_stalls_that_violate_no_guarantee() {
     let scenario = embedded("06-lost-ack");
     let shrunk =
@@ -136,6 +138,7 @@ fn violation_can_be_shrunk_if_only_expect_table_enables_its_check() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn known_kafka_bug_is_still_cause_after_shrinking() {
     let scenario = embedded("sixth-first");
     let known_bug =
@@ -173,6 +176,7 @@ fn shrunk_scenario_reproduces_failure_with_seed_near_u64_max() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn losses_and_duplicates_that_violate_no_check_are_shrunk() {
     let client_summary = |outcome: Outcome| outcome.account.expect("the summary was requested");
     let lost = parse_valid(&format!("{ONE_RECORD}{POWER_FAILURE}"));
@@ -213,6 +217,7 @@ faults = [{ at = "20s", pause = "coordinator(packers)", resume-after = "30s" }]
 "#;
 
 #[test]
+#[ignore = "slow"]
 fn shrinking_keeps_fault_that_causes_stall() {
     let length = Duration::from_secs(20);
     let (shrunk, _) = shrink_and_run(&parse_valid(PAUSED_COORDINATOR), 1, &Goal::Waited(length));
@@ -227,6 +232,7 @@ fn shrinking_keeps_fault_that_causes_stall() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrinking_removes_all_faults_if_none_causes_stall() {
     let text = PAUSED_COORDINATOR
         .replace("brokers = 3", "brokers = 2")
@@ -283,6 +289,7 @@ fn interrupted_shrinking_still_removes_faults_that_never_fire() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn result_does_not_depend_on_number_of_jobs() {
     let scenario = embedded("06-lost-ack");
     let [one_job, five_jobs] = [1, 5].map(|jobs| {

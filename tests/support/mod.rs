@@ -26,7 +26,7 @@ pub use files::files_below;
 pub use harness::Harness;
 pub use proptest_config::cases;
 pub use runs::{parse_valid, run_text};
-pub use sampling::{is_thorough, sample};
+pub use sampling::{first_or_all, is_thorough, quick_or, sample};
 pub use server::Server;
 pub use tools::{report_skipped, skips_without};
 pub use waiting::{TIMEOUT, wait_for};

@@ -17,7 +17,7 @@ use tribunal::record::{BatchBuilder, BatchHeader, Compression, RecordBatch, enco
 use tribunal::time::Timestamp;
 
 use tribunal_tests::fixtures::{CLEANER_RULES, topic_config};
-use tribunal_tests::{Harness, cases};
+use tribunal_tests::{Harness, cases, quick_or};
 
 const PARTITION: TopicPartition =
     TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
@@ -229,7 +229,7 @@ fn clean(log: &mut PartitionLog, map_keys: u64, high_watermark: Offset, cx: &mut
 }
 
 proptest! {
-    #![proptest_config(cases(120))]
+    #![proptest_config(cases(quick_or(15, 120)))]
 
     #[test]
     fn reading_from_any_offset_gives_same_latest_values_after_compaction(ops in vec(op(), 1..60)) {

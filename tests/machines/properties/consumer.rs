@@ -22,6 +22,7 @@ use tribunal::record::{BatchBuilder, restamp};
 use tribunal::time::{Duration, Instant, Timestamp};
 
 use tribunal_tests::client_harness::{self, CLIENT_ID};
+use tribunal_tests::quick_or;
 
 use super::brokers::{PendingRequest, metadata};
 
@@ -295,7 +296,11 @@ impl World {
 
 proptest! {
     #![proptest_config(
-        ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() }
+        ProptestConfig {
+            cases: quick_or(40, 300),
+            failure_persistence: None,
+            ..ProptestConfig::default()
+        }
     )]
 
     #[test]

@@ -17,8 +17,8 @@ use tribunal::ids::{TopicId, TopicPartition};
 use tribunal::protocol::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use tribunal::time::Duration;
 
-use tribunal_tests::cases;
 use tribunal_tests::groups::GroupHarness;
+use tribunal_tests::{cases, quick_or};
 
 const CLIENTS: usize = 6;
 const TOPICS: [&str; 3] = ["orders", "orders-eu", "payments"];
@@ -344,7 +344,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(cases(150))]
+    #![proptest_config(cases(quick_or(30, 150)))]
 
     #[test]
     fn group_converges_and_no_partition_has_two_owners(

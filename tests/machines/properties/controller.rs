@@ -25,7 +25,7 @@ use tribunal::protocol::{
 use tribunal::time::Duration;
 
 use tribunal_tests::cluster::quiet_config;
-use tribunal_tests::{Server, TestDisk, cases};
+use tribunal_tests::{Server, TestDisk, cases, quick_or};
 
 const CONTROLLER: ProcessId = ProcessId::Controller(1);
 
@@ -443,7 +443,7 @@ fn assert_snapshot_round_trips(image: &MetadataImage) {
 }
 
 proptest! {
-    #![proptest_config(cases(300))]
+    #![proptest_config(cases(quick_or(50, 300)))]
 
     #[test]
     fn metadata_invariants_hold_under_any_request(

@@ -11,6 +11,7 @@ use tribunal::ids::TopicPartition;
 use tribunal::scenario::Scenario;
 use tribunal::sim::host::{RunOptions, Session};
 use tribunal::time::Instant;
+use tribunal_tests::quick_or;
 
 const SCENARIO: &str = include_str!("../../data/cost.toml");
 /// The number of records per second while the log is being filled.
@@ -61,7 +62,7 @@ fn name(fact: &Fact) -> Option<String> {
 
 #[test]
 fn cost_per_record_is_independent_of_log_size() {
-    let (few, many) = (1_000, 1_000_000);
+    let (few, many) = (1_000, quick_or(50_000, 1_000_000));
     let ((mut small_log_counts, before), (mut large_log_counts, large_log_records)) =
         (ten_seconds_after(few), ten_seconds_after(many));
     assert!(before >= few && before < few + 200, "{before} of {few}");

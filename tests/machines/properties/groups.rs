@@ -18,7 +18,7 @@ use tribunal::protocol::{
 };
 use tribunal::time::Duration;
 
-use tribunal_tests::{Cluster, ReceivedResponse, cases};
+use tribunal_tests::{Cluster, ReceivedResponse, cases, quick_or};
 
 const BROKER: ProcessId = ProcessId::Broker(BrokerId(1));
 const GROUPS: [&str; 2] = ["g1", "g2"];
@@ -380,7 +380,7 @@ fn is_persisted(group: &DescribedGroup) -> bool {
 }
 
 proptest! {
-    #![proptest_config(cases(512))]
+    #![proptest_config(cases(quick_or(32, 512)))]
 
     #[test]
     fn coordinator_state_matches_its_log(steps in steps()) {

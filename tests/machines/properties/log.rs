@@ -15,7 +15,7 @@ use tribunal::sim::disk::SimDisk;
 use tribunal::time::Timestamp;
 
 use tribunal_tests::fixtures::topic_config;
-use tribunal_tests::{Harness, TestDisk, cases};
+use tribunal_tests::{Harness, TestDisk, cases, quick_or};
 
 const PARTITION: TopicPartition =
     TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
@@ -386,7 +386,7 @@ fn assert_recovery_is_stable(trial: &mut Trial) {
 }
 
 proptest! {
-    #![proptest_config(cases(400))]
+    #![proptest_config(cases(quick_or(80, 400)))]
 
     #[test]
     fn log_matches_reference_model(ops in vec(op(), 1..40)) {

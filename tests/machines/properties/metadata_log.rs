@@ -21,7 +21,7 @@ use tribunal::raft::{CommittedMetadata, Observer, ObserverSetup, RaftNode, RaftS
 use tribunal::record::{BatchBuilder, restamp};
 use tribunal::time::{Duration, Instant, Timestamp};
 
-use tribunal_tests::{Server, TestDisk, cases};
+use tribunal_tests::{Server, TestDisk, cases, quick_or};
 
 use super::controller::machine as controller;
 
@@ -278,7 +278,7 @@ fn build_image(records: &[(Offset, Bytes)]) -> MetadataImage {
 }
 
 proptest! {
-    #![proptest_config(cases(300))]
+    #![proptest_config(cases(quick_or(75, 300)))]
 
     #[test]
     fn brokers_see_log_prefix_and_converge(story in prop::collection::vec(actions(), 1..50)) {

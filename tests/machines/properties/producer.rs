@@ -23,6 +23,7 @@ use tribunal::record::RecordBatch;
 use tribunal::time::{Duration, Instant};
 
 use tribunal_tests::client_harness::{self, CLIENT_ID};
+use tribunal_tests::quick_or;
 
 use super::brokers::{PendingRequest, metadata};
 
@@ -305,7 +306,11 @@ fn config(max_in_flight: u32, acks: Acks, partitioner: Partitioner) -> ProducerC
 
 proptest! {
     #![proptest_config(
-        ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() }
+        ProptestConfig {
+            cases: quick_or(60, 400),
+            failure_persistence: None,
+            ..ProptestConfig::default()
+        }
     )]
 
     #[test]

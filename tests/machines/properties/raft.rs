@@ -17,8 +17,8 @@ use tribunal::protocol::{AddRaftVoterRequest, RemoveRaftVoterRequest};
 use tribunal::time::Duration;
 
 use tribunal_tests::TestDisk;
-use tribunal_tests::cases;
 use tribunal_tests::quorum::{Quorum, quorum};
+use tribunal_tests::{cases, quick_or};
 
 /// A generated test action.
 #[derive(Clone, Debug)]
@@ -368,7 +368,7 @@ impl TestRun {
 }
 
 proptest! {
-    #![proptest_config(cases(250))]
+    #![proptest_config(cases(quick_or(20, 250)))]
 
     #[test]
     fn quorum_keeps_invariants_and_recovers(

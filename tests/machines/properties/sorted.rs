@@ -7,7 +7,7 @@ use std::ops::Bound;
 use proptest::prelude::*;
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
-use tribunal_tests::cases;
+use tribunal_tests::{cases, quick_or};
 
 #[derive(Clone, Debug)]
 enum Call {
@@ -51,7 +51,7 @@ fn assert_same(map: &SortedMap<u16, u8>, model: &BTreeMap<u16, u8>) -> Result<()
 }
 
 proptest! {
-    #![proptest_config(cases(200))]
+    #![proptest_config(cases(quick_or(25, 200)))]
 
     #[test]
     fn sorted_map_matches_btree_map(calls in calls(), from in 0_u16..1_500, to in 0_u16..1_500) {

@@ -11,7 +11,7 @@ use tribunal::time::Instant;
 use tribunal::trace::View;
 use tribunal::trace::view::Role;
 
-use tribunal_tests::cases;
+use tribunal_tests::{cases, quick_or};
 
 fn chaos_scenario() -> Scenario {
     Scenario::embedded("storm").expect("the scenario is built in").expect("the scenario is valid")
@@ -52,7 +52,7 @@ fn assert_view_matches(view: &View, session: &Session, brokers: u16) {
 }
 
 proptest! {
-    #![proptest_config(cases(12))]
+    #![proptest_config(cases(quick_or(2, 12)))]
 
     #[test]
     fn reconstructed_view_matches_actual_state(

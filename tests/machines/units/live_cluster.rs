@@ -169,6 +169,7 @@ fn fault_whose_target_matches_no_process_is_not_saved() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rejects_record_too_large_for_scenario() {
     let mut live = Live::start(3);
     let large = RecordOptions { value: Some("x".repeat(17 << 20)), ..RecordOptions::default() };

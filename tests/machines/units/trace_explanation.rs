@@ -6,7 +6,7 @@ use tribunal::trace::cursor::Cursor;
 use tribunal::trace::explanation::*;
 
 use tribunal::event::{ClientFact, LogFact, RaftFact, WorldFact};
-use tribunal_tests::traces;
+use tribunal_tests::{sample, traces};
 
 fn explain_step(events: &[Event], step: Step) -> EventExplanation {
     explain(events, &Names::from_events(events), &Cursor::from_events(events), step)
@@ -97,7 +97,7 @@ fn every_event_has_explanation() {
     for trace in [&*traces::LOST_RECORD, &*traces::NETWORK_SPLIT, &*traces::GROUPS] {
         let (events, names, cursor) =
             (&trace.events, trace.names(), Cursor::from_events(&trace.events));
-        for event in events {
+        for event in sample(events, 7) {
             let explanation = explain(events, &names, &cursor, event.step);
             assert!(explanation.what.ends_with(['.', '»']), "{}", explanation.what);
             assert!(

@@ -4,6 +4,7 @@
 use std::io::{self, Read};
 
 use tribunal::history::{CheckerOptions, History, evaluate};
+use tribunal_tests::quick_or;
 
 use super::{edn, read};
 
@@ -73,16 +74,17 @@ fn parser_reports_line_of_error_and_keeps_earlier_operations() {
 
 #[test]
 fn rejects_deep_nesting_without_stack_overflow() {
-    let deep = "[".repeat(10_000_000);
+    let deep = "[".repeat(quick_or(100_000, 10_000_000));
     let error =
         read(&format!("{GOOD}{{:process 0, :error {deep}")).error.expect("the history is rejected");
     assert_eq!(
         (error.line, error.message.as_str()),
         (3, "brackets are nested more than 256 levels deep, so this file is not a valid history")
     );
-    let discarded = "#_".repeat(1_000_000) + &"1 ".repeat(1_000_000);
+    let count = quick_or(100_000, 1_000_000);
+    let discarded = "#_".repeat(count) + &"1 ".repeat(count);
     assert_eq!(read(&(discarded + GOOD)).error, None);
-    let tags = "#a ".repeat(1_000_000);
+    let tags = "#a ".repeat(count);
     assert_eq!(read(&(tags + GOOD)).error, None);
 }
 

@@ -9,7 +9,7 @@ use tribunal::event::{
     ClientFact, Fact, GroupFact, LogFact, Names, ShareFact, TransactionFact, is_internal,
 };
 use tribunal::trial::Outcome;
-use tribunal_tests::{run_text, sample};
+use tribunal_tests::{first_or_all, is_thorough, run_text};
 
 struct Generator(ChaCha8Rng);
 
@@ -167,7 +167,7 @@ fn observations(outcome: &Outcome) -> BTreeMap<String, Vec<u64>> {
 #[test]
 fn skipping_changes_no_record_deletion_expiry_or_verdict() {
     let (mut differences, mut kinds) = (Vec::new(), BTreeSet::new());
-    for case in sample(0..200, 12) {
+    for case in first_or_all(0..200) {
         let text = Generator(ChaCha8Rng::seed_from_u64(case)).scenario();
         let (skipped, full) =
             (run_text(&text, 1), run_text(&format!("skip-idle = false\n{text}"), 1));
@@ -210,6 +210,6 @@ fn skipping_changes_no_record_deletion_expiry_or_verdict() {
         "offset-expired",
         "TransactionalIdExpired",
     ] {
-        assert!(kinds.contains(kind), "no scenario covers `{kind}`");
+        assert!(!is_thorough() || kinds.contains(kind), "no scenario covers `{kind}`");
     }
 }

@@ -66,7 +66,9 @@ fn false_properties_have_the_counterexamples_of_the_chapter() {
         shop(|till| till.acks(Acks::Leader)),
         shop(|till| till.acks(Acks::All).idempotence(false)),
     );
-    for trial in [durable(&unreplicated), ordered(&retrying)] {
+    let is_update = std::env::var_os("UPDATE_GOLDENFILES").is_some();
+    let count = if is_update || tribunal_tests::is_thorough() { usize::MAX } else { 1 };
+    for trial in [durable(&unreplicated), ordered(&retrying)].into_iter().take(count) {
         let failure = trial
             .save_regressions(false)
             .check_random(&FaultModel::default().overlap(1))
@@ -76,7 +78,7 @@ fn false_properties_have_the_counterexamples_of_the_chapter() {
             env!("CARGO_MANIFEST_DIR"),
             failure.failure().check
         );
-        if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
+        if is_update {
             std::fs::write(&file, &failure.scenario().text).expect("the directory exists");
         }
         assert_eq!(
@@ -90,9 +92,7 @@ fn false_properties_have_the_counterexamples_of_the_chapter() {
 fn corrected_configuration_passes() -> Result<(), TestFailure> {
     let corrected = shop(|till| till.acks(Acks::All).idempotence(true));
     for trial in [durable(&corrected), ordered(&corrected)] {
-        trial
-            .cases(if tribunal_tests::is_thorough() { 200 } else { 20 })
-            .check_random(&FaultModel::default())?;
+        trial.cases(tribunal_tests::quick_or(5, 200)).check_random(&FaultModel::default())?;
     }
     Ok(())
 }

@@ -12,6 +12,7 @@ use tribunal::{
     BrokerId, ClientFact, CustomCheck, Event, Fact, FaultModel, LogFact, Offset, RunState,
     Scenario, ScenarioBuilder, TopicPartition,
 };
+use tribunal_tests::first_or_all;
 
 type Settings<'a> = &'a [(&'a str, &'a str)];
 type Property = (Scenario, fn(&Scenario) -> Result<(), TestFailure>);
@@ -222,20 +223,18 @@ fn first_failure(name: &str, holds: bool, cases: u32) -> Option<(u32, TestFailur
 #[test]
 fn refutes_false_properties_within_50_cases() {
     let names =
-        ["order", "durable", "once", "rebalance", "retention", "copies", "unclean", "one_replica"];
-    let refuted = names.map(|name| {
-        (
-            name,
-            first_failure(name, false, 50).map(|(case, failure)| (case, failure.failure().check)),
-        )
-    });
+        ["durable", "order", "once", "rebalance", "retention", "copies", "unclean", "one_replica"];
+    let refute = |name: &str| {
+        first_failure(name, false, 50).map(|(case, failure)| (case, failure.failure().check))
+    };
+    let refuted: Vec<_> = first_or_all(names).map(|name| (name, refute(name))).collect();
     println!("{refuted:?}");
     assert!(refuted.iter().all(|(_, refutation)| refutation.is_some()));
 }
 
 #[test]
 fn accepts_true_properties() {
-    for name in ["order", "durable", "once", "rebalance", "copies"] {
+    for name in first_or_all(["order", "durable", "once", "rebalance", "copies"]) {
         let failure = first_failure(name, true, if tribunal_tests::is_thorough() { 50 } else { 3 });
         assert!(failure.is_none(), "{name}: {failure:?}");
     }

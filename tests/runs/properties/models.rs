@@ -8,7 +8,7 @@ use tribunal::{
     Acks, ChaosKind, Commit, CustomCheck, Event, Fact, FaultFact, FaultModel, RunState, Scenario,
     Simulation, Status, Trial, testing,
 };
-use tribunal_tests::parse_valid;
+use tribunal_tests::{first_or_all, parse_valid};
 
 use super::chapter::{durable, shop};
 use super::panic_message;
@@ -53,7 +53,7 @@ fn every_search_respects_the_overlap() {
             .shrink_failures(false)
             .save_regressions(false)
     };
-    for overlap in [1, 2] {
+    for overlap in first_or_all([1, 2]) {
         let model = FaultModel::new([ChaosKind::Pause]).overlap(overlap);
         for result in [trial(&busy).check_random(&model), trial(&small).check_exhaustive(&model, 2)]
         {
@@ -120,7 +120,9 @@ fn model_that_cannot_be_generated_is_an_error() {
 #[test]
 fn counterexample_of_every_kind_replays_the_same_run() {
     let group = parse_valid(include_str!("../../../examples/exhaustive/group.toml"));
-    for kind in [FaultModel::DEFAULT_KINDS, FaultModel::OPTIONAL_KINDS].concat() {
+    let kinds = [FaultModel::DEFAULT_KINDS, FaultModel::OPTIONAL_KINDS].concat();
+    // The last kind, a producer crash, has only one target, which keeps the quick run short.
+    for kind in first_or_all(kinds.into_iter().rev()) {
         let describe = |run: RunState<'_>| {
             format!(
                 "{:?}",

@@ -8,7 +8,7 @@ use tribunal::event::Event;
 use tribunal::scenario::builtin_scenarios;
 use tribunal::trial::shrink::script_random_faults;
 use tribunal::{Outcome, Scenario, Trial};
-use tribunal_tests::{cases, parse_valid};
+use tribunal_tests::{cases, first_or_all, parse_valid, quick_or};
 
 use super::{embedded, random_faults, with_chaos};
 
@@ -76,7 +76,7 @@ fn assert_export_is_exact(scenario: &Scenario, seed: u64) {
 }
 
 proptest! {
-    #![proptest_config(cases(40))]
+    #![proptest_config(cases(quick_or(2, 40)))]
 
     #[test]
     fn any_mix_of_random_faults_is_exported_exactly(
@@ -109,5 +109,5 @@ fn every_chaos_scenario_is_exported_exactly() {
         .map(|(name, _)| embedded(name))
         .collect();
     assert!(scenarios.len() >= 16, "only {} scenarios have random faults", scenarios.len());
-    tribunal_tests::sample(&scenarios, 4).for_each(|scenario| assert_export_is_exact(scenario, 1));
+    first_or_all(&scenarios).for_each(|scenario| assert_export_is_exact(scenario, 1));
 }

@@ -1,7 +1,7 @@
 //! Tests the verdicts and the last lines of the scenarios in `data/verdicts`.
 
 use tribunal::VerdictStatus;
-use tribunal_tests::parse_valid;
+use tribunal_tests::{parse_valid, sample};
 
 use super::{failed_checks, run, text_of, unexpecting};
 
@@ -113,7 +113,7 @@ fn run_that_ends_before_its_deadline_names_the_timeout() {
 fn attempts_to_hide_a_violation_still_fail() {
     let files = tribunal_tests::files_below(std::path::Path::new("data/verdicts/hiding"), "toml");
     assert!(!files.is_empty());
-    for file in files {
+    for file in sample(files, 5) {
         let text = std::fs::read_to_string(&file).expect("the file is readable");
         let checks = text
             .lines()

@@ -90,14 +90,16 @@ impl FailingRun {
     }
 }
 
-fn failing_runs() -> Vec<FailingRun> {
-    let exhibits = MUSEUM.iter().chain(FOUND).copied();
+/// Returns the runs to change. A quick run omits the exhibits and the planted bugs.
+fn failing_runs(is_quick: bool) -> Vec<FailingRun> {
+    let exhibits = MUSEUM.iter().chain(FOUND).copied().filter(|_| !is_quick);
     let controls =
         ["loss-control", "hanging-control", "stuck-control", "zombie-control"].map(text_of);
     let texts = sample(exhibits, 3).map(|(_, text)| text.to_owned()).chain(controls);
     let mut runs: Vec<FailingRun> =
         texts.filter_map(|text| FailingRun::new(&text, None, None)).collect();
-    for bug in sample(BUGS.iter().filter(|bug| matches!(bug.cause, Cause::Planted(_))), 5) {
+    let planted = BUGS.iter().filter(|bug| !is_quick && matches!(bug.cause, Cause::Planted(_)));
+    for bug in sample(planted, 5) {
         let mut attempts = (0..200).zip(bug.scenarios.iter().cycle());
         runs.push(
             attempts
@@ -251,7 +253,11 @@ fn change(random: &mut Random, original: &FailingRun) -> String {
 
 #[test]
 fn unrelated_changes_never_hide_a_failure() {
-    let (originals, cases) = (failing_runs(), cases(60, 2_000));
+    const QUICK_CASES: u64 = 4;
+    let cases = cases(QUICK_CASES, 2_000);
+    // A range from `TRIBUNAL_CASES` is not a quick run.
+    let is_quick = cases == (0..QUICK_CASES);
+    let originals = failing_runs(is_quick);
     let (mut reported, mut invalid, mut hidden) = (0, 0, Vec::new());
     for case in cases.clone() {
         let mut random = Random(case);
@@ -289,7 +295,7 @@ fn unrelated_changes_never_hide_a_failure() {
     );
     assert!(hidden.is_empty(), "{hidden:#?}");
     assert!(
-        reported * 4 > total * 3 && invalid * 10 < total,
+        if is_quick { reported > 0 } else { reported * 4 > total * 3 && invalid * 10 < total },
         "{reported} changes kept the damage, and {invalid} were invalid"
     );
 }

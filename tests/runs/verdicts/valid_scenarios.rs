@@ -272,7 +272,7 @@ fn lacks_broker_for_share_state(scenario: &tribunal::Scenario, outcome: &Outcome
 
 #[test]
 fn valid_scenarios_raise_no_false_alarm() {
-    let cases = cases(40, 1_000);
+    let cases = cases(3, 1_000);
     let (mut alarms, mut undecided, mut damaged) = (Vec::new(), Vec::new(), 0);
     for case in cases.clone() {
         let text = Generator::scenario(case);

@@ -6,7 +6,7 @@
     reason = "a test may panic, and waits for a program"
 )]
 
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use tribunal_core::event::ProducerFacts;
 use tribunal_core::ids::{ProducerEpoch, ProducerId, Sequence};
@@ -48,7 +48,7 @@ fn test_with(arguments: &[&str], application: impl Fn(&str, Uuid)) -> (Option<i3
         "-c",
         "echo $KAFKA_BOOTSTRAP_SERVERS; cat",
     ]);
-    let mut test = PipedProcess::start(command.stderr(Stdio::piped()));
+    let mut test = PipedProcess::start_with_errors(&mut command);
     // With `--json`, standard output is reserved for the verdict.
     let addresses =
         if arguments.contains(&"--json") { next_line(&mut test.errors()) } else { test.line() };

@@ -3,6 +3,7 @@
 #![allow(clippy::indexing_slicing, reason = "a missing item should fail the test")]
 
 use serde_json::Value;
+use tribunal_tests::first_or_all;
 
 use crate::files::Directory;
 
@@ -47,6 +48,7 @@ fn losses(report: &Value) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn five_safe_configurations_lose_nothing() {
     // Only a cluster that flushes every write survives the simultaneous power failure of all its
     // machines.
@@ -96,7 +98,7 @@ fn five_safe_configurations_lose_nothing() {
 #[test]
 fn five_unsafe_configurations_lose_records_and_get_textbook_fix() {
     let flushed = format!("{STANDARD}log.flush.interval.messages=1\n");
-    for (server, producer, expected) in [
+    for (server, producer, expected) in first_or_all([
         (STANDARD.to_owned(), "acks=1", "leader-partition [producer.*.acks=all]"),
         (
             "default.replication.factor=3".to_owned(),
@@ -114,7 +116,7 @@ fn five_unsafe_configurations_lose_records_and_get_textbook_fix() {
             "power-loss [unclean.leader.election.enable=false]",
         ),
         (STANDARD.to_owned(), "acks=all", "power-loss [log.flush.interval.messages=1]"),
-    ] {
+    ]) {
         let failure = expected.split(' ').next().unwrap_or_default();
         let (status, report) =
             audit(&cluster(&server, producer), &format!("--fail-on loss --only {failure}"));
@@ -127,6 +129,7 @@ fn five_unsafe_configurations_lose_records_and_get_textbook_fix() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn printed_commands_replay_loss_and_verify_fix() {
     let directory = cluster(STANDARD, "acks=1");
     let (status, report) = audit(&directory, "--only leader-partition --markdown report.md");
@@ -168,6 +171,7 @@ fn printed_commands_replay_loss_and_verify_fix() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn replicas_that_share_rack_are_found_among_many_safe_topics() {
     let directory = Directory::empty();
     let topic = |number| {
@@ -213,6 +217,7 @@ fn audit_fails_if_no_write_succeeds_or_failure_mode_is_untested() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn stalls_and_duplicates_are_reported_with_their_fixes() {
     let directory = cluster(STANDARD, "enable.idempotence=false");
     let (status, printed) = directory
@@ -237,11 +242,11 @@ fn unapplied_setting_prevents_a_pass_until_it_is_accepted() {
          cluster = { brokers = 3, config = { 'transaction.partition.verification.enable' = false \
          } }",
     );
-    for (file, location) in [
+    for (file, location) in first_or_all([
         ("s.properties", "s.properties:6"),
         ("saved.toml", "s.properties:6"),
         ("own.toml", "own.toml"),
-    ] {
+    ]) {
         for (accepted, expected, label) in [
             ("other", 1, "\nINCOMPLETE: "),
             ("transaction.partition.verification.enable", 0, "\nPASSED: "),
@@ -282,6 +287,7 @@ fn reports_the_source_of_each_deciding_setting() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn finds_each_weakness_and_fixes_its_cause() {
     for (options, kind, fix) in [
         ("rolling-restart --set producer.*.acks=1", "lost_records", "producer.*.acks=all"),
@@ -319,6 +325,7 @@ fn finds_each_weakness_and_fixes_its_cause() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn overlapping_crashes_count_only_on_request() {
     let directory = cluster(&format!("{STANDARD}unclean.leader.election.enable=true"), "");
     for (problem, expected) in [("loss", 0), ("overlapping", 1)] {
@@ -333,6 +340,7 @@ fn overlapping_crashes_count_only_on_request() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn conventional_cluster_has_only_normal_pauses() {
     let command = "audit s.properties --runs 3 --no-fixes --skip power-loss";
     let (_, printed) = cluster(STANDARD, "").run(command);
@@ -354,6 +362,7 @@ fn configuration_that_cannot_work_is_not_repaired() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn fix_that_loses_records_in_another_failure_is_dropped() {
     // Lowering the minimum ISR would end the pause, but the two in-sync replicas could then share a
     // rack.
@@ -402,6 +411,7 @@ const WEAKENINGS: [(&str, [&str; 2]); 8] = [
 ];
 
 #[test]
+#[ignore = "slow"]
 fn larger_failure_or_weaker_setting_is_never_reported_as_safer() {
     // Each bit of `weak` selects the weaker value of one setting. The result says for each failure
     // whether it is unsafe.
@@ -439,6 +449,7 @@ fn larger_failure_or_weaker_setting_is_never_reported_as_safer() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn new_group_skips_records_unless_it_starts_at_the_earliest_offset() {
     for (reset, expected) in [
         ("latest", vec!["new-consumer-crash [consumer.*.auto.offset.reset=earliest]"]),
@@ -453,7 +464,7 @@ fn new_group_skips_records_unless_it_starts_at_the_earliest_offset() {
 #[test]
 fn transactions_do_not_hide_a_low_minimum_isr() {
     // The three IDs have different coordinators, one of which also leads the topic.
-    for id in ["a", "b", "c"] {
+    for id in first_or_all(["a", "b", "c"]) {
         let directory = cluster(STANDARD, &format!("transactional.id={id}"));
         let (_, report) =
             audit(&directory, "--only disk-loss --no-fixes --set topic.*.min.insync.replicas=1");

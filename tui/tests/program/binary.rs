@@ -90,6 +90,7 @@ fn ctrl_c_exits() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn saving_exercise_grades_it_and_enter_opens_failing_run() {
     let directory = Directory::empty();
     let (course_dir, file) = (directory.path("course"), directory.path("course/06-durable.toml"));

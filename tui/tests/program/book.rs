@@ -180,7 +180,7 @@ fn every_chapter_opens_with_its_animation() {
 #[test]
 fn record_animations_match_runs() {
     let mut problems = Vec::new();
-    for (animation, run, page) in SCENES {
+    for (animation, run, page) in sample(SCENES) {
         let page_text = fs::read_to_string(root().join(page)).expect("the page is readable");
         assert!(page_text.contains(animation), "{page} does not show {animation}");
         compare(
@@ -294,6 +294,8 @@ fn every_command_shown_is_accepted() {
         );
     }
     assert!(commands.len() > 10, "the book shows more than 10 commands");
+    commands.retain(|(command, _)| is_full_test() || command.starts_with("run 01-one-log"));
+    assert!(!commands.is_empty(), "the book shows a command that runs 01-one-log");
     for (command, page) in sample(commands) {
         // `picture` is not a scenario.
         let command = command.replace("open picture", "open");
@@ -395,10 +397,13 @@ fn is_update() -> bool {
     std::env::var_os("UPDATE_BOOK").is_some()
 }
 
-/// Returns every fifteenth item, or all items if the whole book is being tested or regenerated.
+fn is_full_test() -> bool {
+    tribunal_tests::is_thorough() || is_update()
+}
+
+/// Returns the first two items, or all items if the whole book is being tested or regenerated.
 fn sample<T>(all: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
-    let is_full_test = tribunal_tests::is_thorough() || is_update();
-    all.into_iter().step_by(if is_full_test { 1 } else { 15 })
+    all.into_iter().take(if is_full_test() { usize::MAX } else { 2 })
 }
 
 /// Returns every output that the book shows.

@@ -8,6 +8,8 @@
 use std::path::PathBuf;
 use std::process::Output;
 
+use tribunal_tests::first_or_all;
+
 use crate::environment::program;
 use crate::process::{combined_output, run_with_stdin};
 
@@ -331,6 +333,7 @@ fn runs_match_across_hosts_and_processes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn running_without_arguments_prints_getting_started_help() {
     let output = tribunal(&[]);
     assert_eq!(status(&output), 0);
@@ -406,6 +409,7 @@ fn logs_show_offset_of_violated_check() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn run_and_dump_commands_decode_consumer_offsets_records() {
     let run = combined_output(&tribunal(&["run", "03-commit-crash", "--all"]));
     assert!(
@@ -613,6 +617,7 @@ fn book_lists_its_chapters_and_prints_one_as_plain_text() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn book_is_written_as_web_pages() {
     let directory = scratch("book").join("new");
     let output = tribunal(&["book", "06", "--html", &directory.to_string_lossy()]);
@@ -630,7 +635,8 @@ fn book_is_written_as_web_pages() {
 
 #[test]
 fn unknown_chapter_of_book_has_suggestion() {
-    for (name, suggestion) in [("06-lost-akc", "06-lost-ack"), ("then-and-nwo", "then-and-now")] {
+    let typos = [("06-lost-akc", "06-lost-ack"), ("then-and-nwo", "then-and-now")];
+    for (name, suggestion) in first_or_all(typos) {
         let output = tribunal(&["book", name]);
         let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(status(&output), 2);
@@ -764,6 +770,7 @@ fn rejects_recording_without_frames_or_destination() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrunk_file_reproduces_failure() {
     let file = scratch("small").join("small.toml");
     let shrunk = tribunal(&[

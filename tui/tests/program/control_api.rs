@@ -9,7 +9,7 @@
 
 use std::io::{BufReader, Write as _};
 use std::net::TcpStream;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -131,8 +131,8 @@ fn produce(address: &str, acks: i16, records: Bytes) -> bool {
 
 /// Starts a fixture that has the topic `orders`.
 fn fixture(arguments: &[&str]) -> (PipedProcess, Api) {
-    let mut process = PipedProcess::start(
-        program(["serve", "--fixture", "--topic", "orders"]).args(arguments).stderr(Stdio::piped()),
+    let mut process = PipedProcess::start_with_errors(
+        program(["serve", "--fixture", "--topic", "orders"]).args(arguments),
     );
     let api = Api::connect(
         process.line().strip_prefix("control: ").expect("the first line is the control address"),

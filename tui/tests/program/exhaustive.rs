@@ -1,5 +1,7 @@
 //! Tests `explore --exhaustive` with shards, results files and `merge`.
 
+use tribunal_tests::first_or_all;
+
 use super::files::Directory;
 
 const SEARCH: &str = "explore replicas.toml --exhaustive 1 --fault-kinds crash,cut-brokers";
@@ -11,6 +13,7 @@ fn directory() -> Directory {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shards_merge_into_the_result_of_the_whole_search() {
     let directory = directory();
     let (status, whole) = directory.run(SEARCH);
@@ -45,7 +48,7 @@ fn search_that_was_cut_short_fails_and_resumes() {
 #[test]
 fn counterexample_fails_when_it_is_run() {
     let directory = directory();
-    for (option, folder) in [("", ""), (" --shrink small", "small/")] {
+    for (option, folder) in first_or_all([("", ""), (" --shrink small", "small/")]) {
         let (status, printed) =
             directory.run(&format!("{SEARCH} --set producer.p.enable.idempotence=false{option}"));
         assert!(

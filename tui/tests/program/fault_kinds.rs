@@ -89,9 +89,7 @@ impl Server {
         directory.write("west.toml", CLUSTER);
         directory.write("east.toml", CLUSTER.replace("west", "east"));
         let mut command = program(["serve", "--fixture", "--passwords", "secrets"]);
-        let mut process = PipedProcess::start(
-            command.args(files).current_dir(&directory.0).stderr(Stdio::null()),
-        );
+        let mut process = PipedProcess::start(command.args(files).current_dir(&directory.0));
         let api = Api::connect(
             process
                 .line()

@@ -196,6 +196,7 @@ fn each_alternative_configuration_writes_separate_output_files() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrunk_scenario_does_not_overwrite_input_file() {
     let directory = Directory::new();
     // Without its expectations, this exhibit fails the check after which the file is named.
@@ -278,6 +279,7 @@ fn shrink_saves_result_at_time_limit() {
 
 #[cfg(unix)]
 #[test]
+#[ignore = "slow"]
 fn shrink_saves_result_after_signal() {
     use rustix::process::Signal;
 

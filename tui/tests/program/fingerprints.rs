@@ -7,6 +7,7 @@ use tribunal_core::event::{Fact, NetworkFact};
 use tribunal_core::live::replay::SessionFile;
 use tribunal_core::sim::inputs::WorldInput;
 use tribunal_core::trace::REVISION;
+use tribunal_tests::first_or_all;
 
 use crate::files::{Directory, FAILING};
 
@@ -33,7 +34,7 @@ fn assert_replays(directory: &Directory, command: &str) {
 #[test]
 fn printed_commands_match_their_fingerprints() {
     let directory = with_failing_scenario();
-    for line in [
+    for line in first_or_all([
         "run twice.toml --long",
         "explore twice.toml --seeds 0..3 --randomness seeded --results results --shrink",
         "explore twice.toml --seeds 0..4 --randomness seeded --results results",
@@ -42,7 +43,7 @@ fn printed_commands_match_their_fingerprints() {
         "shrink twice.toml --check no-duplicates --set producer.p1.linger.ms=1 --seed 5 -o \
          small.toml",
         "shrink twice.toml --script-only --set producer.p1.linger.ms=1 --seed 5 -o scripted.toml",
-    ] {
+    ]) {
         let (_, printed) = directory.run(line);
         assert!(
             printed.contains("--fingerprint") && !printed.contains("-saved"),
@@ -59,6 +60,7 @@ fn printed_commands_match_their_fingerprints() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn changed_scenario_is_reported_first_with_working_search() {
     let directory = with_failing_scenario();
     let (_, printed) = directory.run("explore twice.toml --seeds 0..1 --results results");

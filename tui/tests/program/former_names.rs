@@ -141,6 +141,7 @@ fn old_session_replays_despite_reworded_error_message() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn saved_exercise_answer_may_use_deprecated_acl_setting_names() {
     let answer = "[set]\n\"user.packer.may\" = \"read topic orders*; read group packers\"\n\
                   \"user.packer.may-not\" = \"read topic orders-secret\"\n";

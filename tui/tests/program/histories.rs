@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde_json::Value;
+use tribunal_tests::first_or_all;
 
 use crate::environment::program;
 
@@ -222,7 +223,7 @@ fn perfetto_export_is_well_formed() {
 #[test]
 fn perfetto_slice_ends_when_its_connection_closes() {
     // In both runs, clients close connections on which a broker has not responded to a request.
-    for scenario in ["04-retry", "06-lost-ack"] {
+    for scenario in first_or_all(["04-retry", "06-lost-ack"]) {
         let trace: Value =
             serde_json::from_str(&tribunal(&["export", scenario, "--format", "perfetto"]).1)
                 .expect("the output is one JSON object");

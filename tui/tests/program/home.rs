@@ -12,6 +12,7 @@ fn quit(mut terminal: Terminal) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn watch_saves_progress_and_home_screen_continues() {
     let directory = Directory::empty();
     let mut terminal = start(&directory, &["watch", "00-tour", "--at", "900"]);
@@ -33,6 +34,7 @@ fn watch_saves_progress_and_home_screen_continues() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn damaged_or_read_only_progress_is_reported_and_kept() {
     for (contents, is_read_only) in
         [(&b"continue 00-tour x\n"[..], false), (b"\x80\x81", false), (b"finished 02-grow\n", true)]

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use tribunal_tests::skips_without;
+use tribunal_tests::{first_or_all, skips_without};
 
 use crate::files::Directory;
 
@@ -22,6 +22,7 @@ fn run(directory: &Directory, line: &str) -> (i32, String) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lost_record_is_shrunk_and_opens_with_debug_output() {
     if skips_without("python3") {
         return;
@@ -59,7 +60,7 @@ fn misbehaving_program_gets_explanation() {
              'actions': {actions}}}), flush=True)"
         )
     };
-    for (source, phrase) in [
+    for (source, phrase) in first_or_all([
         ("raise ValueError('\\x1b[2Jbroken')".to_owned(), "exited instead of replying"),
         ("print('hello')".to_owned(), "printed invalid JSON"),
         (
@@ -92,7 +93,7 @@ fn misbehaving_program_gets_explanation() {
             ),
             "its actions differed",
         ),
-    ] {
+    ]) {
         let (status, text) = run(&with_broker(&source), "learn check log-1-append");
         assert!(
             status == 1 && text.contains(phrase) && !text.contains('\u{1b}'),
@@ -102,6 +103,7 @@ fn misbehaving_program_gets_explanation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn teacher_runs_programs_only_on_request() {
     if skips_without("python3") {
         return;

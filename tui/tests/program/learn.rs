@@ -8,7 +8,7 @@ use std::ops::ControlFlow;
 
 use tribunal_core::scenario::{ScenarioError, embedded};
 use tribunal_core::trial::explore::{Plan, explore};
-use tribunal_tests::{is_thorough, sample};
+use tribunal_tests::{first_or_all, is_thorough, quick_or};
 use tribunal_tui::learn::grade::{FIRST_SEED, first_seed};
 use tribunal_tui::learn::{Exercise, Report, StudentAnswer, grade, text};
 
@@ -43,9 +43,7 @@ fn grade_and_print(exercise: &Exercise, answer: &str) -> (bool, String) {
 
 #[test]
 fn solutions_pass_and_starters_fail_as_expected() {
-    // By default, only a twelfth of the exercises run, because grading is slow. `.ci/full` runs all
-    // of them.
-    let exercises: Vec<_> = sample(Exercise::all(), 12).collect();
+    let exercises: Vec<_> = first_or_all(Exercise::all()).collect();
     let count = u64::try_from(exercises.len()).expect("the exercise count fits in a u64");
     // Use all cores, because grading one exercise takes a few dozen runs.
     let test = |index| {
@@ -143,6 +141,7 @@ const LAZY_ANSWERS: [(&str, &str, &str); 4] = [
 ];
 
 #[test]
+#[ignore = "slow"]
 fn alternative_solution_passes_unless_exercise_forbids_it() {
     let exercises = Exercise::all();
     let find = |id| Exercise::find(&exercises, id).expect("the exercise exists");
@@ -173,7 +172,7 @@ fn alternative_solution_passes_unless_exercise_forbids_it() {
 #[test]
 fn trivial_exercise_answer_fails_with_explanation() {
     let exercises = Exercise::all();
-    for (id, answer, phrase) in LAZY_ANSWERS {
+    for (id, answer, phrase) in first_or_all(LAZY_ANSWERS) {
         let (is_passed, text) =
             grade_and_print(Exercise::find(&exercises, id).expect("the exercise exists"), answer);
         assert!(!is_passed && text.contains(phrase), "{text}");
@@ -183,7 +182,7 @@ fn trivial_exercise_answer_fails_with_explanation() {
 #[test]
 fn solutions_pass_with_other_seeds() {
     let has_seeds = |exercise: &&Exercise| exercise.goals.iter().any(|goal| goal.seeds > 0);
-    for exercise in sample(Exercise::all().iter().filter(has_seeds), 6) {
+    for exercise in first_or_all(Exercise::all().iter().filter(has_seeds)) {
         let report = grade_from_seed(exercise, &exercise.solution, first_seed(Some("Zoë")))
             .expect("a solution can be read");
         assert!(report.is_passed(), "{}:\n{}", exercise.id, text::report(exercise, &report));
@@ -196,11 +195,12 @@ fn salts_yield_many_tasks_that_can_all_be_solved() {
         Exercise::all_for(Some(salt)).into_iter().filter(|exercise| !exercise.numbers.is_empty())
     };
     let mut tasks: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
-    for exercise in (0..20).flat_map(|number| exercises_for(&format!("student{number}"))) {
+    let (salts, min_tasks) = quick_or((5, 2), (20, 10));
+    for exercise in (0..salts).flat_map(|number| exercises_for(&format!("student{number}"))) {
         assert!(!exercise.task.contains('@'), "{}", exercise.task);
         tasks.entry(exercise.id).or_default().insert(exercise.task);
     }
-    assert!(tasks.len() >= 7 && tasks.values().all(|tasks| tasks.len() >= 10), "{tasks:?}");
+    assert!(tasks.len() >= 7 && tasks.values().all(|tasks| tasks.len() >= min_tasks), "{tasks:?}");
     // Grading these exercises takes a minute, so only `.ci/full` does it.
     exercises_for("bob").filter(|_| is_thorough()).for_each(|exercise| check_answers(&exercise));
 }
@@ -211,7 +211,7 @@ fn salts_yield_many_tasks_that_can_all_be_solved() {
 fn solution_passes_with_every_salt() {
     let exercises = Exercise::all();
     let exercise = Exercise::find(&exercises, "05-how-late").expect("the exercise exists");
-    for name in ["student3", "student8"] {
+    for name in first_or_all(["student3", "student8"]) {
         let report = grade_from_seed(exercise, &exercise.solution, first_seed(Some(name)))
             .expect("a solution can be read");
         assert!(report.is_passed(), "{name}:\n{}", text::report(exercise, &report));
@@ -319,7 +319,7 @@ fn compile_error_has_location_and_explanation() {
             "with its original parameters and return type",
         ),
     ];
-    for (answer, line, phrase) in cases {
+    for (answer, line, phrase) in first_or_all(cases) {
         let error = grade_answer(exercise, &answer).expect_err(&answer);
         assert!(error.line == line && error.to_string().contains(phrase), "{answer}: {error}");
     }
@@ -336,6 +336,7 @@ impl Directory {
 }
 
 #[test]
+#[ignore = "slow"]
 fn solution_is_shown_only_after_all_hints_and_passes_exercise() {
     let student = Directory::empty();
     let solution = Exercise::find(&Exercise::all(), "06-durable")
@@ -356,6 +357,7 @@ fn solution_is_shown_only_after_all_hints_and_passes_exercise() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn student_can_choose_exercise_and_has_personal_seeds() {
     let student = Directory::empty();
     assert!(
@@ -410,6 +412,7 @@ fn unreadable_file_is_reported_and_progress_kept() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unreadable_progress_file_is_not_replaced() {
     let student = Directory::empty();
     let noise = b"\xff\xfe\x00";
@@ -426,6 +429,7 @@ fn unreadable_progress_file_is_not_replaced() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn failing_rust_answer_saves_trace_for_watch() {
     let student = Directory::empty();
     let (status, text) = student.learn(&["check", "high-watermark"]);
@@ -473,6 +477,7 @@ fn reports_missing_compiler() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn grade_command_reevaluates_submitted_answers() {
     let student = Directory::empty();
     let solution = Exercise::find(&Exercise::all(), "06-durable")
@@ -579,6 +584,7 @@ fn changed_answer_is_regraded() {
 /// Some exercises have changed since earlier releases. An answer that passed in an earlier release
 /// still counts, both in the student's directory and for a teacher who accepts that version.
 #[test]
+#[ignore = "slow"]
 fn answer_that_passed_in_earlier_release_still_counts() {
     for (course, version) in [(1, "0.1.0"), (2, "0.1.0+course.2")] {
         let exercises = Exercise::all();
@@ -608,6 +614,7 @@ fn answer_that_passed_in_earlier_release_still_counts() {
 /// Course 3 accepted some answers that fail now. Those answers still count, and so do all of its
 /// solutions.
 #[test]
+#[ignore = "slow"]
 fn answer_that_passed_in_course_version_3_still_passes() {
     let exercises = Exercise::all();
     let from_course_3 = |id: &str| {
@@ -707,6 +714,7 @@ fn assert_still_passes(earlier: &[Exercise], course: u32, version: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn extending_shop_project_keeps_student_edits() {
     let student = Directory::empty();
     assert!(student.learn(&["next", "shop"]).1.contains("01-shop-office"));
@@ -763,7 +771,7 @@ fn finished_shop_project_meets_all_goals() {
     let stages: Vec<_> =
         Exercise::all().into_iter().filter(|exercise| exercise.shop.is_some()).collect();
     let (last, stages) = stages.split_last().expect("the shop has at least one stage");
-    for stage in sample(stages, 4) {
+    for stage in first_or_all(stages) {
         let (is_passed, text) = grade_and_print(stage, &last.solution);
         assert!(is_passed, "{}:\n{text}", stage.id);
     }

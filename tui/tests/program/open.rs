@@ -3,6 +3,8 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
+use tribunal_tests::quick_or;
+
 use crate::environment::program;
 use crate::files::Directory;
 use crate::process::PipedProcess;
@@ -139,7 +141,7 @@ fn port_can_be_chosen() {
 fn unused_connections_do_not_delay_request() {
     // Only the first burst of connections could find a server with too few threads, so each attempt
     // starts a new server.
-    for _ in 0..5 {
+    for _ in 0..quick_or(1, 5) {
         let program = Program::start(&[]);
         let mut streams: Vec<TcpStream> = (0..12)
             .map(|_| TcpStream::connect(&program.host).expect("the server accepts connections"))

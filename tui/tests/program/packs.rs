@@ -3,6 +3,7 @@
 use std::fs;
 
 use serde_json::Value;
+use tribunal_tests::first_or_all;
 use tribunal_tui::learn::{Exercise, Pack};
 
 use crate::files::Directory;
@@ -43,6 +44,7 @@ fn scores(directory: &Directory, options: &str) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn example_pack_is_verified() {
     let (status, text) = with_example_pack().run("learn verify --pack week1 keep-orders --salts 1");
     assert!(
@@ -55,13 +57,13 @@ fn example_pack_is_verified() {
 
 #[test]
 fn verification_finds_unexpected_results() {
-    for (old, new, phrase) in [
+    for (old, new, phrase) in first_or_all([
         ("= @right@ }", "= 1 }", "The solution does not pass"),
         ("= 100 }'", "= @right@ }'", "The starter passes"),
         ("= -1 }'", "= @right@ }'", "Wrong answer 1 passes"),
         ("= -1 }'", "= -1 }', says = 'elephant'", "its report lacks `elephant`"),
         ("solution =", "# solution =", "has no `solution`"),
-    ] {
+    ]) {
         let directory = with_example_pack();
         edit(&directory, "week1/keep-orders.toml", old, new);
         let (status, text) = directory.run("learn verify --pack week1 keep-orders --salts 0");
@@ -95,6 +97,7 @@ fn invalid_pack_is_rejected_with_its_file() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn goals_earn_points_but_starter_does_not() {
     let directory = with_example_pack();
     assert!(directory.run("learn --pack week1 next keep-orders").1.contains("starts at 3000 ms"));
@@ -153,6 +156,7 @@ fn version_in_receipt_is_shown_but_not_trusted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn copied_receipt_is_graded_with_own_salt() {
     let (directory, exercises) = (Directory::empty(), Exercise::all_for(Some("ann")));
     let solution = &Exercise::find(&exercises, "21-go-east").expect("the exercise exists").solution;
@@ -179,6 +183,7 @@ fn empty_answer_fails() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn skipped_shop_exercises_stay_open() {
     let directory = Directory::empty();
     directory.run("learn next 18-shop-storm");

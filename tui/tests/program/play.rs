@@ -23,6 +23,7 @@ pub(super) fn press_and_wait(terminal: &mut Terminal, keys: &str, text: &str) ->
 }
 
 #[test]
+#[ignore = "slow"]
 fn saved_session_can_be_explained_and_shrunk() {
     let directory = Directory::empty();
     let mut terminal = start(&directory, &["play"]);

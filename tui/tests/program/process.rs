@@ -78,8 +78,22 @@ pub(super) struct PipedProcess {
 }
 
 impl PipedProcess {
+    /// Starts a process whose standard error is shown only if the test fails.
     pub fn start(command: &mut Command) -> Self {
+        let mut process = Self::start_with_errors(command);
+        let errors = process.child.stderr.take().expect("standard error is a pipe");
+        std::thread::spawn(move || {
+            for line in BufReader::new(errors).lines().map_while(Result::ok) {
+                eprintln!("{line}");
+            }
+        });
+        process
+    }
+
+    /// Starts a process whose standard error the test reads with [`PipedProcess::errors`].
+    pub fn start_with_errors(command: &mut Command) -> Self {
         let mut child = command
+            .stderr(Stdio::piped())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -92,7 +106,7 @@ impl PipedProcess {
         next_line(&mut self.output)
     }
 
-    /// Returns standard error, which the command must have redirected to a pipe.
+    /// Returns the standard error of a process from [`PipedProcess::start_with_errors`].
     pub fn errors(&mut self) -> BufReader<&mut ChildStderr> {
         BufReader::new(self.child.stderr.as_mut().expect("standard error is a pipe"))
     }

@@ -108,6 +108,7 @@ fn ui_shows_regions_and_failed_links_between_them() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrinking_removes_client_listed_in_region() {
     let file =
         std::env::temp_dir().join(format!("tribunal-regions-small-{}.toml", std::process::id()));

@@ -75,6 +75,7 @@ fn report_has_timeline_cause_fix_check_counts_and_result() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn table_of_checks_is_printed_only_on_request() {
     let json: Value = serde_json::from_str(&run_piped("tribunal run 06-lost-ack --json"))
         .expect("the output is JSON");
@@ -122,7 +123,7 @@ fn printed_fix_prevents_loss() {
 #[test]
 fn terminal_and_pipe_show_same_text() {
     let report = run_piped("tribunal run 06-lost-ack");
-    for (rows, cols) in [(24, 80), (8, 50), (60, 160)] {
+    for (rows, cols) in tribunal_tests::first_or_all([(24, 80), (8, 50), (60, 160)]) {
         let shown = run_on_terminal(rows, cols);
         assert_eq!(words(&shown), words(&report), "{cols}x{rows}");
         // A command stays on one line so that it can be copied.

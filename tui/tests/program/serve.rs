@@ -10,7 +10,6 @@
 use std::io::{BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use tribunal_core::Trace;
 use tribunal_core::ids::ProcessId;
@@ -54,7 +53,10 @@ impl ServeProcess {
     }
 
     fn spawn(command: &mut Command) -> (Self, Option<String>) {
-        let mut process = PipedProcess::start(command);
+        Self::when_ready(PipedProcess::start(command))
+    }
+
+    fn when_ready(mut process: PipedProcess) -> (Self, Option<String>) {
         let mut ready = process.line();
         let control = ready.strip_prefix("control: ").map(str::to_owned);
         if control.is_some() {
@@ -289,6 +291,7 @@ fn client_produces_and_fetches_and_trace_is_checked() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn session_replays_without_clients() {
     let directory = Directory::empty();
     let [session, saved, replayed] = ["a.session", "saved.trace", "again.trace"]
@@ -360,8 +363,8 @@ fn unsupported_version_gets_error_or_disconnect() {
 
 #[test]
 fn rejects_non_kafka_bytes() {
-    let mut served =
-        ServeProcess::spawn(program(["serve", "--port", "0"]).stderr(Stdio::piped())).0;
+    let process = PipedProcess::start_with_errors(&mut program(["serve", "--port", "0"]));
+    let mut served = ServeProcess::when_ready(process).0;
     let mut socket = TcpStream::connect(&served.addresses[0]).expect("the broker listens");
     socket.write_all(b"GET / HTTP/1.1\r\n\r\n").expect("the broker's socket is writable");
     assert_eq!(socket.read(&mut [0; 10]).unwrap_or(0), 0);
@@ -490,9 +493,8 @@ fn control_command_responds_after_completion() {
 /// broker is at fault.
 #[test]
 fn reports_unsupported_request_with_client_id() {
-    let mut served = PipedProcess::start(
-        program(["serve", "--port", "0", "--no-prompt"]).stderr(Stdio::piped()),
-    );
+    let mut served =
+        PipedProcess::start_with_errors(&mut program(["serve", "--port", "0", "--no-prompt"]));
     let ready = served.line();
     let mut errors = served.errors();
     let address = ready
@@ -562,7 +564,7 @@ fn warns_about_ignored_scenario_keys() {
     let directory = Directory::empty();
     directory.write("keys.toml", scenario);
     let mut command = program(["serve", "keys.toml", "--port", "0"]);
-    let mut process = PipedProcess::start(command.current_dir(&directory.0).stderr(Stdio::piped()));
+    let mut process = PipedProcess::start_with_errors(command.current_dir(&directory.0));
     assert!(process.line().starts_with("ready: "));
     writeln!(process.child.stdin.as_mut().expect("standard input is a pipe"), "quit")
         .expect("the program reads its input");

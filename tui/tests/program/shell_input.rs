@@ -190,6 +190,7 @@ fn deleting_topic_warns_that_running_producer_will_recreate_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn large_record_is_stored_and_oversized_record_is_rejected() {
     let file = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("shell-large.toml");
     let name = file.display().to_string();

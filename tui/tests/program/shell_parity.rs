@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use tribunal_tests::sample;
 
 use crate::environment::program;
 use crate::process::{run_with_stdin, stdout};
@@ -104,7 +105,7 @@ fn normalized(line: &str) -> String {
 fn shell_output_matches_kafka_tools() {
     let cases = include_str!("../data/kafka-cli.jsonl");
     let mut mismatches = Vec::new();
-    for case in cases.lines() {
+    for case in sample(cases.lines(), 30) {
         let case: Value = serde_json::from_str(case).expect("each case is one line of JSON");
         let text = |key: &str| case.get(key).and_then(Value::as_str).unwrap_or_default();
         let name = text("name");

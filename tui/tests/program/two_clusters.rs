@@ -36,9 +36,7 @@ impl TwoClusters {
             directory.write(&format!("{name}.toml"), format!("name = \"{name}\"\n{head}\n{extra}"));
         }
         Self {
-            process: PipedProcess::start(
-                program(arguments).current_dir(&directory.0).stderr(Stdio::piped()),
-            ),
+            process: PipedProcess::start_with_errors(program(arguments).current_dir(&directory.0)),
             directory,
         }
     }

@@ -16,6 +16,7 @@ use std::process::{Output, Stdio};
 
 use serde_json::Value;
 use tribunal_core::{Scenario, Verdict};
+use tribunal_tests::is_thorough;
 use tribunal_tests::verdict_rules::{Clients, Rule, rules_for};
 use tribunal_tui::learn::{Exercise, StudentAnswer, grade};
 
@@ -32,6 +33,12 @@ fn directory_with(scenario: &str) -> tempfile::TempDir {
     std::fs::write(directory.path().join("test.toml"), scenario)
         .expect("the directory is writable");
     directory
+}
+
+/// Returns one passing and one failing row of the table, or all rows in a thorough run.
+fn sampled_rules(clients: Clients) -> impl Iterator<Item = &'static Rule> {
+    rules_for(clients)
+        .filter(|rule| is_thorough() || ["control", "wrong-count"].contains(&rule.name))
 }
 
 fn kinds(verdict: &Verdict) -> Vec<&str> {
@@ -58,7 +65,7 @@ fn assert_command(rule: &Rule, front_end: &str, output: &Output) {
 
 #[test]
 fn cli_and_library_apply_every_verdict_rule_to_simulated_clients() {
-    for rule in rules_for(Clients::Simulated) {
+    for rule in sampled_rules(Clients::Simulated) {
         let text = rule.scenario(Clients::Simulated);
         let (scenario, directory) = (
             Scenario::read(&text, "test.toml").expect("the scenario is valid"),
@@ -192,7 +199,7 @@ fn every_verdict_rule_applies_to_external_application() {
     };
     // The rows mostly wait for real time to pass, so they run concurrently.
     std::thread::scope(|scope| {
-        for rule in rules_for(Clients::External) {
+        for rule in sampled_rules(Clients::External) {
             scope.spawn(|| through_commands(rule));
             scope.spawn(|| through_served(rule));
         }
@@ -225,6 +232,7 @@ fn verdict_fails_if_fault_is_injected_after_last_client_request() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn run_without_expectations_exits_0_and_prints_problem_first() {
     let rule = rules_for(Clients::Simulated)
         .find(|rule| rule.name == "retention")

@@ -263,7 +263,7 @@ fn quit_prompts_only_with_unsaved_actions() {
 #[test]
 fn every_lesson_runs_and_accepts_actions() {
     let mut played = 0;
-    for (name, text) in LESSONS.iter().chain(USE_CASES) {
+    for (name, text) in tribunal_tests::first_or_all(LESSONS.iter().chain(USE_CASES)) {
         let scenario = Scenario::read(text, name).expect("the scenario is valid");
         let at = Instant(scenario.duration.0.min(3_000_000));
         let mut playground = match Playground::from_scenario(&scenario, scenario.seed, Some(at)) {
@@ -310,7 +310,9 @@ fn every_lesson_runs_and_accepts_actions() {
             played += 1;
         }
     }
-    assert!(played > 40, "only {played} scenarios were played");
+    if tribunal_tests::is_thorough() {
+        assert!(played > 40, "only {played} scenarios were played");
+    }
 }
 
 #[test]

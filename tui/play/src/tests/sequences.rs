@@ -8,14 +8,12 @@ use ratatui_core::layout::Rect;
 use crate::terminal::PlayScreen;
 use crate::{Action, MenuId, Message, Playground};
 
-const ACTIONS: usize = 100;
-
-fn play(seed: u64) -> usize {
+fn play(seed: u64, length: usize) -> usize {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let mut random_index = move |count: usize| random.next_u32() as usize % count;
     let mut screen = PlayScreen::new(Playground::default());
     let (mut done, mut max) = (0, 0);
-    while done < ACTIONS {
+    while done < length {
         let playground = &mut screen.playground;
         // Choosing the kind first keeps the many possible cuts from crowding out the other actions.
         let available = playground.cluster_state().available_actions();
@@ -73,12 +71,14 @@ fn play(seed: u64) -> usize {
 #[test]
 #[allow(clippy::disallowed_methods, reason = "the variable selects only the number of seeds")]
 fn random_actions_never_panic_and_replay_exactly() {
-    let count = std::env::var("TRIBUNAL_SEQUENCES")
-        .map_or(3, |count| count.parse().expect("the variable is a number"));
+    let (count, length, min_kept) = match std::env::var("TRIBUNAL_SEQUENCES") {
+        Ok(count) => (count.parse::<u64>().expect("the variable is a number"), 100, 15),
+        Err(_) => tribunal_tests::quick_or((1, 15, 1), (3, 100, 15)),
+    };
     let mut failed = Vec::new();
     for seed in 0..count {
-        match std::panic::catch_unwind(|| play(seed)) {
-            Ok(max) => assert!(max >= 15, "seed {seed} kept only {max} actions"),
+        match std::panic::catch_unwind(|| play(seed, length)) {
+            Ok(max) => assert!(max >= min_kept, "seed {seed} kept only {max} actions"),
             Err(_) => failed.push(seed),
         }
     }

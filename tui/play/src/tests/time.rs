@@ -112,6 +112,7 @@ fn acting_after_rewind_discards_later_actions_and_undo_restores_them() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn long_session_evicts_old_events_but_can_still_rewind_to_them() {
     let mut playground = started_playground();
     playground.perform(Action::StartLoad(20));

@@ -180,9 +180,10 @@ mod tests {
             detail: String::new(),
         };
         let mut model = Model::new(Arc::new(Recording::new(trace, &[], vec![finding])));
-        for (view_kind, size) in
-            [(ViewKind::Logs, Size::new(80, 24)), (ViewKind::Messages, Size::new(140, 40))]
-        {
+        for (view_kind, size) in tribunal_tests::first_or_all([
+            (ViewKind::Logs, Size::new(80, 24)),
+            (ViewKind::Messages, Size::new(140, 40)),
+        ]) {
             model.shows = view_kind;
             let key_events = model.recording.beats.clone();
             let text = record_asciicast(&mut model, &key_events, size, Appearance::default())

@@ -109,7 +109,7 @@ fn claims(model: &Model, event: &Event) -> Option<Vec<(&'static str, bool)>> {
 fn captions_agree_with_the_state() {
     let lessons = RUNS.iter().map(|(name, model)| (*name, model.clone()));
     let (mut verified, mut false_claims) = (BTreeSet::new(), Vec::new());
-    let exhibits = tribunal_tests::sample(MUSEUM.iter(), 12)
+    let exhibits = tribunal_tests::first_or_all(MUSEUM.iter())
         .chain(MUSEUM.iter().filter(|(name, _)| name.starts_with("t1-")));
     for (name, model) in lessons.chain(exhibits.map(|(name, text)| (*name, read(text)))) {
         for (model, caption) in walk(&model) {
@@ -131,12 +131,15 @@ fn captions_agree_with_the_state() {
         }
     }
     assert!(false_claims.is_empty(), "{false_claims:#?}");
-    assert!(verified.len() >= 8, "the captions no longer use some of the phrases: {verified:?}");
+    assert!(
+        verified.len() >= tribunal_tests::quick_or(3, 8),
+        "the captions no longer use some of the phrases: {verified:?}"
+    );
 }
 
 #[test]
 fn why_begins_with_a_rule_at_every_step_of_every_lesson() {
-    for (name, model) in RUNS.iter() {
+    for (name, model) in tribunal_tests::sample(RUNS.iter(), 5) {
         for (model, caption) in
             walk(model).filter(|(model, _)| current_step(model).kind != StepKind::Result)
         {

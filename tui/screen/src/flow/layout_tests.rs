@@ -16,8 +16,16 @@ use super::{FlowFrame, Item, Shape};
 use crate::screen::tests::text;
 use crate::screen::{Model, ScreenMessage, update};
 
-pub(super) static EXHIBITS: LazyLock<BTreeMap<&str, Model>> =
-    LazyLock::new(|| MUSEUM.iter().map(|(name, text)| (*name, read(text))).collect());
+/// The exhibits that [`EXHIBITS`] contains in a quick run. Tests look them up by name.
+const QUICK_EXHIBITS: [&str; 2] = ["c9-stuck-group", "r19-sent-to-a-follower"];
+
+pub(super) static EXHIBITS: LazyLock<BTreeMap<&str, Model>> = LazyLock::new(|| {
+    MUSEUM
+        .iter()
+        .filter(|(name, _)| tribunal_tests::is_thorough() || QUICK_EXHIBITS.contains(name))
+        .map(|(name, text)| (*name, read(text)))
+        .collect()
+});
 
 /// Returns the texts that overlap, leave the frame or touch the side of a box, and the boxes that
 /// overlap each other or a link.
@@ -174,7 +182,7 @@ fn check(
             }
         }
     };
-    runs.iter().filter_map(first_problem).collect()
+    tribunal_tests::first_or_all(runs).filter_map(first_problem).collect()
 }
 
 #[test]
@@ -194,6 +202,7 @@ fn every_step_of_every_exhibit_is_complete_and_has_no_overlap() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_faults_cause_no_overlap_in_any_arrangement_or_size() {
     for name in ["shares", "transactions", "quorum"] {
         let mut model =

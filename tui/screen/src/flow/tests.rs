@@ -36,8 +36,17 @@ pub(super) fn read(text: &str) -> Model {
     model_of(Scenario::read(text, "test.toml").unwrap_or_else(|error| panic!("{error}")))
 }
 
-pub(super) static RUNS: LazyLock<BTreeMap<&str, Model>> =
-    LazyLock::new(|| LESSONS.iter().map(|(name, text)| (*name, read(text))).collect());
+/// The lessons that [`RUNS`] contains only in a thorough run.
+const SLOW_LESSONS: [&str; 5] =
+    ["10-join-storm", "14-lag", "15-which-broker", "21-fail-over", "21-three-regions"];
+
+pub(super) static RUNS: LazyLock<BTreeMap<&str, Model>> = LazyLock::new(|| {
+    LESSONS
+        .iter()
+        .filter(|(name, _)| tribunal_tests::is_thorough() || !SLOW_LESSONS.contains(name))
+        .map(|(name, text)| (*name, read(text)))
+        .collect()
+});
 
 pub(super) fn frame(model: &Model, size: (i32, i32)) -> FlowFrame {
     model.flow().frame(
@@ -258,7 +267,7 @@ fn reported_loss_matches_client_summary() {
         assert_eq!(caption.contains("of them lost"), lost > 0, "{name}: {caption}");
         lossy += u32::from(lost > 0);
     }
-    assert!(lossy > 5);
+    assert!(lossy > tribunal_tests::quick_or(2, 5));
 }
 
 #[test]
@@ -349,10 +358,10 @@ fn paginates_partitions_of_large_run() {
 
 #[test]
 fn renders_every_layer_at_every_size() {
-    let (_, text) =
-        tribunal_core::scenario::embedded("transactions").expect("the scenario is built in");
+    let (name, interval) = tribunal_tests::quick_or(("13-transfers", 997), ("transactions", 2_999));
+    let (_, text) = tribunal_core::scenario::embedded(name).expect("the scenario is built in");
     let mut model = read(text);
-    for (index, step) in (0..model.recording.last().0).step_by(2_999).enumerate() {
+    for (index, step) in (0..model.recording.last().0).step_by(interval).enumerate() {
         model.move_to(Step(step));
         let toggled = Layer::ALL
             .into_iter()
@@ -377,7 +386,9 @@ fn renders_every_layer_at_every_size() {
             );
         }
     }
-    assert!(walk(&model).all(|(_, caption)| caption.ends_with('.')));
+    if tribunal_tests::is_thorough() {
+        assert!(walk(&model).all(|(_, caption)| caption.ends_with('.')));
+    }
 }
 
 #[test]

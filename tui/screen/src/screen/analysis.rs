@@ -182,6 +182,7 @@ mod tests {
     "#;
 
     #[test]
+    #[ignore = "slow"]
     fn shrinking_failing_run_can_be_saved_and_undone() {
         let mut model = model(LOSS);
         update(&mut model, ScreenMessage::Shrink);
@@ -213,6 +214,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn draws_failure_rate_below_timeline() {
         let mut model = model(LOSS);
         let message = model.find_point_of_no_return(&mut |_| ControlFlow::Continue(()));

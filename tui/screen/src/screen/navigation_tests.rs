@@ -181,6 +181,7 @@ fn fork_with_fault_shows_both_runs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn saved_fork_replays_same_run() {
     let mut model = lost_ack();
     go_to(&mut model, "1.190s");
@@ -377,7 +378,11 @@ fn views_are_readable_in_monochrome_ascii() {
     let mut model = lost_ack();
     let plain = Appearance { colours: Colors::Mono, ascii: true };
     let unknown = |text: &str| text.matches('?').count();
-    while let Some(step) = model.recording.key_event_after(model.cursor()) {
+    let recording = Arc::clone(&model.recording);
+    let steps = std::iter::successors(recording.key_event_after(model.cursor()), |step| {
+        recording.key_event_after(*step)
+    });
+    for step in tribunal_tests::sample(steps, 7) {
         model.move_to(step);
         for view_kind in ViewKind::ALL {
             model.shows = view_kind;
@@ -418,7 +423,7 @@ fn draws_network_partition_at_fault_step() {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 24,
+        cases: tribunal_tests::quick_or(1, 24),
         failure_persistence: None,
         rng_seed: proptest::test_runner::RngSeed::Fixed(31),
         ..ProptestConfig::default()

@@ -92,7 +92,7 @@ mod tests {
 
     #[test]
     fn renders_at_any_size() {
-        for width in 0..120 {
+        for width in tribunal_tests::sample(0..120, 11) {
             for height in 0..30 {
                 let _ = list(
                     "Tribunal",

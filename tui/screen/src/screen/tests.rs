@@ -156,7 +156,7 @@ fn renders_at_any_size_and_warns_if_too_small() {
         (model.overlay, model.zoom) = (overlay, zoom);
         models.push(model);
     }
-    for (width, height) in sizes() {
+    for (width, height) in tribunal_tests::sample(sizes(), 23) {
         // Test only two models at each terminal size, and vary the pair from one size to the next.
         let rotation = usize::from(width) * 63 + usize::from(height);
         for model in [&models[rotation % models.len()], &models[(rotation / 2 + 3) % models.len()]]
@@ -179,7 +179,9 @@ fn step_back_restores_frame() {
     let area = Rect::new(0, 0, 80, 24);
     while model.cursor() < model.recording.last() {
         // Check all key events and a sample of the other steps.
-        if model.recording.beats.contains(&model.cursor()) || model.cursor().0.is_multiple_of(7) {
+        if model.recording.beats.contains(&model.cursor())
+            || model.cursor().0.is_multiple_of(tribunal_tests::quick_or(97, 7))
+        {
             let before = frame(&model, area);
             update(&mut model, ScreenMessage::EventForward);
             update(&mut model, ScreenMessage::EventBack);
@@ -249,7 +251,7 @@ fn any_input() -> impl Strategy<Value = (PressedKey, u16, u16)> {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 96,
+        cases: tribunal_tests::quick_or(4, 96),
         failure_persistence: None,
         rng_seed: proptest::test_runner::RngSeed::Fixed(0x2A17),
         ..ProptestConfig::default()
@@ -356,7 +358,10 @@ fn help_documents_every_drawn_glyph() {
     let plain = "╭╮╰╯◀─│├┤┼┬┌┐└┘·…→←↑↓⇒⇐⇧«»’–—−";
     for recording in &RUNS[..2] {
         let mut model = Model::new(Arc::clone(recording));
-        while let Some(step) = model.recording.key_event_after(model.cursor()) {
+        let steps = std::iter::successors(recording.key_event_after(model.cursor()), |step| {
+            recording.key_event_after(*step)
+        });
+        for step in tribunal_tests::sample(steps, 29) {
             model.move_to(step);
             for view_kind in ViewKind::ALL {
                 model.shows = view_kind;

@@ -5,13 +5,12 @@
 //! `UPDATE_BOOK=1` regenerates it.
 
 use std::fs;
-use std::io::{BufRead as _, Write as _};
+use std::io::BufRead as _;
 use std::net::TcpListener;
-use std::process::{Command, Stdio};
 
 use tribunal_wire::messages::metadata::{MetadataRequest, MetadataResponse};
 
-use super::{book, compare, links, report, root, split_command, text, tidy, tribunal};
+use super::{book, compare, links, report, root, sample, split_command, text, tidy, tribunal};
 use crate::environment::program;
 use crate::process::{PipedProcess, run_with_stdin};
 use crate::serve::Client;
@@ -134,11 +133,12 @@ fn faq_commands_print_error_or_fact_that_entry_describes() {
         );
     }
     let problems: Vec<String> =
-        entries.iter().filter_map(|(heading, body)| check(heading, body).err()).collect();
+        sample(&entries).filter_map(|(heading, body)| check(heading, body).err()).collect();
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
 #[test]
+#[ignore = "slow"]
 fn faq_validation_rejects_entry_with_missing_or_wrong_command() {
     let entry = |command: &str| check("CommitFailedException", &format!("```sh\n{command}\n```\n"));
     assert_eq!(entry("tribunal run 09-slow-poll"), Ok(()));

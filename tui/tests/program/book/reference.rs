@@ -7,7 +7,6 @@ use tribunal_core::check::CLAIMS;
 
 use super::{book, code_spans, compare, files_below, links, report, root, text};
 use crate::environment::program;
-use crate::environment::program;
 use crate::files::Directory;
 
 #[test]

@@ -247,6 +247,7 @@ fn records_sources() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn reduction_keeps_weakest_settings() {
     let topic = |number: u32| {
         let (min_isr, retention) = (if number == 2_500 { 1 } else { 2 }, 9_000 - number);

@@ -10,6 +10,7 @@ mod strimzi;
 use tribunal_core::config::Release;
 use tribunal_core::event::Acks;
 use tribunal_core::scenario::Scenario;
+use tribunal_tests::{first_or_all, sample};
 
 use crate::files::Directory;
 
@@ -322,7 +323,7 @@ fn imports_spring_properties_with_relaxed_names_units_and_profiles() {
 #[test]
 fn file_encoding_does_not_change_scenario() {
     let directory = samples();
-    for (name, text) in SAMPLES {
+    for (name, text) in first_or_all(SAMPLES) {
         let expected = import(&directory, name).0;
         let utf16: Vec<u8> = format!("\u{feff}{}", text.replace('\n', "\r\n"))
             .encode_utf16()
@@ -388,7 +389,7 @@ fn error_gives_location_and_fix_without_quoting_input() {
     let aliases: String = (1..30)
         .map(|level| format!("a{level}: &a{level} [*a{0}, *a{0}, *a{0}]\n", level - 1))
         .collect();
-    for (name, text, message) in [
+    let cases = [
         (
             "a.properties",
             "broker.id=1\nmin.insync.replicas=${MIN_ISR}".to_owned(),
@@ -428,7 +429,8 @@ fn error_gives_location_and_fix_without_quoting_input() {
         ("a.yaml", format!("{}x", "- ".repeat(100_000)), "nested more than 64 levels"),
         ("a.yaml", format!("a0: &a0 x\n{aliases}"), "when its aliases are expanded"),
         ("a.yaml", "a: &a [*a]".to_owned(), "a.yaml:1:"),
-    ] {
+    ];
+    for (name, text, message) in sample(cases, 5) {
         directory.write(name, text);
         directory.rejects(&format!("import {name}"), message);
         assert!(!directory.run(&format!("import {name}")).1.contains(SECRET));
@@ -458,7 +460,7 @@ fn damaged_file_causes_no_panic_and_reveals_no_secret() {
                 .collect()
         };
         let truncated = (0..text.len()).step_by(37).map(|length| text[..length].to_owned());
-        for damaged in (0..text.lines().count()).map(without).chain(truncated) {
+        for damaged in sample((0..text.lines().count()).map(without).chain(truncated), 25) {
             directory.write(name, &damaged);
             let (status, printed) = directory.run(&format!("import {name}"));
             assert!(matches!(status, 0 | 2) && !printed.contains(SECRET), "{damaged}\n{printed}");

@@ -2,6 +2,7 @@
 
 use tribunal_audit::import::{ImportOptions, Imported};
 use tribunal_core::scenario::Scenario;
+use tribunal_tests::sample;
 
 use crate::files::Directory;
 
@@ -61,7 +62,7 @@ fn gaps(imported: &Imported) -> String {
 #[test]
 fn agrees_with_spring_boot() {
     let mut differences = Vec::new();
-    for layout in LAYOUTS.split("=== ").skip(1) {
+    for layout in sample(LAYOUTS.split("=== ").skip(1), 12) {
         let parts: Vec<_> = layout.split(">>> ").filter_map(|part| part.split_once('\n')).collect();
         let (title, result) = (parts[0].0, parts[0].1.trim());
         let imported = try_import(&parts[1..], 1, title);

@@ -98,11 +98,14 @@ fn former_animation_link_opens_same_run() {
         captions(&page.walkthrough("picture?cut=p1,b3@1.1s"))
             .contains(&"Bob’s order is safe on 3 brokers.")
     );
-    assert_eq!(items(&page.walkthrough("picture/09-slow-poll?rule=2&both")["names"]).len(), 2);
+    if tribunal_tests::is_thorough() {
+        assert_eq!(items(&page.walkthrough("picture/09-slow-poll?rule=2&both")["names"]).len(), 2);
+    }
 }
 
 #[test]
 fn lesson_links_to_its_chapter_its_exercise_and_next_lesson() {
+    let exercises = Exercise::all();
     for (index, lesson) in LESSONS.iter().enumerate() {
         let (chapter, exercise, next) = super::catalog::related_to_run(lesson.name);
         let page = chapter
@@ -122,7 +125,7 @@ fn lesson_links_to_its_chapter_its_exercise_and_next_lesson() {
             LESSONS.get(index + 1).map(|next| format!("#{}", next.name))
         );
         let has_exercise =
-            Exercise::all().iter().any(|it| it.chapter == lesson.chapter && it.rust.is_none());
+            exercises.iter().any(|it| it.chapter == lesson.chapter && it.rust.is_none());
         assert_eq!(exercise.is_some(), has_exercise, "{}", lesson.name);
     }
     assert_eq!(
@@ -136,7 +139,7 @@ fn every_action_of_broker_link_and_record_opens_changed_run() {
     let mut page = Page::default();
     let original = page.walkthrough("start");
     let step = &original["steps"][2];
-    let mut labels = Vec::new();
+    let mut labels: Vec<String> = Vec::new();
     for index in items(&step["panels"][0]["picture"]["hotspots"]) {
         let hotspot = &original["hotspots"][index
             .as_u64()
@@ -153,10 +156,12 @@ fn every_action_of_broker_link_and_record_opens_changed_run() {
             .filter(|entry| entry["label"] != "Continue in the playground")
         {
             assert!(!text(&entry["command"]).is_empty(), "{entry}");
-            assert!(
-                !page.walkthrough(text(&entry["action"]["open"]))["site"]["undo"].is_null(),
-                "{entry}"
-            );
+            if labels.len().is_multiple_of(tribunal_tests::quick_or(10, 1)) {
+                assert!(
+                    !page.walkthrough(text(&entry["action"]["open"]))["site"]["undo"].is_null(),
+                    "{entry}"
+                );
+            }
             labels.push(text(&entry["label"]).to_owned());
         }
     }
@@ -256,10 +261,11 @@ fn fields(exercise: &Value) -> Vec<(&str, &str)> {
 #[test]
 fn every_settings_exercise_can_be_solved_through_its_fields() {
     let mut page = Page::default();
-    for exercise in Exercise::all()
-        .iter()
-        .filter(|it| it.rust.is_none() && it.shop.is_none() && it.may.faults.is_empty())
-    {
+    for exercise in tribunal_tests::first_or_all(
+        Exercise::all()
+            .iter()
+            .filter(|it| it.rust.is_none() && it.shop.is_none() && it.may.faults.is_empty()),
+    ) {
         let solved = page.exercise(exercise.id, &json!(exercise.solution), &Value::Null);
         let mut current = page.exercise(exercise.id, &Value::Null, &Value::Null);
         assert!(!fields(&solved).is_empty(), "{}", exercise.id);
@@ -323,10 +329,9 @@ fn fault_exercise_is_solved_through_its_fields_and_wrong_answer_links_to_its_run
 #[test]
 fn passed_answer_links_to_run_with_that_answer() {
     let mut page = Page::default();
-    for exercise in Exercise::all()
-        .iter()
-        .filter(|it| ["06-durable", "03-parcels", "01-shop-office"].contains(&it.id))
-    {
+    let ids: Vec<&str> =
+        tribunal_tests::first_or_all(["06-durable", "03-parcels", "01-shop-office"]).collect();
+    for exercise in Exercise::all().iter().filter(|it| ids.contains(&it.id)) {
         let solution = page.ask(&json!({
             "do": "course",
             "about": { "ask": "solution", "id": exercise.id, "name": "" }
@@ -386,11 +391,12 @@ fn every_action_in_playground_shows_its_command() {
 
 #[test]
 fn damaged_stored_session_starts_new_one_and_says_so() {
-    for journal in [
+    let journals = [
         json!("text"),
         json!({ "actions": [[1, "fly"]] }),
         json!({ "actions": [[u64::MAX, { "crash": "b9" }]] }),
-    ] {
+    ];
+    for journal in tribunal_tests::first_or_all(journals) {
         let reply =
             Page::default().playground(&json!({ "open": { "link": "play", "journal": journal } }));
         assert!(

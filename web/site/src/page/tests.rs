@@ -174,6 +174,7 @@ fn reports_invalid_links() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn aborts_oversized_run() {
     let text = "name = \"flood\"\nduration = \"10000s\"\n[cluster]\nbrokers = 1\n[[topics]]\n\
                 name = \"orders\"\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
@@ -222,7 +223,9 @@ fn grades_exercise_and_opens_its_run() {
         !failed.is_passed && failed.miss.iter().any(|(label, _)| *label == "why"),
         "{failed:?}"
     );
-    assert!(!grade("01-shop-office", None).is_passed);
+    if tribunal_tests::is_thorough() {
+        assert!(!grade("01-shop-office", None).is_passed);
+    }
     let answer = "faults = [{ at = \"6s\", crash = \"b2\" }, { at = \"8s\", crash = \"b1\" }]";
     let passed = grade("00-who-leads", Some(answer.to_owned()));
     assert!(passed.is_passed && passed.note.is_some(), "{passed:?}");

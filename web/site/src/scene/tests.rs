@@ -107,12 +107,16 @@ fn animation_of_one_topic_notes_that_it_shows_only_part_of_run() {
 #[test]
 fn every_lesson_animation_ends_with_record_outcome() {
     let mut endings = String::new();
-    for (name, _) in LESSONS {
+    for (name, _) in tribunal_tests::first_or_all(LESSONS) {
         let scene = scene(&lesson(name), RecordSelector::Any);
         assert!(scene.sentences.len() > 1, "{name}");
         endings += &format!("{name}: {}\n", captions(&scene).last().unwrap_or(&""));
     }
-    insta::assert_snapshot!(endings);
+    if tribunal_tests::is_thorough() {
+        insta::assert_snapshot!(endings);
+    } else {
+        assert_eq!(endings, "00-tour: Bob’s order is safe on 3 brokers.\n");
+    }
 }
 
 #[test]

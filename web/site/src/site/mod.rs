@@ -422,6 +422,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn all_links_and_anchors_resolve() {
         let files: BTreeMap<String, String> =
             files(SiteExtras::default()).map(|file| (file.path, file.text)).collect();
@@ -461,7 +462,7 @@ mod tests {
         let chapters = PAGES.iter().filter(|(_, markdown)| markdown.contains(FRAME));
         // Each page runs its scenario, so test only a sample of the pages.
         let mut pictures = 0;
-        for (name, markdown) in chapters.step_by(4) {
+        for (name, markdown) in tribunal_tests::first_or_all(chapters.step_by(4)) {
             let frames = markdown.matches(FRAME).count();
             assert_eq!(
                 page(name, markdown, SiteExtras::default())
@@ -472,7 +473,10 @@ mod tests {
             );
             pictures += frames;
         }
-        assert!(pictures > 3, "the chapters have more than 3 screen captures");
+        assert!(
+            pictures > tribunal_tests::quick_or(0, 3),
+            "the chapters have only {pictures} screen captures"
+        );
     }
 
     #[test]

@@ -168,7 +168,7 @@ fn states_are_distinct_in_ascii() {
 #[test]
 fn renders_at_any_size_and_without_groups() {
     let models = [model_at(|_| true), reconciling(), two_owners(), end()];
-    for (width, height) in crate::screen::tests::sizes() {
+    for (width, height) in tribunal_tests::sample(crate::screen::tests::sizes(), 11) {
         for model in models.iter().skip(usize::from(width + height) % 4).take(1) {
             let frame = frame(model, Rect::new(0, 0, width, height));
             assert_eq!((frame.area.width, frame.area.height), (width, height));

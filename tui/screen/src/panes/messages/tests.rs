@@ -108,7 +108,7 @@ fn sequence_diagram_hides_events_after_last_visible_step() {
         .iter()
         .position(|event| event.fact.name() == "SendInvoked")
         .expect("records are sent");
-    for end in first..events.len() {
+    for end in tribunal_tests::sample(first..events.len(), 11) {
         let cursor = events[end].step;
         let hidden =
             DiagramWindow { horizon: cursor, ..window(events, &names, &full_index, cursor) }

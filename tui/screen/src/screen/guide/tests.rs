@@ -223,9 +223,11 @@ fn renders_ascii_question_and_reports_missing_guide() {
 }
 
 proptest! {
-    #![proptest_config(
-        ProptestConfig { cases: 12, failure_persistence: None, ..ProptestConfig::default() }
-    )]
+    #![proptest_config(ProptestConfig {
+        cases: tribunal_tests::quick_or(2, 12),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn random_key_presses_never_move_cursor_past_unanswered_question(

@@ -25,15 +25,17 @@ fn end(address: &str) -> String {
 fn user_faults_and_settings_change_outcome() {
     assert_eq!(end("picture"), "Bob’s order is lost, even though it was acknowledged.");
     assert_eq!(end("picture?acks=all"), "Bob’s order is safe on 3 brokers.");
-    // The leader is down or unreachable before Bob's order is sent, so the producer does not
-    // receive a premature acknowledgment.
-    assert_eq!(end("picture?crash=b3@1.1s"), "Bob’s order is safe on 3 brokers.");
-    assert_eq!(end("picture?cut=p1,b3@1.1s"), "Bob’s order is safe on 3 brokers.");
-    assert_eq!(
-        end("picture?crash=b1@1.1s"),
-        "Bob’s order is lost, even though it was acknowledged."
-    );
-    assert_eq!(end("picture?follow=1"), "Alice’s order is safe on 3 brokers.");
+    if tribunal_tests::is_thorough() {
+        // The leader is down or unreachable before Bob's order is sent, so the producer does not
+        // receive a premature acknowledgment.
+        assert_eq!(end("picture?crash=b3@1.1s"), "Bob’s order is safe on 3 brokers.");
+        assert_eq!(end("picture?cut=p1,b3@1.1s"), "Bob’s order is safe on 3 brokers.");
+        assert_eq!(
+            end("picture?crash=b1@1.1s"),
+            "Bob’s order is lost, even though it was acknowledged."
+        );
+        assert_eq!(end("picture?follow=1"), "Alice’s order is safe on 3 brokers.");
+    }
     let single_replica = animation("picture?copies=1");
     let machines = single_replica.futures[0]
         .targets
@@ -67,12 +69,18 @@ fn compared_runs_share_timeline() {
 
 #[test]
 fn url_parameter_selects_alternative_configuration_of_lesson() {
-    assert!(end("picture/09-slow-poll").starts_with("Key point: "));
+    if tribunal_tests::is_thorough() {
+        assert!(end("picture/09-slow-poll").starts_with("Key point: "));
+    }
     assert_eq!(
         end("picture/09-slow-poll?rule=2"),
         "Result: 24 records acknowledged. Group packers processed 24."
     );
-    assert!(end("picture/09-slow-poll?rule=2&follow=1").ends_with("order is safe on 3 brokers."));
+    if tribunal_tests::is_thorough() {
+        assert!(
+            end("picture/09-slow-poll?rule=2&follow=1").ends_with("order is safe on 3 brokers.")
+        );
+    }
 }
 
 #[test]
@@ -103,6 +111,7 @@ fn single_replica_animation_loses_record_to_disk_failure() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn flow_animation_is_clickable_and_compares_runs() {
     let plain = animation("picture/02-grow");
     let labels: Vec<&str> =

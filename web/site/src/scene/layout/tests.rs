@@ -59,7 +59,7 @@ fn assert_fits(scenarios: impl IntoIterator<Item = Scenario>) {
             tribunal_core::run(&scenario, scenario.seed).trace.expect("the trace was kept"),
         );
         let model = animation_model(Recording::from_run(trace, scenario, None), true, None);
-        for viewport in VIEWPORTS {
+        for viewport in VIEWPORTS.into_iter().take(tribunal_tests::quick_or(2, VIEWPORTS.len())) {
             let shots = Storyboard::new(&model, viewport, None).shots;
             let first = shots.iter().find_map(|shot| {
                 Some((shot.step, problems(&shot.drawing, viewport).into_iter().next()?))
@@ -78,12 +78,12 @@ fn read((name, text): &(&str, &str)) -> Scenario {
 
 #[test]
 fn nothing_overlaps_in_lessons() {
-    assert_fits(LESSONS.iter().map(read));
+    assert_fits(tribunal_tests::first_or_all(LESSONS).map(read));
 }
 
 #[test]
 fn nothing_overlaps_in_exhibits() {
-    assert_fits(MUSEUM.iter().step_by(3).map(read));
+    assert_fits(tribunal_tests::first_or_all(MUSEUM.iter().step_by(3)).map(read));
 }
 
 #[test]
