@@ -358,7 +358,7 @@ impl Host {
                     self.close_connection(token, world);
                 }
                 Message::Disconnected { .. } | Message::Request { .. } => {
-                    self.close_connection(token, world)
+                    self.close_connection(token, world);
                 }
             }
         }
@@ -450,16 +450,7 @@ impl Host {
         let api_version = match api_support(key, version) {
             ApiSupport::Supported(api_version) => api_version,
             ApiSupport::UnsupportedVersion => {
-                let header = RequestHeader::read(&mut input, false)
-                    .map_err(|_| DisconnectReason::Rejected)?;
-                let CallPlan::Respond(body) = versions::unsupported() else {
-                    return Err(DisconnectReason::Rejected);
-                };
-                let header = ResponseHeaderInfo {
-                    correlation_id: header.correlation_id,
-                    is_flexible: false,
-                    is_raw_token: false,
-                };
+                let (header, body) = unsupported_version_response(&mut input)?;
                 return connection.send_response(header, body);
             }
             ApiSupport::Unsupported => {
@@ -709,10 +700,10 @@ impl Host {
                 ));
             }
             DisconnectReason::Unsupported { key, version, client } => {
-                self.report_unsupported(key, version, &client)
+                self.report_unsupported(key, version, &client);
             }
             DisconnectReason::HandshakeFailed(detail) => {
-                self.report(format!("rejected: a client {detail}"))
+                self.report(format!("rejected: a client {detail}"));
             }
             DisconnectReason::NotKafka(_)
             | DisconnectReason::Disconnected
@@ -766,4 +757,20 @@ fn keep_one_batch(fetched: &mut FetchResponse) {
     with_records
         .enumerate()
         .for_each(|(index, partition)| partition.batches.truncate(usize::from(index == 0)));
+}
+
+/// Builds the response to an ApiVersions request whose version is not supported.
+fn unsupported_version_response(
+    input: &mut Reader,
+) -> Result<(ResponseHeaderInfo, Vec<u8>), DisconnectReason> {
+    let header = RequestHeader::read(input, false).map_err(|_| DisconnectReason::Rejected)?;
+    let CallPlan::Respond(body) = versions::unsupported() else {
+        return Err(DisconnectReason::Rejected);
+    };
+    let header = ResponseHeaderInfo {
+        correlation_id: header.correlation_id,
+        is_flexible: false,
+        is_raw_token: false,
+    };
+    Ok((header, body))
 }

@@ -171,6 +171,15 @@ impl TestReport<'_> {
         if !errors.is_empty() {
             row("errors", &format_errors(errors));
         }
+        let options = self.allowing_options();
+        if !options.is_empty() {
+            row("options", &format!("if this behavior is intended, pass {}", options.join(" ")));
+        }
+        text + &self.diagnosis.paragraphs()
+    }
+
+    /// Returns the command-line options that would allow the failures.
+    fn allowing_options(&self) -> Vec<String> {
         let mut options: Vec<String> = self
             .verdict
             .possible_allowances()
@@ -183,10 +192,7 @@ impl TestReport<'_> {
         options.extend(
             self.verdict.failures.iter().any(has_exited).then(|| "--restart-on-failure".to_owned()),
         );
-        if !options.is_empty() {
-            row("options", &format!("if this behavior is intended, pass {}", options.join(" ")));
-        }
-        text + &self.diagnosis.paragraphs()
+        options
     }
 
     /// Returns the report as JSON. Other programs depend on the JSON keys.
