@@ -104,10 +104,10 @@ impl Options {
                 Some(("seconds", value)) => options.seconds = number(value)?,
                 Some(("seed", value)) => options.first_seed = number(value)?,
                 Some(("in", names)) => {
-                    options.scenarios = names.split(',').map(str::to_owned).collect()
+                    options.scenarios = names.split(',').map(str::to_owned).collect();
                 }
                 _ if BUGS.iter().any(|bug| bug.name.contains(&argument)) => {
-                    options.filters.push(argument)
+                    options.filters.push(argument);
                 }
                 _ => {
                     return Err(format!(

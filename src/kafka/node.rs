@@ -107,10 +107,10 @@ impl Node {
     pub fn formatted_with(mut self, records: &Arc<Vec<MetadataRecord>>) -> Self {
         match &mut self.roles {
             ServerRoles::Controller(controller) => {
-                controller.bootstrap_records = Arc::clone(records)
+                controller.bootstrap_records = Arc::clone(records);
             }
             ServerRoles::Combined(combined) => {
-                combined.controller.bootstrap_records = Arc::clone(records)
+                combined.controller.bootstrap_records = Arc::clone(records);
             }
             ServerRoles::Broker(_) => {}
         }
@@ -228,7 +228,7 @@ impl Machine for CombinedServer {
                 self.broker.step(Input::Started, cx);
             }
             Input::Message(message) if is_for_controller(&message) => {
-                self.controller.step(Input::Message(message), cx)
+                self.controller.step(Input::Message(message), cx);
             }
             Input::Message(message) => self.broker.step(Input::Message(message), cx),
             Input::Heartbeat(_) => self.broker.step(input, cx),

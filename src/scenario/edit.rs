@@ -291,7 +291,7 @@ mod tests {
             let mut document = parse(text);
             document.set("seed", 1);
             document.edit_table("cluster", |cluster| {
-                cluster.edit_table("config", |config| config.set("b.c", 2))
+                cluster.edit_table("config", |config| config.set("b.c", 2));
             });
             document.edit_existing_table("chaos", |chaos| chaos.set("until", "1s"));
             document.retain_tables("faults", |fault| fault.string("at") != Some("1s"));

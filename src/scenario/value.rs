@@ -284,7 +284,7 @@ impl Document {
                 DeValue::Array(items) => items.iter_mut().for_each(|item| restore(item, text)),
                 DeValue::Table(table) => table.iter_mut().for_each(|(_, item)| restore(item, text)),
                 number @ DeValue::Integer(_) => {
-                    *number = DeValue::parse(raw_text).expect("the number was valid").into_inner()
+                    *number = DeValue::parse(raw_text).expect("the number was valid").into_inner();
                 }
                 _ => {}
             }

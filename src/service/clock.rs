@@ -50,7 +50,7 @@ mod simulated {
         pub fn attach(&self) -> impl Sized + use<> {
             let clock = self.clone();
             let mut coroutine = Coroutine::new(move |yielder: &Yielder<(), ()>, ()| {
-                clock.enter(|| yielder.suspend(()))
+                clock.enter(|| yielder.suspend(()));
             });
             coroutine.resume(());
             AttachGuard(coroutine)

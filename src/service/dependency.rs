@@ -143,7 +143,7 @@ impl<T> Dependency<T> {
 impl<T, F: FnOnce(&mut T) -> R, R> Request<'_, T, F, R> {
     fn execute(&self, execute: F, instance: &ServiceInstance) -> R {
         instance.with_world(|world, _| {
-            world.record_dependency_call(self.dependency.process, &instance.service().name)
+            world.record_dependency_call(self.dependency.process, &instance.service().name);
         });
         execute(&mut locked(&self.dependency.state))
     }

@@ -268,7 +268,7 @@ impl Host {
             match self.advance(self.next_tick()) {
                 PauseReason::Finished => break,
                 PauseReason::ServiceReady | PauseReason::Reached => {
-                    (0..self.slots.len()).for_each(|index| self.run_service(index))
+                    (0..self.slots.len()).for_each(|index| self.run_service(index));
                 }
             }
         }

@@ -276,7 +276,7 @@ impl ServiceTrial {
     fn prepare_scenario(&self, scenario: &Scenario, seed: u64) -> Scenario {
         static ONCE: Once = Once::new();
         ONCE.call_once(|| {
-            missing_flags().into_iter().for_each(|flags| eprintln!("tribunal: {flags}"))
+            missing_flags().into_iter().for_each(|flags| eprintln!("tribunal: {flags}"));
         });
         // Choosing the settings of `[[vary]]` parses the scenario's text again, which would discard
         // the changes below.

@@ -69,7 +69,7 @@ fn with_lower_rates(scenario: &Scenario, halvings: usize) -> Option<Scenario> {
         if let Some(load) = producer.and_then(|producer| producer.load).filter(|load| load.rate > 1)
         {
             table.edit_existing_table("load", |keys| {
-                keys.set("rate", (load.rate >> halvings).max(1))
+                keys.set("rate", (load.rate >> halvings).max(1));
             });
         }
     });

@@ -87,7 +87,7 @@ impl Dashboard {
         let count = |steps: &[Step]| steps.partition_point(|step| *step <= until) as u64;
         let mut readings: Vec<MetricReading> = Vec::new();
         let mut add = |name: &str, count| {
-            readings.push(MetricReading { name: name.to_owned(), value: Value::Count(count) })
+            readings.push(MetricReading { name: name.to_owned(), value: Value::Count(count) });
         };
         GAUGES.into_iter().for_each(|name| add(name, sums.get(name).copied().unwrap_or(0)));
         add("IsrShrinksPerSec", count(&self.shrinks));

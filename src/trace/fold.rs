@@ -567,7 +567,7 @@ fn describe_setup<'e>(events: impl Iterator<Item = &'e Event>, names: &Names) ->
                 topics.push(topic.name.as_str());
             }
             Fact::Raft(RaftFact::QuorumLeaderElected { .. }) => {
-                leader = Some(names.process(event.process))
+                leader = Some(names.process(event.process));
             }
             _ => {}
         }

@@ -139,7 +139,7 @@ impl IsrMeter {
         let process = event.process;
         match &event.fact {
             Fact::World(WorldFact::ProcessStarted { .. }) => {
-                self.sizes.retain(|(owner, _), _| *owner != process)
+                self.sizes.retain(|(owner, _), _| *owner != process);
             }
             Fact::Replica(ReplicaFact::IsrProposed { partition, isr, .. }) => {
                 self.proposed.insert((process, *partition), *isr);
@@ -174,10 +174,10 @@ impl Meters {
         let process = event.process;
         match self.isr.observe(event) {
             Some(IsrChange::Shrink) => {
-                self.count(process, "kafka.server:type=ReplicaManager,name=IsrShrinksPerSec")
+                self.count(process, "kafka.server:type=ReplicaManager,name=IsrShrinksPerSec");
             }
             Some(IsrChange::Expand) => {
-                self.count(process, "kafka.server:type=ReplicaManager,name=IsrExpandsPerSec")
+                self.count(process, "kafka.server:type=ReplicaManager,name=IsrExpandsPerSec");
             }
             None => {}
         }

@@ -130,7 +130,7 @@ fn a_program_that_follows_a_run_still_works() {
     let _ = fork.run_to_end(&mut |event, _| rest.push(event.clone()));
     let mut ahead = rest.iter();
     let _ = session.run_to_end(&mut |event, _| {
-        assert_eq!(ahead.next(), Some(event), "a fork emits the same events as the original")
+        assert_eq!(ahead.next(), Some(event), "a fork emits the same events as the original");
     });
     assert_eq!(fork.summary(), session.summary());
 

@@ -251,7 +251,7 @@ fn truncation_aborts_cleaning() {
         .with_context(|cx| log.truncate_to(Offset(4), TruncationReason::DivergingEpoch, cx))
         .expect("the test disk has no faults");
     harness.with_context(|cx| {
-        append(&mut log, &[("k0", Some("another")), ("k1", Some("history"))], cx)
+        append(&mut log, &[("k0", Some("another")), ("k1", Some("history"))], cx);
     });
     let before = harness.with_context(|cx| materialize(&log, Offset(0), cx));
     assert_eq!(
@@ -275,7 +275,7 @@ fn records_appended_after_truncation_are_dirty() {
         .expect("the test disk has no faults");
     while log.end_offset() <= first_dirty.next() {
         harness.with_context(|cx| {
-            append(&mut log, &[("k0", Some("another")), ("k1", Some("history"))], cx)
+            append(&mut log, &[("k0", Some("another")), ("k1", Some("history"))], cx);
         });
     }
     let found = harness

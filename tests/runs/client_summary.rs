@@ -205,7 +205,7 @@ fn trace_contains_admin_responses() {
         });
     let rows: Vec<String> = rows.collect();
     let assert_contains = |phrase: &str| {
-        assert!(rows.iter().any(|row| row.contains(phrase)), "{phrase} is not in {rows:?}")
+        assert!(rows.iter().any(|row| row.contains(phrase)), "{phrase} is not in {rows:?}");
     };
     assert_contains("Leader: k1 LeaderEpoch: 1");
     assert_contains("b2 LogEndOffset: ");

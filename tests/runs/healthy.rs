@@ -113,7 +113,7 @@ fn cleaner_removes_markers_after_their_records() {
                     markers.insert(*marker);
                 }
                 Fact::Log(LogFact::SegmentCleaned { cleaned }) => {
-                    removed.extend(cleaned.dropped.iter().map(|(offset, _)| *offset))
+                    removed.extend(cleaned.dropped.iter().map(|(offset, _)| *offset));
                 }
                 _ => {}
             }

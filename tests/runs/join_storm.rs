@@ -31,7 +31,7 @@ fn storm(config: &str) -> (Vec<usize>, usize) {
                 assignment_count += 1;
             }
             Fact::Group(GroupFact::GroupStateChanged { state, .. }) => {
-                is_stable = *state == GroupState::Stable
+                is_stable = *state == GroupState::Stable;
             }
             _ => {}
         }

@@ -135,13 +135,13 @@ fn every_museum_scenario_is_documented_and_its_expectations_fit_its_category() {
         let has_fix = scenario.rules.iter().any(|rule| rule.expect.violated.is_empty());
         match scenario.kind {
             ScenarioKind::Rule | ScenarioKind::Config => {
-                assert!(fails && has_fix, "{name} fails as written and has a rule that fixes it")
+                assert!(fails && has_fix, "{name} fails as written and has a rule that fixes it");
             }
             ScenarioKind::Boundary => {
-                assert!(fails, "{name} is a boundary case, so it expects a violation")
+                assert!(fails, "{name} is a boundary case, so it expects a violation");
             }
             ScenarioKind::FalseAlarm => {
-                assert!(!fails, "{name} is a false alarm, so it expects no violation")
+                assert!(!fails, "{name} is a false alarm, so it expects no violation");
             }
             ScenarioKind::Measure => {}
             ScenarioKind::Story | ScenarioKind::Chaos => {

@@ -22,7 +22,7 @@ use xxhash_rust::xxh64::xxh64;
 const DIRECTORY: &str = "data/frozen";
 const HASHES: &str = "data/frozen/hashes.tsv";
 const SEED: u64 = 7;
-const RECORD: &str = "RECORD_REVISION=1 cargo test --test runs frozen";
+const RECORD: &str = "RECORD_REVISION=1 cargo test --release --test runs frozen";
 
 fn frozen_scenarios() -> Vec<PathBuf> {
     let entries = fs::read_dir(DIRECTORY).expect("the directory exists");

@@ -234,7 +234,7 @@ fn consumer_keys_are_settable_or_rejected_with_hint() {
         match (outcome, message) {
             (Ok(_), Ok(_)) => {}
             (Err(expected), Err(message)) => {
-                assert!(message.starts_with(expected), "{key}: {message}")
+                assert!(message.starts_with(expected), "{key}: {message}");
             }
             (Ok(_), Err(message)) => panic!("{key}: {message}"),
             (Err(_), Ok(_)) => panic!("{key} is set"),

@@ -322,7 +322,7 @@ fn fault_targets_coordinator_and_partition_owner() {
                 };
             }
             Fact::Group(GroupFact::OffsetCommitted { group, .. }) if group.as_str() == "g1" => {
-                coordinator = Some(event.process)
+                coordinator = Some(event.process);
             }
             _ => {}
         }

@@ -462,7 +462,7 @@ impl<M: ClusterNode> Cluster<M> {
                 }
             },
             Effect::Close { server, purpose } => {
-                *self.closed.entry((from, server, purpose)).or_insert(0) += 1
+                *self.closed.entry((from, server, purpose)).or_insert(0) += 1;
             }
             Effect::Disconnect { reply_to: ReplyTo { client, purpose, connection, .. } } => {
                 self.enqueue(from, client, connection, Message::Disconnected { from, purpose });

@@ -104,10 +104,10 @@ impl GroupHarness {
     fn update_timer(&mut self, update: TimerUpdate) {
         match update {
             TimerUpdate::Session(member, timeout) => {
-                self.set_timer(TimerKind::Session, member, timeout)
+                self.set_timer(TimerKind::Session, member, timeout);
             }
             TimerUpdate::Rebalance(member, timeout) => {
-                self.set_timer(TimerKind::Rebalance, member, timeout)
+                self.set_timer(TimerKind::Rebalance, member, timeout);
             }
             TimerUpdate::CancelRebalance(member) => self.cancel_timer(TimerKind::Rebalance, member),
             TimerUpdate::Join(member, timeout) => {

@@ -60,7 +60,7 @@ impl Machine for RaftServer {
             Input::Started => self.raft.start(cx),
             Input::Deadline => self.raft.handle_deadline(cx),
             Input::Message(Message::Request { from, reply_to, request }) => {
-                self.raft.handle_request(from, reply_to, request, cx)
+                self.raft.handle_request(from, reply_to, request, cx);
             }
             Input::Message(Message::Response { from, correlation, response, .. }) => {
                 self.raft.handle_response(from, correlation, response, cx);

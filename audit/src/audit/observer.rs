@@ -78,13 +78,13 @@ impl CustomCheck for Observer {
         self.digest.observe(event);
         match &event.fact {
             Fact::Controller(ControllerFact::ControllerActivated { .. }) => {
-                self.controller = Some(event.process)
+                self.controller = Some(event.process);
             }
             Fact::Controller(ControllerFact::ConfigChanged { .. }) => {
-                self.config_changed = event.at
+                self.config_changed = event.at;
             }
             Fact::Controller(ControllerFact::TopicCreated { topic }) => {
-                _ = self.topics.insert(topic.name.clone(), topic.id)
+                self.topics.insert(topic.name.clone(), topic.id);
             }
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
                 let mut replicas = now.replicas.clone();
@@ -107,10 +107,10 @@ impl CustomCheck for Observer {
                     .1 = event.at;
             }
             Fact::Client(ClientFact::PositionSet { .. }) => {
-                _ = self.first_positions.entry(event.process).or_insert(event.at)
+                _ = self.first_positions.entry(event.process).or_insert(event.at);
             }
             Fact::Client(ClientFact::CommitInvoked { .. }) => {
-                _ = self.commits.insert(event.process, event.at)
+                self.commits.insert(event.process, event.at);
             }
             Fact::Client(ClientFact::RecordProcessed { partition, offset, digest }) => {
                 self.active_consumers.insert(event.process);

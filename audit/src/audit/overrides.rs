@@ -97,10 +97,10 @@ pub(super) fn apply(root: &mut Document, key: &str, value: &str) -> Result<(), P
 /// servers.
 pub(super) fn set_on_all_servers(root: &mut Document, key: &str, value: Literal) {
     root.edit_tables("servers", |server| {
-        server.edit_existing_table("config", |overrides| overrides.remove(key))
+        server.edit_existing_table("config", |overrides| overrides.remove(key));
     });
     root.edit_table("cluster", |cluster| {
-        cluster.edit_table("config", |config| config.set(key, value))
+        cluster.edit_table("config", |config| config.set(key, value));
     });
 }
 

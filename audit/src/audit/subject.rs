@@ -168,7 +168,7 @@ impl Subject {
                 || name.rsplit_once('-').is_some_and(|(id, _)| names.contains(id))
         };
         table.edit_tables("regions", |region| {
-            region.retain_items("machines", |name| name.as_str().is_some_and(is_known))
+            region.retain_items("machines", |name| name.as_str().is_some_and(is_known));
         });
         if audited_topics.len() < scenario.topics.len() {
             assumptions.push(format!(

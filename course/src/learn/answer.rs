@@ -131,11 +131,11 @@ impl StudentAnswer {
         for entry in entries(parsed.get_ref()) {
             match entry.key {
                 "set" if !exercise.may.set.is_empty() => {
-                    answer.settings = parse_settings(source, exercise, base_scenario, &entry)?
+                    answer.settings = parse_settings(source, exercise, base_scenario, &entry)?;
                 }
                 "seed" if exercise.may.seed => answer.seed = Some(parse_seed(source, &entry)?),
                 "faults" if !exercise.may.faults.is_empty() => {
-                    answer.faults = parse_faults(source, exercise, &entry, &values)?
+                    answer.faults = parse_faults(source, exercise, &entry, &values)?;
                 }
                 "cause" | "target" if exercise.on_call.is_some() => {
                     check_choice(source, exercise, &entry)?;
@@ -143,7 +143,7 @@ impl StudentAnswer {
                 }
                 "because" => answer.because = Some(parse_explanation(source, &entry)?),
                 key if exercise.may.say.as_deref() == Some(key) => {
-                    answer.said = Some(parse_numeric_answer(source, &entry)?)
+                    answer.said = Some(parse_numeric_answer(source, &entry)?);
                 }
                 key => {
                     return Err(source.error(

@@ -133,10 +133,10 @@ impl<C: ClientContext> Client<C> {
     pub(crate) fn report(&self, report: Report) {
         match report {
             Report::Error(code, reason) | Report::Fatal(code, reason) => {
-                self.context.error(KafkaError::Global(code), &reason)
+                self.context.error(KafkaError::Global(code), &reason);
             }
             Report::Statistics(statistics) => {
-                self.context.stats_raw(&serde_json::to_vec(&statistics).unwrap_or_default())
+                self.context.stats_raw(&serde_json::to_vec(&statistics).unwrap_or_default());
             }
         }
     }

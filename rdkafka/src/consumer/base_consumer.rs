@@ -362,7 +362,7 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
                 *listed_spec == spec && *partition == element.partition()
             }) {
                 Some((.., offset)) => {
-                    element.set_offset(offset.map_or(Offset::End, Offset::Offset))?
+                    element.set_offset(offset.map_or(Offset::End, Offset::Offset))?;
                 }
                 None => element.set_error(Some(RDKafkaErrorCode::UnknownPartition)),
             }

@@ -205,7 +205,7 @@ impl<D> Queue<D> {
                     );
                 }
                 ClientNotice::Statistics(_) => {
-                    self.events.push_back(Event::Report(Report::Statistics(self.statistics(link))))
+                    self.events.push_back(Event::Report(Report::Statistics(self.statistics(link))));
                 }
                 _ => {}
             }

@@ -8,7 +8,7 @@ use crate::support::{Kafka, Settings, format_result, list, read};
 
 fn producers(kafka: &Kafka, cases: &[Settings<'_>]) {
     cases.iter().for_each(|settings| {
-        kafka.log_line(format_result(kafka.config(settings).create::<BaseProducer>()))
+        kafka.log_line(format_result(kafka.config(settings).create::<BaseProducer>()));
     });
 }
 
@@ -16,7 +16,7 @@ fn consumers(kafka: &Kafka, cases: &[Settings<'_>]) {
     cases.iter().for_each(|settings| {
         kafka.log_line(format_result(
             kafka.config(settings).set("group.id", "g").create::<BaseConsumer>(),
-        ))
+        ));
     });
 }
 

@@ -37,7 +37,7 @@ pub fn advance(time: u64) {
 
 pub fn set(monotonic: u64, wall: i64) {
     CLOCK.with(|clock| {
-        (clock.now, clock.wall_offset) = (clock.now.max(monotonic), wall - monotonic as i64)
+        (clock.now, clock.wall_offset) = (clock.now.max(monotonic), wall - monotonic as i64);
     });
 }
 

@@ -55,7 +55,7 @@ pub fn note_request(fd: c_int) {
         sockets
             .iter_mut()
             .filter(|socket| socket.fd == fd)
-            .for_each(|socket| socket.phase = Phase::Requested)
+            .for_each(|socket| socket.phase = Phase::Requested);
     });
 }
 

@@ -117,7 +117,7 @@ pub fn add_far_ends(descriptors: &mut Vec<PollFd>) {
     NETWORK.with(|network| {
         descriptors.extend(
             network.sockets.iter().map(|socket| PollFd::new(socket.far_end, events(socket))),
-        )
+        );
     });
 }
 

@@ -40,8 +40,8 @@ pub(super) fn for_version(plan: CallPlan, key: i16, version: Version) -> CallPla
                                cluster: &crate::cluster::ClusterView<'_>| {
                 responses.iter_mut().for_each(|response| {
                     for_each_error(response, &|error| {
-                        *error = error_for_version(*error, key, version)
-                    })
+                        *error = error_for_version(*error, key, version);
+                    });
                 });
                 // A response may trigger a follow-up request, whose errors also need to be
                 // replaced.
@@ -71,10 +71,10 @@ fn for_each_error(response: &mut Response, change: &dyn Fn(&mut ErrorCode)) {
                 .for_each(change);
         }
         Response::Fetch(fetched) => {
-            fetched.partitions.iter_mut().filter_map(|item| item.error.as_mut()).for_each(change)
+            fetched.partitions.iter_mut().filter_map(|item| item.error.as_mut()).for_each(change);
         }
         Response::ListOffsets(listed) => {
-            listed.partitions.iter_mut().filter_map(|item| item.error.as_mut()).for_each(change)
+            listed.partitions.iter_mut().filter_map(|item| item.error.as_mut()).for_each(change);
         }
         Response::OffsetCommit(committed) => {
             committed
@@ -95,7 +95,7 @@ fn for_each_error(response: &mut Response, change: &dyn Fn(&mut ErrorCode)) {
         }
         Response::AddOffsetsToTxn(added) => added.error.iter_mut().for_each(change),
         Response::InitProducerId(initialized) => {
-            initialized.result.as_mut().err().into_iter().for_each(change)
+            initialized.result.as_mut().err().into_iter().for_each(change);
         }
         Response::EndTxn(ended) => ended.result.as_mut().err().into_iter().for_each(change),
         _ => {}

@@ -242,7 +242,7 @@ impl ClusterControl {
             PartitionCondition::HasLeader => {}
             PartitionCondition::LedBy(broker) => drop(self.broker(live, *broker)?),
             PartitionCondition::Isr(brokers) => {
-                brokers.iter().try_for_each(|broker| self.broker(live, *broker).map(drop))?
+                brokers.iter().try_for_each(|broker| self.broker(live, *broker).map(drop))?;
             }
         }
         let found = self

@@ -113,14 +113,14 @@ impl PendingOutages {
             Request::Produce(_) => _ = self.active_since.get_or_insert(now),
             Request::Fetch(_) | Request::ShareFetch(_) => self.has_reader = true,
             Request::JoinGroup(join) => {
-                self.session_timeout = self.session_timeout.max(Some(join.session_timeout))
+                self.session_timeout = self.session_timeout.max(Some(join.session_timeout));
             }
             _ => {}
         }
         match request.api() {
             ApiKey::AddOffsetsToTxn => _ = self.unsent_offsets.insert(sender.process, now),
             ApiKey::TxnOffsetCommit | ApiKey::EndTxn | ApiKey::InitProducerId => {
-                _ = self.unsent_offsets.remove(&sender.process)
+                self.unsent_offsets.remove(&sender.process);
             }
             _ => {}
         }

@@ -261,14 +261,14 @@ impl Instance {
             Change::RequestStart | Change::Reserve
                 if !is_up && !context.world.has_ended(self.process) =>
             {
-                self.changes.push(change)
+                self.changes.push(change);
             }
             Change::RequestStart => {
                 context.world.change_external(self.process, ExternalChange::Start);
                 self.start(context);
             }
             Change::Reserve => {
-                context.world.change_external(self.process, ExternalChange::Exit { error: None })
+                context.world.change_external(self.process, ExternalChange::Exit { error: None });
             }
             Change::RequestStop => {
                 self.restart_at = None;

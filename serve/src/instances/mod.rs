@@ -237,7 +237,7 @@ impl Supervisor {
         has_connections: &dyn Fn() -> bool,
     ) {
         self.with_instance(index, world, now, |instance, context| {
-            instance.check(has_connections, context)
+            instance.check(has_connections, context);
         });
     }
 

@@ -239,7 +239,7 @@ impl PortSecurity {
         let Some(directory) = &self.directory else { return Ok(()) };
         if let Some(authority) = &mut self.authority {
             brokers.for_each(|broker| {
-                authority.set_clock(broker, world.wall_time(Some(ProcessId::Broker(broker))))
+                authority.set_clock(broker, world.wall_time(Some(ProcessId::Broker(broker))));
             });
         }
         for (user, saved_password) in &mut self.saved_passwords {

@@ -69,7 +69,7 @@ impl Rejections {
         }
         match &event.fact {
             Fact::Fault(FaultFact::FaultStruck { fault, .. }) => {
-                _ = self.fired_at.insert(*fault, event.step)
+                self.fired_at.insert(*fault, event.step);
             }
             Fact::Network(NetworkFact::AccessDenied { denial, .. })
                 if self.denials.len() < REJECTIONS_MAX =>
@@ -77,7 +77,7 @@ impl Rejections {
                 self.denials.insert(DenialFacts::clone(denial), event.step);
             }
             Fact::World(WorldFact::TokenRefreshFailed { .. }) => {
-                _ = self.effective_outages.insert(event.trail.cause)
+                self.effective_outages.insert(event.trail.cause);
             }
             Fact::Controller(ControllerFact::PasswordChanged {
                 user, is_replaced: true, ..

@@ -75,7 +75,7 @@ impl Check for CoordinatorCommits {
             }
             // The events do not show to which of the two copies a response belongs.
             Fact::Network(NetworkFact::MessageDuplicated { sent, .. }) => {
-                _ = self.requests.remove(sent)
+                self.requests.remove(sent);
             }
             Fact::Network(NetworkFact::MessageSent { message, .. }) if !message.is_response => {
                 self.requests.insert(ctx.event.step, None);

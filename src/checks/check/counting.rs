@@ -23,7 +23,7 @@ impl Counts {
             Fact::Group(fact) => self.count_group(fact),
             Fact::Share(fact) => self.count_share(fact),
             Fact::Transaction(TransactionFact::TransactionTimedOut { .. }) => {
-                self.transactions_timed_out += 1
+                self.transactions_timed_out += 1;
             }
             _ => {}
         }
@@ -154,7 +154,7 @@ impl Counts {
         match fact {
             RaftFact::QuorumLeaderElected { .. } => self.quorum_elections += 1,
             RaftFact::QuorumLeaderResigned { why: ResignReason::CheckQuorum, .. } => {
-                self.quorum_resignations += 1
+                self.quorum_resignations += 1;
             }
             RaftFact::VoteCast { .. } => self.votes += 1,
             RaftFact::SnapshotTaken { .. } => self.snapshots_taken += 1,
@@ -166,7 +166,7 @@ impl Counts {
     fn count_world(&mut self, fact: &WorldFact) {
         match fact {
             WorldFact::ProcessStarted { incarnation } => {
-                self.restarts += u64::from(*incarnation > Incarnation(1))
+                self.restarts += u64::from(*incarnation > Incarnation(1));
             }
             WorldFact::ProcessCrashed { .. } => self.crashes += 1,
             WorldFact::ProcessHalted { .. } => self.halts += 1,

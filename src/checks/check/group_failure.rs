@@ -150,7 +150,7 @@ impl GroupDependencies {
                 });
             }
             Fact::Controller(ControllerFact::TopicCreated { topic }) => {
-                self.topics.push((topic.id, topic.name.clone()))
+                self.topics.push((topic.id, topic.name.clone()));
             }
             Fact::Client(ClientFact::Subscribed { group: event_group, topics })
                 if event_group == group =>

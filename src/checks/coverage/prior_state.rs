@@ -268,7 +268,7 @@ impl PriorState {
                 self.roles.insert(event.process, *role);
             }
             Fact::Raft(RaftFact::QuorumLeaderElected { .. }) => {
-                self.quorum_leader = Some(event.process)
+                self.quorum_leader = Some(event.process);
             }
             Fact::Raft(RaftFact::VoteCast { epoch, .. }) => {
                 self.votes.insert(event.process, (*epoch, event.at));
@@ -315,14 +315,14 @@ impl PriorState {
                 *self.replica(event, recovery.partition) = recovered;
             }
             LogFact::CleaningStarted { partition, .. } => {
-                self.replica(event, *partition).is_cleaning = true
+                self.replica(event, *partition).is_cleaning = true;
             }
             LogFact::CleaningFinished { partition, .. }
             | LogFact::CleaningFailed { partition, .. } => {
                 self.replica(event, *partition).is_cleaning = false;
             }
             LogFact::LogCreated { partition } => {
-                *self.replica(event, *partition) = Replica::default()
+                *self.replica(event, *partition) = Replica::default();
             }
             LogFact::TransactionBegan { partition, producer, .. } => {
                 self.open_transactions.entry(*partition).or_default().insert(*producer);

@@ -75,7 +75,7 @@ pub(super) fn replay(mut gauges: Vec<&mut Gauge<'_>>, events: &[Event], checks: 
                 }
                 Measure::Stopped(_) => {}
                 _ if event.step == gauge.until => {
-                    gauge.other = gauge.distractor(&view, acknowledged)
+                    gauge.other = gauge.distractor(&view, acknowledged);
                 }
                 _ => {}
             }

@@ -38,7 +38,7 @@ pub(super) fn trigger_steps(guide: &[GuideStepSpec], events: &[Event]) -> Vec<Op
                 topics.insert(topic.name.clone(), topic.id);
             }
             Fact::Controller(ControllerFact::TopicDeleted { topic }) => {
-                topics.retain(|_, existing| existing != topic)
+                topics.retain(|_, existing| existing != topic);
             }
             _ => {}
         }

@@ -186,7 +186,7 @@ impl<R: Read> EdnParser<R> {
                         self.scalar_token()? == Token::Other && self.tokens.text() == b"true";
                 }
                 b"client" => {
-                    entry.client = (self.scalar_token()? == Token::Text).then(|| self.text())
+                    entry.client = (self.scalar_token()? == Token::Text).then(|| self.text());
                 }
                 _ => self.tokens.skip()?,
             }

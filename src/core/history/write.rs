@@ -48,7 +48,7 @@ impl History {
             write_entry(point.time, &|line| match entry {
                 EdnLine::Invocation(operation) => self.write_operation(line, operation, None),
                 EdnLine::Completion(operation) => {
-                    self.write_operation(line, operation, Some(operation.outcome))
+                    self.write_operation(line, operation, Some(operation.outcome));
                 }
                 EdnLine::Fault(text) => {
                     line.push_str(":process :nemesis, :type :info, :f :fault, :value ");

@@ -176,7 +176,7 @@ impl ClusterDefinition {
         let replicas =
             i64::from(scenario.map_or(3, |scenario| scenario.cluster.initial_brokers().min(3)));
         root.edit_existing_table("cluster", |cluster| {
-            cluster.edit_table("config", |config| add_broker_defaults(config, replicas))
+            cluster.edit_table("config", |config| add_broker_defaults(config, replicas));
         });
         root.remove("faults");
         let period = scenario

@@ -604,7 +604,7 @@ impl Live {
                     self.records.insert(record.digest, Arc::clone(record));
                 }
                 Fact::Client(ClientFact::AdminAnswered { .. }) => {
-                    self.pending_commands = self.pending_commands.saturating_sub(1)
+                    self.pending_commands = self.pending_commands.saturating_sub(1);
                 }
                 _ => {}
             }

@@ -69,7 +69,7 @@ impl ObservedState {
                 self.paused.remove(&process);
             }
             Fact::World(WorldFact::ProcessCrashed { .. } | WorldFact::ProcessStopped { .. }) => {
-                self.on_exit(process)
+                self.on_exit(process);
             }
             Fact::World(WorldFact::ProcessHalted { why: error, .. }) => {
                 self.on_exit(process);

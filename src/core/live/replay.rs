@@ -377,20 +377,20 @@ impl Replayer {
             }
             WorldInput::Connect { client, server } => drop(self.world.connect(client, server)),
             WorldInput::Send { connection, correlation, request } => {
-                self.world.send_on(connection, correlation, request)
+                self.world.send_on(connection, correlation, request);
             }
             WorldInput::Tell { client, fact: Fact::Client(fact) } => {
-                self.world.emit_client_event(client, fact)
+                self.world.emit_client_event(client, fact);
             }
             WorldInput::LogIn { connection, identity, login } => {
-                self.world.authenticate(connection, identity, login)
+                self.world.authenticate(connection, identity, login);
             }
             WorldInput::KafkaGroupErrors => self.world.use_kafka_group_errors(),
             WorldInput::External { client, change } => self.world.change_external(client, change),
             WorldInput::ClientId { connection, id } => self.world.set_client_id(connection, &id),
             WorldInput::HangUp { connection } => self.world.disconnect(connection),
             WorldInput::Call { connection, api: Some(api) } => {
-                self.world.begin_call(connection, api)
+                self.world.begin_call(connection, api);
             }
             WorldInput::Call { connection, api: None } => drop(self.world.end_call(connection)),
             WorldInput::Grow { text, from } => self.world.extend(&parse_scenario(&text)?, from),

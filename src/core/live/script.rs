@@ -295,7 +295,7 @@ impl SessionScript {
                 }
             }
             ScriptEntry::Fault { action, duration_key } => {
-                self.faults.push(Fault { at, action, duration_key, end: None })
+                self.faults.push(Fault { at, action, duration_key, end: None });
             }
         }
     }

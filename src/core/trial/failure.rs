@@ -90,7 +90,7 @@ impl TestFailure {
             Some(reason) => failure.detail.clone_from(&reason.detail),
             None => {
                 failure.detail += " (the failure did not occur again in a replay, so the test may \
-                                   not be deterministic)"
+                                   not be deterministic)";
             }
         }
         if check_info(failure.check).is_none()

@@ -34,7 +34,7 @@ impl CheckSource for Trial<'_> {
         for definition in &self.checks {
             match definition {
                 CheckDefinition::Factory(new_check) => {
-                    checks.add(Box::new(PanicGuard(new_check())))
+                    checks.add(Box::new(PanicGuard(new_check())));
                 }
                 CheckDefinition::Property(name, quantifier, predicate) => {
                     checks.add(Box::new(PropertyCheck {

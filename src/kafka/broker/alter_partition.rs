@@ -109,7 +109,7 @@ impl Broker {
                 }
             }
             Response::AllocateProducerIds(body) => {
-                self.handle_producer_ids_response(correlation, body)
+                self.handle_producer_ids_response(correlation, body);
             }
             body if self.complete_topic_request(correlation) => drop(body),
             forwarded => self.forwarding.handle_response(&self.core, correlation, forwarded, cx),
@@ -150,7 +150,7 @@ impl Broker {
                 .find(|partition_response| partition_response.partition == proposal.partition);
             match partition_response {
                 Some(partition_response) => {
-                    self.handle_proposal_response(proposal, partition_response.result, cx)
+                    self.handle_proposal_response(proposal, partition_response.result, cx);
                 }
                 // The response omits this partition, so the outcome is unknown.
                 None => {

@@ -90,7 +90,7 @@ impl Broker {
         action: impl FnOnce(&mut ShareCoordinator, &mut CoordinatorContext<'_, '_>),
     ) {
         self.with_coordinator_context(cx, |_, _, shares, ctx| {
-            action(&mut shares.get_or_insert_default().coordinator, ctx)
+            action(&mut shares.get_or_insert_default().coordinator, ctx);
         });
     }
 

@@ -45,7 +45,7 @@ impl Broker {
         cx: &mut Context<'_>,
     ) {
         self.with_group_coordinator(cx, |coordinator, ctx| {
-            coordinator.handle(request, reply_to, ctx)
+            coordinator.handle(request, reply_to, ctx);
         });
     }
 
@@ -92,7 +92,7 @@ impl Broker {
     ) {
         if is_partition_of(OFFSETS_TOPIC, &self.core.image, partition) {
             self.with_group_coordinator(cx, |coordinator, ctx| {
-                coordinator.complete_committed_writes(partition, ctx)
+                coordinator.complete_committed_writes(partition, ctx);
             });
         }
     }
@@ -130,7 +130,7 @@ impl Broker {
                     // A recreated topic starts at offset 0, so the old committed offsets would make
                     // its consumers skip records.
                     self.with_group_coordinator(cx, |coordinator, ctx| {
-                        coordinator.delete_topic_offsets(&name, &deleted, ctx)
+                        coordinator.delete_topic_offsets(&name, &deleted, ctx);
                     });
                 }
             }

@@ -324,7 +324,7 @@ impl Lifecycle {
                 self.send_after_interval(core, cx);
             }
             LifecycleState::Recovered | LifecycleState::Running => {
-                self.send_after_interval(core, cx)
+                self.send_after_interval(core, cx);
             }
             LifecycleState::ShuttingDown if response.should_shut_down => {
                 self.shutdown_deadline = None;

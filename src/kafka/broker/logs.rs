@@ -215,7 +215,7 @@ impl BrokerCore {
         for log_dir in partition_dirs {
             match *log_dir {
                 DirectoryPath::Deleted(_, partition) => {
-                    finish_deletion(self.location(directory, partition), cx)?
+                    finish_deletion(self.location(directory, partition), cx)?;
                 }
                 DirectoryPath::Log(_, partition) if partition != TopicPartition::METADATA => {
                     self.open_log(

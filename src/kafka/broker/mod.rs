@@ -214,10 +214,10 @@ impl Broker {
         match message {
             // A Kafka broker refuses connections until it has been unfenced for the first time.
             Message::Request { reply_to, .. } if !self.lifecycle.is_port_open() => {
-                cx.disconnect(reply_to)
+                cx.disconnect(reply_to);
             }
             Message::Request { reply_to, request, .. } if cx.peer().is_some() => {
-                self.authorize_and_route(reply_to, request, cx)
+                self.authorize_and_route(reply_to, request, cx);
             }
             Message::Request { from: _, reply_to, request } => self.route(reply_to, request, cx),
             Message::Response { from, purpose, correlation, response } => {
@@ -348,11 +348,11 @@ impl Machine for Broker {
             }
             Input::Command(Command::RemoveMember(group, member)) => {
                 self.with_group_coordinator(cx, |coordinator, ctx| {
-                    coordinator.remove_member(&group, &member, ctx)
+                    coordinator.remove_member(&group, &member, ctx);
                 });
             }
             Input::Command(Command::ConnectionClosed(connection)) => {
-                self.handle_closed_connection(connection, cx)
+                self.handle_closed_connection(connection, cx);
             }
             Input::Command(_) => panic!("scenarios send this command only to clients"),
         }

@@ -132,7 +132,7 @@ impl PeriodicTasks {
         self.timers.update_all(|task, at, _| match task {
             PeriodicTask::FlushRolled | PeriodicTask::Removal => {}
             PeriodicTask::HighWatermarkCheckpoint => {
-                skip.repeating(at, task.period(config), skip.last.traffic)
+                skip.repeating(at, task.period(config), skip.last.traffic);
             }
             PeriodicTask::Cleaner => skip.periodic(at, config.cleaner_backoff),
             _ => skip.periodic(at, task.period(config)),
@@ -152,13 +152,13 @@ impl Broker {
             match task {
                 PeriodicTask::IsrCheck => {}
                 PeriodicTask::HighWatermarkCheckpoint => {
-                    core.write_checkpoint(CheckpointFile::HighWatermarks, cx)
+                    core.write_checkpoint(CheckpointFile::HighWatermarks, cx);
                 }
                 PeriodicTask::RecoveryPointCheckpoint => {
-                    core.write_checkpoint(CheckpointFile::RecoveryPoints, cx)
+                    core.write_checkpoint(CheckpointFile::RecoveryPoints, cx);
                 }
                 PeriodicTask::LogStartCheckpoint => {
-                    core.write_checkpoint(CheckpointFile::LogStarts, cx)
+                    core.write_checkpoint(CheckpointFile::LogStarts, cx);
                 }
                 PeriodicTask::FlushOverdue => core.flush_overdue_logs(cx),
                 PeriodicTask::FlushRolled => upkeep.flush_rolled(core, cx),

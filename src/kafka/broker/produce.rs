@@ -79,7 +79,7 @@ impl Broker {
         }
         match request.acks {
             Acks::None if response.iter().any(|produced| produced.result.is_err()) => {
-                cx.disconnect(reply_to)
+                cx.disconnect(reply_to);
             }
             Acks::None => {}
             Acks::Leader => cx.reply(reply_to, ProduceResponse { partitions: response }.into()),

@@ -19,7 +19,7 @@ impl Broker {
             Responder::TransactionCoordinator => match &request {
                 // Any broker can assign a producer ID to a producer that has no transactional ID.
                 Request::InitProducerId(init) if init.transactional_id.is_none() => {
-                    self.handle_init_producer_id(reply_to, cx)
+                    self.handle_init_producer_id(reply_to, cx);
                 }
                 _ => self.handle_transaction_request(reply_to, &request, cx),
             },
@@ -31,7 +31,7 @@ impl Broker {
             }
             // Another server has mistaken this broker for a controller.
             Responder::Controller | Responder::Quorum => {
-                cx.reply(reply_to, request.refused(ErrorCode::NotController))
+                cx.reply(reply_to, request.refused(ErrorCode::NotController));
             }
         }
     }

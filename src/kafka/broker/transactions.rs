@@ -142,7 +142,7 @@ impl Broker {
             self.create_topics_on_demand(std::iter::once(OFFSETS_TOPIC), cx);
         }
         self.with_txn_coordinator(cx, |coordinator, ctx| {
-            coordinator.handle(request, reply_to, ctx)
+            coordinator.handle(request, reply_to, ctx);
         });
         self.refill_producer_ids(cx);
     }
@@ -164,7 +164,7 @@ impl Broker {
     ) {
         if is_partition_of(TRANSACTIONS_TOPIC, &self.core.image, partition) {
             self.with_txn_coordinator(cx, |coordinator, ctx| {
-                coordinator.complete_committed_writes(partition, ctx)
+                coordinator.complete_committed_writes(partition, ctx);
             });
         }
     }

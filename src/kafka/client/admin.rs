@@ -287,7 +287,7 @@ impl Admin {
         match (sent, response) {
             (None, _) => {}
             (Some(AdminRequest::Metadata), Response::Metadata(response)) => {
-                self.metadata.apply(from, &response, cx)
+                self.metadata.apply(from, &response, cx);
             }
             (Some(AdminRequest::Command(number)), response) => {
                 // Ignore the response to a command that has timed out, so that it cannot complete
@@ -310,11 +310,11 @@ impl Admin {
                 }
                 match response {
                     Response::CreateTopics(response) => {
-                        self.handle_create_topics_response(response, cx)
+                        self.handle_create_topics_response(response, cx);
                     }
                     Response::Metadata(response) => self.apply_metadata(&response, cx),
                     Response::DeleteRecords(response) => {
-                        self.handle_delete_records_response(&response, cx)
+                        self.handle_delete_records_response(&response, cx);
                     }
                     other => self.retry_or_complete(other.facts().error, cx),
                 }
@@ -356,7 +356,7 @@ impl Admin {
                 Err(code)
                     if code.is_retriable() || (waits_for_brokers && needs_more_brokers(code)) =>
                 {
-                    *last_error = Some(code)
+                    *last_error = Some(code);
                 }
                 Err(code) => {
                     *fatal_error = fatal_error.or(Some(code));
@@ -510,7 +510,7 @@ impl Admin {
         match self.commands.front() {
             None => self.timers.cancel(ClientTimer::Blocked),
             Some(first) => {
-                self.timers.set(ClientTimer::Blocked, first.deadline, first.causal_context)
+                self.timers.set(ClientTimer::Blocked, first.deadline, first.causal_context);
             }
         }
     }
@@ -585,10 +585,10 @@ impl Machine for Admin {
             Input::Deadline => self.handle_deadlines(cx),
             Input::Heartbeat(_) => unreachable!("a client has no disk"),
             Input::Command(Command::CreateTopics(request)) => {
-                self.enqueue(AdminCommand::Create(request), cx)
+                self.enqueue(AdminCommand::Create(request), cx);
             }
             Input::Command(Command::DescribeTopic(topic)) => {
-                self.enqueue(AdminCommand::Describe(topic), cx)
+                self.enqueue(AdminCommand::Describe(topic), cx);
             }
             Input::Command(Command::Ask(Request::DeleteRecords(request))) => {
                 self.enqueue(AdminCommand::Delete(RecordDeletion::new(request)), cx);

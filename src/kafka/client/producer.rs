@@ -211,7 +211,11 @@ impl Producer {
         match self.waiting.front() {
             None => self.sender.timers().cancel(ClientTimer::Blocked),
             Some(first) => {
-                self.sender.timers().set(ClientTimer::Blocked, first.deadline, first.causal_context)
+                self.sender.timers().set(
+                    ClientTimer::Blocked,
+                    first.deadline,
+                    first.causal_context,
+                );
             }
         }
     }
@@ -372,10 +376,10 @@ impl Producer {
                 self.sender.handle_response(broker(from), correlation, response, cx);
             }
             Message::Disconnected { from, .. } => {
-                self.sender.handle_disconnect(broker(from), ErrorCode::NetworkException, cx)
+                self.sender.handle_disconnect(broker(from), ErrorCode::NetworkException, cx);
             }
             Message::Unconnected { from, .. } => {
-                self.sender.handle_connect_failure(broker(from), cx)
+                self.sender.handle_connect_failure(broker(from), cx);
             }
             Message::Request { from, .. } => unreachable!("{from} sent a request to a producer"),
         }
@@ -409,7 +413,7 @@ impl Machine for Producer {
             Input::Deadline => self.handle_deadlines(cx),
             Input::Heartbeat(_) => unreachable!("a client has no disk"),
             Input::Command(Command::Send(record)) if self.is_transactional() => {
-                self.queue_send(record, cx)
+                self.queue_send(record, cx);
             }
             Input::Command(Command::Send(record)) => {
                 self.send(record, cx);

@@ -324,7 +324,7 @@ impl Sender {
             }
             ClientTimer::Reconnect(broker) => self.connections.reconnect(broker),
             ClientTimer::Partition(number) => {
-                self.update_readiness(QueueId::from_number(number), cx)
+                self.update_readiness(QueueId::from_number(number), cx);
             }
             ClientTimer::Delivery => self.expire(cx),
             ClientTimer::ProducerId => self.id_request = producer_id::ProducerIdRequest::Needed,
@@ -350,7 +350,7 @@ impl Sender {
         };
         match (sent_request, response) {
             (ProducerRequest::Metadata, Response::Metadata(response)) => {
-                self.apply_metadata(from, &response, cx)
+                self.apply_metadata(from, &response, cx);
             }
             (ProducerRequest::ProducerId, Response::InitProducerId(response)) => {
                 self.handle_init_producer_id_response(response, cx);
@@ -430,7 +430,7 @@ impl Sender {
             ProducerRequest::Metadata => self.metadata.handle_lost_request(cx),
             ProducerRequest::ProducerId => self.id_request = producer_id::ProducerIdRequest::Needed,
             ProducerRequest::FindCoordinator(_) | ProducerRequest::Transaction(_) => {
-                self.handle_lost_transaction(broker, cx)
+                self.handle_lost_transaction(broker, cx);
             }
             ProducerRequest::Produce(batches) => {
                 for SentBatch { queue, key, .. } in batches {

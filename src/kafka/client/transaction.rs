@@ -168,7 +168,7 @@ impl TransactionManager {
         match call {
             TransactionCall::Begin | TransactionCall::Send => return CallResult::Done,
             TransactionCall::SendOffsets => {
-                (self.offsets, self.are_offsets_added) = (offsets, self.is_version_2())
+                (self.offsets, self.are_offsets_added) = (offsets, self.is_version_2());
             }
             TransactionCall::Abort => {
                 self.offsets = None;

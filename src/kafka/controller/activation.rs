@@ -219,7 +219,7 @@ impl Controller {
         match reply {
             // The decision depends only on committed records, so respond immediately.
             Some(DeferredReply { reply_to, response, .. }) if end <= self.raft.committed() => {
-                cx.reply(reply_to, response)
+                cx.reply(reply_to, response);
             }
             None if records.is_empty() => {}
             reply => self.pending.push_back(PendingDecision {

@@ -78,7 +78,7 @@ pub(super) fn facts_for_changes(
                 facts.extend(topic_created_fact(*topic, image));
             }
             Change::TopicDeleted { topic, .. } => {
-                facts.push(ControllerFact::TopicDeleted { topic: *topic })
+                facts.push(ControllerFact::TopicDeleted { topic: *topic });
             }
             Change::PartitionCreated(partition, current) => {
                 // Partitions were added to an existing topic. Emit one event per topic, regardless
@@ -132,7 +132,7 @@ pub(super) fn facts_for_changes(
                     mechanism: change.mechanism,
                     is_set: change.credential.is_some(),
                     is_replaced: *is_replaced,
-                })
+                });
             }
             Change::ReplicasOffline(_) | Change::Nothing => {}
         }

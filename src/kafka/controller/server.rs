@@ -63,7 +63,7 @@ impl Machine for Controller {
         match input {
             Input::Started => self.start(cx),
             Input::Message(Message::Request { from, reply_to, request }) => {
-                self.route(from, reply_to, request, cx)
+                self.route(from, reply_to, request, cx);
             }
             Input::Message(Message::Response {
                 from,
@@ -124,7 +124,7 @@ impl Machine for Controller {
                 // An election depends only on the metadata, so a round that elected no leader would
                 // be repeated.
                 Some(interval) if *task != ControllerTask::WriteNoOp => {
-                    skip.repeating(at, interval, skip.last.settled)
+                    skip.repeating(at, interval, skip.last.settled);
                 }
                 _ => skip.postpone(at),
             }
@@ -174,10 +174,10 @@ impl Controller {
                 dispatch!(Controller: request => self.handle(request, reply_to, cx));
             }
             Responder::Controller if !self.is_active() => {
-                cx.reply(reply_to, request.refused(ErrorCode::NotController))
+                cx.reply(reply_to, request.refused(ErrorCode::NotController));
             }
             Responder::Controller => {
-                dispatch!(Controller: request => self.handle(request, reply_to, cx))
+                dispatch!(Controller: request => self.handle(request, reply_to, cx));
             }
             // Followers and brokers use Fetch requests to read the metadata log.
             responder if responder == Responder::Quorum || matches!(request, Request::Fetch(_)) => {

@@ -34,14 +34,14 @@ impl GroupCoordinator {
                     }
                 }
                 CoordinatorTimer::Classic(group, timer) => {
-                    self.handle_classic_timer(&group, &timer, ctx)
+                    self.handle_classic_timer(&group, &timer, ctx);
                 }
                 CoordinatorTimer::Session(..)
                 | CoordinatorTimer::Rebalance(..)
                 | CoordinatorTimer::Join(..)
                 | CoordinatorTimer::Sync(..) => self.handle_consumer_timer(&timer, ctx),
                 CoordinatorTimer::ShareSession(group, member) => {
-                    self.expire_share_session(&group, &member, ctx)
+                    self.expire_share_session(&group, &member, ctx);
                 }
                 CoordinatorTimer::OffsetExpiry => self.expire_offsets(ctx),
                 CoordinatorTimer::Commit(number) => {
@@ -66,10 +66,10 @@ impl GroupCoordinator {
         let mut out = ClassicOutcome::default();
         match timer {
             ClassicTimer::Session(member) => {
-                group.on_session_timeout(member, ctx.classic_rules(), &mut out)
+                group.on_session_timeout(member, ctx.classic_rules(), &mut out);
             }
             ClassicTimer::PendingMember(member) => {
-                group.on_pending_member_timeout(member, ctx.classic_rules(), &mut out)
+                group.on_pending_member_timeout(member, ctx.classic_rules(), &mut out);
             }
             ClassicTimer::Join => group.on_join_timeout(ctx.classic_rules(), &mut out),
             ClassicTimer::Sync => group.on_sync_timeout(ctx.classic_rules(), &mut out),
@@ -146,13 +146,13 @@ impl GroupCoordinator {
                     }
                 }
                 TimerUpdate::CancelJoin(member) => {
-                    self.set_timer(CoordinatorTimer::Join(id.clone(), member), None, ctx)
+                    self.set_timer(CoordinatorTimer::Join(id.clone(), member), None, ctx);
                 }
                 TimerUpdate::Sync(member, after) => {
                     self.set_timer(CoordinatorTimer::Sync(id.clone(), member), Some(after), ctx);
                 }
                 TimerUpdate::CancelSync(member) => {
-                    self.set_timer(CoordinatorTimer::Sync(id.clone(), member), None, ctx)
+                    self.set_timer(CoordinatorTimer::Sync(id.clone(), member), None, ctx);
                 }
                 TimerUpdate::CancelAll(member) => self.cancel_member_timers(id, &member),
             }
@@ -179,7 +179,7 @@ impl GroupCoordinator {
     ) {
         match after {
             Some(after) => {
-                self.runtime.timers.set(timer, ctx.mono().plus(after), ctx.causal_context())
+                self.runtime.timers.set(timer, ctx.mono().plus(after), ctx.causal_context());
             }
             None => self.runtime.timers.cancel(timer),
         }
@@ -201,7 +201,7 @@ impl GroupCoordinator {
     pub(super) fn cancel_timers(&mut self, id: &GroupId, group: &Group) {
         match group {
             Group::Consumer(group) => {
-                group.members().keys().for_each(|member| self.cancel_member_timers(id, member))
+                group.members().keys().for_each(|member| self.cancel_member_timers(id, member));
             }
             Group::Share(group) => {
                 for member in group.members.keys() {
@@ -242,7 +242,7 @@ impl GroupCoordinator {
             match group {
                 Group::Classic(group) => classic.push((id.clone(), group.timers_after_load())),
                 Group::Consumer(group) => {
-                    consumer.push((id.clone(), group.timers_after_load(ctx.environment(id))))
+                    consumer.push((id.clone(), group.timers_after_load(ctx.environment(id))));
                 }
                 Group::Share(group) => {
                     group.postpone_initializations(ctx.mono());
@@ -407,7 +407,7 @@ impl GroupCoordinator {
             | CoordinatorTimer::Session(..)
             | CoordinatorTimer::ShareSession(..) => skip.postpone_session(at, renewal),
             CoordinatorTimer::OffsetExpiry => {
-                skip.periodic(at, config.offsets_retention_check_interval)
+                skip.periodic(at, config.offsets_retention_check_interval);
             }
             _ => skip.require(false),
         });

@@ -318,7 +318,7 @@ impl QuorumMember {
         self.transition_to(RoleState::Unattached(UnattachedState::default()), state, cx)?;
         match left {
             Some(due) if self.is_voter() => {
-                self.timers.set(RaftTimer::Election, due, cx.causal_context())
+                self.timers.set(RaftTimer::Election, due, cx.causal_context());
             }
             Some(_) | None => self.arm_election_timer(cx),
         }
@@ -442,7 +442,7 @@ impl QuorumMember {
             Some(leader) if epoch > self.state.epoch => self.become_follower(epoch, leader, cx)?,
             None if epoch > self.state.epoch => self.become_unattached(epoch, cx)?,
             Some(leader) if epoch == self.state.epoch && self.state.leader.is_none() => {
-                self.become_follower(epoch, leader, cx)?
+                self.become_follower(epoch, leader, cx)?;
             }
             Some(_) | None => return Ok(false),
         }

@@ -223,7 +223,7 @@ impl QuorumMember {
         let RoleState::Leader(leader) = &mut self.role else { return Ok(()) };
         match kind {
             ChangeKind::Add | ChangeKind::Remove => {
-                leader.changes.push(VoterChange { end: self.log.end(), kind, reply_to })
+                leader.changes.push(VoterChange { end: self.log.end(), kind, reply_to });
             }
             // Respond immediately. The voter waits for this response before its next fetch, and
             // that fetch may be needed to commit the change (KAFKA-16534).

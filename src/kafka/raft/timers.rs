@@ -31,14 +31,14 @@ impl QuorumMember {
     pub(super) fn skip_idle(&mut self, skip: &mut IdleSkip) {
         self.timers.update_all(|timer, at, renewal| match timer {
             RaftTimer::Fetch | RaftTimer::CheckQuorum | RaftTimer::RequestTimeout(_) => {
-                skip.postpone_session(at, renewal)
+                skip.postpone_session(at, renewal);
             }
             RaftTimer::Write | RaftTimer::DelayedFetch(_) => skip.postpone(at),
             RaftTimer::Snapshot => {
-                skip.repeating(at, self.setup.config.snapshot_interval, skip.last.settled)
+                skip.repeating(at, self.setup.config.snapshot_interval, skip.last.settled);
             }
             RaftTimer::Election | RaftTimer::VoterChange | RaftTimer::Retry(_) => {
-                skip.require(false)
+                skip.require(false);
             }
         });
         self.update_request_times(|at| {

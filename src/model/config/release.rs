@@ -348,7 +348,7 @@ mod tests {
                         row.since, OLDEST,
                         "{:?} has no value for the oldest release",
                         row.setting
-                    )
+                    );
                 }
             }
         }

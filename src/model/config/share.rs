@@ -139,7 +139,7 @@ impl ShareGroupConfig {
             "assignment.interval.ms" => self.assignment_interval = Duration::from_millis(number),
             "record.lock.duration.ms" => self.lock_duration = Duration::from_millis(number),
             "delivery.count.limit" => {
-                self.delivery_limit = u16::try_from(number).unwrap_or(u16::MAX)
+                self.delivery_limit = u16::try_from(number).unwrap_or(u16::MAX);
             }
             _ => self.max_locks = number,
         }

@@ -112,9 +112,9 @@ pub fn escaped(bytes: &[u8]) -> String {
     for part in bytes.utf8_chunks() {
         for character in part.valid().chars() {
             if is_printable(character) {
-                text.push(character)
+                text.push(character);
             } else {
-                text.extend(character.escape_default())
+                text.extend(character.escape_default());
             }
         }
         for byte in part.invalid() {

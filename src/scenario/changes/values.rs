@@ -98,7 +98,7 @@ impl Scenario {
         for (key, section) in sections {
             match section {
                 Value::Table(table) => {
-                    document = document.with_table(key, Document::from_values(table)?)
+                    document = document.with_table(key, Document::from_values(table)?);
                 }
                 other => {
                     for table in other.as_array().into_iter().flatten().filter_map(Value::as_table)

@@ -72,7 +72,7 @@ fn write_text(out: &mut String, value: &str) {
             '"' => out.push_str("\\\""),
             '\\' => out.push_str("\\\\"),
             ch if ch.is_control() => {
-                write!(out, "\\u{:04x}", u32::from(ch)).expect(WRITE_CANNOT_FAIL)
+                write!(out, "\\u{:04x}", u32::from(ch)).expect(WRITE_CANNOT_FAIL);
             }
             ch => out.push(ch),
         }

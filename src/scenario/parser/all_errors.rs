@@ -253,7 +253,7 @@ fn defined_names(entry: &DeValue<'_>, creates_topics: bool) -> Option<Vec<String
         match (key, value.as_str()) {
             ("group", None) => return None,
             ("topic" | "topics" | "assign", Some(topic)) if creates_topics => {
-                names.extend(topic.split('-').next())
+                names.extend(topic.split('-').next());
             }
             ("group.id" | "transactional.id", Some(name)) => names.push(name),
             // Any other string may be the name of a group, because its key may be a misspelling of

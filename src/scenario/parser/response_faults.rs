@@ -179,7 +179,7 @@ impl ResponseFault {
                 Some(("times", value)) => spec.times = Some(count(value)?),
                 Some(("from", value)) => spec.from = count(value)?,
                 Some(("client", value)) if !value.is_empty() => {
-                    spec.clients = vec![value.to_owned()]
+                    spec.clients = vec![value.to_owned()];
                 }
                 Some(("topic", value)) if !value.is_empty() => {
                     spec.topic = Some(validate_filter(
@@ -291,7 +291,7 @@ pub(crate) fn response_fault(
             let current = scope.clients.aliases.client(&client);
             match scope.clients_of_table(&client) {
                 Some(clients) => {
-                    spec.clients = clients.iter().map(|client| scope.name_of(*client)).collect()
+                    spec.clients = clients.iter().map(|client| scope.name_of(*client)).collect();
                 }
                 None if scope.clients.by_name.contains(&client) => {}
                 None if current != client => spec.clients = vec![current.to_owned()],

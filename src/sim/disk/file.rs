@@ -71,7 +71,7 @@ impl DiskFile {
         self.length += bytes.len() as u64;
         match self.blocks.last_mut() {
             Some(block) if position - block.start() < BLOCK_BYTES => {
-                Arc::make_mut(block).chunks.push((position, bytes))
+                Arc::make_mut(block).chunks.push((position, bytes));
             }
             _ => self.blocks.push(Arc::new(ChunkGroup { chunks: vec![(position, bytes)] })),
         }

@@ -166,7 +166,7 @@ impl LinkFaults {
                 LinkEffect::Partition | LinkEffect::Forget(_) | LinkEffect::Reset => {}
                 LinkEffect::Loss(ppm) => faults.loss = max_probability(faults.loss, ppm),
                 LinkEffect::Duplicate(ppm) => {
-                    faults.duplicate = max_probability(faults.duplicate, ppm)
+                    faults.duplicate = max_probability(faults.duplicate, ppm);
                 }
                 LinkEffect::Delay(delay, jitter) => {
                     let (first, sum) = faults.delay.unwrap_or((*fault, Duration::ZERO));

@@ -383,7 +383,7 @@ impl Transport {
                     Validity { from_us, until_us: from_us.saturating_add(Validity::DEFAULT_US) };
                 for holder in holders {
                     self.handshakes.iter_mut().for_each(|handshakes| {
-                        _ = handshakes.certificates.insert(holder.clone(), validity)
+                        handshakes.certificates.insert(holder.clone(), validity);
                     });
                     env.emit(
                         ProcessId::World,
@@ -411,7 +411,7 @@ impl Transport {
                 return Some(Command::Ask(CreateAclsRequest { acls: acls.clone() }.into()));
             }
             SecurityFault::ChangePassword(user) => {
-                _ = self.handshakes.as_mut()?.passwords.insert(user.clone(), secret_of(fault))
+                self.handshakes.as_mut()?.passwords.insert(user.clone(), secret_of(fault));
             }
             SecurityFault::TokenOutage(user) => self.token_mut(user)?.end_outage(fault, env),
             SecurityFault::RenewCertificates(_) => {}

@@ -160,10 +160,10 @@ impl ResponseFaults {
             rule.left = rule.left.map(|left| left - 1);
             match rule.spec.harm {
                 ResponseFaultEffect::Hold(extra_delay) => {
-                    call_faults.delays.push((rule.fault, extra_delay))
+                    call_faults.delays.push((rule.fault, extra_delay));
                 }
                 ResponseFaultEffect::Refuse(code) => {
-                    call_faults.rejection = Some((rule.fault, code))
+                    call_faults.rejection = Some((rule.fault, code));
                 }
                 ResponseFaultEffect::Drop => call_faults.drop = Some(rule.fault),
             }

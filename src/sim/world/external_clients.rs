@@ -35,7 +35,7 @@ impl World {
                 self.env.emit(client, CausalContext::NONE, WorldFact::ShutdownRequested {});
             }
             ExternalChange::Exit { error } if slot.is_up => {
-                self.exit(index, error, CausalContext::NONE)
+                self.exit(index, error, CausalContext::NONE);
             }
             ExternalChange::Start
             | ExternalChange::RequestShutdown

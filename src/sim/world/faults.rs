@@ -36,14 +36,14 @@ impl World {
             FaultTask::ExpireCertificate(number) => transport.expire_certificate(number, env),
             FaultTask::Token(number) => transport.update_token(number, env),
             FaultTask::Retransmit(connection, direction) => {
-                inbound = transport.retransmit(connection, direction, slots, env)
+                inbound = transport.retransmit(connection, direction, slots, env);
             }
             FaultTask::Connect(connection) => {
-                inbound = transport.retry_connect(connection, slots, env)
+                inbound = transport.retry_connect(connection, slots, env);
             }
             FaultTask::DelayedResponse(connection) => self.send_delayed_response(connection),
             FaultTask::Unmute(connection) => {
-                inbound = transport.unmute(connection, env).map(Inbound::Process)
+                inbound = transport.unmute(connection, env).map(Inbound::Process);
             }
             FaultTask::Hangup(connection) => {
                 if let Some(server) = transport.hang_up(connection, env) {
@@ -59,7 +59,7 @@ impl World {
             FaultTask::RestartHalted(broker) => self.restart_halted(broker),
             FaultTask::Flap(fault) => self.flap(fault),
             FaultTask::ContinueRolling(fault) => {
-                self.continue_rolling_restart(fault, CausalContext::NONE)
+                self.continue_rolling_restart(fault, CausalContext::NONE);
             }
             FaultTask::InjectBounded(fault) => self.fire_if_tolerated(fault),
             FaultTask::Random(task) => {
@@ -71,7 +71,7 @@ impl World {
         let Self { transport, slots, env, external, .. } = self;
         match inbound {
             Some(Inbound::Process(message)) => {
-                slots[message.to].deliver_after_faults(PendingInput::Message(message), env)
+                slots[message.to].deliver_after_faults(PendingInput::Message(message), env);
             }
             Some(Inbound::External(message)) => external.receive(message, transport, env),
             None => {}
@@ -156,7 +156,7 @@ impl World {
                 );
             }
             FaultAction::Answer(response_fault) => {
-                self.transport.begin_response_fault(fault, response_fault)
+                self.transport.begin_response_fault(fault, response_fault);
             }
             action => targets
                 .into_iter()
@@ -188,7 +188,7 @@ impl World {
             FaultAction::Crash { kind, .. } => {
                 match crash_point(env.is_bounded(fault), slot.id, &mut env.choices) {
                     last_effect @ 1.. if slot.is_up => {
-                        slot.pending_crash = Some(PendingCrash { fault, kind: *kind, last_effect })
+                        slot.pending_crash = Some(PendingCrash { fault, kind: *kind, last_effect });
                     }
                     _ => self.crash(index, *kind, Some(fault), causal_context),
                 }
@@ -201,15 +201,15 @@ impl World {
             }
             FaultAction::Pause { .. } => slot.pause(causal_context, env),
             FaultAction::ClockJump { by_us, .. } => {
-                slot.jump_clock(*by_us, Some(fault), causal_context, env)
+                slot.jump_clock(*by_us, Some(fault), causal_context, env);
             }
             FaultAction::ClockDrift { ppm, .. } => {
-                slot.drift_clock(*ppm, Some(fault), causal_context, env)
+                slot.drift_clock(*ppm, Some(fault), causal_context, env);
             }
             FaultAction::ShutDown { .. } => slot.request_shutdown(fault, causal_context, env),
             FaultAction::Disk { .. } => slot.begin_disk_fault(fault, action, env),
             FaultAction::DiskCapacity { bytes, .. } => {
-                Arc::make_mut(&mut slot.disk).limit_capacity(fault, *bytes)
+                Arc::make_mut(&mut slot.disk).limit_capacity(fault, *bytes);
             }
             FaultAction::LoseFile { file, .. } => slot.lose_files(fault, file, causal_context, env),
             FaultAction::SwitchProtocol { .. } => {
@@ -280,7 +280,7 @@ impl World {
             match &spec.action {
                 FaultAction::Crash { .. } if is_current && !is_up => {
                     env.add_impact(Some(fault), |impact| {
-                        impact.stopped = impact.stopped.plus(span)
+                        impact.stopped = impact.stopped.plus(span);
                     });
                     self.restart(index, Some(fault), causal_context);
                 }
@@ -291,17 +291,17 @@ impl World {
                 }
                 FaultAction::Pause { .. } if is_current && is_up => {
                     env.add_impact(Some(fault), |impact| {
-                        impact.stopped = impact.stopped.plus(span)
+                        impact.stopped = impact.stopped.plus(span);
                     });
                     slot.resume(causal_context, env);
                 }
                 // Clocks belong to the hardware, so restore them even if the process has restarted
                 // or is down.
                 FaultAction::ClockJump { by_us, .. } => {
-                    slot.jump_clock(by_us.saturating_neg(), None, causal_context, env)
+                    slot.jump_clock(by_us.saturating_neg(), None, causal_context, env);
                 }
                 FaultAction::ClockDrift { .. } => {
-                    slot.drift_clock(env.setup.initial_drift(index), None, causal_context, env)
+                    slot.drift_clock(env.setup.initial_drift(index), None, causal_context, env);
                 }
                 FaultAction::Disk { .. } => {
                     slot.end_disk_fault(fault);
@@ -401,7 +401,7 @@ impl World {
         let mut wait = CHECK_INTERVAL;
         match self.faults[fault].rolling.next_step(&self.slots, &self.env) {
             RollingStep::ShutDown(index) => {
-                self.slots[index].request_shutdown(fault, causal_context, &mut self.env)
+                self.slots[index].request_shutdown(fault, causal_context, &mut self.env);
             }
             RollingStep::Start(index) => {
                 if let FaultAction::Upgrade { release, .. } = self.faults[fault].spec.action {

@@ -64,14 +64,14 @@ impl World {
                 self.startup.initial_logs.record_topic(topic);
             }
             ControllerFact::TopicDeleted { topic } => {
-                Arc::make_mut(&mut self.env.roles).delete_topic(*topic)
+                Arc::make_mut(&mut self.env.roles).delete_topic(*topic);
             }
             ControllerFact::PartitionChanged { partition, now } => {
                 Arc::make_mut(&mut self.env.roles).change_partition(*partition, now);
                 self.startup.initial_logs.record_partition(*partition, now);
             }
             ControllerFact::BrokerFenced { broker, .. } => {
-                Arc::make_mut(&mut self.env.roles).set_fenced(*broker, true)
+                Arc::make_mut(&mut self.env.roles).set_fenced(*broker, true);
             }
             ControllerFact::BrokerRegistered { broker, incarnation, .. } => {
                 // A newly registered broker stays fenced until its heartbeats show that it has
@@ -122,7 +122,7 @@ impl World {
                     slot.is_in_quorum || matches!(role, QuorumRole::Leader | QuorumRole::Follower);
             }
             RaftFact::VotersChanged { voters } => {
-                Arc::make_mut(&mut self.env.roles).change_voters(process, voters)
+                Arc::make_mut(&mut self.env.roles).change_voters(process, voters);
             }
             RaftFact::MetadataCommitted { end, epoch } => {
                 self.chaos.record_metadata_commit(*epoch, *end);

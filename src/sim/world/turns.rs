@@ -154,19 +154,19 @@ impl World {
                     slots[from].queue_requests(readable);
                 }
                 Effect::Close { server, purpose } => {
-                    transport.close_route(from, server, purpose, env)
+                    transport.close_route(from, server, purpose, env);
                 }
                 Effect::Disconnect { reply_to: to } => {
                     transport.close_by_server(to.connection, Step::NONE, CloseReason::Reset, env);
                 }
                 Effect::RefuseLogin { reply_to, cause } => {
-                    transport.reject_connection(reply_to.connection, cause, env)
+                    transport.reject_connection(reply_to.connection, cause, env);
                 }
                 Effect::Mute { connection, time, has_response } => {
-                    transport.mute(connection, time, has_response, env)
+                    transport.mute(connection, time, has_response, env);
                 }
                 Effect::Watch(to) => {
-                    transport.watch(to.connection, env.index_of(to.client), from, env)
+                    transport.watch(to.connection, env.index_of(to.client), from, env);
                 }
                 Effect::HandOver(reply) => external.queue_reply(slots[from].id, *reply),
                 // `World::end` terminates the process.

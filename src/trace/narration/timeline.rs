@@ -314,7 +314,7 @@ impl<'a> TimelineBuilder<'a> {
         for event in events {
             match event.fact {
                 Fact::Fault(FaultFact::FaultStruck { fault, .. }) => {
-                    _ = starts.insert(fault, event)
+                    starts.insert(fault, event);
                 }
                 Fact::Fault(FaultFact::FaultHealed { fault, .. }) => _ = ends.insert(fault, event),
                 _ => {}

@@ -75,16 +75,16 @@ impl LogHistory {
             }
             Fact::Log(LogFact::LogFlushed { to, .. }) => self.flushed = *to,
             Fact::Log(LogFact::LogDeleted { .. }) => {
-                self.remove(Offset::ZERO, Removal::new(event, RemovalKind::Deleted))
+                self.remove(Offset::ZERO, Removal::new(event, RemovalKind::Deleted));
             }
             Fact::Log(LogFact::LogRecovered { recovery }) => self.recover(event, recovery, crashes),
             // If the replica already had a log, that log's directory was lost.
             Fact::Log(LogFact::LogCreated { .. }) => self.load(event, Offset::ZERO, crashes),
             Fact::Replica(ReplicaFact::BecameLeader { end, .. }) if *end < self.end => {
-                self.load(event, *end, crashes)
+                self.load(event, *end, crashes);
             }
             Fact::World(WorldFact::DiskLost { file, .. }) if is_segment(file) => {
-                _ = self.lost_bytes.get_or_insert(event.into())
+                self.lost_bytes.get_or_insert(event.into());
             }
             Fact::World(WorldFact::DiskCorrupted { file, .. }) if is_segment(file) => {
                 self.damage = Some((DiskFailure::Corrupted, event.into()));

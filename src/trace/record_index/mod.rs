@@ -118,7 +118,7 @@ impl RecordIndex {
         let (server, time) = (event.process, EventTime::from(event));
         match &event.fact {
             Fact::Controller(ControllerFact::TopicCreated { topic }) => {
-                _ = self.topics.insert(topic.id, Arc::clone(topic))
+                self.topics.insert(topic.id, Arc::clone(topic));
             }
             Fact::Controller(ControllerFact::BrokerRegistered {
                 broker, rack: Some(rack), ..
@@ -126,7 +126,7 @@ impl RecordIndex {
                 self.racks.insert(ProcessId::Broker(*broker), Arc::clone(rack));
             }
             Fact::Controller(ControllerFact::UncleanShutdownFound { .. }) => {
-                self.unclean_shutdown = Some(event.at)
+                self.unclean_shutdown = Some(event.at);
             }
             Fact::World(WorldFact::ProcessCrashed { kind, .. }) if *kind != CrashKind::Process => {
                 self.crashes.push(Crash { server, kind: *kind, time, restart: None });

@@ -95,10 +95,10 @@ impl PartitionHistory {
                 self.proposals.push(IsrProposal { step: event.step, leader, isr: *isr });
             }
             Fact::Log(LogFact::BatchRecognised { base, last, .. }) => {
-                self.duplicates.push((*base..=*last, time))
+                self.duplicates.push((*base..=*last, time));
             }
             Fact::Controller(fact) => {
-                self.observe_controller(time, fact, unclean_shutdown == Some(event.at))
+                self.observe_controller(time, fact, unclean_shutdown == Some(event.at));
             }
             _ => self.logs.entry(event.process).or_default().observe(event, crashes),
         }

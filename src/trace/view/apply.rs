@@ -78,7 +78,7 @@ impl View {
                 self.end_process(process, ProcessState::Halted, false);
             }
             WorldFact::ProcessStopped { .. } => {
-                self.end_process(process, ProcessState::Stopped, false)
+                self.end_process(process, ProcessState::Stopped, false);
             }
             WorldFact::ShutdownRequested {} => self.process_mut(process).is_leaving = true,
             WorldFact::ProcessPaused {} => self.process_mut(process).state = ProcessState::Paused,
@@ -190,7 +190,7 @@ impl View {
                 }
             }
             ClientFact::PositionSet { partition, offset, .. } => {
-                self.advance_consumer(event.process, *partition, *offset, None)
+                self.advance_consumer(event.process, *partition, *offset, None);
             }
             ClientFact::PollReturned { poll } => {
                 self.advance_consumer(

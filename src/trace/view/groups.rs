@@ -18,7 +18,7 @@ impl View {
             GroupFact::CoordinatorLoading { partition, .. } => {
                 self.change_groups_in(*partition, |group| {
                     (group.coordinator, group.is_loading) = (Some(broker), true);
-                })
+                });
             }
             // The coordinator reports each loaded group in a separate event. If the coordinator
             // does not report a group, that group no longer exists.
@@ -27,7 +27,7 @@ impl View {
                     (group.coordinator, group.is_loading, group.state) =
                         (Some(broker), false, None);
                     group.members.clear();
-                })
+                });
             }
             GroupFact::CoordinatorUnloaded { partition } => {
                 self.change_groups_in(*partition, |group| {
@@ -36,7 +36,7 @@ impl View {
                     if group.coordinator == Some(broker) {
                         (group.coordinator, group.is_loading) = (None, false);
                     }
-                })
+                });
             }
             GroupFact::OffsetCommitted { group, partition, offset, .. } => {
                 self.store_offset(*partition, group, Some(*offset));
@@ -73,7 +73,7 @@ impl View {
             }
             ClientFact::MembershipLost { group, .. } => self.clear_membership(group, process),
             ClientFact::PartitionsAssigned { group, epoch, partitions } => {
-                self.assign(group, process, *epoch, partitions)
+                self.assign(group, process, *epoch, partitions);
             }
             ClientFact::PartitionsRevoked { group, partitions, .. }
             | ClientFact::PartitionsLost { group, partitions, .. } => {
@@ -176,7 +176,7 @@ impl View {
         match (offset, entry.and_then(|index| view.commits.get_mut(index))) {
             (Some(offset), Some(commit)) => (commit.offset, commit.at) = (offset, at),
             (Some(offset), None) => {
-                view.commits.push(Commit { group: Arc::clone(group), offset, at })
+                view.commits.push(Commit { group: Arc::clone(group), offset, at });
             }
             (None, _) => view.commits.retain(|commit| commit.group != *group),
         }
@@ -225,7 +225,7 @@ impl GroupView {
                     (Some(Arc::clone(&member.client)), member.instance.clone());
             }
             GroupFact::MemberLeft { member, .. } => {
-                self.members.retain(|entry| entry.member != *member)
+                self.members.retain(|entry| entry.member != *member);
             }
             GroupFact::AssignmentDecided { assignment, .. } => {
                 self.assignment(assignment);
@@ -235,7 +235,7 @@ impl GroupView {
                 self.member_mut(member).reconciled = Some((*epoch, Arc::clone(owned)));
             }
             GroupFact::CommitRefused { .. } => {
-                self.commits_refused = self.commits_refused.saturating_add(1)
+                self.commits_refused = self.commits_refused.saturating_add(1);
             }
             GroupFact::MemberFenced { .. } => self.fenced = self.fenced.saturating_add(1),
             GroupFact::GroupDeleted { .. } => {

@@ -33,10 +33,10 @@ impl View {
                 self.process_mut(ProcessId::Broker(*broker)).registration = Some(registration);
             }
             ControllerFact::BrokerFenced { broker, epoch } => {
-                self.set_fencing_state(*broker, *epoch, FencingState::Fenced)
+                self.set_fencing_state(*broker, *epoch, FencingState::Fenced);
             }
             ControllerFact::BrokerUnfenced { broker, epoch } => {
-                self.set_fencing_state(*broker, *epoch, FencingState::Alive)
+                self.set_fencing_state(*broker, *epoch, FencingState::Alive);
             }
             ControllerFact::BrokerShuttingDown { broker, epoch } => {
                 self.set_fencing_state(*broker, *epoch, FencingState::ShuttingDown);
@@ -74,10 +74,10 @@ impl View {
                 }
             }
             ControllerFact::ControllerActivated { epoch } => {
-                self.process_mut(process).quorum.active = Some(*epoch)
+                self.process_mut(process).quorum.active = Some(*epoch);
             }
             ControllerFact::ControllerDeactivated { .. } => {
-                self.process_mut(process).quorum.active = None
+                self.process_mut(process).quorum.active = None;
             }
             // The remaining events do not change the view. Some of these events concern only the
             // sender of a request, and the others are accompanied by a `PartitionChanged` event.
@@ -97,7 +97,7 @@ impl View {
             Some(registration) => registration.standing = fencing_state,
             None => {
                 entry.registration =
-                    Some(Registration { standing: fencing_state, epoch, incarnation, rack: None })
+                    Some(Registration { standing: fencing_state, epoch, incarnation, rack: None });
             }
         }
     }
@@ -148,7 +148,7 @@ impl View {
             RaftFact::QuorumLeaderResigned { epoch, .. }
                 if self.quorum == Some((process, *epoch)) =>
             {
-                self.quorum = None
+                self.quorum = None;
             }
             RaftFact::QuorumRoleChanged { role, epoch, leader } => {
                 let quorum = &mut self.process_mut(process).quorum;
@@ -158,15 +158,15 @@ impl View {
                 self.process_mut(process).quorum.vote = Some((*epoch, *candidate));
             }
             RaftFact::VotersChanged { voters } => {
-                self.process_mut(process).quorum.voters = Some(Arc::clone(voters))
+                self.process_mut(process).quorum.voters = Some(Arc::clone(voters));
             }
             // Each server learns the committed offset at a different time, so keep the highest.
             RaftFact::MetadataCommitted { end, .. } => {
-                self.metadata_end = self.metadata_end.max(*end)
+                self.metadata_end = self.metadata_end.max(*end);
             }
             RaftFact::MetadataApplied { end } => self.process_mut(process).applied = Some(*end),
             RaftFact::SnapshotTaken { end, .. } => {
-                self.process_mut(process).quorum.snapshot = Some(*end)
+                self.process_mut(process).quorum.snapshot = Some(*end);
             }
             RaftFact::SnapshotInstalled { end, .. } => {
                 let entry = self.process_mut(process);

@@ -147,7 +147,7 @@ impl Cluster {
                 match self.compaction.horizons.get(&base) {
                     // All replicas are in sync, so none of them can resurrect the deleted key.
                     Some(horizon) if *horizon <= wall && self.isr.len() == 3 => {
-                        dropped.push((offset, CleaningReason::Tombstone))
+                        dropped.push((offset, CleaningReason::Tombstone));
                     }
                     Some(_) => {}
                     None => horizons.push((Offset(base), wall.plus(DELETE_RETENTION))),

@@ -187,7 +187,7 @@ fn sync_group_response(
         Err(_) if arg == "-" => {}
         Err(_) => {
             response.assignment =
-                arg.split(',').map(parse_partition).collect::<Outcome<Vec<_>>>()?
+                arg.split(',').map(parse_partition).collect::<Outcome<Vec<_>>>()?;
         }
     }
     Ok(response.into())

@@ -134,7 +134,7 @@ impl Harness {
             match code(arg) {
                 Ok(code) => {
                     fetched =
-                        FetchedPartition::from_error(requested.partition, code, current_leader)
+                        FetchedPartition::from_error(requested.partition, code, current_leader);
                 }
                 Err(_) => {
                     for batch in arg.split(',').filter(|batch| !batch.is_empty()) {

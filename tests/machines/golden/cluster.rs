@@ -202,7 +202,7 @@ impl World {
                 }
                 None if key == "min.insync.replicas" => settings.topic_defaults.set(key, value)?,
                 None if settings.variants.set(key, value).is_err() => {
-                    settings.config.set(key, value)?
+                    settings.config.set(key, value)?;
                 }
                 None => {}
             }

@@ -83,10 +83,10 @@ impl ClusterCommand {
                 }
             }
             Self::ShutDown(Process(id)) => {
-                cluster.deliver_input(id, Input::Command(Order::ShutDown))
+                cluster.deliver_input(id, Input::Command(Order::ShutDown));
             }
             Self::Cut { one, others } => {
-                others.into_iter().for_each(|other| cluster.partition_link(one.0, other.0))
+                others.into_iter().for_each(|other| cluster.partition_link(one.0, other.0));
             }
             Self::Heal => cluster.heal(),
             Self::Wait(DurationArg(span)) => cluster.run(span),

@@ -618,7 +618,7 @@ impl Runner {
                 self.start(checkpoints, out)?;
             }
             Command::Fault { kind, times, file, luck } => {
-                self.add_fault(kind, *times, file.as_deref(), *luck)?
+                self.add_fault(kind, *times, file.as_deref(), *luck)?;
             }
             Command::Heal => {
                 disk.remove_rule(FaultIndex(0));
@@ -627,11 +627,11 @@ impl Runner {
             Command::NewDisk => *disk = empty_disk(),
             Command::Room(bytes) => disk.set_capacity(Some(disk.bytes() + bytes)),
             Command::Damage { file, at } => {
-                disk.change(disk.find(file)?, |bytes| bytes[*at] ^= 0xff)
+                disk.change(disk.find(file)?, |bytes| bytes[*at] ^= 0xff);
             }
             Command::Rewrite { file, text } => {
                 disk.change(disk.find(file)?, |bytes| {
-                    *bytes = text.replace("\\n", "\n").into_bytes()
+                    *bytes = text.replace("\\n", "\n").into_bytes();
                 });
             }
             Command::Lose { file } => drop(disk.lose_file(disk.find(file)?)),
@@ -675,7 +675,7 @@ impl Runner {
                 .flatten()
             {
                 Some((offset, time, epoch)) => {
-                    writeln!(out, "offset {offset}, {}, {epoch}", since_start(time))?
+                    writeln!(out, "offset {offset}, {}, {epoch}", since_start(time))?;
                 }
                 None => writeln!(out, "none")?,
             },

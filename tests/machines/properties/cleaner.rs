@@ -135,7 +135,7 @@ impl Trial {
     fn apply(&mut self, op: &Op) {
         match op {
             Op::Append { records, is_compressed, is_idempotent } => {
-                self.append(records, *is_compressed, *is_idempotent)
+                self.append(records, *is_compressed, *is_idempotent);
             }
             Op::Wait(ms) => self.harness.wall_clock.0 += i64::from(*ms),
             Op::Clean { map_keys, high_watermark } => {

@@ -287,7 +287,7 @@ impl World {
             match PendingRequest::from_effect(effect) {
                 Ok(pending) => self.pending.push(pending),
                 Err(closed) => {
-                    self.pending.retain(|pending| ProcessId::Broker(pending.to) != closed)
+                    self.pending.retain(|pending| ProcessId::Broker(pending.to) != closed);
                 }
             }
         }

@@ -129,7 +129,7 @@ impl World {
         let name = TOPICS[topic];
         match self.harness.topics.topic(name) {
             Some((id, before)) if before < partitions => {
-                self.harness.topics.put(name, id, partitions)
+                self.harness.topics.put(name, id, partitions);
             }
             Some(_) => {}
             None => {
@@ -257,13 +257,13 @@ impl World {
     fn apply(&mut self, action: Action) {
         match action {
             Action::Heartbeat { client, adopts, is_lost } => {
-                self.heartbeat(client, adopts, is_lost)
+                self.heartbeat(client, adopts, is_lost);
             }
             Action::Subscribe { client, subscription, assignor } => {
-                self.subscribe(client, subscription, assignor)
+                self.subscribe(client, subscription, assignor);
             }
             Action::Leave { client, is_temporary, is_lost } => {
-                self.leave(client, is_temporary, is_lost)
+                self.leave(client, is_temporary, is_lost);
             }
             Action::Crash { client } => self.restart(client),
             Action::Wait { ms } => self.harness.advance(Duration::from_millis(ms)),

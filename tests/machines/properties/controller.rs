@@ -130,7 +130,7 @@ impl Trial {
         for event in events {
             match event.fact {
                 Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
-                    self.observe_partition(partition, &now)
+                    self.observe_partition(partition, &now);
                 }
                 Fact::Controller(ControllerFact::TopicCreated { .. }) => self.topics_emitted += 1,
                 Fact::Controller(ControllerFact::TopicDeleted { topic }) => {

@@ -198,7 +198,7 @@ impl Trial {
                 });
             }
             Op::Flush => {
-                self.with_log(killed, |log, cx| log.flush(cx).map_err(|fault| fault.to_string()))
+                self.with_log(killed, |log, cx| log.flush(cx).map_err(|fault| fault.to_string()));
             }
             Op::Crash | Op::CleanRestart | Op::PowerFailure(_) | Op::Killed(..) => {
                 unreachable!("crashes and restarts are handled by `step`")

@@ -103,7 +103,7 @@ impl Cluster {
             let Some(observer_index) = follower.filter(|_| !self.is_lost()) else { continue };
             let correlation = reply_to.correlation;
             self.step_observer(observer_index, |observer, cx| {
-                observer.handle_response(LEADER, correlation, response, cx)
+                observer.handle_response(LEADER, correlation, response, cx);
             });
         }
     }
@@ -207,7 +207,7 @@ impl Cluster {
     fn apply(&mut self, action: &Action) {
         match *action {
             Action::Write { broker, incarnation } => {
-                self.write(BrokerId(broker), Incarnation(incarnation))
+                self.write(BrokerId(broker), Incarnation(incarnation));
             }
             Action::Wait { ms } => self.advance(Duration::from_millis(ms)),
             Action::DropMessages { messages } => self.messages_to_drop = messages,
@@ -227,7 +227,7 @@ impl Cluster {
                 self.step_leader(Input::Started);
             }
             Action::CrashObserver { observer_index, power_loss } => {
-                self.restart_observer(observer_index, power_loss)
+                self.restart_observer(observer_index, power_loss);
             }
         }
     }
@@ -318,7 +318,7 @@ fn respond(
 ) -> Option<Offset> {
     let response = Response::Fetch(FetchResponse { error: None, partitions: vec![item] });
     server.with_context(|observer, cx| {
-        observer.handle_response(LEADER, CorrelationId(correlation), response, cx)
+        observer.handle_response(LEADER, CorrelationId(correlation), response, cx);
     });
     let (_, effects) = server.take_output();
     effects.into_iter().find_map(|effect| match effect {
@@ -382,7 +382,7 @@ fn observer_halts_instead_of_truncating_committed() {
     let item = FetchedPartition { diverging_epoch, ..fetched_partition(Vec::new(), 4) };
     let response = Response::Fetch(FetchResponse { error: None, partitions: vec![item] });
     server.with_context(|observer, cx| {
-        observer.handle_response(LEADER, CorrelationId(1), response, cx)
+        observer.handle_response(LEADER, CorrelationId(1), response, cx);
     });
     let (_, effects) = server.take_output();
     assert!(matches!(effects.as_slice(), [Effect::Halt { .. }]), "{effects:?}");
@@ -419,7 +419,7 @@ fn observer_emits_records_replicated_event_for_fetched_batch() {
         partitions: vec![fetched_partition(vec![batch(0, 1, 1)], 1)],
     });
     server.with_context(|observer, cx| {
-        observer.handle_response(LEADER, CorrelationId(0), response, cx)
+        observer.handle_response(LEADER, CorrelationId(0), response, cx);
     });
     let (events, _) = server.take_output();
     let is_replicated = |fact: &Fact| {
@@ -498,7 +498,7 @@ fn lagging_observer_fetches_snapshot_in_chunks() {
             let Effect::Send(sent) = effect else { continue };
             let Payload::Response { response, .. } = sent.payload else { continue };
             server.with_context(|observer, cx| {
-                observer.handle_response(LEADER, correlation, response, cx)
+                observer.handle_response(LEADER, correlation, response, cx);
             });
         }
     }

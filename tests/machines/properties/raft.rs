@@ -293,11 +293,11 @@ impl TestRun {
             }
             Action::Kill { node, power_loss: false } => quorum.kill(server(node), true),
             Action::Start { node } if quorum.raft(server(node)).is_none() => {
-                quorum.start(server(node))
+                quorum.start(server(node));
             }
             Action::Start { .. } => {}
             Action::PartitionLink { first, second } => {
-                quorum.partition_link(server(first), server(second))
+                quorum.partition_link(server(first), server(second));
             }
             Action::Heal => quorum.heal(),
             Action::Shuffle { lost, first } => {

@@ -127,7 +127,7 @@ fn every_fault_emits_start_and_end_events() {
         match &event.fact {
             Fact::Fault(FaultFact::FaultStruck { fault, target }) => open.push((*fault, *target)),
             Fact::Fault(FaultFact::FaultHealed { fault, .. }) => {
-                open.retain(|(injected, _)| injected != fault)
+                open.retain(|(injected, _)| injected != fault);
             }
             _ => {}
         }

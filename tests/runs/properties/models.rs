@@ -30,7 +30,7 @@ impl CustomCheck for OneFault {
     fn after(&mut self, event: &Event, _: RunState<'_>) -> Result<(), String> {
         match event.fact {
             Fact::Fault(FaultFact::FaultStruck { .. }) => {
-                (self.active, self.faults) = (self.active + 1, self.faults + 1)
+                (self.active, self.faults) = (self.active + 1, self.faults + 1);
             }
             Fact::Fault(FaultFact::FaultHealed { .. }) => self.active -= 1,
             _ => {}

@@ -170,7 +170,7 @@ fn property_that_was_never_exercised_fails() {
 fn panic_in_property_has_shrunk_scenario_and_trace() {
     let shop = chapter::shop(|till| till.acks(Acks::All));
     let trial = Trial::new(&shop).always("full-isr", |run| {
-        assert!(run.isr("orders", 0).is_none_or(|isr| isr.len() == 3), "too small")
+        assert!(run.isr("orders", 0).is_none_or(|isr| isr.len() == 3), "too small");
     });
     let failure = trial
         .save_regressions(false)

@@ -64,7 +64,7 @@ impl StateMachineTest for LogMatchesModel {
             Action::Send(value) => cluster.send("till", "bob", &value),
             Action::Crash(id) => {
                 _ = cluster
-                    .inject(|fault| fault.crash(&broker(id)).restart_after(Duration::from_secs(1)))
+                    .inject(|fault| fault.crash(&broker(id)).restart_after(Duration::from_secs(1)));
             }
         }
         cluster.advance(Duration::from_millis(8));

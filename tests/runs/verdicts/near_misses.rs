@@ -64,7 +64,7 @@ fn remove_precondition(bug: KnownKafkaBug, event: &mut Event) -> bool {
         }
         // The broker stored an ordinary retry twice.
         (Bug::StoredTwice, Fact::Client(ClientFact::SendRetried { code, .. })) => {
-            *code = ErrorCode::RequestTimedOut
+            *code = ErrorCode::RequestTimedOut;
         }
         // The transactions stay incomplete after the coordinator has resent the markers.
         (
@@ -102,7 +102,7 @@ fn remove_precondition(bug: KnownKafkaBug, event: &mut Event) -> bool {
         }
         // The removal was committed.
         (Bug::RemovedLeader, Fact::Raft(RaftFact::VotersChanged { voters })) => {
-            Arc::make_mut(voters).offset = Offset::ZERO
+            Arc::make_mut(voters).offset = Offset::ZERO;
         }
         (Bug::StaleShareWrite, Fact::Share(ShareFact::ShareStartOffsetMovedBack { group, .. }))
         | (
@@ -273,7 +273,7 @@ fn duplicate_fails_while_the_first_copy_is_retained() {
         |event| {
             match &event.fact {
                 Fact::Log(LogFact::RecordsAppended { .. }) if event.process.to_string() == "b1" => {
-                    appended = Some(event.fact.clone())
+                    appended = Some(event.fact.clone());
                 }
                 Fact::Log(LogFact::LogStartAdvanced { .. })
                     if event.process.to_string() == "b1" =>

@@ -289,7 +289,8 @@ fn valid_scenarios_raise_no_false_alarm() {
                 continue;
             }
             VerdictStatus::Failed => {
-                alarms.push(format!("case {case} fails {:?}: {failure:?}", failed_checks(&outcome)))
+                alarms
+                    .push(format!("case {case} fails {:?}: {failure:?}", failed_checks(&outcome)));
             }
             _ => undecided.push(format!("case {case} has {}", outcome.verdict.conclusion())),
         }

@@ -177,7 +177,7 @@ impl Plan {
         }
         if spares > 0 {
             values.edit_existing_table("cluster", |cluster| {
-                cluster.set("spare-brokers", i64::from(spares))
+                cluster.set("spare-brokers", i64::from(spares));
             });
         }
         Scenario::from_document(&values, self.seed, "playground.toml")
@@ -239,7 +239,7 @@ impl Plan {
     /// Sets `from` or `until` in a producer's load.
     pub fn change_load(&mut self, id: &str, key: &str, at: Instant) {
         self.edit_client("producers", id, |producer| {
-            producer.edit_existing_table("load", |load| load.set(key, time_value(at)))
+            producer.edit_existing_table("load", |load| load.set(key, time_value(at)));
         });
     }
 }

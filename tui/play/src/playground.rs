@@ -293,21 +293,21 @@ impl Playground {
                 self.act(&Action::Send { producer, key: now.next_key().to_owned() })?;
             }
             Message::Load => {
-                self.act(&if now.has_load() { Action::StopLoad } else { Action::StartLoad(5) })?
+                self.act(&if now.has_load() { Action::StopLoad } else { Action::StartLoad(5) })?;
             }
             Message::Add(column) => {
-                self.act(&now.shortcut(&column, true).ok_or("Nothing can be added here.")?)?
+                self.act(&now.shortcut(&column, true).ok_or("Nothing can be added here.")?)?;
             }
             Message::Remove(column) => {
-                self.act(&now.shortcut(&column, false).ok_or("There is nothing to remove here.")?)?
+                self.act(&now.shortcut(&column, false).ok_or("There is nothing to remove here.")?)?;
             }
             Message::AskKey(producer) => self.key_prompt = Some(producer),
             Message::Open(id) => {
-                self.menu = Some(self.menu(&id).ok_or("That menu is not available now.")?.id)
+                self.menu = Some(self.menu(&id).ok_or("That menu is not available now.")?.id);
             }
             Message::Close => {}
             Message::PlayOrPause => {
-                self.cursor.is_playing = was_explaining || !self.cursor.is_playing
+                self.cursor.is_playing = was_explaining || !self.cursor.is_playing;
             }
             Message::Faster => self.cursor.change_speed(true),
             Message::Slower => self.cursor.change_speed(false),

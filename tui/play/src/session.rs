@@ -313,7 +313,7 @@ impl Session {
     pub fn is_reproduced_by(&self, scenario: &Scenario) -> bool {
         let mut recorder = Recorder::new(false);
         run(&mut World::new(scenario, scenario.seed, &[], true), self.head.at, &mut |event| {
-            record(&mut recorder, event)
+            record(&mut recorder, event);
         });
         recorder.hash() == self.head.recorder.hash()
     }

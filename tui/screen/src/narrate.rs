@@ -216,7 +216,7 @@ impl<O: Write> PlainNarrator<'_, O> {
         match violated.as_slice() {
             [] => self.line("End of the run. No check was violated.")?,
             names => {
-                self.line(&format!("End of the run. Violated checks: {}.", names.join(", ")))?
+                self.line(&format!("End of the run. Violated checks: {}.", names.join(", ")))?;
             }
         }
         if score.questions > 0 {

@@ -71,7 +71,7 @@ impl ShellInput {
                     let edited = editor.read(&session.prompt(), session.completer());
                     match edited.map_err(|error| Problem::new(error.to_string()))? {
                         EditResult::Line(line) => {
-                            pasted.extend(line.split('\n').map(str::to_owned))
+                            pasted.extend(line.split('\n').map(str::to_owned));
                         }
                         EditResult::Cancelled => return Ok(NextLine::Cancelled),
                         EditResult::End => return Ok(NextLine::End),

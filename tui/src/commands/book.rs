@@ -174,7 +174,7 @@ fn contents() -> String {
         match entry {
             Entry::Part(title) => list = format!("{}\n\n{title}\n", list.trim_end()),
             Entry::Page(name, title) => {
-                list += &format!("  {:<31} {title}\n", book::short_name(name))
+                list += &format!("  {:<31} {title}\n", book::short_name(name));
             }
         }
     }

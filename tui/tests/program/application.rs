@@ -6,8 +6,6 @@
     reason = "a test may panic, and waits for a program"
 )]
 
-use std::process::Stdio;
-
 use tribunal_core::event::ProducerFacts;
 use tribunal_core::ids::{ProducerEpoch, ProducerId, Sequence};
 use tribunal_core::record::stamp_producer;

@@ -6,7 +6,7 @@
 //! (`src/kafka/controller/elections.rs:elect`, `scenarios/lessons/02-grow.toml:18:45`), or the
 //! command for a frame of the terminal UI (`watch 05-pull --at 1.155s`), which the HTML book shows
 //! as an image.
-//! `UPDATE_BOOK=1 cargo test -p tribunal-tui --test program book` regenerates the blocks.
+//! `UPDATE_BOOK=1 cargo test --release --test program book` regenerates the blocks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -9,7 +9,6 @@
 
 use std::io::{BufReader, Write as _};
 use std::net::TcpStream;
-use std::process::Stdio;
 use std::time::Duration;
 
 use bytes::Bytes;

@@ -2,8 +2,6 @@
 
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
-use std::process::Stdio;
-
 use serde_json::{Value, json};
 use tribunal_core::Scenario;
 use tribunal_core::scenario::fault_kinds::{

@@ -156,7 +156,7 @@ fn diverging_session_keeps_everything_that_clients_sent() {
             match input {
                 WorldInput::Connect { client, .. } => clients.push(client),
                 WorldInput::Tell { client, fact } => {
-                    assert!(events.any(|event| event.process == client && event.fact == fact))
+                    assert!(events.any(|event| event.process == client && event.fact == fact));
                 }
                 WorldInput::Send { correlation, request, .. } => {
                     let is_request = |fact: &Fact| match fact {

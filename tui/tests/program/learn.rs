@@ -561,7 +561,7 @@ fn changed_answer_is_regraded() {
     let student = Directory::empty();
     let answer = |ms: &str| {
         student
-            .write("01-how-long.toml", format!("set = {{ \"topic.orders.retention.ms\" = {ms} }}"))
+            .write("01-how-long.toml", format!("set = {{ \"topic.orders.retention.ms\" = {ms} }}"));
     };
     answer("7000");
     assert_eq!(student.learn(&["check", "01"]).0, 0);

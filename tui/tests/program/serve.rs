@@ -9,7 +9,7 @@
 
 use std::io::{BufReader, Read as _, Write as _};
 use std::net::TcpStream;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use tribunal_core::Trace;
 use tribunal_core::ids::ProcessId;

@@ -7,8 +7,6 @@
     reason = "a test may panic, and waits for a program"
 )]
 
-use std::process::Stdio;
-
 use serde_json::{Value, json};
 use tribunal_core::Trace;
 use tribunal_core::event::{ClientFact, Fact, FaultFact};

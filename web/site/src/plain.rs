@@ -72,7 +72,7 @@ impl PlainText {
                 self.prefixes.push((format!("{marker} "), " ".repeat(marker.len() + 1)));
             }
             Event::Start(Tag::BlockQuote(_)) => {
-                self.prefixes.push(("> ".to_owned(), "> ".to_owned()))
+                self.prefixes.push(("> ".to_owned(), "> ".to_owned()));
             }
             Event::End(TagEnd::Item | TagEnd::BlockQuote(_)) => {
                 self.end_paragraph();
@@ -91,7 +91,7 @@ impl PlainText {
                 self.end_block();
             }
             Event::End(TagEnd::Heading(level)) => {
-                self.end_heading(if level == HeadingLevel::H1 { "=" } else { "-" })
+                self.end_heading(if level == HeadingLevel::H1 { "=" } else { "-" });
             }
             Event::Start(Tag::TableHead | Tag::TableRow) => self.table.push(Vec::new()),
             Event::End(TagEnd::TableCell) => {

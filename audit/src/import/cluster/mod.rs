@@ -464,7 +464,7 @@ impl ImportedCluster {
         let mut text = format!("[cluster]\nbrokers = {}\n", ids.len());
         match ids.first() {
             Some(first) if !ids.iter().copied().eq((*first..).take(ids.len())) => {
-                text += &format!("broker-ids = {ids:?}\n")
+                text += &format!("broker-ids = {ids:?}\n");
             }
             Some(first) if *first != 1 => text += &format!("first-broker-id = {first}\n"),
             _ => {}

@@ -404,7 +404,7 @@ fn check_fetched(state: &mut State<'_>, request: &Request, offset: u64, records:
         }
         None => {
             return records.iter().for_each(|record| {
-                check_stored(state, request, (record.offset, &record.value), "returned")
+                check_stored(state, request, (record.offset, &record.value), "returned");
             });
         }
     };

@@ -290,7 +290,7 @@ impl Cluster<'_, '_> {
                 let recovery =
                     brokers.get(&id).map(|broker| events.recovery(id, &broker.disk.written));
                 recovery.into_iter().for_each(|recovery| {
-                    _ = self.state.emit(id.process(), LogFact::LogRecovered { recovery })
+                    _ = self.state.emit(id.process(), LogFact::LogRecovered { recovery });
                 });
             }
             self.call(
@@ -482,7 +482,7 @@ impl Cluster<'_, '_> {
                 self.history.check_retention(state, id);
             }
             Action::Write { name, value } => {
-                state.broker_mut(id).disk.apply(Operation::Write(name, value))?
+                state.broker_mut(id).disk.apply(Operation::Write(name, value))?;
             }
             Action::Sync {} => {
                 if state.broker(id).disk.synced.end() < end {

@@ -162,8 +162,10 @@ fn grade_function(
             });
         }
         _ => {
-            matches_built_in.text =
-                format!("Your function matches the built-in function on {} small inputs.", field(0))
+            matches_built_in.text = format!(
+                "Your function matches the built-in function on {} small inputs.",
+                field(0)
+            );
         }
     }
     let functions = student_functions::functions(&task.function);

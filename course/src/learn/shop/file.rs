@@ -132,7 +132,7 @@ fn client(template: &Document, student: &Document) -> Document {
             processing.copy_keys(&student, &["commit"]);
             if let Some(student) = student.table("writes") {
                 processing.edit_existing_table("writes", |writes| {
-                    writes.copy_keys(&student, &["config"])
+                    writes.copy_keys(&student, &["config"]);
                 });
             }
         });

@@ -34,7 +34,8 @@ impl OutageSchedule {
             let at = |event| OutageSpec { event, ..outage.into() };
             match outage {
                 Outage::MemberEvicted => {
-                    variants.extend([ProtocolEvent::BeforeCommit, ProtocolEvent::Heartbeat].map(at))
+                    variants
+                        .extend([ProtocolEvent::BeforeCommit, ProtocolEvent::Heartbeat].map(at));
                 }
                 Outage::ClusterDown if is_simulated => {
                     variants.extend([

@@ -105,7 +105,7 @@ impl FromStr for OutageSpec {
                 }
                 Some(("from", value)) => spec.from = time(value)?,
                 Some(("for", value)) if outage.has_duration() => {
-                    spec.duration = Some(time(value)?.max(Duration::from_millis(1)))
+                    spec.duration = Some(time(value)?.max(Duration::from_millis(1)));
                 }
                 Some(("for", _)) => {
                     return Err(invalid(format!("{outage} has no duration, so remove `{option}`")));

@@ -345,7 +345,7 @@ fn fill(
             Err(error)
                 if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) =>
             {
-                on_timeout()?
+                on_timeout()?;
             }
             Ok(0) | Err(_) => return Ok(false),
         }

@@ -120,7 +120,7 @@ impl Activity {
             Fact::Client(ClientFact::SendInvoked { .. }) => self.note_record(None),
             Fact::Client(ClientFact::SendAcknowledged { .. }) => self.note_record(Some(process)),
             Fact::Client(ClientFact::PollReturned { poll }) if !poll.records.is_empty() => {
-                self.note_record(Some(process))
+                self.note_record(Some(process));
             }
             Fact::Client(ClientFact::RecordsFetched { from, to, .. }) => {
                 self.fetched_records += to.0.saturating_sub(from.0);
@@ -179,10 +179,10 @@ impl Activity {
                     (false, self.topics_changed_at.max(event.at));
             }
             Fact::Controller(ControllerFact::TopicDeleted { .. }) => {
-                self.topics_changed_at = Instant(u64::MAX)
+                self.topics_changed_at = Instant(u64::MAX);
             }
             Fact::Fault(FaultFact::FaultMissed { fault }) => {
-                _ = self.missed.insert(*fault, event.step)
+                self.missed.insert(*fault, event.step);
             }
             Fact::Network(NetworkFact::ConnectionOpened { .. })
                 if matches!(process, ProcessId::Client(_)) =>
@@ -199,7 +199,7 @@ impl Activity {
                     1;
             }
             Fact::World(WorldFact::ProcessStarted { .. }) => {
-                _ = self.started_at.insert(process, event.at)
+                self.started_at.insert(process, event.at);
             }
             Fact::World(WorldFact::ProcessHalted { why: reason, .. })
                 if matches!(process, ProcessId::Client(_)) =>

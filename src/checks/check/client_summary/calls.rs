@@ -37,17 +37,17 @@ impl CallTracker {
                 self.caller(event).pending_call = Some((call.text(), event.at));
             }
             ClientFact::TransactionReturned { call, code, .. } => {
-                self.caller(event).end_call(*call, *code, event.at)
+                self.caller(event).end_call(*call, *code, event.at);
             }
             ClientFact::TransactionCallRefused { call, .. } => {
-                self.caller(event).fail(call.text(), ErrorCode::InvalidTxnState)
+                self.caller(event).fail(call.text(), ErrorCode::InvalidTxnState);
             }
             ClientFact::ReadFailed { code, .. } => self.caller(event).fail("poll", *code),
             ClientFact::AdminAnswered { api, code: Some(code) } => {
-                self.caller(event).fail(api.text(), *code)
+                self.caller(event).fail(api.text(), *code);
             }
             ClientFact::MembershipLost { code, .. } => {
-                self.caller(event).fatal_error = Some((*code, event.at))
+                self.caller(event).fatal_error = Some((*code, event.at));
             }
             ClientFact::GroupJoined { .. } => self.caller(event).fatal_error = None,
             _ => {}

@@ -83,13 +83,13 @@ impl HealthTracker {
                 self.update_isr(*partition, event.at, &state.ledger);
             }
             Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) => {
-                self.serving = self.serving.with(*broker)
+                self.serving = self.serving.with(*broker);
             }
             Fact::Controller(ControllerFact::BrokerFenced { broker, .. }) => {
-                self.serving = self.serving.without(*broker)
+                self.serving = self.serving.without(*broker);
             }
             Fact::Fault(FaultFact::LinkCut { fault, from, to }) => {
-                self.failed_links.push((*fault, *from, *to))
+                self.failed_links.push((*fault, *from, *to));
             }
             Fact::Fault(FaultFact::LinkHealed { fault, from, to }) => {
                 self.failed_links.retain(|link| *link != (*fault, *from, *to));

@@ -39,7 +39,7 @@ impl LeaderTracker {
     ) {
         match fact {
             ControllerFact::PartitionChanged { partition, .. } => {
-                self.update(at, ledger.partition(*partition))
+                self.update(at, ledger.partition(*partition));
             }
             ControllerFact::TopicDeleted { .. } => self.update_all(at, ledger),
             _ => {}

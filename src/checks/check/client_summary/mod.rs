@@ -351,7 +351,7 @@ impl SummaryBuilder {
                 self.leaders.observe_controller(event.at, fact, ledger);
             }
             Fact::World(WorldFact::RunEnded { .. }) if state.guarantees.skips_tail => {
-                self.losses.forget_lost_disks()
+                self.losses.forget_lost_disks();
             }
             Fact::World(fact) => self.observe_world(event, fact, ledger),
             _ => {}

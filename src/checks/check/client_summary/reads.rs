@@ -204,7 +204,7 @@ impl ReadTracker {
                 );
             }
             ClientFact::RecordsFetched { partition, from, to, client } => {
-                self.external.receive(client, *partition, *from, *to)
+                self.external.receive(client, *partition, *from, *to);
             }
             ClientFact::PollReturned { poll } if !poll.records.is_empty() => {
                 // Any record that a consumer has read counts as committed, even if the leader has

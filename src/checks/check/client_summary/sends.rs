@@ -121,7 +121,7 @@ impl SendTracker {
             // An idempotent producer also sends this request, but its earlier records may still be
             // stored.
             ApiKey::InitProducerId if self.transactional.contains(&process) => {
-                history.forget_failed_attempts(process)
+                history.forget_failed_attempts(process);
             }
             _ => {}
         }

@@ -132,10 +132,10 @@ impl Check for LatestOffset {
                 *newest = (*newest).max((*epoch, ctx.event.process));
             }
             Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => {
-                self.evaluate_end(ctx, *partition, *offset)
+                self.evaluate_end(ctx, *partition, *offset);
             }
             Fact::Client(ClientFact::PollReturned { poll }) => {
-                self.note_end_offset(ctx, poll.partition, poll.position)
+                self.note_end_offset(ctx, poll.partition, poll.position);
             }
             _ => {}
         }

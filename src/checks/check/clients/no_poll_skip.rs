@@ -172,7 +172,7 @@ impl Check for NoPollSkip {
                 }
             }
             Fact::World(fact) if fact.is_end_of_process() => {
-                self.consumers.retain(|(process, _), _| *process != consumer)
+                self.consumers.retain(|(process, _), _| *process != consumer);
             }
             _ => {}
         }

@@ -37,7 +37,7 @@ impl Check for AnyAckDurable {
                 self.0.acknowledge(ctx, shared.ledger.expect_partition(partition), record);
             }
             ObservedChange::DiskReplaced => {
-                self.0.evaluate_new_disk(ctx, &shared.ledger, &shared.liveness)
+                self.0.evaluate_new_disk(ctx, &shared.ledger, &shared.liveness);
             }
             _ => self.0.on_change(ctx, &shared.ledger, change),
         }

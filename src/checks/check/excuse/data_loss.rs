@@ -90,7 +90,7 @@ impl DataLossEvidence {
                 self.unclean_shutdowns.insert(*broker, event.step);
             }
             Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) => {
-                _ = self.unclean_shutdowns.remove(broker)
+                self.unclean_shutdowns.remove(broker);
             }
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
                 if let Some(ledger) =

@@ -58,7 +58,7 @@ impl DiskLosses {
         let process = event.process;
         match *fact {
             WorldFact::ProcessCrashed { kind: CrashKind::Power, .. } => {
-                _ = self.power_failures.insert(process, event.at)
+                self.power_failures.insert(process, event.at);
             }
             WorldFact::ProcessCrashed { kind: CrashKind::DiskReplaced, .. }
             | WorldFact::DiskReplaced { .. } => {

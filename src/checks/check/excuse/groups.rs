@@ -73,10 +73,10 @@ impl GroupEvidence {
             Fact::Group(fact) => self.observe_coordinator(event, fact, state),
             Fact::Network(fact) => self.observe_network(event, fact, state),
             Fact::World(fact) if fact.is_end_of_process() => {
-                _ = self.abandoned_requests.insert(event.process, event.step)
+                self.abandoned_requests.insert(event.process, event.step);
             }
             Fact::Controller(ControllerFact::TopicDeleted { topic }) => {
-                self.observe_deletion(event, *topic, state)
+                self.observe_deletion(event, *topic, state);
             }
             Fact::Client(ClientFact::GroupJoined { .. }) => {
                 self.joined.insert(event.process, event.step);
@@ -131,7 +131,7 @@ impl GroupEvidence {
                 self.abandoned_requests.insert(event.process, event.step);
             }
             NetworkFact::MessageDuplicated { .. } => {
-                _ = self.abandoned_requests.insert(event.process, event.step)
+                self.abandoned_requests.insert(event.process, event.step);
             }
             NetworkFact::MessageHeld { sent, .. }
                 if is_client(event.process)
@@ -170,7 +170,7 @@ impl GroupEvidence {
                 }
             }
             GroupFact::GroupProtocolChanged { to: GroupKind::Classic, .. } => {
-                group.downgraded = Some(event.step)
+                group.downgraded = Some(event.step);
             }
             GroupFact::GroupStateChanged { state: GroupState::PreparingRebalance, .. }
                 if group.downgraded.is_some() =>
@@ -178,7 +178,7 @@ impl GroupEvidence {
                 (group.rebalancing, group.loaded) = (Some(event.step), None);
             }
             GroupFact::GroupLoaded { .. } if group.rebalancing.is_some() => {
-                _ = group.loaded.get_or_insert(event.step)
+                group.loaded.get_or_insert(event.step);
             }
             // The coordinator can assign a partition before it learns of the deletion.
             GroupFact::MemberReconciled { member, owned, .. } => {

@@ -282,7 +282,7 @@ impl Check for FetchedOffset {
                 self.count_pending(commit, true);
             }
             Fact::Client(ClientFact::CommitAnswered { commit, code: None }) => {
-                self.count_pending(commit, false)
+                self.count_pending(commit, false);
             }
             Fact::Client(ClientFact::Subscribed { group, .. }) => {
                 self.group_by_consumer.insert(ctx.event.process, group.clone());

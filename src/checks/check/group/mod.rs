@@ -190,10 +190,10 @@ impl ObservedGroup {
         }
         match fact {
             GroupFact::MemberLeft { member, .. } => {
-                _ = self.departures.insert(member.clone(), event.step)
+                self.departures.insert(member.clone(), event.step);
             }
             GroupFact::GroupLoaded { .. } | GroupFact::GroupProtocolChanged { .. } => {
-                self.rebuilt_at = event.step
+                self.rebuilt_at = event.step;
             }
             _ => {}
         }

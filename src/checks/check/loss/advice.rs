@@ -52,10 +52,10 @@ pub fn without_setting(command: &str, key: &str) -> String {
         match (setting.strip_prefix(key).and_then(|rest| rest.strip_prefix('=')), quote) {
             (None, _) => result.extend([OPTION, part]),
             (Some(value), Some(quote)) => {
-                result.extend(value.split_once(quote).map(|(_, rest)| rest))
+                result.extend(value.split_once(quote).map(|(_, rest)| rest));
             }
             (Some(value), None) => {
-                result.extend(value.find(" --").and_then(|end| value.get(end..)))
+                result.extend(value.find(" --").and_then(|end| value.get(end..)));
             }
         }
     }

@@ -120,7 +120,7 @@ fn early_voter_change(events: &[Event], commit_epoch: LeaderEpoch) -> Option<Mis
     for event in events {
         match &event.fact {
             Fact::Raft(RaftFact::MetadataCommitted { epoch, .. }) => {
-                _ = committed_epochs.insert(*epoch)
+                committed_epochs.insert(*epoch);
             }
             Fact::Raft(RaftFact::VotersChanged { voters })
                 if voters.offset.0 > 0 && seen.insert((voters.epoch, voters.offset)) =>

@@ -60,7 +60,7 @@ impl Check for ElectionSafety {
         let process = ctx.event.process;
         match &ctx.event.fact {
             Fact::Raft(RaftFact::QuorumLeaderElected { epoch }) => {
-                self.evaluate(ctx, *epoch, process)
+                self.evaluate(ctx, *epoch, process);
             }
             Fact::Raft(RaftFact::QuorumRoleChanged { role, epoch, leader }) => {
                 let leader = if *role == QuorumRole::Leader { Some(process) } else { *leader };

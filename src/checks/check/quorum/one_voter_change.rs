@@ -114,7 +114,7 @@ impl Check for OneVoterChange {
         match &ctx.event.fact {
             Fact::Raft(RaftFact::MetadataCommitted { end, .. }) => self.commit(ctx, *end),
             Fact::Raft(RaftFact::QuorumLeaderElected { epoch }) => {
-                self.on_elected(ctx.event.process, *epoch)
+                self.on_elected(ctx.event.process, *epoch);
             }
             Fact::Raft(RaftFact::VotersChanged { voters }) => self.on_voters_changed(ctx, voters),
             _ => {}

@@ -126,7 +126,7 @@ impl Check for ReplicationQuorumSuperset {
     fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
             ObservedChange::PartitionChanged { partition, .. } => {
-                self.evaluate_isr(ctx, shared.ledger.expect_partition(partition))
+                self.evaluate_isr(ctx, shared.ledger.expect_partition(partition));
             }
             ObservedChange::HighWatermarkAdvancing { partition } => {
                 self.evaluate_advance(ctx, shared.ledger.expect_partition(partition));

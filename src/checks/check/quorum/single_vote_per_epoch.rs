@@ -83,11 +83,11 @@ impl Check for SingleVotePerEpoch {
     fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
         match &ctx.event.fact {
             Fact::Raft(RaftFact::VoteCast { epoch, candidate }) => {
-                self.evaluate(ctx, *epoch, *candidate)
+                self.evaluate(ctx, *epoch, *candidate);
             }
             Fact::World(WorldFact::DiskReplaced { .. }) => self.replace_disk(ctx.event.process),
             Fact::World(fact) if is_quorum_state_unreliable(fact) => {
-                self.forget_votes(ctx.event.process)
+                self.forget_votes(ctx.event.process);
             }
             _ => {}
         }

@@ -49,7 +49,7 @@ impl RecordHistory {
         match &event.fact {
             Fact::Client(fact) => _ = self.observe_client(event, fact, state),
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
-                self.append(event, *partition, batch)
+                self.append(event, *partition, batch);
             }
             Fact::Share(ShareFact::ShareRecordProcessed { group, partition, offset, .. }) => {
                 if let Some(record) = self.consumed(event, state, (*partition, *offset), None) {

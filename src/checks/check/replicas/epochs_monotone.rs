@@ -212,7 +212,7 @@ impl Check for EpochsMonotone {
                 self.evaluate_fetch(ctx, shared, *partition, ProcessId::Broker(*follower));
             }
             Fact::Raft(RaftFact::VotersChanged { voters }) => {
-                voters.voters.iter().for_each(|voter| self.note_voter(voter.voter))
+                voters.voters.iter().for_each(|voter| self.note_voter(voter.voter));
             }
             Fact::Raft(RaftFact::VoteCast { epoch, .. }) => {
                 self.note_voter(process);

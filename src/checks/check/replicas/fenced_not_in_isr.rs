@@ -209,10 +209,10 @@ impl Check for FencedNotInIsr {
         match fact {
             _ if shared.liveness.is_stale_controller(ctx.event.process) => {}
             ControllerFact::BrokerRegistered { broker, epoch, .. } => {
-                self.register(ctx.event, *broker, *epoch)
+                self.register(ctx.event, *broker, *epoch);
             }
             ControllerFact::BrokerFenced { broker, epoch } => {
-                self.fence(ctx.event, *broker, *epoch)
+                self.fence(ctx.event, *broker, *epoch);
             }
             ControllerFact::BrokerUnfenced { broker, epoch }
                 if self.is_current_epoch(*broker, *epoch) =>

@@ -113,10 +113,10 @@ impl Check for OffsetBounds {
     fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
             ObservedChange::BecameLeader { partition, .. } => {
-                self.evaluate(ctx, shared.ledger.expect_partition(partition))
+                self.evaluate(ctx, shared.ledger.expect_partition(partition));
             }
             ObservedChange::Recovered { recovery, .. } => {
-                self.evaluate(ctx, shared.ledger.expect_partition(recovery.partition))
+                self.evaluate(ctx, shared.ledger.expect_partition(recovery.partition));
             }
             _ => {}
         }

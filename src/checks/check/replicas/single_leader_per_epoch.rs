@@ -84,10 +84,10 @@ impl Check for SingleLeaderPerEpoch {
             // Only leaders append, so an append implies leadership of that epoch, just as
             // `BecameLeader` does.
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
-                self.evaluate(ctx, *partition, batch.leader_epoch, process)
+                self.evaluate(ctx, *partition, batch.leader_epoch, process);
             }
             Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. }) => {
-                self.evaluate(ctx, *partition, *epoch, process)
+                self.evaluate(ctx, *partition, *epoch, process);
             }
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
                 // A new or restarted controller re-emits state that is already known.

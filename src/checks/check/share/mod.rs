@@ -136,7 +136,7 @@ impl ObservedShares {
                 );
             }
             ShareFact::ShareRecordFailed { action: FailureAction::Restart, .. } => {
-                self.abandon_work(event.process)
+                self.abandon_work(event.process);
             }
             _ => {}
         }

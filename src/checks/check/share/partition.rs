@@ -104,7 +104,7 @@ impl ObservedSharePartition {
         }
         match fact {
             ShareFact::ShareStateRequested { is_by_operator: true, .. } => {
-                self.reinitialization = Reinitialization::ByOperator
+                self.reinitialization = Reinitialization::ByOperator;
             }
             ShareFact::ShareStateRequested { .. } if self.start.is_some() => {
                 self.reinitialization = self.reinitialization.max(Reinitialization::Unjustified);

@@ -171,7 +171,7 @@ impl Disruptions {
             ) => {}
             Fact::World(WorldFact::DiskFaulted { fault: DiskFault::Stalled, .. }) => {}
             Fact::World(WorldFact::ProcessPaused {}) => {
-                _ = self.paused.insert(event.process, event.at)
+                self.paused.insert(event.process, event.at);
             }
             Fact::World(WorldFact::ProcessResumed {})
                 if self.paused.get(&event.process).is_some_and(|at| {
@@ -232,7 +232,7 @@ impl Disruptions {
                 self.effects.retain(|(cause, _), _| *cause != fault);
             }
             FaultFact::LinkCut { fault, from, to } => {
-                _ = self.failed_links.insert((fault, (from, to)))
+                self.failed_links.insert((fault, (from, to)));
             }
             FaultFact::LinkHealed { fault, from, to } => {
                 self.failed_links.remove(&(fault, (from, to)));

@@ -462,7 +462,7 @@ impl Check for CompactionContract {
             }
             Fact::Log(LogFact::SegmentCleaned { cleaned }) => self.clean(ctx, shared, cleaned),
             Fact::Log(LogFact::CleaningFinished { partition, end, .. }) => {
-                self.end(process, *partition, *end)
+                self.end(process, *partition, *end);
             }
             Fact::World(WorldFact::DiskReplaced { .. }) => {
                 self.stale.retain(|(owner, _), _| *owner != process);
@@ -481,10 +481,10 @@ impl Check for CompactionContract {
             }
             ObservedChange::Truncated { partition, to } => self.truncate(process, partition, to),
             ObservedChange::StartAdvanced { partition, is_reset: true, .. } => {
-                self.truncate(process, partition, Offset::ZERO)
+                self.truncate(process, partition, Offset::ZERO);
             }
             ObservedChange::Recovered { recovery, removed } => {
-                self.recover(ctx, shared, recovery.partition, removed)
+                self.recover(ctx, shared, recovery.partition, removed);
             }
             ObservedChange::LogDeleted { partition } => {
                 self.stale.remove(&(process, partition));

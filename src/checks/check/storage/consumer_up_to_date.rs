@@ -137,7 +137,7 @@ impl Check for ConsumerUpToDate {
                 }
             }
             Fact::World(fact) if fact.is_end_of_process() => {
-                self.consumers.retain(|(process, _), _| *process != consumer)
+                self.consumers.retain(|(process, _), _| *process != consumer);
             }
             _ => {}
         }

@@ -243,7 +243,7 @@ impl Check for RetentionContract {
         let process = ctx.event.process;
         match &ctx.event.fact {
             Fact::Log(LogFact::SegmentRolled { partition, base }) => {
-                self.segments(ctx, *partition).roll(*base)
+                self.segments(ctx, *partition).roll(*base);
             }
             Fact::Log(LogFact::SegmentDeleted { segment }) => {
                 match self.evaluate(ctx, shared, segment) {
@@ -253,7 +253,7 @@ impl Check for RetentionContract {
                 }
             }
             Fact::Log(LogFact::SegmentCleaned { cleaned }) => {
-                self.segments(ctx, cleaned.partition).clean(cleaned)
+                self.segments(ctx, cleaned.partition).clean(cleaned);
             }
             // After a log is fenced, the broker does not apply retention to that log until the next
             // restart.
@@ -290,16 +290,16 @@ impl Check for RetentionContract {
                 self.segments(ctx, partition).write(batch, ctx.event.at);
             }
             ObservedChange::Truncated { partition, to } => {
-                self.segments(ctx, partition).truncate(to)
+                self.segments(ctx, partition).truncate(to);
             }
             ObservedChange::StartAdvanced { partition, is_reset: true, .. } => {
-                self.segments(ctx, partition).reset()
+                self.segments(ctx, partition).reset();
             }
             ObservedChange::StartAdvanced { partition, start, .. } => {
-                self.segments(ctx, partition).advance_start(start)
+                self.segments(ctx, partition).advance_start(start);
             }
             ObservedChange::Recovered { recovery, .. } => {
-                self.segments(ctx, recovery.partition).recover(recovery, ctx.event.at)
+                self.segments(ctx, recovery.partition).recover(recovery, ctx.event.at);
             }
             ObservedChange::LogDeleted { partition } => self.forget(ctx.event.process, partition),
             _ => {}

@@ -76,14 +76,14 @@ impl Check for TombstoneHorizon {
         match &ctx.event.fact {
             Fact::Log(LogFact::SegmentCleaned { cleaned }) => self.clean(ctx, cleaned),
             Fact::Log(LogFact::LogTruncated { partition, to, .. }) => {
-                self.forget(process, *partition, *to)
+                self.forget(process, *partition, *to);
             }
             Fact::Log(LogFact::LogCreated { partition } | LogFact::LogDeleted { partition }) => {
                 self.forget(process, *partition, Offset::ZERO);
             }
             // The original segments were restored, and their batches have no delete horizon.
             Fact::Log(LogFact::SwapRecovered { partition, base, was_completed: false }) => {
-                self.forget(process, *partition, *base)
+                self.forget(process, *partition, *base);
             }
             // After data loss or corruption, the disk may hold a version of a batch from before it
             // was cleaned.

@@ -161,10 +161,10 @@ impl Check for TransactionBoundaries {
     fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
             ObservedChange::TransactionEnded { partition, records, .. } => {
-                self.evaluate_records(ctx, shared, partition, records)
+                self.evaluate_records(ctx, shared, partition, records);
             }
             ObservedChange::TransactionOutcomeReported { transaction } => {
-                _ = self.reported.insert(transaction, ctx.event.step)
+                self.reported.insert(transaction, ctx.event.step);
             }
             _ => {}
         }

@@ -107,7 +107,7 @@ fn count(history: &History) -> HistoryCounts {
         match outcome {
             OperationOutcome::Ok => {
                 (counts.acknowledged, counts.read) =
-                    (counts.acknowledged + sent, counts.read + read)
+                    (counts.acknowledged + sent, counts.read + read);
             }
             OperationOutcome::Fail => counts.failed += sent,
             OperationOutcome::Info => counts.unknown += sent,

@@ -175,7 +175,7 @@ fn evaluate_pair(
     match positions(values, findings, pair) {
         Some((before, after)) if after <= before => add(values, findings, nonmonotonic, pair),
         Some((before, after)) if values.skipped(before, after) > 0 => {
-            add(values, findings, skip, pair)
+            add(values, findings, skip, pair);
         }
         _ => {}
     }

@@ -230,7 +230,7 @@ impl HistoryRecorder<'_> {
                     let keys = self.keys.iter().filter(|(partition, _)| partition.topic == *topic);
                     // Plain EDN integers are signed 64-bit values.
                     keys.for_each(|(_, key)| {
-                        removed.entry(*key).or_default().push((0, i64::MAX.unsigned_abs()))
+                        removed.entry(*key).or_default().push((0, i64::MAX.unsigned_abs()));
                     });
                 }
                 _ => {}
@@ -335,7 +335,7 @@ impl HistoryRecorder<'_> {
             match partition.live_leader().filter(|replica| replica.leads()) {
                 None => without_leader.push(*key),
                 Some(leader) if readable(partition, leader, &self.hidden).1 < leader.end => {
-                    unstable.push(*key)
+                    unstable.push(*key);
                 }
                 Some(_) => {}
             }

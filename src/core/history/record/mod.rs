@@ -189,10 +189,10 @@ impl HistoryRecorder<'_> {
                 self.complete_send(client, *send, *offset, outcome, completed);
             }
             ClientFact::SendUnknown { send, .. } => {
-                self.complete_send(client, *send, None, OperationOutcome::Info, completed)
+                self.complete_send(client, *send, None, OperationOutcome::Info, completed);
             }
             ClientFact::SendFailed { send, .. } => {
-                self.complete_send(client, *send, None, OperationOutcome::Fail, completed)
+                self.complete_send(client, *send, None, OperationOutcome::Fail, completed);
             }
             ClientFact::SendRetried { partition, first, records, .. } => {
                 let sends = self.producers.entry(client).or_default().sends.range_mut(first..);
@@ -221,7 +221,7 @@ impl HistoryRecorder<'_> {
             }
             ClientFact::PollReturned { poll } => self.poll(event, poll),
             ClientFact::PositionSet { partition, why: reason, .. } => {
-                self.set_position(event, *partition, *reason)
+                self.set_position(event, *partition, *reason);
             }
             ClientFact::Subscribed { topics, .. } => self.subscribe(event, topics),
             ClientFact::PartitionsAssigned { partitions, .. }

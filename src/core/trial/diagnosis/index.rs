@@ -100,7 +100,7 @@ impl<'a> Index<'a> {
             | NetworkFact::TokenRefused { client: peer, .. }
             | NetworkFact::AccessDenied { client: peer, .. }
             | NetworkFact::ClientThrottled { client: peer, .. } => {
-                self.add_link(event.process, peer, event)
+                self.add_link(event.process, peer, event);
             }
             NetworkFact::MessageDelivered { sent, .. }
             | NetworkFact::MessageDropped { sent, .. } => {
@@ -142,7 +142,7 @@ impl<'a> Index<'a> {
                 return self.sends.add(*partition, event);
             }
             ClientFact::PollReturned { poll } if !poll.records.is_empty() => {
-                self.reads.add(poll.partition, event)
+                self.reads.add(poll.partition, event);
             }
             ClientFact::PollReturned { .. } | ClientFact::MetadataRefreshed { .. } => return,
             ClientFact::PositionSet { partition, .. }
@@ -184,11 +184,11 @@ impl<'a> Index<'a> {
                 self.faults.add(*fault, event);
             }
             Fact::Controller(ControllerFact::PartitionChanged { partition, .. }) => {
-                self.metadata.add(*partition, event)
+                self.metadata.add(*partition, event);
             }
             Fact::Controller(ControllerFact::LeaderElected { partition, .. })
             | Fact::Replica(ReplicaFact::ReplicaOffline { partition, .. }) => {
-                self.replicas.add(*partition, event)
+                self.replicas.add(*partition, event);
             }
             Fact::Controller(_)
             | Fact::Raft(RaftFact::QuorumLeaderElected { .. })
@@ -197,10 +197,10 @@ impl<'a> Index<'a> {
             Fact::Group(GroupFact::OffsetCommitted { partition, .. })
             | Fact::Group(GroupFact::OffsetExpired { partition, .. })
             | Fact::Group(GroupFact::OffsetDeleted { partition, .. }) => {
-                self.reads.add(*partition, event)
+                self.reads.add(*partition, event);
             }
             Fact::Group(fact) => {
-                fact.group().into_iter().for_each(|group| self.groups.add(group, event))
+                fact.group().into_iter().for_each(|group| self.groups.add(group, event));
             }
             Fact::Share(ShareFact::ShareRecordsPolled { .. })
             | Fact::Replica(ReplicaFact::FollowerProgressed { .. })
@@ -209,13 +209,13 @@ impl<'a> Index<'a> {
             | Fact::Replica(ReplicaFact::RequestRefused { .. })
             | Fact::Log(LogFact::RecordsReplicated { .. }) => {}
             Fact::Share(fact) => {
-                fact.group().into_iter().for_each(|group| self.groups.add(group, event))
+                fact.group().into_iter().for_each(|group| self.groups.add(group, event));
             }
             Fact::Transaction(TransactionFact::TransactionChanged { id, .. })
             | Fact::Transaction(TransactionFact::TransactionLoaded { id, .. })
             | Fact::Transaction(TransactionFact::TransactionTimedOut { id, .. })
             | Fact::Transaction(TransactionFact::TransactionalIdExpired { id, .. }) => {
-                self.transactions.add(id, event)
+                self.transactions.add(id, event);
             }
             Fact::Log(LogFact::TransactionBegan { partition, .. })
             | Fact::Log(LogFact::TransactionEnded { partition, .. })

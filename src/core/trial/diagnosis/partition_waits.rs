@@ -519,10 +519,10 @@ pub(super) fn coordinator(
     ) {
         match event.fact {
             Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) => {
-                _ = serving.insert(broker)
+                serving.insert(broker);
             }
             Fact::Controller(ControllerFact::BrokerFenced { broker, .. }) => {
-                _ = serving.remove(&broker)
+                serving.remove(&broker);
             }
             _ => {}
         }

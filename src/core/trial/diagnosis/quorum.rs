@@ -132,10 +132,12 @@ pub(super) fn access(run: &Run<'_>, wait: &mut Wait, broker: ProcessId) {
                     "{old} kept acting as the controller after {new} had replaced it, so {broker} \
                      sent its heartbeats to the wrong controller."
                 );
-                Mechanism::new("deposed-controller", text, [next.step])
-                    .and(explain(period, |wait| {
-                        causes::link(run, wait, (start.process, next.process), &[])
-                    }))
+                Mechanism::new("deposed-controller", text, [next.step]).and(explain(
+                    period,
+                    |wait| {
+                        causes::link(run, wait, (start.process, next.process), &[]);
+                    },
+                ))
             },
         );
     }

@@ -426,11 +426,11 @@ fn longest_lag(group: &Group<'_>, lag: &TopicLag) -> Option<(TopicPartition, Per
             }
             Fact::Client(ClientFact::PollReturned { poll, .. }) if !is_processed => {
                 poll.records.iter().for_each(|record| {
-                    _ = handled.entry((poll.partition, record.offset)).or_insert(event.at)
+                    _ = handled.entry((poll.partition, record.offset)).or_insert(event.at);
                 });
             }
             Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => {
-                _ = starts.insert(*partition, *offset)
+                starts.insert(*partition, *offset);
             }
             _ => {}
         }

@@ -347,7 +347,7 @@ pub(super) fn skips(group: &Group<'_>) -> Vec<Incident> {
                     .into_iter()
                     .find(|(_, batch)| batch.last >= skipped.first)?;
                 let delay = explain(run.period(append, Some(event)), |wait| {
-                    super::read_stalls::read_blockers(group, wait, partition)
+                    super::read_stalls::read_blockers(group, wait, partition);
                 });
                 Some(rule.caused_by(delay))
             }
@@ -407,7 +407,7 @@ fn unprocessed(group: &Group<'_>) -> Cases {
     for event in events() {
         match event.fact {
             Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) => {
-                _ = polled.remove(&(partition, offset))
+                polled.remove(&(partition, offset));
             }
             Fact::Client(ClientFact::RecordGivenUp { partition, offset, .. }) => {
                 _ = polled
@@ -460,9 +460,12 @@ fn unprocessed(group: &Group<'_>) -> Cases {
                     .with_advice(
                         "Stop or retry when an output send fails, instead of committing its input.",
                     )
-                    .caused_by(explain(run.period(poll, Some(abandoned)), |wait| {
-                        stalls::output(run, wait, poll.process)
-                    })),
+                    .caused_by(explain(
+                        run.period(poll, Some(abandoned)),
+                        |wait| {
+                            stalls::output(run, wait, poll.process);
+                        },
+                    )),
                 )
             });
         } else if let Some(stop) = after(run.index.processes.get(poll.process), poll.step)
@@ -511,7 +514,7 @@ pub(super) fn repetitions(group: &Group<'_>) -> Vec<Incident> {
                     ..
                 }) => _ = starts.remove(&event.process),
                 Fact::Client(ClientFact::PositionSet { .. }) => {
-                    _ = starts.insert(event.process, event)
+                    starts.insert(event.process, event);
                 }
                 Fact::Client(ClientFact::PollReturned { poll, .. }) => {
                     for record in &poll.records {

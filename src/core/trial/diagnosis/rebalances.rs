@@ -56,7 +56,7 @@ pub(super) fn add_blockers(group: &Group<'_>, wait: &mut Wait) {
                             ["group.initial.rebalance.delay.ms=0".to_owned()],
                             "Consumers that start together then cause several rebalances.",
                         )
-                    })
+                    });
                 }
                 Some(GroupState::PreparingRebalance | GroupState::Reconciling) => {
                     all.depend(period, |wait| barrier(group, wait, start), with_bounds);

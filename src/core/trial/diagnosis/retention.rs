@@ -31,7 +31,7 @@ fn clock_offset(run: &Run<'_>, process: ProcessId, event: &Event) -> i64 {
     for change in before(run.index.processes.get(process), event.step) {
         match change.fact {
             Fact::World(WorldFact::ClockJumped { by_us, .. }) => {
-                total = total.saturating_add(by_us)
+                total = total.saturating_add(by_us);
             }
             Fact::World(WorldFact::ClockSet { offset_us, .. }) if offset_us != 0 => {
                 return total.saturating_add(offset_us);
@@ -426,7 +426,7 @@ fn never_compacted(run: &Run<'_>, partition: TopicPartition) -> Option<Incident>
         )
     });
     let open = explain(Period::ending(run.end, Duration(run.end.0 / 2)), |wait| {
-        transactions::open(run, wait, partition)
+        transactions::open(run, wait, partition);
     });
     let mut keys = SortedSet::new();
     let (append, _) = run

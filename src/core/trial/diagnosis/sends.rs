@@ -127,7 +127,7 @@ fn blocked(run: &Run<'_>, failure: &Event) -> Option<Mechanism> {
     let cause = explain(period, |wait| {
         pending
             .iter()
-            .for_each(|partition| stalls::write_blockers(run, wait, producer, **partition))
+            .for_each(|partition| stalls::write_blockers(run, wait, producer, **partition));
     });
     if cause.as_ref().is_some_and(|cause| cause.rule == "deleted-topic") {
         return cause;
@@ -575,7 +575,7 @@ pub(super) fn skew(run: &Run<'_>) -> Vec<Incident> {
         let period = Some(run.period(events.first()?, events.last().copied()))
             .filter(|_| total >= MIN_RECORDS && most * partitions.len() >= total * 2)?;
         let cause = explain(period, |wait| {
-            partition_waits::leadership(run, wait, partition, &[producer], &[ApiKey::Produce])
+            partition_waits::leadership(run, wait, partition, &[producer], &[ApiKey::Produce]);
         })?;
         let symptom = format!(
             "{} sent {}% of its records to {}.",

@@ -38,7 +38,7 @@ pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
                     pending.entry(*partition).or_insert(event);
                 }
                 Fact::Share(ShareFact::RecordsAcquired { partition, .. }) => {
-                    interruptions.extend(pending.remove_entry(partition))
+                    interruptions.extend(pending.remove_entry(partition));
                 }
                 Fact::Share(ShareFact::SettlingStarted { partition, why, batches, .. })
                 | Fact::Share(ShareFact::RecordsSettled { partition, why, batches, .. })

@@ -499,7 +499,7 @@ pub(super) fn partitions(run: &Run<'_>) -> Vec<Incident> {
     stalls.retain(|stall| !is_internal(&run.topic_name(stall.partition)));
     let why = |stall: &Stall| {
         explain(stall.period, |wait| {
-            partition_waits::leadership(run, wait, stall.partition, &[], &[])
+            partition_waits::leadership(run, wait, stall.partition, &[], &[]);
         })
     };
     let mut found = explain_longest(run, stalls, why, |name, period, mechanism| {

@@ -93,7 +93,7 @@ impl Incident {
         match &self.fix {
             Some(fix) => rows.extend([("Fix", fix.to_string()), ("Cost", fix.cost.to_owned())]),
             None if rows.is_empty() => {
-                rows.push(("Fix", "No setting that prevents this incident was found.".to_owned()))
+                rows.push(("Fix", "No setting that prevents this incident was found.".to_owned()));
             }
             None => {}
         }

@@ -75,7 +75,7 @@ fn boundaries<'a>(run: &Run<'a>, partition: TopicPartition) -> Vec<(&'a Event, O
     for &event in run.index.logs.get(partition) {
         match event.fact {
             Fact::Log(LogFact::TransactionBegan { producer, first, .. }) => {
-                _ = open.entry(producer).or_insert((event, first))
+                _ = open.entry(producer).or_insert((event, first));
             }
             Fact::Log(LogFact::TransactionEnded { producer, .. }) => {
                 found.extend(open.remove(&producer).map(|(start, _)| (start, Some(event))));

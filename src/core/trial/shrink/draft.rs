@@ -181,7 +181,7 @@ impl Draft {
                 Value::Array(tables) => {
                     let tables = tables.iter().filter_map(Value::as_table);
                     tables.for_each(|table| {
-                        write_section(&mut text, &format!("[[{key}]]"), table, topics)
+                        write_section(&mut text, &format!("[[{key}]]"), table, topics);
                     });
                 }
                 _ => {}

@@ -71,7 +71,7 @@ impl Progress {
                 self.positions.retain(|partition, _| !partitions.contains(partition));
             }
             ClientFact::PositionSet { partition, offset, .. } => {
-                _ = self.positions.insert(*partition, Some(*offset))
+                self.positions.insert(*partition, Some(*offset));
             }
             ClientFact::PollReturned { poll } => {
                 self.positions.insert(poll.partition, Some(poll.position));
@@ -81,7 +81,7 @@ impl Progress {
                 self.unprocessed = self.unprocessed.saturating_sub(1);
             }
             ClientFact::CommitInvoked { .. } | ClientFact::TransactionCalled { .. } => {
-                self.is_calling_coordinator = true
+                self.is_calling_coordinator = true;
             }
             ClientFact::CommitAnswered { .. }
             | ClientFact::TransactionReturned { .. }

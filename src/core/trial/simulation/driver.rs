@@ -291,7 +291,7 @@ impl Driver {
                 (false, _) if now < fault.deadline => self.waiting.push(fault),
                 (false, _) | (true, Until::MessageDelayed) => _ = self.end_fault(fault.index, TICK),
                 (true, Until::Fenced(_) | Until::IsrShrunk) => {
-                    self.waiting.push(next(Until::Acknowledged))
+                    self.waiting.push(next(Until::Acknowledged));
                 }
                 (true, Until::MemberRemoved) => self.waiting.push(next(Until::GroupStable)),
                 (true, Until::ControllerElected | Until::Acknowledged | Until::GroupStable) => {

@@ -126,7 +126,7 @@ impl StepTracker {
         match scope {
             StepScope::Cluster => self.add(event, None),
             StepScope::Partition(partition) if self.topics.contains_key(&partition.topic) => {
-                self.add(event, Some(partition))
+                self.add(event, Some(partition));
             }
             _ => {}
         }

@@ -74,7 +74,7 @@ impl Verdict {
                 .doubts
                 .push("no run tested recovery, because no seed was divisible by 5".to_owned()),
             tails => {
-                verdict.confirmed.push(format!("and {tails} of the runs also tested recovery"))
+                verdict.confirmed.push(format!("and {tails} of the runs also tested recovery"));
             }
         }
         verdict

@@ -51,7 +51,7 @@ impl Broker {
         let requested = &in_flight.requested;
         match (in_flight.kind, response) {
             (RequestKind::Fetch, Response::Fetch(body)) => {
-                self.apply_batches(from, requested, &body, cx)
+                self.apply_batches(from, requested, &body, cx);
             }
             (RequestKind::EndOfEpoch, Response::OffsetForLeaderEpoch(body)) => {
                 self.apply_epoch_ends(from, requested, &body, cx);

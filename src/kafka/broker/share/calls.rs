@@ -169,7 +169,7 @@ impl Handler<Box<ShareFetchRequest>> for Broker {
                 (call.error, call.fetch) =
                     (Some(code), Some(WaitingFetch::new(&request, Vec::new(), cx)));
                 return self.with_shares(cx, |shares, core, cx| {
-                    shares.admit(call, (&[], false), &[], core, cx)
+                    shares.admit(call, (&[], false), &[], core, cx);
                 });
             }
             Err(code) => return cx.reply(reply_to, request.refused(code)),
@@ -191,7 +191,7 @@ impl Handler<Box<ShareFetchRequest>> for Broker {
             call.fail_fetch(&key, ErrorCode::TopicAuthorizationFailed, &self.core);
         }
         self.with_shares(cx, |shares, core, cx| {
-            shares.admit(call, (&request.partitions, request.is_renewal), &denied, core, cx)
+            shares.admit(call, (&request.partitions, request.is_renewal), &denied, core, cx);
         });
     }
 }
@@ -226,7 +226,7 @@ impl Handler<ShareAcknowledgeRequest> for Broker {
             cx,
         );
         self.with_shares(cx, |shares, core, cx| {
-            shares.admit(call, (&request.partitions, request.is_renewal), &denied, core, cx)
+            shares.admit(call, (&request.partitions, request.is_renewal), &denied, core, cx);
         });
     }
 }

@@ -117,7 +117,7 @@ impl Broker {
                 JobOwner::Coordinator(task) => tasks.push((task, responses)),
                 JobOwner::Load(key, id) => shares.finish_load(&key, id, responses, core, cx),
                 JobOwner::Write { key, write, call } => {
-                    shares.finish_write(&key, (write, call), &responses, core, cx)
+                    shares.finish_write(&key, (write, call), &responses, core, cx);
                 }
             }
         }
@@ -128,7 +128,7 @@ impl Broker {
         }
         for (task, responses) in tasks {
             self.with_group_coordinator(cx, |coordinator, ctx| {
-                coordinator.finish_share_task(*task, &responses, ctx)
+                coordinator.finish_share_task(*task, &responses, ctx);
             });
         }
     }
@@ -163,7 +163,7 @@ impl Broker {
         cx: &mut Context<'_>,
     ) {
         self.with_share_coordinator(cx, |coordinator, ctx| {
-            coordinator.handle(request, reply_to, ctx)
+            coordinator.handle(request, reply_to, ctx);
         });
     }
 
@@ -174,7 +174,7 @@ impl Broker {
         cx: &mut Context<'_>,
     ) {
         self.with_shares(cx, |shares, core, cx| {
-            shares.persister.handle_response(correlation, response, core, cx)
+            shares.persister.handle_response(correlation, response, core, cx);
         });
     }
 
@@ -220,7 +220,7 @@ impl Broker {
         }
         if is_partition_of(SHARE_STATE_TOPIC, &self.core.image, partition) {
             self.with_share_coordinator(cx, |coordinator, ctx| {
-                coordinator.complete_committed_writes(partition, ctx)
+                coordinator.complete_committed_writes(partition, ctx);
             });
         }
     }
@@ -242,7 +242,7 @@ impl Broker {
         }
         if epoch.is_none() && self.shares.is_some() {
             self.with_shares(cx, |shares, _, cx| {
-                shares.partitions.unload(|key| key.partition == partition, cx)
+                shares.partitions.unload(|key| key.partition == partition, cx);
             });
         }
     }
@@ -250,7 +250,7 @@ impl Broker {
     pub(super) fn delete_topic_share_state(&mut self, topic: TopicId, cx: &mut Context<'_>) {
         if self.shares.is_some() {
             self.with_share_coordinator(cx, |coordinator, ctx| {
-                coordinator.delete_topic(topic, ctx)
+                coordinator.delete_topic(topic, ctx);
             });
         }
     }

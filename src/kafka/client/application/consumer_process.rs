@@ -78,7 +78,7 @@ impl Consumer {
             cx.resume(causal_context);
             match timer {
                 ClientTimer::Application(ApplicationTimer::Processed) => {
-                    self.on_record_processed(cx)
+                    self.on_record_processed(cx);
                 }
                 ClientTimer::Application(ApplicationTimer::WorkerDone) => self.on_worker_done(cx),
                 ClientTimer::Application(ApplicationTimer::Replace) => self.replace_producer(cx),
@@ -174,7 +174,7 @@ impl Consumer {
             // Commit the final positions before closing. Otherwise the next owner would reprocess
             // the records that were polled since the last auto-commit.
             ConsumerCommand::Close if self.kafka.is_auto_commit_enabled() => {
-                self.commit_and_wait(AfterCommit::Close, cx)
+                self.commit_and_wait(AfterCommit::Close, cx);
             }
             ConsumerCommand::Close => self.close(cx),
             command => self.kafka.handle_command(command, cx),
@@ -208,7 +208,7 @@ impl Machine for Consumer {
         match input {
             Input::Started => self.begin(cx),
             Input::Message(message) if is_for_writer(&message) => {
-                self.step_writer(Input::Message(message), cx)
+                self.step_writer(Input::Message(message), cx);
             }
             Input::Message(message) => {
                 self.kafka.handle_message(message, cx);

@@ -297,7 +297,7 @@ impl Consumer {
             CommitMode::AfterProcessing => self.commit_and_wait(AfterCommit::Poll, cx),
             CommitMode::Transaction => self.call_producer(TransactionCall::SendOffsets, cx),
             CommitMode::EachRecord if self.application.uses_worker => {
-                self.commit_and_wait(AfterCommit::Poll, cx)
+                self.commit_and_wait(AfterCommit::Poll, cx);
             }
             CommitMode::AfterProcessingAsync => {
                 self.kafka.commit_positions(CommitWaiter::Async, cx);

@@ -47,7 +47,7 @@ impl KafkaConsumer {
             // belong to other members.
             JoinState::Synced(_, Some(_)) if member.needs_rejoin => member.request_rejoin(),
             JoinState::Assigning(response, metadata_version) => {
-                self.assign_when_topics_known(*response, metadata_version, cx)
+                self.assign_when_topics_known(*response, metadata_version, cx);
             }
             JoinState::Synced(assignment, metadata_version) => {
                 self.apply_assignment_when_topics_known(assignment, metadata_version, cx);

@@ -205,7 +205,7 @@ impl KafkaConsumer {
                 member.set_target(target, &owned);
             }
             None if member.state == MembershipState::Joining => {
-                member.state = MembershipState::Stable
+                member.state = MembershipState::Stable;
             }
             None => {}
         }
@@ -244,10 +244,10 @@ impl KafkaConsumer {
             }
             // Send the next heartbeat as soon as the new coordinator is known, without a backoff.
             ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => {
-                self.handle_not_coordinator(from, cx)
+                self.handle_not_coordinator(from, cx);
             }
             code if code.is_retriable() || code == ErrorCode::UnknownServerError => {
-                self.back_off_membership(failures, cx)
+                self.back_off_membership(failures, cx);
             }
             code => self.fail_membership(code, cx),
         }

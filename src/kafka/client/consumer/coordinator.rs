@@ -70,7 +70,7 @@ impl KafkaConsumer {
                 self.restart_session_timer(cx);
             }
             Err(code) if code.is_retriable() || code == ErrorCode::UnknownServerError => {
-                self.retry_find_coordinator(cx)
+                self.retry_find_coordinator(cx);
             }
             Err(code) => {
                 group.coordinator = Coordinator::Unknown;
@@ -136,7 +136,7 @@ impl KafkaConsumer {
                 GroupRequest::Leave => self.on_leave_complete(cx),
                 GroupRequest::OffsetFetch(local_ids) => self.retry_offset_fetch(&local_ids, cx),
                 GroupRequest::Commit(local_id) => {
-                    self.retry_or_fail_commit(local_id, ErrorCode::NetworkException, cx)
+                    self.retry_or_fail_commit(local_id, ErrorCode::NetworkException, cx);
                 }
             }
         }

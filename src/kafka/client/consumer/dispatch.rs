@@ -39,7 +39,7 @@ impl KafkaConsumer {
                 self.handle_coordinator_disconnect(broker(from), cx);
             }
             Message::Disconnected { from, .. } | Message::Unconnected { from, .. } => {
-                self.handle_disconnect(broker(from), cx)
+                self.handle_disconnect(broker(from), cx);
             }
             Message::Request { from, .. } => unreachable!("{from} sent a request to a consumer"),
         }
@@ -107,7 +107,7 @@ impl KafkaConsumer {
                 self.deferred_response = Some((from, sent, Box::new(response.clone())));
             }
             (GroupRequest::Join, Response::JoinGroup(response)) => {
-                self.handle_join_response(from, response, cx)
+                self.handle_join_response(from, response, cx);
             }
             (GroupRequest::Sync(generation), Response::SyncGroup(response)) => {
                 self.handle_sync_response(from, generation, response, cx);
@@ -139,7 +139,7 @@ impl KafkaConsumer {
         let Some((from, sent, response)) = self.deferred_response.take() else { return };
         match (sent, *response) {
             (GroupRequest::Join, Response::JoinGroup(response)) => {
-                self.handle_join_response(from, &response, cx)
+                self.handle_join_response(from, &response, cx);
             }
             (GroupRequest::Sync(generation), Response::SyncGroup(response)) => {
                 self.handle_sync_response(from, generation, &response, cx);

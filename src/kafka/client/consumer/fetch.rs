@@ -206,10 +206,10 @@ impl KafkaConsumer {
             Some(ErrorCode::OffsetOutOfRange)
                 if assigned.preferred.take().is_some() && retries_on_leader => {}
             Some(ErrorCode::OffsetOutOfRange) => {
-                assigned.handle_out_of_range(requested.fetch_offset, config.auto_offset_reset, cx)
+                assigned.handle_out_of_range(requested.fetch_offset, config.auto_offset_reset, cx);
             }
             Some(code) => {
-                self.handle_partition_error(requested.number, code, fetched.current_leader, cx)
+                self.handle_partition_error(requested.number, code, fetched.current_leader, cx);
             }
             None => {
                 assigned.failures = 0;

@@ -143,7 +143,7 @@ impl KafkaConsumer {
             // If the previous join failed, try again, because the coordinator may accept the new
             // subscription.
             Some(ProtocolMember::Classic(member)) if member.state == JoinState::Failed => {
-                member.request_rejoin()
+                member.request_rejoin();
             }
             Some(ProtocolMember::Consumer(member))
                 if matches!(

@@ -302,7 +302,7 @@ impl Sender {
         transactions.is_in_flight = false;
         match response.coordinators.first().map(|(_, found)| *found) {
             Some(Ok(broker)) if txn_request.is_for_group() => {
-                transactions.manager.group_coordinator = Some(broker)
+                transactions.manager.group_coordinator = Some(broker);
             }
             Some(Ok(broker)) => transactions.manager.coordinator = Some(broker),
             Some(Err(code)) if !code.is_retriable() => self.fail_request(code, cx),
@@ -348,7 +348,7 @@ impl Sender {
             Some(code) if code.is_retriable() => self.retry_transaction(cx),
             // Older coordinators return INVALID_PRODUCER_EPOCH to a fenced producer.
             Some(ErrorCode::InvalidProducerEpoch) => {
-                self.fail_request(ErrorCode::ProducerFenced, cx)
+                self.fail_request(ErrorCode::ProducerFenced, cx);
             }
             Some(code) => self.fail_request(code, cx),
         }

@@ -139,23 +139,23 @@ impl ServiceConsumer {
             }
             ClientCall::StartConsuming(partitions) => {
                 partitions.iter().for_each(|(named_partition, start)| {
-                    self.kafka.start_consuming(named_partition, *start, cx)
+                    self.kafka.start_consuming(named_partition, *start, cx);
                 });
             }
             ClientCall::StopConsuming(partitions) => self.kafka.stop_consuming(&partitions, cx),
             ClientCall::Seek(partition, to) => self.seek(partition, to, cx),
             ClientCall::SeekStart(partition, start) => self.kafka.seek_start(&partition, start, cx),
             ClientCall::Pause(partitions) => {
-                self.kafka.handle_command(ConsumerCommand::Pause(partitions), cx)
+                self.kafka.handle_command(ConsumerCommand::Pause(partitions), cx);
             }
             ClientCall::Resume(partitions) => {
-                self.kafka.handle_command(ConsumerCommand::Resume(partitions), cx)
+                self.kafka.handle_command(ConsumerCommand::Resume(partitions), cx);
             }
             ClientCall::Poll => return self.begin_poll(None, call_id),
             ClientCall::PollQueue(queue) => return self.begin_poll(queue, call_id),
             ClientCall::CancelPoll(queue) => self.polls.retain(|(polled, _)| *polled != queue),
             ClientCall::SplitQueue(partition) => {
-                self.notifications().split_partitions.push(partition)
+                self.notifications().split_partitions.push(partition);
             }
             ClientCall::WatchQueue(queue) => {
                 self.watched.retain(|(watched, _)| *watched != queue);
@@ -246,7 +246,7 @@ impl ServiceConsumer {
             };
             match (started, call_id) {
                 (Ok(commit), Some(call_id)) => {
-                    self.commits.push(AwaitedCommit { commit, call_id, offsets: named_offsets })
+                    self.commits.push(AwaitedCommit { commit, call_id, offsets: named_offsets });
                 }
                 (Ok(_), None) => {}
                 (Err(code), Some(call_id)) => reply(
@@ -257,7 +257,8 @@ impl ServiceConsumer {
                 ),
                 (Err(_), None) if self.notifications().hides_async_commits => {}
                 (Err(code), None) => {
-                    self.kafka.notify(|| ConsumerNotification::Committed(named_offsets, Some(code)))
+                    self.kafka
+                        .notify(|| ConsumerNotification::Committed(named_offsets, Some(code)));
                 }
             }
         }

@@ -171,10 +171,10 @@ impl Service {
                 let client = self.clients.get_mut(usize::from(number)).and_then(Option::as_mut);
                 match client.map(|client| &mut **client) {
                     Some(ServiceClient::Producer(producer)) => {
-                        producer.handle_call(call_number, call, cx)
+                        producer.handle_call(call_number, call, cx);
                     }
                     Some(ServiceClient::Consumer(consumer)) => {
-                        consumer.handle_call(call_number, call, cx)
+                        consumer.handle_call(call_number, call, cx);
                     }
                     Some(ServiceClient::Admin(admin, calls)) => {
                         if let ClientCall::Administer(command) = call {

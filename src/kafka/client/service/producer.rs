@@ -63,10 +63,10 @@ impl ServiceProducer {
         match call {
             ClientCall::Send { topic, record } => self.send(call_id, &topic, record, false, cx),
             ClientCall::SendUnpartitioned { topic, record } => {
-                self.send(call_id, &topic, record, true, cx)
+                self.send(call_id, &topic, record, true, cx);
             }
             ClientCall::SetPartition(topic, partition) => {
-                self.topic(&topic).set_partition(partition)
+                self.topic(&topic).set_partition(partition);
             }
             ClientCall::Purge { queued, in_flight } => {
                 self.purge(queued, in_flight, cx);
@@ -83,7 +83,7 @@ impl ServiceProducer {
             }
             ClientCall::Close => self.is_closed = true,
             _ => {
-                reply(self.client, call_id, ClientReply::Done(Some(ErrorCode::InvalidRequest)), cx)
+                reply(self.client, call_id, ClientReply::Done(Some(ErrorCode::InvalidRequest)), cx);
             }
         }
     }
@@ -137,7 +137,7 @@ impl ServiceProducer {
     fn purge(&mut self, queued: bool, in_flight: bool, cx: &mut Context<'_>) {
         if queued {
             self.topics.iter_mut().for_each(|topic| {
-                topic.fail_all(&mut self.producer, ErrorCode::OperationNotAttempted, cx)
+                topic.fail_all(&mut self.producer, ErrorCode::OperationNotAttempted, cx);
             });
             self.producer.fail_waiting(ErrorCode::OperationNotAttempted, cx);
         }

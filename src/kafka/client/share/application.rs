@@ -73,7 +73,7 @@ impl ShareApplication {
         for delivery in deliveries {
             match delivery.content {
                 Content::Hidden(kind) => {
-                    poll.pending_acks.push((delivery.partition, delivery.offset, kind))
+                    poll.pending_acks.push((delivery.partition, delivery.offset, kind));
                 }
                 Content::Record | Content::Unprocessable => poll.records.push_back(delivery),
             }
@@ -173,10 +173,10 @@ impl ShareConsumer {
         cx.emit(ShareFact::ShareRecordFailed { group, partition, offset, delivery_count, action });
         match action {
             FailureAction::Release => {
-                poll.pending_acks.push((partition, offset, AcknowledgeType::Release))
+                poll.pending_acks.push((partition, offset, AcknowledgeType::Release));
             }
             FailureAction::Reject => {
-                poll.pending_acks.push((partition, offset, AcknowledgeType::Reject))
+                poll.pending_acks.push((partition, offset, AcknowledgeType::Reject));
             }
             FailureAction::Restart => {
                 self.application = ShareApplication::default();

@@ -190,7 +190,7 @@ impl ShareConsumer {
                 );
             }
             Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) => {
-                self.retry_find_coordinator(cx)
+                self.retry_find_coordinator(cx);
             }
             Some(code) => {
                 // The coordinator has removed the member, which must join again. Its locks are not

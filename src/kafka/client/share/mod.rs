@@ -152,10 +152,10 @@ impl ShareConsumer {
                 match response {
                     Response::Metadata(response) => self.metadata.apply(from, &response, cx),
                     Response::FindCoordinator(response) => {
-                        self.handle_find_coordinator_response(&response, cx)
+                        self.handle_find_coordinator_response(&response, cx);
                     }
                     Response::ShareFetch(response) => {
-                        self.handle_session_response(from, response.error, response.partitions, cx)
+                        self.handle_session_response(from, response.error, response.partitions, cx);
                     }
                     Response::ShareAcknowledge(response) => {
                         self.handle_session_response(from, response.error, response.partitions, cx);
@@ -201,13 +201,13 @@ impl ShareConsumer {
                 ClientTimer::Request(broker) => self.disconnect(broker, Purpose::Client, cx),
                 ClientTimer::Reconnect(broker) => self.connections.reconnect(broker),
                 ClientTimer::Group(GroupTimer::Request(broker)) => {
-                    self.disconnect(broker, Purpose::Coordinator, cx)
+                    self.disconnect(broker, Purpose::Coordinator, cx);
                 }
                 ClientTimer::Group(GroupTimer::Reconnect(broker)) => {
-                    self.membership.connections.reconnect(broker)
+                    self.membership.connections.reconnect(broker);
                 }
                 ClientTimer::Group(GroupTimer::PollInterval) => {
-                    self.membership.is_poll_overdue = true
+                    self.membership.is_poll_overdue = true;
                 }
                 ClientTimer::Application(ApplicationTimer::Processed) => self.finish_work(cx),
                 ClientTimer::Application(ApplicationTimer::Renew) => self.renew_locks(cx),
@@ -251,7 +251,7 @@ impl Machine for ShareConsumer {
             Input::Deadline => self.handle_deadlines(cx),
             Input::Heartbeat(_) => unreachable!("a client has no disk"),
             Input::Command(Command::Consume(ConsumerCommand::Close) | Command::ShutDown) => {
-                self.is_closing = true
+                self.is_closing = true;
             }
             Input::Command(command) => {
                 unreachable!("scenario validation never sends {command:?} to a share consumer")

@@ -68,7 +68,7 @@ impl ResponseFilter {
         };
         match response {
             Response::Metadata(metadata) => {
-                metadata.topics.retain(|topic| can_describe(ResourceKind::Topic, &topic.name))
+                metadata.topics.retain(|topic| can_describe(ResourceKind::Topic, &topic.name));
             }
             Response::OffsetFetch(fetched) => {
                 fetched

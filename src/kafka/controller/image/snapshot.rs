@@ -158,7 +158,7 @@ impl MetadataImage {
                 (old_state, new_state) if old_state == new_state => {}
                 ((false, _), (true, _)) => changes.push(Change::BrokerFenced(broker)),
                 ((true, _), (false, false)) | ((true, true), (false, true)) => {
-                    changes.push(Change::BrokerUnfenced(broker))
+                    changes.push(Change::BrokerUnfenced(broker));
                 }
                 (_, (_, true)) => changes.push(Change::BrokerShuttingDown(broker)),
                 (_, (_, false)) => changes.push(Change::BrokerUnfenced(broker)),
@@ -181,7 +181,7 @@ impl MetadataImage {
             let partition = TopicPartition::new(topic, PartitionIndex(index));
             match before.get(number) {
                 None => {
-                    changes.push(Change::PartitionCreated(partition, Arc::clone(partition_state)))
+                    changes.push(Change::PartitionCreated(partition, Arc::clone(partition_state)));
                 }
                 Some(before) if before == partition_state => {}
                 Some(before) => {

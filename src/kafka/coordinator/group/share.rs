@@ -98,14 +98,14 @@ impl ShareGroup {
     pub fn apply(&mut self, record: &ShareGroupRecord) {
         match record {
             ShareGroupRecord::Group(metadata) => {
-                metadata.iter().for_each(|metadata| self.metadata = metadata.clone())
+                metadata.iter().for_each(|metadata| self.metadata = metadata.clone());
             }
             ShareGroupRecord::Member(id, Some(member)) => {
                 self.members.insert(id.clone(), Arc::clone(member));
             }
             ShareGroupRecord::Member(id, None) => drop(self.members.remove(id)),
             ShareGroupRecord::Partitions(partitions) => {
-                self.partitions = Arc::new(partitions.iter().flatten().copied().collect())
+                self.partitions = Arc::new(partitions.iter().flatten().copied().collect());
             }
         }
     }

@@ -148,7 +148,7 @@ impl TransactionCoordinator {
                 // The partition has already seen a newer producer epoch or a marker from a newer
                 // coordinator.
                 Some(ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced) => {
-                    is_rejected = true
+                    is_rejected = true;
                 }
                 Some(_) => {
                     pending_markers.unsent.insert(*partition);

@@ -48,7 +48,7 @@ fn only_holder_can_renew_or_end_lock() {
     for member in ["a", "b"] {
         assert_eq!(breaks_a_lock_rule(|cluster| renew(cluster, member)), member != "a");
         let close = |cluster: &mut Cluster| {
-            start_settling(cluster, member, SettleReason::SessionClosed, RecordState::Available, 5)
+            start_settling(cluster, member, SettleReason::SessionClosed, RecordState::Available, 5);
         };
         assert_eq!(breaks_a_lock_rule(close), member != "a");
     }

@@ -36,7 +36,7 @@ fn application_handles_each_acquired_delivery_at_most_once() {
 fn poll_does_not_exceed_strict_record_limit() {
     let violated = |records| {
         violated_after(|cluster| {
-            _ = cluster.push(CONSUMER, ShareFact::ShareRecordsPolled { group: group(), records })
+            _ = cluster.push(CONSUMER, ShareFact::ShareRecordsPolled { group: group(), records });
         })
     };
     assert_eq!(violated(2), NO_VIOLATIONS);

@@ -101,7 +101,7 @@ fn write_from_replaced_leader_must_fail() {
     for is_sent_first in [false, true] {
         let violated = violated_after(|cluster| {
             let send = |cluster: &mut Cluster| {
-                start_settling(cluster, "a", SettleReason::Accepted, RecordState::Acknowledged, 5)
+                start_settling(cluster, "a", SettleReason::Accepted, RecordState::Acknowledged, 5);
             };
             acquire(cluster, "a", 0, 1);
             if is_sent_first {

@@ -377,7 +377,7 @@ impl RunReport<'_> {
                     check.name, earlier.name
                 ))?,
                 None => {
-                    output::line(&self.outcome.evidence(check, &self.command).lines().join("\n"))?
+                    output::line(&self.outcome.evidence(check, &self.command).lines().join("\n"))?;
                 }
             }
             explained.push(check);

@@ -204,7 +204,7 @@ fn stored_changes(arguments: &str) -> Changes {
             "--fault" => changes.faults.push(value),
             "--choose" => changes.choices.push(value),
             "--randomness" | "--luck" => {
-                changes.luck = <RandomnessArg as clap::ValueEnum>::from_str(&value, false).ok()
+                changes.luck = <RandomnessArg as clap::ValueEnum>::from_str(&value, false).ok();
             }
             _ => {}
         }

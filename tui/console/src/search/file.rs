@@ -277,7 +277,7 @@ fn read_from(file: &File, path: &Path, runs: &mut CombinedRuns) -> Result<Result
                     runs.add(batch).map_err(corrupt)?;
                 }
                 Err(_) if !line.ends_with(b"\n") && length < LINE_MAX => {
-                    info.incomplete_bytes = length
+                    info.incomplete_bytes = length;
                 }
                 Err(reason) => return Err(corrupt(reason)),
             },

@@ -339,7 +339,7 @@ impl Editor<'_> {
                 }
                 // Only `acks=all` supports transactions.
                 Phase::Ready | Phase::Expired => {
-                    table.edit_table("config", |config| config.remove("transactional.id"))
+                    table.edit_table("config", |config| config.remove("transactional.id"));
                 }
                 Phase::Scripted | Phase::NotTransactional => {}
             }

@@ -91,7 +91,7 @@ impl Editor<'_> {
             Action::AddGroup => return self.add_group(),
             Action::AddShareGroup => return self.add_share_group(),
             Action::RemoveGroup(group) => {
-                self.remove_clients(|it| it.group.as_ref() == Some(group))
+                self.remove_clients(|it| it.group.as_ref() == Some(group));
             }
             Action::AddPartition => return self.add_partition(),
             Action::RemovePartition => return Err(self.removal_error()),

@@ -91,7 +91,7 @@ impl Editor<'_> {
         {
             let mut table = self.shared_keys(old);
             table.edit_table("config", |config| {
-                config.set("transactional.id", transactional_id(producer))
+                config.set("transactional.id", transactional_id(producer));
             });
             self.close(old);
             id = self.start(("producers", producer), table, None, self.at);

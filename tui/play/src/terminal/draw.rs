@@ -73,7 +73,7 @@ pub(super) fn frame(
     let buttons = painter.buttons;
     match screen.help {
         ScreenOverlay::Help => {
-            help::keys_page((area, None), &mut buffer, |message| is_available(screen, message))
+            help::keys_page((area, None), &mut buffer, |message| is_available(screen, message));
         }
         ScreenOverlay::Shapes => help::symbols_page((area, None), &mut buffer, ViewKind::Flow),
         _ => {}

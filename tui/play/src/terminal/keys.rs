@@ -102,10 +102,10 @@ fn handle_menu_key(screen: &mut PlayScreen, key: PressedKey, menu: &Menu) -> Opt
     });
     match key {
         PressedKey::Code(KeyCode::Down) | PressedKey::Char('j') => {
-            screen.row = (screen.row + 1) % count
+            screen.row = (screen.row + 1) % count;
         }
         PressedKey::Code(KeyCode::Up) | PressedKey::Char('k') => {
-            screen.row = (screen.row + count - 1) % count
+            screen.row = (screen.row + count - 1) % count;
         }
         PressedKey::Code(KeyCode::Enter) => return chosen(screen.row),
         PressedKey::Char(digit @ '1'..='9') => {
@@ -253,7 +253,7 @@ pub(super) fn execute(screen: &mut PlayScreen, message: &ScreenMessage) -> Optio
             return was_selected.then(|| Message::Open(selected_menus(screen).0));
         }
         ScreenMessage::Command(Command::Inspect) => {
-            screen.shows_inspector = !screen.shows_inspector
+            screen.shows_inspector = !screen.shows_inspector;
         }
         ScreenMessage::Help => screen.help = ScreenOverlay::Help,
         ScreenMessage::Close if playground.shows_explanation => return Some(Message::Close),

@@ -223,7 +223,7 @@ impl PlayScreen {
                     Some(Effect::Save { then_quits }) => match self.save() {
                         Ok(message) if then_quits => return Ok(Some(message)),
                         Ok(message) => {
-                            self.playground.notify(Severity::Good, saved.insert(message).clone())
+                            self.playground.notify(Severity::Good, saved.insert(message).clone());
                         }
                         Err(reason) => self.playground.notify(Severity::Bad, reason),
                     },

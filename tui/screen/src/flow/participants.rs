@@ -121,7 +121,7 @@ impl Participants {
         self.partition_rows.iter_mut().for_each(|partition_row| {
             partition_row
                 .brokers
-                .extend(partition_rows.remove(&partition_row.id).into_iter().flatten())
+                .extend(partition_rows.remove(&partition_row.id).into_iter().flatten());
         });
         if partition_rows.is_empty() {
             return None;

@@ -351,7 +351,7 @@ fn paginates_partitions_of_large_run() {
     );
     for (model, caption) in walk(&model) {
         SIZES.into_iter().for_each(|size| {
-            assert_eq!(collisions(&frame(&model, size)), [""; 0], "{size:?}: {caption}")
+            assert_eq!(collisions(&frame(&model, size)), [""; 0], "{size:?}: {caption}");
         });
     }
 }

@@ -112,7 +112,7 @@ pub(crate) fn frame(home: &Home, diagrams: &Diagrams, area: Rect) -> Frame {
     let body = take_rows(&mut rest, body_rows);
     match (home.focus, home.selected()) {
         (Focus::Reader { line, column }, Some(entry)) => {
-            frame.reader(home, entry, (line, column), body)
+            frame.reader(home, entry, (line, column), body);
         }
         _ => frame.columns(home, diagrams, body),
     }

@@ -205,7 +205,7 @@ impl Home {
         };
         match self.focus {
             Focus::Menu => {
-                (self.section, self.row, self.top) = (moved(self.section, self.menu.len()), 0, 0)
+                (self.section, self.row, self.top) = (moved(self.section, self.menu.len()), 0, 0);
             }
             Focus::List => self.row = moved(self.row, self.listed().len()),
             Focus::Reader { line, column } => {
@@ -262,7 +262,7 @@ impl Home {
         match (&mut self.filter, code) {
             _ if matches!(self.focus, Focus::Reader { .. }) => return false,
             (None, KeyCode::Char('/')) => {
-                (self.filter, self.searches_all) = (Some(String::new()), self.focus == Focus::Menu)
+                (self.filter, self.searches_all) = (Some(String::new()), self.focus == Focus::Menu);
             }
             (Some(filter), KeyCode::Char(ch)) => filter.push(ch),
             (Some(filter), KeyCode::Backspace) => _ = filter.pop(),
@@ -292,15 +292,15 @@ impl Home {
         match (key.code, &mut self.focus) {
             (KeyCode::Char('q'), _) => return ControlFlow::Break(None),
             (KeyCode::Right | KeyCode::Char('l'), Focus::Reader { column, .. }) => {
-                *column = (*column + 8).min(frame.scroll_max.1)
+                *column = (*column + 8).min(frame.scroll_max.1);
             }
             (KeyCode::Left | KeyCode::Char('h'), Focus::Reader { column, .. }) => {
-                *column = column.saturating_sub(8)
+                *column = column.saturating_sub(8);
             }
             (KeyCode::Enter | KeyCode::Right | KeyCode::Char('l'), _) => return self.open(),
             (KeyCode::Esc | KeyCode::Left | KeyCode::Char('h'), _) => self.go_back(),
             (KeyCode::Tab | KeyCode::BackTab, Focus::List) => {
-                self.move_to_heading(key.code == KeyCode::Tab)
+                self.move_to_heading(key.code == KeyCode::Tab);
             }
             (KeyCode::Up | KeyCode::BackTab | KeyCode::Char('k'), _) => self.move_by(-1, frame),
             (KeyCode::Down | KeyCode::Tab | KeyCode::Char('j'), _) => self.move_by(1, frame),
@@ -343,7 +343,7 @@ impl Home {
                 (self.filter, self.searches_all) = (None, false);
             }
             Button::List(row) => {
-                (self.focus, self.section, self.row) = (Focus::List, self.listed_section(), row)
+                (self.focus, self.section, self.row) = (Focus::List, self.listed_section(), row);
             }
         }
         ControlFlow::Continue(())

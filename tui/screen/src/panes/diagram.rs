@@ -68,7 +68,7 @@ pub(super) fn draw_with_selection(
             }
             Shape::Text { text, tone } => _ = pane.put(*x, *y, text, style(*tone)),
             Shape::Note { text, tone, width: available } => {
-                _ = pane.put(x + (available - width(text)) / 2, *y, text, style(*tone))
+                _ = pane.put(x + (available - width(text)) / 2, *y, text, style(*tone));
             }
             Shape::Marker(marker) => pane.glyph(*x, *y, marker.glyph(), style(marker.tone())),
         }

@@ -89,7 +89,7 @@ pub fn overlay(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&
         | ScreenOverlay::Question
         | ScreenOverlay::Answer => {}
         ScreenOverlay::Help => {
-            keys_page((area, targets), buffer, |message| is_available(model, message))
+            keys_page((area, targets), buffer, |message| is_available(model, message));
         }
         ScreenOverlay::Shapes => symbols_page((area, targets), buffer, model.shows),
         ScreenOverlay::WhatIf(menu) => what_if(menu, model, (area, targets), buffer),

@@ -96,7 +96,7 @@ pub fn draw(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&Tar
         return notice(area, buffer);
     };
     let mut pane = |area: Rect, draw: &dyn Fn(&mut Pane<'_>)| {
-        draw(&mut Pane::new(buffer, area).with_targets(targets))
+        draw(&mut Pane::new(buffer, area).with_targets(targets));
     };
     pane(areas.title, &|pane| title::draw(model, pane));
     let view = model.shows.view();

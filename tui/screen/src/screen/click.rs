@@ -66,7 +66,7 @@ fn apply(model: &mut Model, target: ClickTarget) -> bool {
             update(model, ScreenMessage::Show(ViewKind::Logs));
         }
         ClickTarget::Partition(index) => {
-            (model.chosen, model.hand, model.focus) = (Some(index), None, Focus::Partitions)
+            (model.chosen, model.hand, model.focus) = (Some(index), None, Focus::Partitions);
         }
         ClickTarget::Server(index) => (model.server, model.focus) = (index, Focus::Servers),
         ClickTarget::Entry(index) => {

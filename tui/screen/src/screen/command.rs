@@ -39,11 +39,11 @@ impl Model {
     pub(super) fn execute(&mut self, command: Command) {
         match command {
             Command::Select(object) if self.selection.object == Some(object) => {
-                super::update::try_change(self)
+                super::update::try_change(self);
             }
             Command::Select(object) => self.select(Some(object)),
             Command::Inspect => {
-                (self.with_internals, self.shows) = (!self.with_internals, ViewKind::Flow)
+                (self.with_internals, self.shows) = (!self.with_internals, ViewKind::Flow);
             }
             Command::AllSteps => {
                 self.unfolds_all = !self.unfolds_all;
@@ -58,7 +58,7 @@ impl Model {
             }
             Command::TryFix => self.try_fix(),
             Command::Leave(_) if !self.is_lesson() => {
-                self.notice = Some("this run is not a lesson".to_owned())
+                self.notice = Some("this run is not a lesson".to_owned());
             }
             Command::Leave(exit) => (self.exit, self.is_done) = (exit, true),
             Command::Change(_) if self.is_future_hidden() => {
@@ -66,7 +66,7 @@ impl Model {
                     Some("answer the guide's question first, or press Esc to skip it".to_owned());
             }
             Command::Change(command) => {
-                (self.pending, self.effect) = (Some(command), Some(ScreenEffect::Playground))
+                (self.pending, self.effect) = (Some(command), Some(ScreenEffect::Playground));
             }
         }
     }

@@ -233,7 +233,7 @@ impl Model {
             }
             (ScreenOverlay::Question, None) => self.overlay = ScreenOverlay::None,
             (ScreenOverlay::Answer, _) if self.guide_step().is_none() => {
-                self.overlay = ScreenOverlay::None
+                self.overlay = ScreenOverlay::None;
             }
             _ => {}
         }

@@ -186,7 +186,7 @@ fn go_to(model: &mut Model, text: &str) {
     {
         Ok(records) => records.first().into_iter().for_each(|record| model.follow(*record)),
         Err(RecordError::Missing) => {
-            model.notice = Some(format!("this run has no record that matches `{text}`"))
+            model.notice = Some(format!("this run has no record that matches `{text}`"));
         }
         Err(RecordError::Form) => {
             model.notice = Some(format!(

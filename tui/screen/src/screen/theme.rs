@@ -179,7 +179,7 @@ impl Appearance {
                 Colors::True => {}
                 Colors::Light => (cell.fg, cell.bg) = (light(cell.fg), light(cell.bg)),
                 Colors::Contrast => {
-                    (cell.fg, cell.bg) = (contrasting(cell.fg), contrasting_background(cell.bg))
+                    (cell.fg, cell.bg) = (contrasting(cell.fg), contrasting_background(cell.bg));
                 }
                 Colors::Ansi256 => (cell.fg, cell.bg) = (ansi256(cell.fg), ansi256(cell.bg)),
                 Colors::Ansi16 => (cell.fg, cell.bg) = (ansi16(cell.fg), ansi16(cell.bg)),

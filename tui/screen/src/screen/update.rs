@@ -33,7 +33,7 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
                 "the record's history ends here",
             ),
             None if model.fork.is_some() && !model.steps_through_flow() => {
-                step_comparison(model, 1)
+                step_comparison(model, 1);
             }
             None => forward(model, model.step_after(model.cursor())),
         },
@@ -44,12 +44,12 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
                 "the record's history starts here",
             ),
             None if model.fork.is_some() && !model.steps_through_flow() => {
-                step_comparison(model, -1)
+                step_comparison(model, -1);
             }
             None => back(model, model.step_before(model.cursor())),
         },
         ScreenMessage::EventForward => {
-            forward(model, Some(Step(model.cursor().0.saturating_add(1))))
+            forward(model, Some(Step(model.cursor().0.saturating_add(1))));
         }
         ScreenMessage::EventBack => back(model, model.cursor().0.checked_sub(1).map(Step)),
         ScreenMessage::Command(command) => model.execute(command),
@@ -80,7 +80,7 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::Show(view) => show(model, view),
         ScreenMessage::NextView => model.shows = next_view(model),
         ScreenMessage::NextPane if matches!(model.overlay, ScreenOverlay::WhatIf(_)) => {
-            overlay::update(model, &message)
+            overlay::update(model, &message);
         }
         ScreenMessage::NextPane => model.shows.view().next_pane(model, 1),
         ScreenMessage::PreviousPane => model.shows.view().next_pane(model, -1),
@@ -107,7 +107,7 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::Close
             if model.overlay == ScreenOverlay::None && model.followed.is_some() =>
         {
-            model.followed = None
+            model.followed = None;
         }
         ScreenMessage::Close
             if model.overlay == ScreenOverlay::None
@@ -137,7 +137,7 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         | ScreenMessage::Close => overlay::update(model, &message),
         ScreenMessage::Quit => model.is_done = true,
         ScreenMessage::Unknown(ch) => {
-            model.notice = Some(format!("{ch} does nothing here; press ? to see the keys"))
+            model.notice = Some(format!("{ch} does nothing here; press ? to see the keys"));
         }
     }
     model.sync_guide_with_cursor();
@@ -186,7 +186,7 @@ fn forward(model: &mut Model, step: Option<Step>) {
     match step.filter(|step| *step <= model.recording.last()) {
         Some(step) => model.move_to(step),
         None if model.is_future_hidden() => {
-            model.notice = Some("press n to answer the next question first".to_owned())
+            model.notice = Some("press n to answer the next question first".to_owned());
         }
         None => model.notice = Some("this is the end of the run".to_owned()),
     }
@@ -251,7 +251,7 @@ fn jump_to_problem(model: &mut Model, step: Option<Step>, direction: &str) {
         Some(step) => model.move_to(step),
         None => {
             model.notice =
-                Some(format!("no data loss, violated check or client error {direction} this step"))
+                Some(format!("no data loss, violated check or client error {direction} this step"));
         }
     }
 }
@@ -340,8 +340,9 @@ pub(crate) fn try_change(model: &mut Model) {
     match model.what_if() {
         Some(menu) => model.overlay = ScreenOverlay::WhatIf(menu),
         None => {
-            model.notice =
-                Some("this run cannot be repeated because its scenario is not available".to_owned())
+            model.notice = Some(
+                "this run cannot be repeated because its scenario is not available".to_owned(),
+            );
         }
     }
 }
@@ -364,11 +365,11 @@ fn save(model: &mut Model) {
             model.effect = Some(ScreenEffect::Save {
                 name: format!("{}-fork", scenario.name),
                 text: saved.text,
-            })
+            });
         }
         Err(error) => {
             model.notice =
-                Some(format!("cannot write the settings to the scenario: {}", error.message))
+                Some(format!("cannot write the settings to the scenario: {}", error.message));
         }
     }
 }

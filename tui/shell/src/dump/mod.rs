@@ -45,7 +45,7 @@ pub fn log(heading: &str, log: &LogDump, directories: &[DirectoryDump], names: &
         match epochs {
             Ok(epochs) => {
                 epochs.iter().for_each(|entry| {
-                    text += &format!("epoch: {} startOffset: {}\n", entry.epoch.0, entry.start.0)
+                    text += &format!("epoch: {} startOffset: {}\n", entry.epoch.0, entry.start.0);
                 });
             }
             Err(fault) => text += &format!("cannot read the file: {fault}\n"),
@@ -143,13 +143,13 @@ fn format_segment(log: &str, segment: &SegmentDump, record_format: &RecordFormat
     if let Some(entries) = &segment.offset_index {
         text += &file_header(log, &FileName::OffsetIndex(segment.base).to_string(), None);
         entries.iter().for_each(|entry| {
-            text += &format!("offset: {} position: {}\n", entry.offset.0, entry.position)
+            text += &format!("offset: {} position: {}\n", entry.offset.0, entry.position);
         });
     }
     if let Some(entries) = &segment.time_index {
         text += &file_header(log, &FileName::TimeIndex(segment.base).to_string(), None);
         entries.iter().for_each(|entry| {
-            text += &format!("timestamp: {} offset: {}\n", entry.timestamp.0, entry.offset.0)
+            text += &format!("timestamp: {} offset: {}\n", entry.timestamp.0, entry.offset.0);
         });
     }
     text

@@ -321,7 +321,7 @@ impl ServeOptions {
         output::line(&ready.collect::<Vec<_>>().join("\n"))?;
         match (frontend, clusters) {
             (Frontend::View(view), [(_, opened), ..]) => {
-                view.run(console, opened, &stop, control.as_ref())?
+                view.run(console, opened, &stop, control.as_ref())?;
             }
             (Frontend::View(_), []) => {}
             (Frontend::Prompt(viewer), _) => {

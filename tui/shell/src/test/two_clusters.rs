@@ -220,7 +220,7 @@ fn distribute_options(
     };
     let [west, east] = tests;
     let mut assign = |index: usize, option: &mut dyn FnMut(&mut Test)| {
-        option(if index == 0 { &mut *west } else { &mut *east })
+        option(if index == 0 { &mut *west } else { &mut *east });
     };
     for mut count in options.count.clone() {
         let index;

@@ -261,7 +261,7 @@ impl AnswerForm {
                     );
                 }
                 Some(Field { kind, spans: (span, _), .. }) => {
-                    text.replace_range(span.clone(), &literal(value, *kind))
+                    text.replace_range(span.clone(), &literal(value, *kind));
                 }
                 None => {}
             },
@@ -274,7 +274,10 @@ impl AnswerForm {
             }
             FormEdit::AddFault(_) => {}
             FormEdit::RemoveFault(index) => {
-                faults.get(*index).into_iter().for_each(|span| text.replace_range(span.clone(), ""))
+                faults
+                    .get(*index)
+                    .into_iter()
+                    .for_each(|span| text.replace_range(span.clone(), ""));
             }
         }
         Self::new(exercise, text)

@@ -139,7 +139,7 @@ fn percent_encode(text: &str) -> String {
         match byte {
             b' ' => out.push('+'),
             _ if byte.is_ascii_alphanumeric() || b"-._~:,/=@()".contains(&byte) => {
-                out.push(char::from(byte))
+                out.push(char::from(byte));
             }
             _ => write!(out, "%{byte:02X}").expect("writing to a String cannot fail"),
         }
@@ -208,9 +208,9 @@ fn long_fault(short: &str) -> String {
             || token.parse::<i64>().is_ok()
             || matches!(token, "true" | "false");
         if is_bare {
-            out.push_str(token)
+            out.push_str(token);
         } else {
-            write!(out, "\"{token}\"").expect("writing to a String cannot fail")
+            write!(out, "\"{token}\"").expect("writing to a String cannot fail");
         }
     }
     out

@@ -91,10 +91,10 @@ impl Page {
             }
             // The web page has only one thread, so a long analysis would freeze it.
             Some(ScreenEffect::Shrink) => {
-                model.notice = Some(terminal_hint(model, "tribunal shrink", ""))
+                model.notice = Some(terminal_hint(model, "tribunal shrink", ""));
             }
             Some(ScreenEffect::Doom) => {
-                model.notice = Some(terminal_hint(model, "tribunal explain", " --doom"))
+                model.notice = Some(terminal_hint(model, "tribunal explain", " --doom"));
             }
             Some(ScreenEffect::Playground) => {
                 let link = FrameLink::from_command(&model.recording.command)

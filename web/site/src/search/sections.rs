@@ -64,7 +64,7 @@ pub(super) fn sections(page: &'static str, markdown: &str) -> Vec<Section> {
             }
             Event::Start(Tag::TableRow) => is_row_name = true,
             Event::Text(text) | Event::Code(text) if is_heading => {
-                open.heading.extend(open.level.map(|_| &*text))
+                open.heading.extend(open.level.map(|_| &*text));
             }
             _ if is_block || is_hidden => {}
             Event::Text(text) | Event::Code(text) => {

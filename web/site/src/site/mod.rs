@@ -262,7 +262,7 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Hea
             }
             // On a phone, a table can be wider than the page, so let it scroll independently.
             Event::Start(Tag::Table(_)) => {
-                events.push(Event::Html("<div class=\"table\" tabindex=\"0\">\n".into()))
+                events.push(Event::Html("<div class=\"table\" tabindex=\"0\">\n".into()));
             }
             _ => {}
         }

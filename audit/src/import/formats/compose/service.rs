@@ -252,7 +252,7 @@ impl Attributes {
                 Some(value) => {
                     _ = self
                         .environment
-                        .insert(key.clone(), origin.scope.entry(&key, &value, location)?)
+                        .insert(key.clone(), origin.scope.entry(&key, &value, location)?);
                 }
                 None => _ = self.unset.insert(key, location),
             }

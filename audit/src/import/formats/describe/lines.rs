@@ -148,10 +148,10 @@ pub(super) fn pairs(list: &str, location: &Location) -> (Vec<Entry>, bool) {
             _ if has_ellipsis(part) => is_complete = false,
             (Some((key, "")), _) if !accepts_item(key, "") => is_complete = false,
             (Some((key, value)), _) => {
-                entries.push(Entry::new(key.trim(), value, location.clone()))
+                entries.push(Entry::new(key.trim(), value, location.clone()));
             }
             (None, Some(previous)) if accepts_item(&previous.key, part) => {
-                previous.value += &format!(",{part}")
+                previous.value += &format!(",{part}");
             }
             (None, _) => is_complete = false,
         }

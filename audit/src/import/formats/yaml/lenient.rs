@@ -72,7 +72,7 @@ impl Rewriter {
             }
             match ch {
                 '\\' if self.quote == Some('"') => {
-                    length += after.chars().next().map_or(0, char::len_utf8)
+                    length += after.chars().next().map_or(0, char::len_utf8);
                 }
                 _ if self.quote.is_some() => self.quote = self.quote.filter(|quote| *quote != ch),
                 ' ' | '\t' => {}
@@ -89,19 +89,19 @@ impl Rewriter {
                     }
                 }
                 '[' | '{' if is_flow || !self.is_in_scalar => {
-                    (self.flow_depth, self.is_in_scalar) = (self.flow_depth + 1, false)
+                    (self.flow_depth, self.is_in_scalar) = (self.flow_depth + 1, false);
                 }
                 ']' | '}' if is_flow => {
-                    (self.flow_depth, self.is_in_scalar) = (self.flow_depth - 1, false)
+                    (self.flow_depth, self.is_in_scalar) = (self.flow_depth - 1, false);
                 }
                 ',' if is_flow => self.is_in_scalar = false,
                 _ if self.is_in_scalar => {}
                 '-' | '?' if !is_flow && starts_with_separator(after) => {
-                    (self.parent_column, node_column) = (column, None)
+                    (self.parent_column, node_column) = (column, None);
                 }
                 '"' | '\'' => self.quote = Some(ch),
                 '&' | '!' | '*' => {
-                    length = rest.find([' ', '\t', ',', ']', '}']).unwrap_or(rest.len())
+                    length = rest.find([' ', '\t', ',', ']', '}']).unwrap_or(rest.len());
                 }
                 _ => {
                     if let Some(scalar) = scalar_to_quote(rest, is_flow) {

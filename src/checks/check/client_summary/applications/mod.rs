@@ -244,7 +244,7 @@ impl Applications {
                 self.group_progress.on_commit(group, *partition, *offset);
             }
             GroupFact::MemberJoined { group, member } => {
-                self.group_progress.on_join(group, &member.client)
+                self.group_progress.on_join(group, &member.client);
             }
             GroupFact::AssignmentDecided { group, assignment } => {
                 let partitions =

@@ -51,7 +51,7 @@ impl PartitionLedger {
         };
         if self.replica(process).is_some_and(|replica| replica.matched_end() < start) {
             self.update_replica(process, |replica, committed_log| {
-                replica.stop_comparing_below(committed_log, start)
+                replica.stop_comparing_below(committed_log, start);
             });
         }
     }
@@ -59,7 +59,7 @@ impl PartitionLedger {
     /// Moves a replica's log start offset.
     pub(in crate::check) fn advance_start(&mut self, process: ProcessId, new: Offset) {
         self.update_replica(process, |replica, committed_log| {
-            replica.advance_start(committed_log, new)
+            replica.advance_start(committed_log, new);
         });
         self.highest_start = self.highest_start.max(new);
     }

@@ -119,7 +119,7 @@ impl SharedState {
                 self.quiet_period.on_disruption(event.at);
             }
             ClientFact::GroupJoined { group, member, epoch } => {
-                self.groups.join(event.process, group, member, *epoch)
+                self.groups.join(event.process, group, member, *epoch);
             }
             // A consumer rejoins its group after the three errors listed below, and stops after any
             // other error.
@@ -134,7 +134,7 @@ impl SharedState {
                 self.groups.leave(event.process);
             }
             ClientFact::PartitionsAssigned { group, partitions, .. } => {
-                self.groups.assign(event.process, group, partitions)
+                self.groups.assign(event.process, group, partitions);
             }
             ClientFact::PartitionsRevoked { group, partitions, .. }
             | ClientFact::PartitionsLost { group, partitions, .. } => {

@@ -27,7 +27,7 @@ impl SharedState {
                 self.ledger.note_registration(*broker);
             }
             ControllerFact::PartitionChanged { partition, now: metadata } => {
-                self.change_partition(checks, *partition, metadata)
+                self.change_partition(checks, *partition, metadata);
             }
             ControllerFact::TopicDeleted { topic } => {
                 self.on_topic_change(*topic);

@@ -19,7 +19,7 @@ impl SharedState {
                 self.append(checks, *partition, batch);
             }
             LogFact::LogTruncated { partition, to, why: reason, .. } => {
-                self.truncate(checks, *partition, *to, *reason)
+                self.truncate(checks, *partition, *to, *reason);
             }
             LogFact::LogFlushed { partition, to } => {
                 let replica = self.ledger.partition_mut(*partition).replica_mut(event.process);

@@ -206,7 +206,7 @@ impl SharedState {
             Fact::Raft(fact) => self.apply_raft(checks, fact),
             Fact::Group(fact) => self.apply_group(checks, fact),
             Fact::Transaction(fact) => {
-                self.coordinator_transactions.apply(event, fact, &self.ledger)
+                self.coordinator_transactions.apply(event, fact, &self.ledger);
             }
             Fact::Share(fact) => self.shares.apply(event, fact, &mut self.counts),
             Fact::Fault(fact) => self.apply_fault(event, fact),

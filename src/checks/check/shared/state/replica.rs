@@ -77,7 +77,7 @@ impl SharedState {
                 self.ledger.partition_mut(*partition);
             }
             ReplicaFact::ReplicaResigned { partition, .. } => {
-                self.ledger.partition_mut(*partition).clear_role(event.process)
+                self.ledger.partition_mut(*partition).clear_role(event.process);
             }
             _ => {}
         }
@@ -110,7 +110,7 @@ impl SharedState {
         self.end_transactions(checks, partition, &ended);
         checks.notify(self, ObservedChange::BecameNewestLeader { partition });
         self.update_evidence(|evidence, state| {
-            evidence.observe_new_leader(checks.event, state, partition, epoch)
+            evidence.observe_new_leader(checks.event, state, partition, epoch);
         });
         // The checks have now evaluated any data loss, so update the committed log to match the new
         // leader's log.

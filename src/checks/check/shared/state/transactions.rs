@@ -12,7 +12,7 @@ impl SharedState {
     pub(super) fn apply_log_transaction(&mut self, checks: &mut Listeners<'_>, fact: &LogFact) {
         match fact {
             LogFact::RecordsAppended { partition, batch } => {
-                self.ledger.partition_mut(*partition).transactions.append(batch)
+                self.ledger.partition_mut(*partition).transactions.append(batch);
             }
             LogFact::TransactionBegan { partition, producer, .. } => {
                 self.ledger.partition_mut(*partition).transactions.begin(*producer);

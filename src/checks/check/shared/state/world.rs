@@ -52,7 +52,7 @@ impl SharedState {
             WorldFact::ProcessPaused {} => self.liveness.pause(process, true),
             WorldFact::ProcessResumed {} => self.liveness.pause(process, false),
             WorldFact::DiskLost { file, .. } => {
-                self.mark_suspect(process, *file, DiskState::LostUnsynced)
+                self.mark_suspect(process, *file, DiskState::LostUnsynced);
             }
             WorldFact::DiskCorrupted { file, .. } => {
                 self.mark_suspect(process, *file, DiskState::Corrupted);
@@ -69,7 +69,7 @@ impl SharedState {
                 self.disruptions.record_clock_jump(event, *by_us, self.guarantees.heal_time);
             }
             WorldFact::ClockSet { .. } | WorldFact::ClockJumped { .. } => {
-                self.retention_state.set_clock(event, fact)
+                self.retention_state.set_clock(event, fact);
             }
             _ => {}
         }
@@ -112,7 +112,7 @@ impl SharedState {
             // After a failed sync, the kernel may drop the dirty pages, so a later successful sync
             // does not make them durable.
             DiskFault::SyncFailed => {
-                self.mark_suspect(event.process, file, DiskState::LostUnsynced)
+                self.mark_suspect(event.process, file, DiskState::LostUnsynced);
             }
             DiskFault::MisdirectedWrite | DiskFault::BitRot | DiskFault::ShortRead => {
                 self.mark_suspect(event.process, file, DiskState::Corrupted);

@@ -200,7 +200,7 @@ impl<'a> Traffic<'a> {
                 Fact::Transaction(_)
                 | Fact::Log(LogFact::TransactionEnded { .. })
                 | Fact::Controller(ControllerFact::PartitionChanged { .. }) => {
-                    self.changes.push(event)
+                    self.changes.push(event);
                 }
                 _ => {}
             }
@@ -270,7 +270,7 @@ impl<'a> Traffic<'a> {
                 }
             }
             ClientFact::GroupJoined { group, .. } => {
-                _ = self.group_mut(group).processes.insert(event.process)
+                self.group_mut(group).processes.insert(event.process);
             }
             ClientFact::PollOverdue { .. } => self.changes.push(event),
             _ => {}
@@ -292,7 +292,7 @@ impl<'a> Traffic<'a> {
                 return group.commits.entry(*partition).or_default().push((*offset, event));
             }
             GroupFact::MemberJoined { member, .. } => {
-                _ = group.members.insert(&member.member, &member.client)
+                group.members.insert(&member.member, &member.client);
             }
             GroupFact::AssignmentDecided { assignment, .. } => {
                 group.topics.extend(
@@ -420,7 +420,7 @@ fn track(run: &Run<'_>, applications: &SortedSet<ProcessId>) -> Applications {
                     *producers.entry((event.process, send.0 / SENDS_PER_CLIENT)).or_insert(sender);
             }
             Fact::World(fact) if fact.is_end_of_process() => {
-                producers.retain(|(process, _), _| *process != event.process)
+                producers.retain(|(process, _), _| *process != event.process);
             }
             _ => {}
         }

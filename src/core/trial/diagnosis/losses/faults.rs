@@ -57,7 +57,7 @@ impl Disruptions {
                     found.update(*fault, |period| period.end = Some(event.step));
                 }
                 Fact::Fault(FaultFact::LinkCut { fault, from, to }) => {
-                    found.update(*fault, |it| _ = it.links.insert((*from, *to)))
+                    found.update(*fault, |it| _ = it.links.insert((*from, *to)));
                 }
                 Fact::Network(
                     NetworkFact::MessageDropped { sent, fault: Some(fault), .. }

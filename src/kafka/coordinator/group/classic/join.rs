@@ -166,10 +166,10 @@ impl ClassicGroup {
             // The member missed the response to its previous JoinGroup request, so resend that
             // response.
             GroupState::CompletingRebalance if is_unchanged => {
-                self.respond_to_join(reply_to, id, out)
+                self.respond_to_join(reply_to, id, out);
             }
             GroupState::Stable if is_unchanged && !is_leader => {
-                self.respond_to_join(reply_to, id, out)
+                self.respond_to_join(reply_to, id, out);
             }
             // The group leader watches topic metadata, so if the leader of a stable group sends
             // JoinGroup, the group needs a new assignment.

@@ -71,7 +71,7 @@ impl ConsumerGroup {
             let timeout = member.metadata.rebalance_timeout;
             match &member.metadata.classic {
                 Some(classic) => {
-                    updates.push(TimerUpdate::Session(id.clone(), classic.session_timeout))
+                    updates.push(TimerUpdate::Session(id.clone(), classic.session_timeout));
                 }
                 None => updates
                     .push(TimerUpdate::Session(id.clone(), environment.timings.session_timeout)),

@@ -74,7 +74,7 @@ impl ConsumerGroup {
                 self.targets.remove(member);
             }
             ConsumerRecord::Current(member, current) => {
-                self.apply_current(member, &current.clone().unwrap_or_default())
+                self.apply_current(member, &current.clone().unwrap_or_default());
             }
         }
     }

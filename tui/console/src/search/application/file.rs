@@ -95,7 +95,7 @@ fn read(file: &File, path: &Path) -> Result<Option<Contents>, Problem> {
             Some(contents) => match serde_json::from_slice(&line) {
                 Ok(run) => contents.runs.push(run),
                 Err(_) if !line.ends_with(b"\n") && length < LINE_MAX => {
-                    contents.incomplete_bytes = length
+                    contents.incomplete_bytes = length;
                 }
                 Err(error) => {
                     return Err(Problem::new(format!(

@@ -152,7 +152,7 @@ pub(super) fn read_branches(
                 if line.branch < header.branches
                     && line.findings.is_empty() == (line.failed == 0) =>
             {
-                report.add(line.into())
+                report.add(line.into());
             }
             Err(_) if !line.ends_with(b"\n") && length < LINE_MAX => return Ok(length),
             _ => {

@@ -200,7 +200,7 @@ impl CaptionWriter<'_> {
                 );
             }
             _ if self.starts_second_log(&appended) => {
-                text += " Each partition numbers its own records."
+                text += " Each partition numbers its own records.";
             }
             _ => {}
         }

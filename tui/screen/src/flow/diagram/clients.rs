@@ -392,7 +392,7 @@ impl Builder<'_> {
         };
         match group.zip(member).filter(|_| !object.is_down) {
             Some((_, member)) if !member.owns.is_empty() => {
-                object.add([self.partitions_label("owns", &member.owns, Tone::Plain)])
+                object.add([self.partitions_label("owns", &member.owns, Tone::Plain)]);
             }
             Some((group, member)) => {
                 object.add([match (member.member.is_some(), is_rebalancing(group)) {
@@ -400,7 +400,7 @@ impl Builder<'_> {
                     (true, false) => dim("no partition").or("idle"),
                     (false, true) => plain("joining"),
                     (false, false) => dim("not a member").or("outside"),
-                }])
+                }]);
             }
             None => object.add(self.anomalies(index).filter(|_| subscriber.group().is_none())),
         }

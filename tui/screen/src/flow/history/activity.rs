@@ -92,10 +92,10 @@ impl Activity {
                 };
                 match (message.api, message.purpose, message.is_response) {
                     (ApiKey::BrokerHeartbeat, _, false) => {
-                        self.signal(Signal::BrokerHeartbeat(process), *from, event)
+                        self.signal(Signal::BrokerHeartbeat(process), *from, event);
                     }
                     (ApiKey::Fetch, Purpose::Fetcher, false) => {
-                        self.signal(Signal::Fetch(process), *from, event)
+                        self.signal(Signal::Fetch(process), *from, event);
                     }
                     (ApiKey::Fetch, Purpose::Quorum, true) if message.error.is_none() => {
                         self.signal(Signal::QuorumContact, process, event);
@@ -122,7 +122,7 @@ impl Activity {
                 self.votes.entry((candidate.voter, *epoch)).or_default().change(step, process);
             }
             Fact::Raft(RaftFact::MetadataCommitted { end, .. }) => {
-                self.committed.set(step, (*end, process))
+                self.committed.set(step, (*end, process));
             }
             Fact::Log(
                 LogFact::RecordsAppended { partition: TopicPartition::METADATA, batch }

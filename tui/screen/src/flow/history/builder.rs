@@ -114,7 +114,7 @@ impl HistoryBuilder<'_> {
             Fact::Network(fact) => self.observe_network(event, fact),
             Fact::Share(fact) => ShareHistory::observe(&mut history.share_groups, event, fact),
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
-                self.observe_append(event, *partition, batch)
+                self.observe_append(event, *partition, batch);
             }
             Fact::Log(LogFact::LogTruncated { partition, to: end, .. })
             | Fact::Replica(ReplicaFact::BecameLeader { partition, end, .. }) => {
@@ -201,7 +201,7 @@ impl HistoryBuilder<'_> {
                 let waited = self.complete_send(event, *send);
                 self.history.outcomes.insert(event.step, (*digest, waited));
                 self.update_send_state(event, |now| {
-                    (now.acknowledged, now.latency) = (now.acknowledged + 1, waited)
+                    (now.acknowledged, now.latency) = (now.acknowledged + 1, waited);
                 });
                 self.set_problem(event.process, event.step, "");
             }
@@ -368,7 +368,7 @@ impl HistoryBuilder<'_> {
                     .map_or(0, |partition_row| partition_row.end)
                     .min(to.0);
                 (from.0..end).for_each(|offset| {
-                    self.consume(event.step, index, (*partition, Offset(offset)), None)
+                    self.consume(event.step, index, (*partition, Offset(offset)), None);
                 });
             }
             ClientFact::PartitionsRevoked { partitions, .. }
@@ -381,7 +381,7 @@ impl HistoryBuilder<'_> {
             }
             ClientFact::RecordFailed { .. } => self.set_problem(event.process, event.step, "stuck"),
             ClientFact::PollOverdue { .. } => {
-                self.set_problem(event.process, event.step, "too slow")
+                self.set_problem(event.process, event.step, "too slow");
             }
             ClientFact::GroupJoined { .. } => self.set_problem(event.process, event.step, ""),
             _ => {}
@@ -526,7 +526,7 @@ impl HistoryBuilder<'_> {
                 }
             }
             NetworkFact::AccessDenied { client, .. } => {
-                self.set_problem(*client, event.step, "denied")
+                self.set_problem(*client, event.step, "denied");
             }
             NetworkFact::LoginRefused { client, .. } | NetworkFact::TokenRefused { client, .. } => {
                 self.set_problem(*client, event.step, "rejected");

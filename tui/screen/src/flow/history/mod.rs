@@ -299,7 +299,7 @@ impl History {
         // A loss that no election or truncation revealed is still found at the end of the run.
         if let Some(last) = events.last() {
             participants.partition_rows.iter().for_each(|partition_row| {
-                builder.find_losses(partition_row.id, Offset::ZERO, last.step)
+                builder.find_losses(partition_row.id, Offset::ZERO, last.step);
             });
         }
         history

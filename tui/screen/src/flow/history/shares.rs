@@ -85,7 +85,7 @@ impl ShareTrack {
             .range_mut(start..)
             .for_each(|(_, states)| states.set(event.step, Delivery::Available(0)));
         batches.iter().for_each(|batch| {
-            self.set(event.step, (batch.first, batch.last), Delivery::from_batch(batch, None))
+            self.set(event.step, (batch.first, batch.last), Delivery::from_batch(batch, None));
         });
         skipped
             .into_iter()
@@ -125,7 +125,7 @@ impl ShareHistory {
         let (track, step) = (self.tracks.entry(partition).or_default(), event.step);
         match fact {
             ShareFact::SharePartitionLoaded { start, batches, .. } => {
-                track.load(event, *start, batches)
+                track.load(event, *start, batches);
             }
             _ if track.leader != Some(event.process) => {}
             ShareFact::ShareStartOffsetAdvanced { offset, .. } => track.start.set(step, *offset),
@@ -135,7 +135,7 @@ impl ShareHistory {
                         step,
                         (it.first, it.last),
                         Delivery::Acquired(*client, it.delivery_count),
-                    )
+                    );
                 });
             }
             ShareFact::RecordsSettled { why: reason, batches, .. } => {

@@ -478,7 +478,7 @@ impl StepInputs<'_> {
         });
         match (end, steps.last()) {
             (Some(end), Some(last)) if end.step > last.step => {
-                steps.push(FlowStep::pause(end, StepKind::Result))
+                steps.push(FlowStep::pause(end, StepKind::Result));
             }
             _ => {}
         }

@@ -72,7 +72,7 @@ impl ShareGroup {
         let mut now = value_at(history, event.step).copied().unwrap_or_default();
         match fact {
             ShareFact::SharePartitionLoaded { start, .. } => {
-                (now.leader, now.start) = (Some(event.process), *start)
+                (now.leader, now.start) = (Some(event.process), *start);
             }
             _ if now.leader != Some(event.process) => return,
             ShareFact::ShareStartOffsetAdvanced { offset, .. } => now.start = *offset,

@@ -195,7 +195,7 @@ fn state_text(ctx: &LogsContext<'_>, replica: &ReplicaView) -> String {
     }
     match replica.role {
         Role::Leader { epoch } if !is_leader(ctx, replica) => {
-            label.push_str(&format!(" · stale leader {epoch}"))
+            label.push_str(&format!(" · stale leader {epoch}"));
         }
         Role::None | Role::Follower { .. }
             if is_leader(ctx, replica) && ctx.model.view.is_up(replica.broker) =>

@@ -323,7 +323,7 @@ impl Search<'_> {
                 _ if index >= EXPLAINED_MAX => {}
                 Some((_, result)) => print_explanation(result)?,
                 None if self.test.is_simulated && !is_interrupted => {
-                    self.explain(group.example, index == 0)?
+                    self.explain(group.example, index == 0)?;
                 }
                 None => {}
             }

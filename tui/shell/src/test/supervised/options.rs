@@ -203,7 +203,7 @@ impl Test {
             switches.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| name.to_owned()),
         );
         let mut add = |name: &str, values: &mut dyn Iterator<Item = String>| {
-            words.extend(values.flat_map(|value| [name.to_owned(), value]))
+            words.extend(values.flat_map(|value| [name.to_owned(), value]));
         };
         let topic = |TopicOptions { name, partitions, replication_factor, .. }: &TopicOptions| {
             let numbers = [

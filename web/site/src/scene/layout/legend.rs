@@ -109,7 +109,7 @@ impl Painter<'_> {
             match symbol {
                 Symbol::FailedLink => self.drawing.add(Layer::Marker, cross((middle, y))),
                 Symbol::SlowLink => {
-                    self.drawing.path(Layer::Marker, "link slow", &format!("M{x} {y}h18"))
+                    self.drawing.path(Layer::Marker, "link slow", &format!("M{x} {y}h18"));
                 }
                 Symbol::HighWatermark => self.drawing.path(
                     Layer::Marker,
@@ -117,10 +117,10 @@ impl Painter<'_> {
                     &format!("M{middle} {}v14", y - 7),
                 ),
                 Symbol::StableOffset => {
-                    self.drawing.path(Layer::Marker, "stable", &format!("M{middle} {}v14", y - 7))
+                    self.drawing.path(Layer::Marker, "stable", &format!("M{middle} {}v14", y - 7));
                 }
                 Symbol::Segment => {
-                    self.drawing.path(Layer::Marker, "segment", &format!("M{middle} {}v14", y - 7))
+                    self.drawing.path(Layer::Marker, "segment", &format!("M{middle} {}v14", y - 7));
                 }
                 Symbol::Committed => self.drawing.path(
                     Layer::Marker,
@@ -137,11 +137,11 @@ impl Painter<'_> {
                 Symbol::Aborted => self.drawing.rect(Layer::Record, "record aborted", swatch, 3),
                 Symbol::Lag => self.drawing.rect(Layer::Record, "record k1 stored", swatch, 3),
                 Symbol::DeletedRange => {
-                    self.drawing.rect(Layer::Record, "record removed", swatch, 3)
+                    self.drawing.rect(Layer::Record, "record removed", swatch, 3);
                 }
                 Symbol::Epoch => self.chip(Area::new(x, y - 8, 18, 16), ("1", ""), "k0 stored"),
                 Symbol::Glyph(glyph, _) => {
-                    _ = self.drawing.text(Pen::center((middle, y + 4), SMALL), "plain", glyph)
+                    _ = self.drawing.text(Pen::center((middle, y + 4), SMALL), "plain", glyph);
                 }
             }
             self.drawing.text(Pen::left((x + 23, y + 4), SMALL), "dim", symbol.meaning());

@@ -183,7 +183,7 @@ impl<'a> Painter<'a> {
                     Pen::right((inner.right(), area.y + 12), SMALL),
                     it,
                     inner.right() - x,
-                )
+                );
             });
             (2, 2)
         } else {

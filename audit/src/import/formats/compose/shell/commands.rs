@@ -188,7 +188,7 @@ impl Shell<'_> {
                 _ = self
                     .state
                     .arguments
-                    .drain(..first.parse().unwrap_or(1).min(self.state.arguments.len()))
+                    .drain(..first.parse().unwrap_or(1).min(self.state.arguments.len()));
             }
             "set" if first == "--" || !first.starts_with(['-', '+']) => {
                 self.state.arguments =

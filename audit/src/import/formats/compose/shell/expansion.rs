@@ -107,7 +107,7 @@ impl Shell<'_> {
                 '\\' => match chars.next() {
                     None | Some('\n') => {}
                     Some(next) if is_quoted && !"$`\"\\".contains(next) => {
-                        fields.append(&[format!("\\{next}")], "")
+                        fields.append(&[format!("\\{next}")], "");
                     }
                     Some(next) => fields.push(next),
                 },

@@ -233,7 +233,7 @@ impl Shell<'_> {
                 ("&&", Status::Failure) | ("||", Status::Success) => {}
                 ("&&", Status::Unknown) => _ = self.branch(|shell| shell.run(command)),
                 ("||", Status::Unknown | Status::LikelySuccess) => {
-                    status = self.branch(|shell| shell.run(command))
+                    status = self.branch(|shell| shell.run(command));
                 }
                 // `probe && exit` and `probe && continue` skip work that an earlier start of the
                 // container has done.
