@@ -191,3 +191,48 @@ fn run_accounts_for_every_fault_and_counts_rebalances() {
         "{lines:#?}"
     );
 }
+
+#[test]
+fn names_are_not_mistaken_for_notation() {
+    let any_name = [
+        (
+            "at = '1s', delay = { from = 'members(@)', to = 'b1', by = '5ms' }, heal-after = '1s'",
+            "At 1s, messages from the members of group @ to b1 are delayed by 5 ms for 1 s.",
+        ),
+        ("at = '1s', crash = 'coordinator(@)'", "At 1s, the coordinator of group @ crashes."),
+        (
+            "at = '1s', cut = [['transaction-coordinator(@)', 'b1'], 'members(@)'], heal = 'never'",
+            "At 1s, the transaction coordinator of @ and b1 are partitioned from the members of \
+             group @.",
+        ),
+    ];
+    let one_word = [
+        (
+            "after = '@ stable', crash = 'owner(@ o-0)'",
+            "After group @ becomes stable, the consumer of o-0 in group @ crashes.",
+        ),
+        (
+            "after = 'group @ is Empty', crash = 'owner(@, o-0)'",
+            "After group @ enters the state Empty, the consumer of o-0 in group @ crashes.",
+        ),
+        ("after = '5 records in @', crash = 'b1'", "After @ contains 5 records, b1 crashes."),
+    ];
+    let names = "c++;a -> b;a | b;x, for 2s;sort by key;f(x)+g(y);a);(a;g:;ack;stable;in;é+ü;{t}";
+    for name in names.split(';') {
+        for (fault, sentence) in
+            any_name.iter().chain(one_word.iter().filter(|_| !name.contains(' ')))
+        {
+            let text = format!(
+                "name = 'names'
+                duration = '5s'
+                cluster = {{ brokers = 3 }}
+                topics = [{{ name = 'o' }}]
+                consumers = [{{ id = 'c1', group = '@', topics = ['o'] }}]
+                faults = [{{ {fault} }}]"
+            );
+            let scenario = Scenario::read(&text.replace('@', name), "names.toml").expect(name);
+            let fault = scenario.faults.first().expect("the scenario has a fault");
+            assert_eq!(scenario.describe_fault(fault), sentence.replace('@', name));
+        }
+    }
+}

@@ -7,12 +7,14 @@
 //!
 //! Tests: `tests/runs/fault_sentences.rs`.
 
+mod names;
 mod templates;
 
 use tribunal_model::event::{Event, EventText, Fact, FaultFact, Names, NetworkFact};
 use tribunal_model::protocol::APIS_BY_WORD;
 use tribunal_model::time::Duration;
 
+use self::names::{mask_names, split_trigger};
 use self::templates::{
     DISK_FAULTS, FLAPS, OTHERS, PLURAL_ROLES, SINGULAR_ROLES, STOPS, SYNONYMS, TRIGGERS, Table,
 };
@@ -44,7 +46,11 @@ impl FaultSentence {
     pub fn new(notation: &str, target: Option<&str>) -> Self {
         let (start, rest) = split_start(notation);
         let rest = rest.trim_end_matches(", never healed").trim_end_matches(", never resumed");
-        let ending = ENDINGS.iter().find_map(|ending| rest.rsplit_once(ending));
+        let masked = mask_names(rest);
+        let ending = ENDINGS.iter().find_map(|ending| {
+            let (action, end) = rest.split_at(masked.rfind(ending)?);
+            Some((action, end.strip_prefix(ending)?))
+        });
         let rest = ending.map_or(rest, |(action, _)| action);
         let pause = rest.strip_suffix(" between two").and_then(|rest| rest.rsplit_once(", pause "));
         let rest = pause.map_or(rest, |(action, _)| action);
@@ -142,9 +148,7 @@ fn split_start(notation: &str) -> (Option<String>, &str) {
     let (time, rest) =
         notation.split_at(notation.split_inclusive(' ').take_while(is_time).map(str::len).sum());
     let time = Some(time.trim()).filter(|time| !time.is_empty());
-    if let Some((trigger, action)) =
-        rest.strip_prefix("after ").and_then(|rest| rest.split_once(": "))
-    {
+    if let Some((trigger, action)) = rest.strip_prefix("after ").and_then(split_trigger) {
         let trigger =
             translate(TRIGGERS, trigger, None).map_or_else(|| trigger.to_owned(), |(text, _)| text);
         let after =
@@ -239,6 +243,7 @@ fn translate(table: Table, notation: &str, target: Option<&str>) -> Option<(Stri
 fn captures<'a>(pattern: &'static str, notation: &'a str) -> Option<Vec<(&'static str, &'a str)>> {
     let mut parts = pattern.split(['{', '}']);
     let (mut rest, mut values) = (notation.strip_prefix(parts.next()?)?, Vec::new());
+    let masked = mask_names(notation);
     while let Some((name, literal)) = parts.next().zip(parts.next()) {
         let length = match name {
             "m" | "r" => {
@@ -250,7 +255,7 @@ fn captures<'a>(pattern: &'static str, notation: &'a str) -> Option<Vec<(&'stati
                 .map_or(0, |(word, _)| word.len() + 1)
             }
             _ if literal.is_empty() => rest.len(),
-            _ => rest.find(literal)?,
+            _ => masked.get(notation.len() - rest.len()..)?.find(literal)?,
         };
         let (value, after) = rest.split_at(length);
         if name == "k" {
@@ -267,8 +272,11 @@ fn targets(notation: &str) -> (String, bool) {
     // Scripted faults separate targets with `+`. Random faults use spaces, and they never name a
     // role.
     let separator = if notation.contains(['+', '(']) { '+' } else { ' ' };
-    let (mut names, mut is_plural) = (Vec::new(), notation.contains(separator));
-    for target in notation.split(separator) {
+    let (masked, mut start) = (mask_names(notation), 0);
+    let (mut names, mut is_plural) = (Vec::new(), masked.contains(separator));
+    for part in masked.split(separator) {
+        let target = notation.get(start..start + part.len()).unwrap_or(part);
+        start += part.len() + 1;
         let plural = translate(PLURAL_ROLES, target, None);
         is_plural |= plural.is_some();
         names.push(

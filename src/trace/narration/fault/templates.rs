@@ -156,6 +156,7 @@ pub(super) const SINGULAR_ROLES: Table = &[
     ("controller", "the active controller"),
     ("coordinator({x})", "the coordinator of group {x}"),
     ("transaction-coordinator({x})", "the transaction coordinator of {x}"),
+    ("owner({x},{y})", "the consumer of {y} in group {x}"),
     ("owner({x} {y})", "the consumer of {y} in group {x}"),
     ("region({x})", "the region {x}"),
 ];
@@ -172,17 +173,18 @@ pub(super) const PLURAL_ROLES: Table = &[
 
 /// The triggers that are not already a clause, as `b2 leads orders-0` is.
 pub(super) const TRIGGERS: Table = &[
+    // These rows come first, because a group or a topic can have a name such as `ack` or `stable`.
+    ("group {x} is {y}", "group {x} enters the state {y}"),
+    ("{x} in {y}", "{y} contains {x}"),
     ("{x} ack {n}", "{x} receives its {n} acknowledgment"),
     ("{x} poll {n}", "{x} receives records for the {n} time"),
     ("{x} processed {n}", "{x} processes its {n} record"),
     ("{x} commit {n}", "{x} commits offsets for the {n} time"),
     ("{x} assigned {y}", "{x} is assigned {y}"),
     ("{x} revoked {y}", "{y} is revoked from {x}"),
-    ("group {x} is {y}", "group {x} enters the state {y}"),
     ("{x} stable", "group {x} becomes stable"),
     ("{x} generation {y}", "group {x} reaches generation {y}"),
     ("isr of {x} is {y}", "the ISR of {x} becomes {y}"),
-    ("{x} in {y}", "{y} contains {x}"),
     ("{x} fenced", "{x} is fenced"),
     ("{x} unfenced", "{x} is unfenced"),
 ];
