@@ -20,7 +20,7 @@ use tribunal_core::live::external_clients::{ExchangeStatus, Gateway, TEST_INPUT}
 use tribunal_core::scenario::Scenario;
 use tribunal_core::sim::world::World;
 use tribunal_core::time::Instant;
-use tribunal_core::trace::{Trace, TraceError};
+use tribunal_core::trace::{Source, Trace, TraceError};
 use tribunal_core::trial::diagnosis::Diagnosis;
 use tribunal_core::trial::verdict::{ApplicationEvidence, Requirements, Verdict};
 
@@ -216,6 +216,10 @@ impl Gateway for MonitoredHost {
 
     fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
         self.host.save(file, run)
+    }
+
+    fn set_verdict(&mut self, verdict: Option<Source>) {
+        self.host.set_verdict(verdict);
     }
 
     fn trace(&mut self, run: RunFacts) -> Option<Trace> {

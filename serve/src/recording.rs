@@ -19,7 +19,7 @@ use tribunal_core::protocol::{ProduceRequest, ProduceResponse, Response};
 use tribunal_core::record::{BatchHeader, RecordBatch, digest};
 use tribunal_core::sim::world::World;
 use tribunal_core::trace::stream::TraceStream;
-use tribunal_core::trace::{Trace, TraceError};
+use tribunal_core::trace::{Source, Trace, TraceError};
 
 /// The maximum trace size in bytes. A trace of this size holds a few million events and is still
 /// small enough for `tribunal watch` to open.
@@ -76,6 +76,12 @@ impl SessionRecording {
         };
         self.stream.as_mut().ok_or_else(write_error)?.save(file, run)?;
         Ok(self.is_open())
+    }
+
+    pub fn set_verdict(&mut self, verdict: Option<Source>) {
+        if let Some(stream) = &mut self.stream {
+            stream.verdict = verdict;
+        }
     }
 
     pub fn trace(&mut self, run: RunFacts) -> Option<Trace> {

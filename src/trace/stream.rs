@@ -29,6 +29,9 @@ pub struct TraceStream {
     /// The first event of the run, which is rebuilt each time the trace is saved.
     first: Option<(Event, u16)>,
     sources: Vec<Source>,
+    /// The verdict to save with the events (see [`Source::from_verdict`]).
+    #[doc(hidden)]
+    pub verdict: Option<Source>,
     by_address: SortedMap<usize, u16>,
     count: u64,
     last: Instant,
@@ -64,6 +67,7 @@ impl TraceStream {
             file: BufWriter::with_capacity(1 << 16, file),
             first: None,
             sources: Vec::new(),
+            verdict: None,
             by_address: SortedMap::new(),
             count: 0,
             last: Instant::ZERO,
@@ -143,6 +147,7 @@ impl TraceStream {
         let mut head = Vec::new();
         self.sources
             .iter()
+            .chain(&self.verdict)
             .map(|source| (source.file.clone(), source.line))
             .collect::<Vec<_>>()
             .put(&mut head);

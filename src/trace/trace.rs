@@ -20,6 +20,23 @@ pub struct Source {
     pub line: u32,
 }
 
+impl Source {
+    /// Creates an entry of the source table that holds an encoded verdict instead of a location.
+    /// No event refers to the entry, so it changes no hash, and earlier releases ignore it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn from_verdict(bytes: &[u8]) -> Self {
+        Self { file: bytes.iter().copied().map(char::from).collect(), line: 0 }
+    }
+
+    /// Returns the bytes that were passed to [`Source::from_verdict`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn verdict(&self) -> Option<Vec<u8>> {
+        (self.line == 0).then(|| self.file.chars().flat_map(u8::try_from).collect())
+    }
+}
+
 impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}", self.file, self.line)
@@ -30,7 +47,8 @@ impl fmt::Display for Source {
 pub struct Trace {
     /// All events, in order.
     pub events: Vec<Event>,
-    /// The distinct source locations that emitted the events.
+    /// The distinct source locations that emitted the events. A last entry with line 0 is not a
+    /// location, but stores the verdict of a test.
     pub sources: Vec<Source>,
     /// The index into `sources` for each event.
     pub source_of: Vec<u16>,

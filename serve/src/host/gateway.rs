@@ -9,7 +9,7 @@ use tribunal_core::ids::ProcessId;
 use tribunal_core::live::external_clients::{ExchangeStatus, Gateway};
 use tribunal_core::sim::world::World;
 use tribunal_core::time::{Duration, Instant};
-use tribunal_core::trace::{Trace, TraceError};
+use tribunal_core::trace::{Source, Trace, TraceError};
 
 use super::{Host, LOOKAHEAD_MAX, WAIT_MAX};
 
@@ -111,6 +111,10 @@ impl Gateway for Host {
 
     fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
         self.recording.save(file, run)
+    }
+
+    fn set_verdict(&mut self, verdict: Option<Source>) {
+        self.recording.set_verdict(verdict);
     }
 
     fn trace(&mut self, run: RunFacts) -> Option<Trace> {

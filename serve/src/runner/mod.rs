@@ -99,6 +99,8 @@ struct RunFacts {
     end: ApplicationExit,
     elapsed: Wait,
     failure: Option<FailureReason>,
+    /// Whether the test has outages of which none hit the application.
+    has_missed_outages: bool,
     /// The report's rows that replace the row about the command's exit.
     rows: Option<Vec<(&'static str, String)>>,
     diagnoses: bool,
@@ -268,6 +270,7 @@ impl TestPlan {
                 end,
                 elapsed,
                 failure,
+                has_missed_outages: false,
                 rows: None,
                 diagnoses: !is_interrupted,
                 trigger: None,
@@ -281,7 +284,7 @@ impl TestPlan {
         (live, control): (&mut Live, &ClusterControl),
         (scenario, requested): (Option<&Scenario>, &[ExpectedValues]),
         across: Vec<InputElsewhere>,
-        RunFacts { seed, end, elapsed, failure, rows, diagnoses, trigger }: RunFacts,
+        RunFacts { seed, end, elapsed, failure, has_missed_outages, rows, diagnoses, trigger }: RunFacts,
     ) -> ClusterVerdict {
         let (mut responses, notes) =
             (std::mem::take(&mut under.responses), under.wake_handle.take_diagnostics());
@@ -294,6 +297,12 @@ impl TestPlan {
         let mut verdict = control.verdict(live, &self.requirements(requested, across));
         let observations = control.observations().borrow();
         failure.into_iter().for_each(|failure| verdict.fail_first(failure));
+        if has_missed_outages
+            && verdict.failures.is_empty()
+            && !self.allow.contains(&Allowance::Unused)
+        {
+            verdict.add_doubt(Allowance::Unused, "no outage hit the application".to_owned());
+        }
         verdict.warnings.extend(notes);
         let connected =
             observations.connected.iter().flatten().cloned().collect::<Vec<_>>().join(", ");

@@ -20,7 +20,8 @@ use crate::scenario::fault_kinds::{ClientIds, FaultKind, rename_targets};
 use crate::scenario::{DURATION_MAX, Document, FaultSpec, ResponseFault, Scenario};
 use crate::sim::world::World;
 use crate::time::{Duration, Instant};
-use crate::trace::{Trace, TraceError};
+use crate::trace::{Source, Trace, TraceError};
+use crate::trial::verdict::Verdict;
 
 /// The I/O layer of a session with external clients. A `Gateway` passes client requests to the
 /// simulator, returns the responses, and keeps simulated time in step with its own clock.
@@ -37,6 +38,9 @@ pub trait Gateway {
     /// Writes the session's trace so far, and returns whether the trace is complete. Returns an
     /// error if the file cannot be written.
     fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError>;
+    /// Sets the verdict that [`Gateway::save`] stores with the events.
+    #[doc(hidden)]
+    fn set_verdict(&mut self, _verdict: Option<Source>) {}
     /// Returns the session's events so far, or `None` if they were not all recorded.
     #[doc(hidden)]
     fn trace(&mut self, _run: RunFacts) -> Option<Trace> {
@@ -110,6 +114,14 @@ impl Live {
         );
     }
 
+    /// Sets the verdict that the trace and the session file store. The verdict is discarded when a
+    /// later record or fault makes it outdated.
+    #[doc(hidden)]
+    pub fn set_verdict(&mut self, verdict: Option<&Verdict>) {
+        self.observe_events(&mut |_| false);
+        self.verdict = verdict.map(Verdict::to_stored);
+    }
+
     /// Writes the trace of a session with external clients. A scenario file alone cannot reproduce
     /// the requests of external clients. Returns whether the trace is complete, or `None` if no
     /// [`Gateway`] is attached.
@@ -126,6 +138,7 @@ impl Live {
         self.record_external_topics();
         let run = self.run_facts();
         let gateway = self.gateway.as_mut()?;
+        gateway.set_verdict(self.verdict.clone());
         Some(run.and_then(|run| gateway.save(file, run).map_err(|error| error.to_string())))
     }
 

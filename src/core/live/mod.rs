@@ -100,6 +100,8 @@ pub struct Live {
     has_active_application: bool,
     /// The writer for the session file, if the session is being recorded.
     writer: Option<SessionWriter>,
+    /// See [`Live::set_verdict`].
+    verdict: Option<crate::trace::Source>,
 }
 
 impl fmt::Debug for Live {
@@ -167,6 +169,7 @@ impl Live {
             startup_events,
             has_active_application: false,
             writer: None,
+            verdict: None,
             fetched: SortedMap::new(),
         };
         live.wait_for_startup(&scenario);
@@ -589,6 +592,11 @@ impl Live {
                 self.applications.values().any(|(_, external)| *external == process)
             });
             self.names.observe(&event);
+            if self.verdict.is_some()
+                && (self.is_application_activity(&event) || matches!(event.fact, Fact::Fault(_)))
+            {
+                self.verdict = None;
+            }
             if let Some(writer) = &mut self.writer {
                 writer.observe(&event, source);
             }

@@ -216,10 +216,14 @@ impl SessionFile {
             self.apply_diverging(&mut replayer, step);
         }
         replayer.checked.extend(replayer.unchecked);
-        Ok(Replay {
-            trace: build_trace(&replayer.checked, final_run_facts(&final_text, seed)?)?,
-            difference,
-        })
+        let mut trace = build_trace(&replayer.checked, final_run_facts(&final_text, seed)?)?;
+        // The verdict of a test applies only to the events that it recorded.
+        trace.sources.extend(
+            replayer
+                .last_source
+                .filter(|source| difference.is_none() && source.verdict().is_some()),
+        );
+        Ok(Replay { trace, difference })
     }
 
     /// Applies the inputs until the replay differs from the recording. Returns the step of that
@@ -267,7 +271,10 @@ impl SessionFile {
                     }
                     difference = first.map(|(step, _)| step);
                 }
-                SessionEntry::Input(_) | SessionEntry::Source { .. } | SessionEntry::Run(_) => {}
+                SessionEntry::Source { file, line } => {
+                    replayer.last_source = Some(Source { file, line });
+                }
+                SessionEntry::Input(_) | SessionEntry::Run(_) => {}
             }
         }
     }
@@ -328,6 +335,7 @@ struct Replayer {
     /// The replayed events that have not yet been compared with their recorded hashes.
     unchecked: VecDeque<LocatedEvent>,
     checked: Vec<LocatedEvent>,
+    last_source: Option<Source>,
     /// A scratch buffer for [`event_hash`].
     buffer: Vec<u8>,
 }
@@ -347,6 +355,7 @@ impl Replayer {
             events: Vec::new(),
             unchecked: VecDeque::new(),
             checked: Vec::new(),
+            last_source: None,
             buffer: Vec::new(),
         })
     }

@@ -21,7 +21,7 @@ use crate::sim::world::World;
 use crate::sorted::SortedMap;
 use crate::time::Instant;
 use crate::trace::container::{ContainerWriter, Kind};
-use crate::trace::revision;
+use crate::trace::{Source, revision};
 
 pub(super) const KIND: Kind = Kind { magic: b"TRIBSESS", format: 3 };
 /// Format 2 stores only the hashes of the events.
@@ -175,10 +175,14 @@ impl SessionWriter {
         world: &mut World,
         text: String,
         run: Option<RunFacts>,
+        verdict: Option<Source>,
     ) -> io::Result<RecordingExtent> {
         self.write(world);
         if let Some(error) = self.error {
             return Err(error);
+        }
+        if let Some(Source { file, line }) = verdict {
+            SessionEntry::Source { file, line }.put(&mut self.inputs);
         }
         if let Some(run) = run {
             SessionEntry::Run(Box::new(run)).put(&mut self.inputs);
@@ -223,7 +227,7 @@ impl Live {
         let writer = self.writer.take()?;
         let (path, text) = (writer.path.clone(), crate::scenario::run_text(&self.save()));
         let run = super::replay::final_run_facts(&text, self.seed()).ok();
-        let finished = writer.finish(&mut self.world, text, run);
+        let finished = writer.finish(&mut self.world, text, run, self.verdict.clone());
         self.world.stop_recording_inputs();
         Some(finished.map_err(|error| write_error(&path, &error)))
     }

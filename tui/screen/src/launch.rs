@@ -113,7 +113,10 @@ pub fn detect_appearance() -> Appearance {
 
 /// Builds the model for a run that `options` selected.
 pub fn model(recorded: RecordedRun, options: &ScenarioOptions) -> Model {
-    Model::new(Arc::new(recording(recorded).with_command(options.watch_command())))
+    let verdict = tribunal_core::Verdict::from_stored(&recorded.trace);
+    let mut model = Model::new(Arc::new(recording(recorded).with_command(options.watch_command())));
+    model.notice = verdict.map(|verdict| verdict.conclusion());
+    model
 }
 
 /// Like [`model`], but if the command line changes the scenario, the model also contains the

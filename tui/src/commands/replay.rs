@@ -40,10 +40,17 @@ impl ReplaySession {
             verdict.add_divergence(step, session.recorded_events());
         }
         let end = trace.events.last().map(|event| event.at).unwrap_or_default();
-        let verdict = verdict.for_replay(format!(
+        let reproduced = format!(
             "the replay produced the same {} events in {end} of simulated time",
             trace.events.len()
-        ));
+        );
+        if Verdict::from_stored(&trace).is_some() {
+            verdict::print_problems(&verdict)?;
+            output::line(&format!("{} ({reproduced})", verdict.conclusion()))?;
+            // A replay that reproduces a failed test has succeeded.
+            return Ok(ExitVerdict::Met);
+        }
+        let verdict = verdict.for_replay(reproduced);
         if let Some(event) = difference.and_then(|step| trace.event(step)) {
             output::line("The first event that differs from the recording:")?;
             output::line(&format!("  {}", line(event, &trace.names(), &trace.events).trim()))?;

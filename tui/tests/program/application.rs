@@ -246,7 +246,9 @@ fn session_with_response_fault_replays_without_application() {
     drop(std::fs::remove_file(&file));
     assert!(
         replay.status.success()
-            && replay.stdout.starts_with(b"PASSED: the replay produced the same "),
+            && crate::process::stdout(&replay)
+                .contains("\nFAILED: records were stored more than once")
+            && crate::process::stdout(&replay).contains("(the replay produced the same "),
         "{replay:?}"
     );
 }

@@ -176,17 +176,16 @@ fn every_verdict_rule_applies_to_external_application() {
     let through_commands = |rule: &Rule| {
         let directory = directory_with(&rule.scenario(Clients::External));
         assert_command(rule, "test", &test_application(directory.path(), rule));
-        // A session does not store `[expect]`, and a replay that reproduces its session keeps the
-        // exit status 0.
+        assert_command(rule, "check", &tribunal(directory.path(), &["check", "s", "--json"]));
+        // A replay that reproduces its session keeps the exit status 0.
         let replay = tribunal(directory.path(), &["replay", "s"]);
-        if rule.expect.is_empty() && rule.failure != Some("nothing-tested") {
-            let text = stdout(&replay);
-            assert!(
-                text.starts_with("Problem: ") && text.contains("\nNO VERDICT: "),
-                "{} through replay: {text}",
-                rule.name
-            );
-        }
+        let text = stdout(&replay);
+        assert_eq!(
+            text.starts_with("Problem: ") && text.contains("\nFAILED: "),
+            rule.failure.is_some(),
+            "{} through replay: {text}",
+            rule.name
+        );
         assert_eq!(replay.status.code(), Some(0), "{} through replay", rule.name);
     };
     let through_served = |rule: &Rule| {

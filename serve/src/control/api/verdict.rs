@@ -58,6 +58,7 @@ impl VerdictRequest {
         let needs_diagnosis = !verdict.is_passed() || self.keep_trace;
         let diagnosis =
             if needs_diagnosis { diagnose(live, &mut verdict) } else { Diagnosis::default() };
+        live.set_verdict(Some(&verdict));
         // A full disk must not hide the verdict.
         let saved = self
             .trace
@@ -67,6 +68,10 @@ impl VerdictRequest {
             verdict.warnings.push(format!("the trace was not saved: {reason}"));
             None
         });
+        if self.only_new {
+            // The verdict on the last test of a shared cluster is not that of the whole session.
+            live.set_verdict(None);
+        }
         let watch = trace.as_deref().map(|file| watch_command(file, &verdict));
         let incidents = diagnosis.paragraphs();
         let separator = if incidents.is_empty() { "" } else { "\n" };

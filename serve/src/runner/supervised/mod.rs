@@ -107,6 +107,8 @@ pub struct Run<'a> {
     pub outages: &'a [OutageSpec],
     /// Whether the run passes even if an outage never hits the application.
     pub has_optional_outages: bool,
+    /// Whether the test has no other run. Such a run needs an outage that hits, if it has outages.
+    pub is_whole_test: bool,
     pub prints_output: bool,
     /// Whether a run that does not pass is diagnosed.
     pub diagnoses: bool,
@@ -463,6 +465,9 @@ impl ActiveRun<'_> {
             },
             elapsed,
             failure,
+            has_missed_outages: run.is_whole_test
+                && !outages.is_empty()
+                && outages.iter().all(|outage| outage.hit.is_none()),
             rows: Some(rows),
             diagnoses: run.diagnoses,
             trigger: (lockstep.is_some() && real_influences.is_empty())
@@ -476,6 +481,7 @@ impl ActiveRun<'_> {
             Vec::new(),
             facts,
         );
+        self.live.set_verdict(Some(&result.verdict));
         let is_failed = result.verdict.status() == VerdictStatus::Failed;
         let watch = run
             .trace

@@ -29,6 +29,7 @@ mod reason;
 mod records;
 mod requirements;
 mod scenario;
+mod stored;
 mod test_gaps;
 
 use std::fmt;

@@ -87,7 +87,7 @@ impl Verdict {
             summary: None,
             services,
         };
-        (Self::from_run(&evidence), checks, client_summary)
+        (Self::from_run(&evidence).for_recording(&evidence, trace), checks, client_summary)
     }
 
     /// Evaluates a run of a scenario.

@@ -13,7 +13,7 @@ use tribunal_core::ids::ProcessId;
 use tribunal_core::live::external_clients::{ExchangeStatus, Gateway};
 use tribunal_core::sim::world::World;
 use tribunal_core::time::{Duration, Instant, Timestamp};
-use tribunal_core::trace::{Trace, TraceError};
+use tribunal_core::trace::{Source, Trace, TraceError};
 use tribunal_serve::OpenCluster;
 
 use super::console::Console;
@@ -70,6 +70,10 @@ impl<G: Gateway> Gateway for Tap<G> {
 
     fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
         self.gate.save(file, run)
+    }
+
+    fn set_verdict(&mut self, verdict: Option<Source>) {
+        self.gate.set_verdict(verdict);
     }
 
     fn trace(&mut self, run: RunFacts) -> Option<Trace> {

@@ -20,7 +20,7 @@ use tribunal_core::event::counted;
 use tribunal_core::live::Live;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::{Duration, Timestamp};
-use tribunal_core::trial::verdict::Allowance;
+use tribunal_core::trial::verdict::{Allowance, Verdict};
 use tribunal_serve::control::ClusterControl;
 use tribunal_serve::runner::{
     self, ApplicationExit, ApplicationProcess, ClusterVerdict, ExpectedCount, ExpectedPairs,
@@ -273,11 +273,7 @@ impl Test {
             (repetition.seed, end, elapsed),
         );
         self.print(&cluster_verdict)?;
-        self.save_outputs(
-            tested.session.live(),
-            repetition,
-            cluster_verdict.verdict.failures.is_empty(),
-        )?;
+        self.save_outputs(tested.session.live(), repetition, &cluster_verdict.verdict)?;
         Ok(cluster_verdict.verdict.failures.is_empty())
     }
 
@@ -369,11 +365,12 @@ impl Test {
         &self,
         live: &mut Live,
         repetition: Repetition,
-        has_passed: bool,
+        verdict: &Verdict,
     ) -> Result<(), Problem> {
-        if !repetition.may_record || (has_passed && !repetition.is_last) {
+        if !repetition.may_record || (verdict.failures.is_empty() && !repetition.is_last) {
             return Ok(());
         }
+        live.set_verdict(Some(verdict));
         if let Some(file) = &self.record {
             let is_complete = live.save_trace(file).unwrap_or(Ok(true)).map_err(Problem::new)?;
             let part = if is_complete { "" } else { "the beginning of " };

@@ -130,13 +130,13 @@ impl TwoClusterTest {
             repetition.seed,
         );
         self.options.print(&combined)?;
-        let has_passed = combined.verdict.failures.is_empty();
         for (cluster, part) in clusters.iter().zip(self.parts.clone()) {
+            let verdict = combined.verdict.clone();
             cluster.call(move |tested| {
-                part.test.save_outputs(tested.session.live(), repetition, has_passed)
+                part.test.save_outputs(tested.session.live(), repetition, &verdict)
             })??;
         }
-        Ok(has_passed)
+        Ok(combined.verdict.failures.is_empty())
     }
 
     fn run_command(

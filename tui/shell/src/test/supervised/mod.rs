@@ -228,18 +228,9 @@ impl Search<'_> {
         let mut run = self.run_of(&case, seed);
         (run.prints_output, run.diagnoses, run.session) = (true, true, options.session.as_deref());
         (run.trace, run.keeps_trace) = (Some(trace.as_path()), options.record.is_some());
-        let mut result = self.execute(&run)?;
+        run.is_whole_test = true;
+        let result = self.execute(&run)?;
         let record = self.record(seed, &result)?;
-        if !result.outages.is_empty()
-            && record.hits.is_empty()
-            && record.failure.is_none()
-            && !options.allow.contains(&Allowance::Unused)
-        {
-            result
-                .result
-                .verdict
-                .add_doubt(Allowance::Unused, "no outage hit the application".to_owned());
-        }
         if options.json {
             line(&run_json(&result, &record))?;
         } else {
