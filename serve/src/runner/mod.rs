@@ -69,6 +69,8 @@ pub struct TestPlan {
     pub count: Vec<ExpectedCount>,
     pub each: Vec<ExpectedPairs>,
     pub within: Option<Wait>,
+    /// Whether a doubt or a warning fails the test.
+    pub is_strict: bool,
     /// The file in which the session is recorded.
     pub session: Option<PathBuf>,
 }
@@ -317,6 +319,9 @@ impl TestPlan {
         verdict.warnings.extend(
             keys.map(|key| format!("this Kafka setting has no effect in the simulator: {key}")),
         );
+        if self.is_strict {
+            verdict = verdict.strict();
+        }
         let (findings, account) =
             (observations.applications.findings(live.names()), observations.applications.summary());
         let needs_diagnosis = diagnoses && !verdict.is_passed();

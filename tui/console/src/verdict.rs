@@ -1,6 +1,6 @@
 //! Prints the parts of a [`Verdict`] that all commands have in common.
 
-use tribunal_core::Verdict;
+use tribunal_core::{Verdict, VerdictStatus};
 pub use tribunal_serve::json::of_verdict as json;
 
 use crate::output::{self, escape_line};
@@ -20,6 +20,12 @@ pub fn leading_problems(verdict: &Verdict) -> impl Iterator<Item = String> {
         false if failure.subject.is_empty() => escape_line(&failure.summary).into_owned(),
         false => escape_line(&failure.detail).into_owned(),
     })
+}
+
+/// Applies `--strict` to the verdict on a recording, whose test may have applied it already.
+#[must_use]
+pub fn strict_if(is_strict: bool, verdict: Verdict) -> Verdict {
+    if is_strict && verdict.status() != VerdictStatus::Failed { verdict.strict() } else { verdict }
 }
 
 pub fn print_problems(verdict: &Verdict) -> Result<(), Problem> {

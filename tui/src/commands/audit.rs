@@ -65,6 +65,9 @@ pub(crate) struct Audit {
     /// not recover, or if the audit is incomplete.
     #[arg(long, value_name = "PROBLEM", value_delimiter = ',')]
     fail_on: Vec<FailOn>,
+    /// Add every problem except `overlapping` to --fail-on.
+    #[arg(long, conflicts_with = "replay")]
+    strict: bool,
     /// Declare that an item under "Not understood" does not affect the result, so that the audit
     /// can be complete.
     #[arg(long, value_name = "ITEM")]
@@ -193,8 +196,9 @@ impl Audit {
             self.fail_on.contains(&FailOn::Overlapping)
                 || self.only.contains(&Failure::Overlapping),
         );
+        let fail_on = if self.strict { FailOn::value_variants() } else { &self.fail_on };
         let forbidden: Vec<Damage> =
-            self.fail_on.iter().flat_map(|problem| problem.damages()).copied().collect();
+            fail_on.iter().flat_map(|problem| problem.damages()).copied().collect();
         let has_passed = (!forbidden.is_empty()).then(|| result.passes(&forbidden));
         let report =
             Report { audit: &result, command: self.command(), assumed: assumptions, has_passed };

@@ -24,6 +24,9 @@ pub(crate) struct CheckTrace {
     /// each partition (Jepsen's `:ww-deps`).
     #[arg(long)]
     ww_deps: bool,
+    /// Exit with status 1 if there is any failure, doubt or warning.
+    #[arg(long)]
+    strict: bool,
 }
 
 impl CheckTrace {
@@ -48,6 +51,7 @@ impl CheckTrace {
         if let Some(divergence) = &divergence {
             verdict.add_divergence(divergence.step, divergence.session.recorded_events());
         }
+        let verdict = verdict::strict_if(self.strict, verdict);
         let diagnosis =
             Diagnosis::from_evaluation(&scenario, &trace, (&verdict, &checks, &client_summary));
         if self.json {

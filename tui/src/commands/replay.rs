@@ -21,6 +21,9 @@ pub(crate) struct ReplaySession {
     /// Save the trace of the replay to this file.
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
+    /// Exit with status 1 if there is any failure, doubt or warning.
+    #[arg(long)]
+    strict: bool,
 }
 
 impl ReplaySession {
@@ -45,12 +48,13 @@ impl ReplaySession {
             trace.events.len()
         );
         if Verdict::from_stored(&trace).is_some() {
+            let verdict = verdict::strict_if(self.strict, verdict);
             verdict::print_problems(&verdict)?;
             output::line(&format!("{} ({reproduced})", verdict.conclusion()))?;
             // A replay that reproduces a failed test has succeeded.
-            return Ok(ExitVerdict::Met);
+            return Ok(if self.strict { (&verdict).into() } else { ExitVerdict::Met });
         }
-        let verdict = verdict.for_replay(reproduced);
+        let verdict = verdict::strict_if(self.strict, verdict.for_replay(reproduced));
         if let Some(event) = difference.and_then(|step| trace.event(step)) {
             output::line("The first event that differs from the recording:")?;
             output::line(&format!("  {}", line(event, &trace.names(), &trace.events).trim()))?;

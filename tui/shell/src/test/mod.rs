@@ -110,6 +110,9 @@ pub struct Test {
     /// redirected to standard error.
     #[arg(long)]
     json: bool,
+    /// Exit with status 1 if there is any failure, doubt or warning.
+    #[arg(long)]
+    strict: bool,
     /// Run the test this many times, each time with the next seed and different fault timing, and
     /// report how many runs failed.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10_000))]
@@ -290,6 +293,7 @@ impl Test {
         plan.allow = self.allow.clone();
         plan.count = self.count.clone();
         plan.each = self.each.clone();
+        plan.is_strict = self.strict;
         plan.within = self.within;
         plan
     }

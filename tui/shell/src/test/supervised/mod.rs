@@ -299,7 +299,10 @@ impl Search<'_> {
             .then(|| format!("the test was interrupted with {} left", counted(left, "seed")))
             .into_iter()
             .collect();
-        let summary = TestSummary { header, runs, missing };
+        let mut summary = TestSummary { header, runs, missing };
+        if options.strict && summary.verdict().0 == VerdictStatus::NoVerdict {
+            summary.missing.push("--strict requires a run that an outage hits".to_owned());
+        }
         if options.json {
             line(&summary.json().to_string())?;
             return Ok(summary.exit_verdict());

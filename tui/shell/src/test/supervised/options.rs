@@ -196,6 +196,7 @@ impl Test {
         let switches = [
             ("--simulated-time", options.simulated_time),
             ("--restart-on-failure", options.restart_on_failure),
+            ("--strict", self.strict),
             ("--tls", self.user.tls),
             ("--mtls", self.user.mtls),
         ];
