@@ -209,7 +209,8 @@ impl World {
     /// corresponding [`Turn`]. Returns `None` when the run is over, in which case the last event is
     /// `RunEnded`.
     pub fn begin(&mut self) -> Option<Turn> {
-        let turn = self.begin_by(self.env.setup.end);
+        let turn =
+            if crate::host::is_abandoned() { None } else { self.begin_by(self.env.setup.end) };
         if turn.is_none() && !self.is_over {
             self.finish();
         }

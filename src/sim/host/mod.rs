@@ -27,6 +27,7 @@ mod session;
 mod thread;
 
 use std::panic::Location;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::report::FaultEffect;
 use super::world::World;
@@ -36,6 +37,19 @@ use tribunal_model::time::{Duration, Instant};
 use tribunal_scenario::Scenario;
 
 pub use session::Session;
+
+static IS_ABANDONED: AtomicBool = AtomicBool::new(false);
+
+/// Ends every current and future run of this process at its next turn. Only a program that is about
+/// to save its events and exit may call this function, because such runs have no valid verdict.
+#[doc(hidden)]
+pub fn abandon_runs() {
+    IS_ABANDONED.store(true, Ordering::Relaxed);
+}
+
+pub(crate) fn is_abandoned() -> bool {
+    IS_ABANDONED.load(Ordering::Relaxed)
+}
 
 /// The host that drives a simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -23,6 +23,8 @@ pub mod json;
 #[doc(hidden)]
 pub mod lab_trace;
 pub mod markup;
+#[doc(hidden)]
+pub mod memory;
 #[cfg(not(target_family = "wasm"))]
 pub mod museum;
 #[cfg(not(target_family = "wasm"))]
@@ -41,6 +43,9 @@ pub mod remote;
 pub mod run;
 #[cfg(not(target_family = "wasm"))]
 pub mod search;
+#[cfg(not(target_family = "wasm"))]
+#[doc(hidden)]
+pub mod shutdown;
 #[cfg(not(target_family = "wasm"))]
 pub mod source;
 #[cfg(not(target_family = "wasm"))]

@@ -34,6 +34,8 @@ pub fn check_write(result: io::Result<()>) -> Result<(), Problem> {
             IS_CLOSED.store(true, Ordering::Relaxed);
             Ok(())
         }
+        // The terminal may be gone, and the command must still save its files.
+        Err(_) if crate::shutdown::is_requested() => Ok(()),
         result => result,
     }
 }

@@ -29,8 +29,8 @@ use std::process::ExitCode;
 use std::sync::LazyLock;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
-use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::{output, shutdown};
 use tribunal_shell::test;
 
 static VERSION: LazyLock<String> = LazyLock::new(tribunal_core::trace::revision::describe_current);
@@ -135,6 +135,7 @@ pub(crate) fn run() -> ExitCode {
     if on_closed_pipe == OnClosedPipe::Finish {
         output::continue_after_closed_pipe();
     }
+    shutdown::watch_memory();
     let result = match arguments.command {
         None => scenarios::browse(),
         Some(ProgramCommand::Run(command)) => command.execute(),
@@ -166,6 +167,7 @@ pub(crate) fn run() -> ExitCode {
             output::print(&String::from_utf8_lossy(&script))
         }
     };
+    shutdown::finish();
     match result {
         Ok(ExitVerdict::Met) => ExitCode::SUCCESS,
         Ok(ExitVerdict::NotMet) => ExitCode::from(1),

@@ -6,6 +6,7 @@
 
 use clap::Args;
 use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::shutdown::{self, Draft};
 use tribunal_console::{output, source};
 use tribunal_shell::input::{NextLine, ShellInput};
 use tribunal_shell::prompt::{NextAction, PromptSession};
@@ -29,9 +30,13 @@ impl Shell {
         session.protect(tribunal_console::files::CommandPaths::reading(None::<&str>));
         let mut input = ShellInput::open()?;
         let is_terminal = input.is_terminal();
+        #[cfg(unix)]
+        let _terminal = is_terminal.then(restore_terminal_on_exit).transpose()?;
+        // A script needs no draft, because it reproduces its session.
+        let draft = is_terminal.then(|| Draft::new("session")).transpose()?;
         if is_terminal {
-            handle_interrupts(&session)?;
-            restore_terminal_on_signal()?;
+            // While a line is being edited, the editor receives Ctrl-C as a key press instead.
+            shutdown::cancel_on_ctrl_c(session.interrupt_flag());
             output::line(&greeting(self.seed))?;
         }
         let mut has_failed = false;
@@ -66,6 +71,9 @@ impl Shell {
                     }
                 },
             };
+            if let Some(draft) = &draft {
+                draft.set(session.unsaved_text());
+            }
             print(&reply.text)?;
             has_failed |= reply.is_error;
             match reply.next {
@@ -93,53 +101,12 @@ fn print(text: &str) -> Result<(), Problem> {
     if text.is_empty() { Ok(()) } else { output::line(text) }
 }
 
-/// Makes Ctrl-C interrupt the current command instead of the program. A second Ctrl-C exits the
-/// program, in case the command does not respond. While a line is being edited, the editor receives
-/// Ctrl-C as a key press.
-#[cfg(unix)]
-fn handle_interrupts(session: &PromptSession) -> Result<(), Problem> {
-    use signal_hook::consts::SIGINT;
-    use signal_hook::flag::{register, register_conditional_shutdown};
-
-    let flag = session.interrupt_flag();
-    let to_problem =
-        |error: std::io::Error| Problem::new(format!("cannot install the Ctrl-C handler: {error}"));
-    // Register the conditional handler first, because it must check the flag before the other
-    // handler sets it on the first signal.
-    register_conditional_shutdown(SIGINT, 130, std::sync::Arc::clone(&flag)).map_err(to_problem)?;
-    register(SIGINT, flag).map_err(to_problem)?;
-    Ok(())
-}
-
 /// Restores the terminal settings if the program is terminated while a line is being edited.
 /// Otherwise, the terminal would stop echoing input.
 #[cfg(unix)]
-#[allow(
-    clippy::disallowed_methods,
-    reason = "the thread only waits for signals, so runs stay deterministic"
-)]
-fn restore_terminal_on_signal() -> Result<(), Problem> {
+fn restore_terminal_on_exit() -> std::io::Result<shutdown::Hook> {
     use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
-    use signal_hook::consts::{SIGHUP, SIGQUIT, SIGTERM};
 
-    // If standard input is not a terminal, there are no settings to restore.
-    let Ok(before) = tcgetattr(std::io::stdin()) else { return Ok(()) };
-    let mut signals = signal_hook::iterator::Signals::new([SIGTERM, SIGHUP, SIGQUIT])?;
-    std::thread::spawn(move || {
-        for signal in &mut signals {
-            let _ = tcsetattr(std::io::stdin(), OptionalActions::Now, &before);
-            let _ = signal_hook::low_level::emulate_default_handler(signal);
-        }
-    });
-    Ok(())
-}
-
-#[cfg(not(unix))]
-fn restore_terminal_on_signal() -> Result<(), Problem> {
-    Ok(())
-}
-
-#[cfg(not(unix))]
-fn handle_interrupts(_: &PromptSession) -> Result<(), Problem> {
-    Ok(())
+    let before = tcgetattr(std::io::stdin())?;
+    shutdown::before_exit(move || _ = tcsetattr(std::io::stdin(), OptionalActions::Now, &before))
 }

@@ -4,7 +4,7 @@ use std::io::{IsTerminal as _, Write as _};
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 
 use clap::Args;
 use tribunal_console::files::{CommandPaths, OutputKind, replace};
@@ -12,7 +12,7 @@ use tribunal_console::fingerprint::{FingerprintOption, watch_command};
 use tribunal_console::output;
 use tribunal_console::point_of_no_return::main_violation;
 use tribunal_console::problem::{ExitVerdict, Problem};
-use tribunal_console::search::run::flag_on_interrupt;
+use tribunal_console::shutdown;
 use tribunal_console::source::{Changes, ScenarioOptions, seed};
 use tribunal_console::stopwatch::Stopwatch;
 use tribunal_core::check::CLAIMS;
@@ -93,14 +93,7 @@ impl Shrink {
         }
         // The first Ctrl-C stops shrinking and keeps the smallest scenario found so far. A second
         // Ctrl-C exits immediately.
-        let is_interrupted = Arc::new(AtomicBool::new(false));
-        flag_on_interrupt(&is_interrupted)?;
-        // These signals never force an exit, because `timeout` and a CPU time limit send them more
-        // than once.
-        #[cfg(unix)]
-        for signal in [signal_hook::consts::SIGTERM, signal_hook::consts::SIGXCPU] {
-            signal_hook::flag::register(signal, Arc::clone(&is_interrupted))?;
-        }
+        let is_interrupted = shutdown::set_on_request(Arc::default())?;
         let started = Stopwatch::start();
         let is_timed_out =
             || self.time.is_some_and(|limit| u128::from(started.elapsed().0) >= limit.as_micros());

@@ -108,6 +108,7 @@ pub struct Run<'a> {
     /// Whether the run passes even if an outage never hits the application.
     pub has_optional_outages: bool,
     /// Whether the test has no other run. Such a run needs an outage that hits, if it has outages.
+    /// If it is interrupted, it fails and saves its files instead of returning an error.
     pub is_whole_test: bool,
     pub prints_output: bool,
     /// Whether a run that does not pass is diagnosed.
@@ -167,6 +168,7 @@ enum Ending {
     Duration,
     StillBusy,
     TimedOut,
+    Interrupted,
 }
 
 struct ActiveRun<'a> {
@@ -189,9 +191,14 @@ impl SupervisedTest {
         let mut active =
             ActiveRun { test: self, live, control, cluster, feeds: Vec::new(), started, deadline };
         active.start(run, interrupt)?;
-        let ending = active.serve(interrupt)?;
+        let served = active.serve(interrupt);
         let length = active.live.now().since(active.started);
-        active.stop(ending, interrupt)?;
+        let ending = match served.and_then(|ending| active.stop(ending, interrupt)) {
+            Err(RunError::Interrupted) if run.is_whole_test => {
+                active.stop(Ending::Interrupted, interrupt)?
+            }
+            stopped => stopped?,
+        };
         active.evaluate(run, &scenario, (ending, length), real_start.elapsed())
     }
 }
@@ -329,19 +336,22 @@ impl ActiveRun<'_> {
         }
     }
 
-    fn stop(&mut self, ending: Ending, interrupt: &Interrupt) -> Result<(), RunError> {
+    fn stop(&mut self, ending: Ending, interrupt: &Interrupt) -> Result<Ending, RunError> {
         // An outage during the final shutdown would leave the application no time to recover.
         self.control.monitor.shared.outages.borrow_mut().is_closed = true;
         self.control.observations().borrow_mut().applications.end();
-        if ending != Ending::TimedOut {
+        if !matches!(ending, Ending::TimedOut | Ending::Interrupted) {
             self.control.stop_instances(&mut self.live, None);
             self.check_limits(interrupt)?;
         }
         self.control.monitor.shared.supervisor.borrow_mut().kill_all();
+        if ending == Ending::Interrupted {
+            return Ok(ending);
+        }
         self.test.inputs.iter().try_for_each(|input| self.control.check_input(&input.topic))?;
         self.live.wait(super::SETTLING);
         self.control.settle(&mut self.live);
-        Ok(())
+        Ok(ending)
     }
 
     /// Returns the report's rows about the instances, the input and the outages.
@@ -358,6 +368,7 @@ impl ActiveRun<'_> {
             Ending::Idle(time) => format!(" and made no progress in the last {time}"),
             Ending::Duration => ", as --duration requires".to_owned(),
             Ending::StillBusy => " and kept working; use --duration to stop it earlier".to_owned(),
+            Ending::Interrupted => ", until the test was interrupted".to_owned(),
             Ending::TimedOut => " and exceeded --timeout".to_owned(),
         };
         let count = counted(
@@ -439,12 +450,13 @@ impl ActiveRun<'_> {
                     .to_owned(),
             ));
         }
-        let failure = if ending == Ending::TimedOut {
-            Some(FailureReason::new(
-                "command",
-                FailureKind::ApplicationFailed,
-                "the run exceeded --timeout",
-            ))
+        let (end, abandoned) = match ending {
+            Ending::TimedOut => (ApplicationExit::TimedOut, Some("the run exceeded --timeout")),
+            Ending::Interrupted => (ApplicationExit::Interrupted, Some("the test was interrupted")),
+            _ => (ApplicationExit::Exited(Some(0)), None),
+        };
+        let failure = if let Some(summary) = abandoned {
+            Some(FailureReason::new("command", FailureKind::ApplicationFailed, summary))
         } else {
             let problem =
                 self.control.monitor.shared.supervisor.borrow().verify(&self.test.verification);
@@ -458,18 +470,14 @@ impl ActiveRun<'_> {
         };
         let facts = RunFacts {
             seed: run.seed,
-            end: if ending == Ending::TimedOut {
-                ApplicationExit::TimedOut
-            } else {
-                ApplicationExit::Exited(Some(0))
-            },
+            end,
             elapsed,
             failure,
             has_missed_outages: run.is_whole_test
                 && !outages.is_empty()
                 && outages.iter().all(|outage| outage.hit.is_none()),
             rows: Some(rows),
-            diagnoses: run.diagnoses,
+            diagnoses: run.diagnoses && ending != Ending::Interrupted,
             trigger: (lockstep.is_some() && real_influences.is_empty())
                 .then(|| self.fault_texts(&outages)),
         };

@@ -12,6 +12,7 @@ use ratatui_core::terminal::Terminal;
 use ratatui_crossterm::CrosstermBackend;
 use tribunal_console::problem::Problem;
 use tribunal_console::remote::Remote;
+use tribunal_console::shutdown::Draft;
 use tribunal_screen::flow::diagram::Selection;
 use tribunal_screen::panes::targets::{ClickTarget, Targets};
 use tribunal_screen::screen::command::Command;
@@ -203,7 +204,13 @@ impl PlayScreen {
         let mut terminal = Terminal::new(CrosstermBackend::new(stdout()))?;
         terminal.resize(terminal.size()?.into())?;
         let (mut last, mut saved) = (std::time::Instant::now(), None);
+        let (draft, mut is_draft_stale) = (Draft::new("playground")?, true);
         loop {
+            if std::mem::take(&mut is_draft_stale) {
+                let unsaved =
+                    self.playground.session().filter(|_| self.playground.has_unsaved_actions());
+                draft.set(unsaved.and_then(|session| Some(session.to_saved_scenario().ok()?.text)));
+            }
             present(&mut terminal, appearance, |area| self.frame(area))?;
             let needs_time = self.help == ScreenOverlay::None
                 && self.recorded.is_none()
@@ -211,7 +218,10 @@ impl PlayScreen {
                 || self.playground.session().is_none();
             let mut has_input = !needs_time || event::poll(FRAME)?;
             while has_input {
-                match event::read()? {
+                let event = event::read()?;
+                is_draft_stale |=
+                    !matches!(event, Event::Mouse(it) if it.kind == MouseEventKind::Moved);
+                match event {
                     Event::Key(pressed) => key(pressed).into_iter().for_each(|key| self.press(key)),
                     Event::Mouse(mouse) if matches!(mouse.kind, MouseEventKind::Down(_)) => {
                         self.click(terminal.size()?.into(), Position::new(mouse.column, mouse.row));

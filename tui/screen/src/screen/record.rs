@@ -30,15 +30,7 @@ pub fn event_budget() -> u64 {
     }
     // Use only half of the free memory, because some of a run's data is duplicated while the
     // recording is built.
-    free_memory().map_or(EVENTS_MAX, |bytes| bytes / 2 / EVENT_BYTES)
-}
-
-/// Returns the available memory in bytes, as reported by Linux.
-fn free_memory() -> Option<u64> {
-    let text = std::fs::read_to_string("/proc/meminfo").ok()?;
-    let line = text.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
-    let kibibytes: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
-    kibibytes.checked_mul(1_024)
+    tribunal_console::memory::available().map_or(EVENTS_MAX, |bytes| bytes / 2 / EVENT_BYTES)
 }
 
 /// Runs a scenario incrementally and aborts the run if it exceeds `max_events` events.

@@ -24,6 +24,7 @@ use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::{Position, Rect};
 use ratatui_core::terminal::Terminal;
 use ratatui_crossterm::CrosstermBackend;
+use tribunal_console::shutdown;
 use tribunal_core::time::Duration;
 
 use super::keys::{KeyCode, PressedKey};
@@ -300,8 +301,7 @@ type Hook = Arc<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
 /// A guard that restores the terminal when it is dropped.
 struct TerminalGuard {
     previous_hook: Hook,
-    #[cfg(unix)]
-    signal_handle: signal_hook::iterator::Handle,
+    _on_exit: shutdown::Hook,
 }
 
 impl TerminalGuard {
@@ -310,8 +310,7 @@ impl TerminalGuard {
         let previous_hook: Hook = Arc::from(std::panic::take_hook());
         let guard = Self {
             previous_hook: Arc::clone(&previous_hook),
-            #[cfg(unix)]
-            signal_handle: watch_signals()?,
+            _on_exit: shutdown::before_exit(restore_terminal)?,
         };
         IS_HELD.store(true, Ordering::Relaxed);
         // Restore the terminal first, or the panic message would disappear with the alternate
@@ -332,32 +331,12 @@ impl Drop for TerminalGuard {
     fn drop(&mut self) {
         IS_HELD.store(false, Ordering::Relaxed);
         restore_terminal();
-        #[cfg(unix)]
-        self.signal_handle.close();
         // Calling `set_hook` from a panicking thread panics again, which would abort the program.
         if !std::thread::panicking() {
             let previous_hook = Arc::clone(&self.previous_hook);
             std::panic::set_hook(Box::new(move |panic| previous_hook(panic)));
         }
     }
-}
-
-/// Starts a thread that restores the terminal when a signal terminates the program. SIGINT and
-/// SIGQUIT can come only from other processes, because a terminal in raw mode does not send them.
-/// Returns an error if the signal handlers or the thread cannot be created.
-#[cfg(unix)]
-fn watch_signals() -> io::Result<signal_hook::iterator::Handle> {
-    use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
-
-    let mut signals = signal_hook::iterator::Signals::new([SIGINT, SIGQUIT, SIGTERM, SIGHUP])?;
-    let handle = signals.handle();
-    std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
-        if let Some(signal) = signals.forever().next() {
-            restore_terminal();
-            std::process::exit(128 + signal);
-        }
-    })?;
-    Ok(handle)
 }
 
 /// Restores the terminal. Run every cleanup operation, even if an earlier operation fails.

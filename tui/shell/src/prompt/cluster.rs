@@ -37,6 +37,8 @@ pub(super) struct PromptCluster {
     pub(super) paths: CommandPaths,
     /// Set by Ctrl-C during a command, to interrupt any wait in `live`.
     interrupt: Arc<AtomicBool>,
+    /// The time at which the session started or was last saved as a scenario.
+    pub(super) saved_at: tribunal_core::time::Instant,
 }
 
 /// A transactional producer, which runs until the end of the session.
@@ -58,6 +60,7 @@ impl PromptCluster {
         let interrupt = Arc::new(AtomicBool::new(false));
         live.set_interrupt_flag(Arc::clone(&interrupt));
         Self {
+            saved_at: live.now(),
             live,
             faults: Vec::new(),
             topics: Vec::new(),

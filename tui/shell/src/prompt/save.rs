@@ -36,6 +36,7 @@ pub(super) fn save(cluster: &mut PromptCluster, file: &Path) -> Result<String, C
         CommandError::invalid(format!("cannot write {name}, so the file is unchanged: {error}"))
     };
     replace(file, &cluster.live.save()).map_err(error_message)?;
+    cluster.saved_at = cluster.live.now();
     let outcome = Trial::new(&scenario).keep_trace(false).run(scenario.seed);
     // The file has already been written, so an interrupt during the checks must not be reported as
     // a failure.

@@ -97,6 +97,13 @@ impl PromptSession {
         self.cluster.live.save_trace(file)
     }
 
+    /// Returns the session as a scenario, unless nothing has happened since its start or `save`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unsaved_text(&self) -> Option<String> {
+        (self.cluster.live.now() > self.cluster.saved_at).then(|| self.cluster.live.save())
+    }
+
     /// Finishes writing the session file (see [`Live::finish_recording`]).
     pub fn finish_recording(&mut self) -> Option<Result<RecordingExtent, String>> {
         self.cluster.live.finish_recording()

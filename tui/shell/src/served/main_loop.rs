@@ -1,12 +1,9 @@
 //! The main loop of `tribunal serve`, which alternates between clients, control requests and shell
 //! commands.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-
-use tribunal_console::output;
 use tribunal_console::problem::Problem;
 use tribunal_console::source::{self, RecordedRun};
+use tribunal_console::{output, shutdown};
 use tribunal_serve::WakeHandle;
 
 use super::console::Console;
@@ -24,12 +21,11 @@ pub type Viewer = fn(RecordedRun) -> Result<(), Problem>;
 pub(super) fn run(
     session: &mut dyn Console,
     caller: &WakeHandle,
-    stop: &AtomicBool,
     control: Option<&Control>,
     lines: &mut ConsoleLines,
     viewer: Viewer,
 ) -> Result<(), Problem> {
-    while !stop.load(Ordering::Relaxed) && session.ending().is_none() {
+    while !shutdown::is_requested() && session.ending().is_none() {
         session.serve()?;
         caller.clear_wakeup();
         print_notes(caller, "");
@@ -38,7 +34,7 @@ pub(super) fn run(
             return Ok(());
         }
         while let Some(line) = lines.next_line() {
-            if !execute_line(line, session, lines, viewer)? {
+            if shutdown::is_requested() || !execute_line(line, session, lines, viewer)? {
                 return Ok(());
             }
         }
@@ -99,31 +95,4 @@ fn watch(session: &mut dyn Console, lines: &ConsoleLines, viewer: Viewer) -> Res
         prompt();
     });
     Ok(())
-}
-
-/// Returns a flag that is set on Ctrl-C, on SIGTERM or when the terminal is closed. A second signal
-/// exits the program immediately.
-#[cfg(unix)]
-#[allow(clippy::disallowed_methods, reason = "the thread waits for signals")]
-pub(super) fn end_on_signal(caller: &WakeHandle) -> Result<Arc<AtomicBool>, Problem> {
-    use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
-
-    let stop = Arc::new(AtomicBool::new(false));
-    for signal in [SIGINT, SIGTERM, SIGHUP] {
-        signal_hook::flag::register_conditional_shutdown(signal, 130, Arc::clone(&stop))?;
-    }
-    let (flag, caller) = (Arc::clone(&stop), caller.clone());
-    let mut signals = signal_hook::iterator::Signals::new([SIGINT, SIGTERM, SIGHUP])?;
-    std::thread::spawn(move || {
-        for _ in &mut signals {
-            flag.store(true, Ordering::Relaxed);
-            caller.wake();
-        }
-    });
-    Ok(stop)
-}
-
-#[cfg(not(unix))]
-pub(super) fn end_on_signal(_: &WakeHandle) -> Result<Arc<AtomicBool>, Problem> {
-    Ok(Arc::default())
 }

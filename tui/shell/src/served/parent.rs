@@ -10,13 +10,13 @@ use std::time::Duration;
 /// The time that the program gets to finish its files after the parent's death.
 const GRACE: Duration = Duration::from_secs(3);
 
-/// Calls `on_exit` from another thread when the parent process has exited. If the program does not
-/// end soon afterward, for example because a command is waiting, that thread ends the program.
-pub(super) fn watch(on_exit: impl FnOnce() + Send + 'static) {
+/// Asks the program to stop when the parent process has exited, and ends the program if it does not
+/// stop soon afterward.
+pub(super) fn watch() {
     let wait = waiter();
     std::thread::spawn(move || {
         wait();
-        on_exit();
+        tribunal_console::shutdown::request();
         std::thread::sleep(GRACE);
         std::process::exit(130);
     });

@@ -4,14 +4,12 @@
 //! blocks. With two clusters, each cluster has a dedicated thread (see `two_clusters`).
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use clap::Args;
 use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::remote::RemoteSender;
-use tribunal_console::{output, source};
+use tribunal_console::{output, shutdown, source};
 use tribunal_core::live::external_clients::Gateway;
 use tribunal_core::live::{ClusterDefinition, Live};
 use tribunal_core::scenario::Scenario;
@@ -25,7 +23,7 @@ use super::cluster_flags::ClusterFlags;
 use super::console::Console;
 use super::control::Control;
 use super::lines::ConsoleLines;
-use super::main_loop::{self, Viewer, end_on_signal};
+use super::main_loop::{self, Viewer};
 use super::security::{self, SecurityOptions};
 use super::session::ServedSession;
 use super::two_clusters::TwoClusters;
@@ -276,7 +274,10 @@ impl ServeOptions {
             ClusterControl::new(monitor, base_scenario.cloned(), "the cluster's bootstrap servers")
         });
         let control = control.map(|control| control.with_warnings(warnings));
-        Ok((ServedSession { prompt: PromptSession::from_live(live), control }, opened))
+        let prompt = PromptSession::from_live(live);
+        // A command such as `wait 1h` must not delay the exit.
+        shutdown::set_on_request(prompt.interrupt_flag())?;
+        Ok((ServedSession { prompt, control }, opened))
     }
 
     /// Announces that the clusters are ready, and then executes commands until the program exits.
@@ -290,13 +291,10 @@ impl ServeOptions {
         directories: &[PathBuf],
         frontend: Frontend,
     ) -> Result<ExitVerdict, Problem> {
-        let stop = end_on_signal(caller)?;
+        let waker = caller.clone();
+        let _wake = shutdown::on_request(move || waker.wake())?;
         if self.exits_with_parent() {
-            let (stop, caller) = (Arc::clone(&stop), caller.clone());
-            parent::watch(move || {
-                stop.store(true, Ordering::Relaxed);
-                caller.wake();
-            });
+            parent::watch();
         }
         // Open the control port before printing the `ready:` line, which scripts wait for.
         let token = (!directories.is_empty()).then(ControlToken::generate);
@@ -321,7 +319,7 @@ impl ServeOptions {
         output::line(&ready.collect::<Vec<_>>().join("\n"))?;
         match (frontend, clusters) {
             (Frontend::View(view), [(_, opened), ..]) => {
-                view.run(console, opened, &stop, control.as_ref())?;
+                view.run(console, opened, control.as_ref())?;
             }
             (Frontend::View(_), []) => {}
             (Frontend::Prompt(viewer), _) => {
@@ -330,7 +328,7 @@ impl ServeOptions {
                 } else {
                     ConsoleLines::none()
                 };
-                main_loop::run(console, caller, &stop, control.as_ref(), &mut lines, viewer)?;
+                main_loop::run(console, caller, control.as_ref(), &mut lines, viewer)?;
             }
         }
         Ok(ExitVerdict::Met)

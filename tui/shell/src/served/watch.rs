@@ -1,13 +1,14 @@
 //! `tribunal serve --watch`: passes the cluster's events to a view on another thread, and executes
 //! that view's faults.
 
+use std::io::IsTerminal as _;
 use std::panic::Location;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::channel;
 
 use tribunal_console::problem::Problem;
 use tribunal_console::remote::{Remote, RemoteCommand, RemoteReceiver, RemoteSender, RemoteUpdate};
+use tribunal_console::shutdown;
 use tribunal_core::event::{Event, RunFacts};
 use tribunal_core::ids::ProcessId;
 use tribunal_core::live::external_clients::{ExchangeStatus, Gateway};
@@ -98,7 +99,6 @@ impl LiveView {
         self,
         session: &mut dyn Console,
         opened: &OpenCluster,
-        stop: &AtomicBool,
         control: Option<&Control>,
     ) -> Result<(), Problem> {
         let (Self { viewer, channel: (view, updates), started }, (sender, commands), caller) =
@@ -115,7 +115,7 @@ impl LiveView {
             waker.wake();
             view_result
         });
-        'serving: while !stop.load(Ordering::Relaxed)
+        'serving: while !shutdown::is_requested()
             && session.ending().is_none()
             && session.serve().is_ok()
         {
@@ -138,7 +138,10 @@ impl LiveView {
                 .for_each(|text| _ = view.send(RemoteUpdate::Message(text.replace('\n', " "))));
         }
         view.send(RemoteUpdate::Ended);
-        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+        // The view never returns from reading a terminal that has been closed.
+        if std::io::stdout().is_terminal() {
+            thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+        }
         session.ending().map_or(Ok(()), |reason| Err(Problem::new(reason)))
     }
 }

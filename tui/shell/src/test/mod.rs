@@ -9,13 +9,12 @@ mod two_clusters;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
-use std::sync::atomic::Ordering;
 use std::time::Duration as Wait;
 
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use tribunal_console::problem::{ExitVerdict, Problem};
-use tribunal_console::{output, source};
+use tribunal_console::{output, shutdown, source};
 use tribunal_core::event::counted;
 use tribunal_core::live::Live;
 use tribunal_core::scenario::Scenario;
@@ -173,6 +172,10 @@ impl ClusterUnderTest {
 
     /// Keeps the cluster running briefly after the application has exited.
     fn settle(&mut self, end: &ApplicationExit) {
+        if *end == ApplicationExit::Interrupted {
+            // Ctrl-C reaches only the application, which is in the foreground.
+            shutdown::request();
+        }
         let (live, control) = self.parts();
         runner::settle(live, control, end);
     }
@@ -203,7 +206,7 @@ impl Test {
         &self,
         run: impl Fn(Repetition, &Interrupt) -> Result<bool, Problem>,
     ) -> Result<ExitVerdict, Problem> {
-        let interrupt = catch_signals()?;
+        let interrupt = shutdown::set_on_request(Interrupt::default())?;
         let mut failed = Vec::new();
         let mut runs = 0;
         for number in 0..self.repeat {
@@ -213,7 +216,8 @@ impl Test {
             if !run(Repetition { seed, is_last, may_record: failed.is_empty() }, &interrupt)? {
                 failed.push(seed);
             }
-            if interrupt.load(Ordering::Relaxed) {
+            // After a signal between two runs, the next run fails immediately and is saved.
+            if shutdown::is_requested() && !failed.is_empty() {
                 break;
             }
             if output::is_closed() && !is_last {
@@ -401,20 +405,4 @@ fn split_session(session: &mut ServedSession) -> (&mut Live, &ClusterControl) {
         session.prompt.live_mut(),
         session.control.as_ref().expect("a tested cluster always has a control API"),
     )
-}
-
-/// Installs the signal handlers and returns the flag that they set. A second signal exits the
-/// program immediately.
-fn catch_signals() -> Result<Interrupt, Problem> {
-    let flag = Interrupt::default();
-    #[cfg(unix)]
-    for signal in
-        [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM, signal_hook::consts::SIGHUP]
-    {
-        // Register the conditional handler first, because it must check the flag before the other
-        // handler sets it on the first signal.
-        signal_hook::flag::register_conditional_shutdown(signal, 130, Interrupt::clone(&flag))?;
-        signal_hook::flag::register(signal, Interrupt::clone(&flag))?;
-    }
-    Ok(flag)
 }

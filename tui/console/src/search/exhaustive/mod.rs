@@ -7,7 +7,7 @@ use std::fs::File;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use tribunal_core::event::counted;
 use tribunal_core::trial::explore::Shard;
@@ -16,11 +16,11 @@ use tribunal_core::{FaultModel, Trial};
 
 use self::file::{BranchFile, Header, read_branches, read_header};
 use self::report::ReportOptions;
-use super::run::{SeedSearch, flag_on_interrupt};
-use crate::output;
+use super::run::SeedSearch;
 use crate::problem::{ExitVerdict, Problem};
 use crate::progress::ProgressBar;
 use crate::stopwatch::Stopwatch;
+use crate::{output, shutdown};
 
 /// The number of schedules between two updates of the progress bar.
 const PROGRESS_INTERVAL: u64 = 32;
@@ -40,11 +40,11 @@ impl SeedSearch<'_> {
             Header::new(&self.scenario, search.space()),
             ExhaustiveReport::new(search.space().clone()),
         );
+        let is_stopped = shutdown::set_on_request(Arc::default())?;
         let mut file =
             self.results.map(|path| BranchFile::open(path, &header, &mut report)).transpose()?;
         let estimate = if self.json { 0 } else { self.print_estimate(&search, &report)? };
-        let (bar, is_stopped) = (ProgressBar::new(!self.json), Arc::new(AtomicBool::new(false)));
-        flag_on_interrupt(&is_stopped)?;
+        let bar = ProgressBar::new(!self.json);
         let (runs, failures) = (AtomicU64::new(0), AtomicU64::new(0));
         let after_run = |has_failed: bool| {
             let done = runs.fetch_add(1, Ordering::Relaxed) + 1;

@@ -9,7 +9,7 @@ mod shrink;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::json;
 use tribunal_console::output::{self, escape_line, line};
@@ -18,7 +18,7 @@ use tribunal_console::progress::ProgressBar;
 use tribunal_console::search::application::{
     ApplicationResultsFile, RunRecord, TestHeader, TestSummary,
 };
-use tribunal_console::{files, source, verdict};
+use tribunal_console::{files, shutdown, source, verdict};
 use tribunal_core::event::counted;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::trace::REVISION;
@@ -46,6 +46,8 @@ struct Search<'a> {
     schedule: OutageSchedule,
     plan: Plan,
     interrupt: Interrupt,
+    /// Whether a run has been chosen for `--record`.
+    has_recorded: AtomicBool,
 }
 
 /// Returns the check and the kind of a run's first failure.
@@ -116,7 +118,8 @@ impl Test {
             scenario,
             schedule,
             plan,
-            interrupt: super::catch_signals()?,
+            interrupt: shutdown::set_on_request(Interrupt::default())?,
+            has_recorded: AtomicBool::new(false),
         };
         if !search.is_single_run() && self.session.is_some() {
             return Err(Problem::with_help(
@@ -182,8 +185,15 @@ impl Search<'_> {
     fn record(&self, seed: u64, result: &RunResult) -> Result<RunRecord, Problem> {
         let (failure, verdict) = (failure_kind(result), &result.result.verdict);
         let mut repeats = None;
-        if failure.is_some() && self.test.is_simulated {
-            let second = self.execute(&self.run_of(&self.case_of(seed), seed))?;
+        let is_abandoned = self.is_single_run() && shutdown::is_requested();
+        if failure.is_some() && self.test.is_simulated && !is_abandoned {
+            let case = self.case_of(seed);
+            let mut run = self.run_of(&case, seed);
+            // Save the first failure now, in case the search is interrupted before it shrinks one.
+            if !self.is_single_run() && !self.has_recorded.swap(true, Ordering::Relaxed) {
+                run.trace = self.options.record.as_deref();
+            }
+            let second = self.execute(&run)?;
             repeats = Some(second.digest == result.digest && failure_kind(&second) == failure);
         }
         Ok(RunRecord {
@@ -235,7 +245,7 @@ impl Search<'_> {
             line(&run_json(&result, &record))?;
         } else {
             line(&result.result.rows)?;
-            if record.failure.is_some() {
+            if record.failure.is_some() && !shutdown::is_requested() {
                 line(&format!("\n{}", record.repetition()))?;
             }
             print_watch_command(&result)?;
