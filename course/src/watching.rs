@@ -2,8 +2,6 @@
 //! request.
 
 use std::io::IsTerminal as _;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use crate::learn::{Exercise, RunSpec};
@@ -27,7 +25,6 @@ pub fn watch(
     }
     let file = course.start(exercise)?;
     course.print_task(exercise, &file)?;
-    let signals = Signals::new()?;
     let (mut before, mut last_graded) = (None, None);
     let mut watchable_run: Option<RunSpec> = None;
     loop {
@@ -60,7 +57,7 @@ pub fn watch(
         before = now;
         if poll_enter()? {
             match &watchable_run {
-                Some(run) => signals.delegate_to(|| open(run))?,
+                Some(run) => open(run)?,
                 None => output::line("There is no run to open for this result.")?,
             }
         }
@@ -88,32 +85,4 @@ fn poll_enter() -> Result<bool, Problem> {
         event::read()?,
         Event::Key(key) if key.kind == KeyEventKind::Press && key.code == KeyCode::Enter
     ))
-}
-
-/// Controls whether Ctrl-C exits the program immediately. The terminal UI handles signals itself
-/// while it is open, and does not restore their default behavior when it closes.
-struct Signals(Arc<AtomicBool>);
-
-impl Signals {
-    fn new() -> Result<Self, Problem> {
-        let exit_on_signal = Arc::new(AtomicBool::new(true));
-        #[cfg(unix)]
-        for signal in [
-            signal_hook::consts::SIGINT,
-            signal_hook::consts::SIGQUIT,
-            signal_hook::consts::SIGTERM,
-            signal_hook::consts::SIGHUP,
-        ] {
-            signal_hook::flag::register_conditional_default(signal, Arc::clone(&exit_on_signal))?;
-        }
-        Ok(Self(exit_on_signal))
-    }
-
-    /// Runs `screen` and lets it handle signals until it returns.
-    fn delegate_to<T>(&self, screen: impl FnOnce() -> T) -> T {
-        self.0.store(false, Ordering::SeqCst);
-        let result = screen();
-        self.0.store(true, Ordering::SeqCst);
-        result
-    }
 }

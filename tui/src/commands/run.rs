@@ -11,9 +11,9 @@ use tribunal_console::run::region_latency::RegionLatencies;
 use tribunal_console::run::report::{Events, RunReport};
 use tribunal_console::source::ScenarioOptions;
 use tribunal_console::stopwatch::Stopwatch;
-use tribunal_console::{history, json, output};
+use tribunal_console::{history, json, output, shutdown};
 use tribunal_core::scenario::Scenario;
-use tribunal_core::sim::host::HostKind;
+use tribunal_core::sim::host::{HostKind, abandon_runs};
 use tribunal_core::sim::report::FaultEffect;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::excerpt::Selection;
@@ -108,6 +108,9 @@ impl Run {
         let mut verdict = self.run_once(&scenario)?;
         if self.rules {
             for (index, alternative) in scenario.rules.iter().enumerate() {
+                if shutdown::is_requested() {
+                    break;
+                }
                 let variant = scenario.with_settings(&alternative.set)?;
                 if self.for_alternative(index).run_once(&variant)? == ExitVerdict::NotMet {
                     verdict = ExitVerdict::NotMet;
@@ -120,7 +123,14 @@ impl Run {
     fn run_once(&self, scenario: &Scenario) -> Result<ExitVerdict, Problem> {
         let seed = self.options.seed.unwrap_or(scenario.seed);
         let started = Stopwatch::start();
+        let has_files = self.trace.is_some() || self.metrics.is_some() || self.history.is_some();
+        let saving = has_files.then(|| shutdown::on_request(abandon_runs)).transpose()?;
         let (mut outcome, digest) = self.simulate(scenario, seed);
+        if let Some(trace) = outcome.trace.as_mut().filter(|_| shutdown::is_requested()) {
+            outcome.verdict = tribunal_core::Verdict::default();
+            outcome.verdict.add_missing_runs("the run was interrupted".to_owned());
+            trace.sources.push(outcome.verdict.to_stored());
+        }
         let wall_us = started.elapsed().0;
         let notice = self.fingerprint.compare(&self.options, scenario, (&outcome, digest));
         if let Some(notice) = &notice {
@@ -162,6 +172,16 @@ impl Run {
                 Problem::new(format!("cannot write {}: {error}", path.display()))
             })?;
         }
+        let history_written =
+            self.history.iter().zip(&outcome.trace).try_for_each(|(path, trace)| {
+                history::write(path, &trace.events, &scenario.for_seed(seed).guarantees())
+            });
+        drop(saving);
+        if shutdown::is_requested() {
+            history_written?;
+            output::note("FAILED: the run was interrupted, and its events so far were saved");
+            return Ok(ExitVerdict::NotMet);
+        }
         if self.json {
             let mut run_report = json::run_json(scenario, &outcome, wall_us);
             if let Some(keys) = run_report.as_object_mut() {
@@ -187,10 +207,8 @@ impl Run {
         } else {
             self.print(scenario, &mut outcome)?;
         }
-        // Write the history last, so that the verdict is printed even if the disk is full.
-        if let (Some(path), Some(trace)) = (&self.history, &outcome.trace) {
-            history::write(path, &trace.events, &scenario.for_seed(seed).guarantees())?;
-        }
+        // The verdict is printed even if the disk is full.
+        history_written?;
         Ok((&if self.strict { outcome.verdict.strict() } else { outcome.verdict }).into())
     }
 

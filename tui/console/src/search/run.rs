@@ -258,19 +258,9 @@ fn write_shrunk(
     )))
 }
 
-/// Sets `flag` on the first Ctrl-C. A second Ctrl-C exits the program.
-#[cfg(unix)]
+/// Sets `flag` when the program is asked to stop. A second Ctrl-C exits the program.
 pub fn flag_on_interrupt(flag: &Arc<AtomicBool>) -> Result<(), Problem> {
-    use signal_hook::consts::SIGINT;
-    // Register the conditional handler first, so that it sees the flag unset on the first signal.
-    signal_hook::flag::register_conditional_default(SIGINT, Arc::clone(flag))?;
-    signal_hook::flag::register(SIGINT, Arc::clone(flag))?;
-    Ok(())
-}
-
-#[cfg(not(unix))]
-pub fn flag_on_interrupt(_: &Arc<AtomicBool>) -> Result<(), Problem> {
-    Ok(())
+    Ok(crate::shutdown::set_on_request(Arc::clone(flag)).map(drop)?)
 }
 
 /// Prints one JSON object incrementally, writing each failure as soon as it is found. A long search
