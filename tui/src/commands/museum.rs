@@ -28,6 +28,9 @@ pub(crate) struct Museum {
     /// Print the results as a JSON object.
     #[arg(long)]
     json: bool,
+    /// Also fail an exhibit if a run with its own seed has a doubt or a warning.
+    #[arg(long)]
+    strict: bool,
 }
 
 impl Museum {
@@ -45,7 +48,11 @@ impl Museum {
                     !exhibits.iter().all(Exhibit::meets_expectations),
                 );
             }
-            let exhibit = Exhibit::run(name, text, self.seeds.as_ref())?;
+            let mut exhibit = Exhibit::run(name, text, self.seeds.as_ref())?;
+            for ExhibitRun { outcome, .. } in exhibit.shown.iter_mut().filter(|_| self.strict) {
+                outcome.verdict = std::mem::take(&mut outcome.verdict).strict();
+                outcome.met = outcome.verdict.met();
+            }
             match (self.json, is_single) {
                 (true, _) => {}
                 (false, true) => detail::print(&exhibit)?,
