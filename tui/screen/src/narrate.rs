@@ -219,6 +219,9 @@ impl<O: Write> PlainNarrator<'_, O> {
                 self.line(&format!("End of the run. Violated checks: {}.", names.join(", ")))?;
             }
         }
+        if let Some(verdict) = tribunal_core::Verdict::from_stored(&recording.trace) {
+            self.line(&verdict.conclusion())?;
+        }
         if score.questions > 0 {
             let skipped = if score.skipped > 0 {
                 format!(", {} skipped", score.skipped)
