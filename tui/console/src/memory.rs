@@ -17,11 +17,13 @@ pub fn used() -> Option<u64> {
     read(Path::new("/proc/self/status"), "RssAnon:")
 }
 
-/// Returns the limit that `ulimit -v` or `ulimit -d` sets, in bytes.
+/// Returns the bytes that `ulimit -v` and `ulimit -d` leave for allocations.
 #[must_use]
 pub fn address_space() -> Option<u64> {
     let limit = |label| read(Path::new("/proc/self/limits"), label);
-    ["Max address space", "Max data size"].into_iter().filter_map(limit).min()
+    // The program's code and the regions that libc reserves for its threads take about 256 MiB.
+    let space = limit("Max address space").map(|all| all.saturating_sub(256 << 20).max(all / 4));
+    space.into_iter().chain(limit("Max data size")).min()
 }
 
 /// Returns the bytes that are still available on the machine and in the program's control groups.

@@ -13,7 +13,7 @@
 use std::io::{self, IsTerminal as _};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::problem::Problem;
 use crate::{files, memory, output};
@@ -23,7 +23,7 @@ type Hooks = Mutex<Vec<Weak<Action>>>;
 
 static ON_REQUEST: Hooks = Mutex::new(Vec::new());
 static BEFORE_EXIT: Hooks = Mutex::new(Vec::new());
-static REQUESTED_AT: OnceLock<Instant> = OnceLock::new();
+static IS_REQUESTED: AtomicBool = AtomicBool::new(false);
 /// The flag of [`cancel_on_ctrl_c`].
 static CANCEL: OnceLock<Arc<AtomicBool>> = OnceLock::new();
 /// The bytes that were in use when memory ran short.
@@ -79,12 +79,12 @@ pub fn cancel_on_ctrl_c(flag: Arc<AtomicBool>) {
 
 /// Asks the command to save its files and finish. Returns whether the command supports that.
 pub fn request() -> bool {
-    REQUESTED_AT.get_or_init(Instant::now);
+    IS_REQUESTED.store(true, Ordering::SeqCst);
     run(&ON_REQUEST)
 }
 
 pub fn is_requested() -> bool {
-    REQUESTED_AT.get().is_some()
+    IS_REQUESTED.load(Ordering::SeqCst)
 }
 
 /// Runs the [`before_exit`] hooks. If memory has run short, also prints advice and exits with
@@ -162,9 +162,11 @@ impl Drop for Draft {
 
 #[cfg(unix)]
 mod signals {
+    use std::time::Instant;
+
     use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGXCPU};
 
-    use super::{AtomicBool, CANCEL, Duration, Ordering, REQUESTED_AT, finish, io, request};
+    use super::{AtomicBool, CANCEL, Duration, OnceLock, Ordering, finish, io, request};
 
     /// `timeout` sends its signal twice, so signals within this time count as one.
     const ECHO: Duration = Duration::from_millis(250);
@@ -189,11 +191,12 @@ mod signals {
     }
 
     fn handle(signal: i32) {
+        static FIRST: OnceLock<Instant> = OnceLock::new();
         if signal == SIGINT && CANCEL.get().is_some_and(|it| !it.swap(true, Ordering::SeqCst)) {
             return;
         }
-        let is_second = matches!(signal, SIGINT | SIGTERM)
-            && REQUESTED_AT.get().is_some_and(|first| first.elapsed() > ECHO);
+        let is_second =
+            matches!(signal, SIGINT | SIGTERM) && FIRST.get_or_init(Instant::now).elapsed() > ECHO;
         if is_second || signal == SIGQUIT || !request() {
             finish();
             // A shell ends its loop only if the signal itself ends the program. No signal can end
