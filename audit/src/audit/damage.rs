@@ -1,6 +1,7 @@
 //! Measures the damage of one run.
 
 use tribunal_console::problem::Problem;
+use tribunal_core::check::CheckId;
 use tribunal_core::check::client_summary::{ClientSummary, MissingRecords};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::sorted::SortedSet;
@@ -294,7 +295,7 @@ impl AuditedCluster {
                 .verdict
                 .violations
                 .iter()
-                .any(|violation| violation.check == "fetched-offset"),
+                .any(|violation| violation.check == CheckId::FetchedOffset.name()),
             recovery_time,
         })
     }

@@ -6,6 +6,7 @@ mod report;
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
+use tribunal_core::check::CheckId;
 use tribunal_core::check::{self, ClientSummary, Status};
 use tribunal_core::choice::Randomness;
 use tribunal_core::guide::Guide;
@@ -310,7 +311,7 @@ pub(super) fn evaluate_goal(
         .iter()
         .filter(|fault| uses_built_in_functions && !fault.is_random && fault.effect.is_empty());
     let reason = match found.check_name {
-        Some("assertions-hold") => {
+        Some(check) if check == CheckId::AssertionsHold.name() => {
             "A process halts immediately when it detects that its own state is invalid."
         }
         _ => &goal.why,

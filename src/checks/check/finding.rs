@@ -6,7 +6,7 @@
 use super::excuse::{self, Excuse};
 use super::list::{RunEnd, Shared};
 use super::violation::{Detection, Subject, Violation};
-use super::{LogPosition, OpenQuestion, ViolationKind};
+use super::{CheckId, LogPosition, OpenQuestion, ViolationKind};
 use tribunal_model::event::keys::one_line;
 use tribunal_model::event::{Event, Fact, GroupId, TransactionalId};
 use tribunal_model::ids::{ProcessId, TopicPartition};
@@ -19,12 +19,12 @@ pub(super) struct CheckContext<'a> {
     pub(super) event: &'a Event,
     pub(super) names: &'a Names,
     state: Shared<'a>,
-    check: &'static &'static str,
+    check: CheckId,
 }
 
 impl<'a> CheckContext<'a> {
     #[inline(always)]
-    pub(super) fn new(check: &'static &'static str, event: &'a Event, state: Shared<'a>) -> Self {
+    pub(super) fn new(check: CheckId, event: &'a Event, state: Shared<'a>) -> Self {
         Self { event, names: &state.names, state, check }
     }
 
@@ -135,7 +135,7 @@ impl Finding {
 
     fn add(
         &mut self,
-        check: &'static str,
+        check: CheckId,
         event: Option<&Event>,
         state: Shared<'_>,
         detection: Detection,
@@ -147,7 +147,16 @@ impl Finding {
         // The detail may quote group IDs and transactional IDs, which can contain any character.
         let detail = one_line(detail).into_owned();
         self.insert(
-            Violation { check, kind, subject, step, at, earlier_step, detail, excuse },
+            Violation {
+                check: check.name(),
+                kind,
+                subject,
+                step,
+                at,
+                earlier_step,
+                detail,
+                excuse,
+            },
             event.map(|event| event.process),
         );
     }

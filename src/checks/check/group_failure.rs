@@ -5,6 +5,7 @@
 //! exchanges only heartbeats, and the joins, protocol conversions and coordinator changes that left
 //! it stuck are not connected to those heartbeats.
 
+use super::CheckId;
 use super::CheckResult;
 use tribunal_model::event::{
     ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupId, OFFSETS_TOPIC,
@@ -37,17 +38,17 @@ impl GroupFailure {
     pub fn from_events(events: &[Event], check: &CheckResult) -> Option<Self> {
         let step = check.step?;
         let group_at = |step: &Step| group_of(events, event_at(events, *step)?);
-        let (group, chain) = match check.name {
-            "converges" => (group_at(&check.earlier_step?)?, Vec::new()),
-            "healthy"
-            | "one-owner-per-partition"
-            | "no-stale-commit"
-            | "fetched-offset"
-            | "processed-at-least-once"
-            | "processed-at-most-once" => (group_at(&step)?, causal_chain(events, step)),
+        let (group, chain) = match CheckId::from_name(check.name)? {
+            CheckId::Converges => (group_at(&check.earlier_step?)?, Vec::new()),
+            CheckId::Healthy
+            | CheckId::OneOwnerPerPartition
+            | CheckId::NoStaleCommit
+            | CheckId::FetchedOffset
+            | CheckId::ProcessedAtLeastOnce
+            | CheckId::ProcessedAtMostOnce => (group_at(&step)?, causal_chain(events, step)),
             // This check fails when a broker appends a transaction marker, so only the causes of
             // that event lead to a consumer.
-            "exactly-once" => {
+            CheckId::ExactlyOnce => {
                 let chain = causal_chain(events, step);
                 (chain.iter().find_map(group_at)?, chain)
             }

@@ -10,6 +10,7 @@ use super::change::ObservedChange;
 use super::converges::Converges;
 use super::coordinator_commits::CoordinatorCommits;
 use super::counts::Counts;
+use super::excuse::ExcuseRule;
 use super::finding::{CheckContext, Finding};
 use super::group::fetched_offset::FetchedOffset;
 use super::group::no_stale_commit::NoStaleCommit;
@@ -30,7 +31,7 @@ use super::transactions::exactly_once::ExactlyOnce;
 use super::transactions::fencing::JustifiedFencing;
 use super::transactions::progress::{StableOffsetAdvances, TransactionsComplete};
 use super::transactions::read_committed::ReadCommitted;
-use super::{CheckInfo, CheckReport};
+use super::{CheckInfo, CheckReport, Harm};
 use crate::check::clients::healthy::Healthy;
 use crate::check::clients::latest_offset::LatestOffset;
 use crate::check::clients::no_duplicates::NoDuplicates;
@@ -117,13 +118,44 @@ pub(super) type Shared<'a> = &'a SharedState;
 
 /// The shared state at the end of a run.
 pub(super) struct RunEnd<'a> {
-    /// The name of the check that is finishing.
-    pub(super) check: &'static str,
+    /// The check that is finishing.
+    pub(super) check: CheckId,
     pub(super) state: Shared<'a>,
 }
 
 macro_rules! checks {
-    ($($name:ident: $check:ty),* $(,)?) => {
+    ($($name:ident: $check:ident => $harm:ident [$($excuse:ident)*],)*) => {
+        /// Identifies a built-in check.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        #[non_exhaustive]
+        #[doc(hidden)]
+        pub enum CheckId {
+            $($check),*
+        }
+
+        impl CheckId {
+            /// Returns `None` for a custom check or a rule of the verdict.
+            pub fn from_name(name: &str) -> Option<Self> {
+                [$(Self::$check),*].into_iter().find(|check| check.name() == name)
+            }
+
+            pub const fn info(self) -> &'static CheckInfo {
+                match self { $(Self::$check => &$check::INFO),* }
+            }
+
+            pub const fn name(self) -> &'static str {
+                self.info().name
+            }
+
+            pub fn harm(self) -> Harm {
+                match self { $(Self::$check => Harm::$harm),* }
+            }
+
+            pub(super) fn excuses(self) -> &'static [ExcuseRule] {
+                match self { $(Self::$check => &[$(ExcuseRule::$excuse),*]),* }
+            }
+        }
+
         #[derive(Clone, Debug, Default)]
         pub(super) struct CheckList { $(pub(super) $name: $check),* }
 
@@ -154,11 +186,7 @@ macro_rules! checks {
             #[inline(always)]
             fn observe_kind<const NUMBER: u8>(&mut self, event: &Event, shared: Shared<'_>) {
                 $(if <$check>::observes(&event.fact) {
-                    self.$name.observe(
-                        CheckContext::new(&<$check>::INFO.name,
-                        event,
-                        shared), shared
-                    );
+                    self.$name.observe(CheckContext::new(CheckId::$check, event, shared), shared);
                 })*
             }
 
@@ -167,11 +195,7 @@ macro_rules! checks {
             #[inline(always)]
             pub(super) fn before(&mut self, event: &Event, shared: Shared<'_>) {
                 $(if <$check>::observes_before(&event.fact) {
-                    self.$name.before(
-                        CheckContext::new(&<$check>::INFO.name,
-                        event,
-                        shared), shared
-                    );
+                    self.$name.before(CheckContext::new(CheckId::$check, event, shared), shared);
                 })*
             }
 
@@ -187,9 +211,8 @@ macro_rules! checks {
                 change: ObservedChange<'_>
             ) {
                 $(
-                    self.$name.on_change(CheckContext::new(&<$check>::INFO.name, event, shared),
-                    shared,
-                    change);
+                    let ctx = CheckContext::new(CheckId::$check, event, shared);
+                    self.$name.on_change(ctx, shared, change);
                 )*
             }
 
@@ -202,8 +225,8 @@ macro_rules! checks {
             pub(super) fn finish(self, state: Shared<'_>) -> CheckReport {
                 let mut report = CheckReport::default();
                 $(
-                    report.add(&<$check>::INFO,
-                    self.$name.finish(&RunEnd { check: <$check>::INFO.name, state }), state);
+                    let check = CheckId::$check;
+                    report.add(check, self.$name.finish(&RunEnd { check, state }), state);
                 )*
                 report
             }
@@ -211,59 +234,60 @@ macro_rules! checks {
     };
 }
 
+// Each row has a check, the harm that its violation shows, and the rules that can excuse it.
 checks! {
-    acks_all_durable: AcksAllDurable,
-    any_ack_durable: AnyAckDurable,
-    committed_kept: CommittedKept,
-    log_matching: LogMatching,
-    strong_isr: StrongIsr,
-    weak_isr: WeakIsr,
-    high_watermark_monotone: HighWatermarkMonotone,
-    offset_bounds: OffsetBounds,
-    replication_quorum_superset: ReplicationQuorumSuperset,
-    ack_on_min_isr: AckOnMinIsr,
-    single_leader_per_epoch: SingleLeaderPerEpoch,
-    leader_completeness: LeaderCompleteness,
-    epoch_cache: EpochCache,
-    epochs_monotone: EpochsMonotone,
-    fenced_not_in_isr: FencedNotInIsr,
-    offset_order: OffsetOrder,
-    no_duplicates: NoDuplicates,
-    producer_sequences: ProducerSequences,
-    read_committed: ReadCommitted,
-    atomic_transactions: AtomicTransactions,
-    transactions_complete: TransactionsComplete,
-    stable_offset_advances: StableOffsetAdvances,
-    exactly_once: ExactlyOnce,
-    justified_fencing: JustifiedFencing,
-    no_foreign_values: NoForeignValues,
-    poll_order: PollOrder,
-    no_poll_skip: NoPollSkip,
-    no_stale_commit: NoStaleCommit,
-    fetched_offset: FetchedOffset,
-    latest_offset: LatestOffset,
-    one_owner_per_partition: OneOwnerPerPartition,
-    processed: ProcessedAtLeastOnce,
-    processed_at_most_once: ProcessedAtMostOnce,
-    share_one_holder: ShareOneHolder,
-    share_no_redelivery: ShareNoRedelivery,
-    share_start_offset: ShareStartOffset,
-    share_completes: ShareCompletes,
-    election_safety: ElectionSafety,
-    single_vote_per_epoch: SingleVotePerEpoch,
-    one_voter_change: OneVoterChange,
-    metadata_log_matching: MetadataLogMatching,
-    retention_contract: RetentionContract,
-    compaction_contract: CompactionContract,
-    tombstone_horizon: TombstoneHorizon,
-    consumer_up_to_date: ConsumerUpToDate,
-    recovery_prefix: RecoveryPrefix,
-    index_matches_scan: IndexMatchesScan,
-    no_unauthorized_read: NoUnauthorizedRead,
-    rejected_write_not_stored: RejectedWriteNotStored,
-    assertions_hold: AssertionsHold,
-    healthy: Healthy,
-    converges: Converges,
-    transaction_boundaries: TransactionBoundaries,
-    coordinator_commits: CoordinatorCommits,
+    acks_all_durable: AcksAllDurable => Lost [MissingRecords ReusedSequence],
+    any_ack_durable: AnyAckDurable => Lost [UncleanShutdowns],
+    committed_kept: CommittedKept => Lost [MissingCommitted],
+    log_matching: LogMatching => Diverged [],
+    strong_isr: StrongIsr => Diverged [MissingRecords],
+    weak_isr: WeakIsr => Diverged [MissingRecords],
+    high_watermark_monotone: HighWatermarkMonotone => Inconsistent [],
+    offset_bounds: OffsetBounds => Inconsistent [],
+    replication_quorum_superset: ReplicationQuorumSuperset => Inconsistent [LateIsrChange],
+    ack_on_min_isr: AckOnMinIsr => Inconsistent [],
+    single_leader_per_epoch: SingleLeaderPerEpoch => Inconsistent [],
+    leader_completeness: LeaderCompleteness => Lost [MissingCommitted],
+    epoch_cache: EpochCache => Inconsistent [],
+    epochs_monotone: EpochsMonotone => Inconsistent [],
+    fenced_not_in_isr: FencedNotInIsr => Inconsistent [],
+    offset_order: OffsetOrder => Reordered [Reordering],
+    no_duplicates: NoDuplicates => Duplicated [Duplicate],
+    producer_sequences: ProducerSequences => Inconsistent [OvertakenFirstBatch],
+    read_committed: ReadCommitted => Inconsistent [],
+    atomic_transactions: AtomicTransactions => Inconsistent [],
+    transactions_complete: TransactionsComplete => Stalled [UnansweredMarkers Stall],
+    stable_offset_advances: StableOffsetAdvances => Stalled [Stall],
+    exactly_once: ExactlyOnce => Inconsistent [StaleOffset],
+    justified_fencing: JustifiedFencing => Inconsistent [FormerCoordinator],
+    no_foreign_values: NoForeignValues => Inconsistent [],
+    poll_order: PollOrder => Inconsistent [],
+    no_poll_skip: NoPollSkip => Skipped [],
+    no_stale_commit: NoStaleCommit => Inconsistent [FormerOwner],
+    fetched_offset: FetchedOffset => Reprocessed [LostOffsets],
+    latest_offset: LatestOffset => Inconsistent [LowerEndOffset],
+    one_owner_per_partition: OneOwnerPerPartition => Inconsistent [TwoOwners],
+    processed: ProcessedAtLeastOnce => Skipped [InheritedPosition],
+    processed_at_most_once: ProcessedAtMostOnce => Reprocessed [LateCommit],
+    share_one_holder: ShareOneHolder => Inconsistent [],
+    share_no_redelivery: ShareNoRedelivery => Reprocessed [ShareState],
+    share_start_offset: ShareStartOffset => Inconsistent [ShareState],
+    share_completes: ShareCompletes => Stalled [Stall],
+    election_safety: ElectionSafety => Inconsistent [LostVoterDisks],
+    single_vote_per_epoch: SingleVotePerEpoch => Inconsistent [],
+    one_voter_change: OneVoterChange => Inconsistent [],
+    metadata_log_matching: MetadataLogMatching => Inconsistent [LostVoterDisks],
+    retention_contract: RetentionContract => Inconsistent [],
+    compaction_contract: CompactionContract => Inconsistent [],
+    tombstone_horizon: TombstoneHorizon => Inconsistent [],
+    consumer_up_to_date: ConsumerUpToDate => Inconsistent [],
+    recovery_prefix: RecoveryPrefix => Inconsistent [],
+    index_matches_scan: IndexMatchesScan => Inconsistent [],
+    no_unauthorized_read: NoUnauthorizedRead => Inconsistent [],
+    rejected_write_not_stored: RejectedWriteNotStored => Inconsistent [],
+    assertions_hold: AssertionsHold => Inconsistent [],
+    healthy: Healthy => ClientError [],
+    converges: Converges => Stalled [Stall NoEligibleLeader],
+    transaction_boundaries: TransactionBoundaries => Inconsistent [SharedEpoch],
+    coordinator_commits: CoordinatorCommits => Inconsistent [],
 }

@@ -74,12 +74,12 @@ pub use excuse::{Excuse, ExcuseReason};
 pub use group::idle_time::{IdleTime, RebalanceProtocol};
 pub use guarantees::{ClientStart, Guarantees, ProcessingGuarantees};
 pub use known_kafka_bug::KnownKafkaBug;
-pub use list::CLAIMS;
+pub use list::{CLAIMS, CheckId};
 pub use records::Record;
 pub use report::{CheckReport, OpenQuestion};
 pub use shared::run_state::{CommittedRecord, RunState};
 pub use tolerances::{Deadline, Tolerances};
-pub use violation::{Subject, Violation};
+pub use violation::{Harm, Subject, Violation};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CheckInfo {

@@ -3,7 +3,7 @@
 use super::excuse::missing_guarantee;
 use super::finding::Finding;
 use super::list::Shared;
-use super::{CheckInfo, CheckResult, Status, Violation};
+use super::{CheckId, CheckResult, Status, Violation};
 
 /// Everything that the checks found in a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -29,8 +29,8 @@ pub struct OpenQuestion {
 }
 
 impl CheckReport {
-    pub(super) fn add(&mut self, info: &CheckInfo, finding: Finding, state: Shared<'_>) {
-        let mut result = result(info, &finding, state);
+    pub(super) fn add(&mut self, check: CheckId, finding: Finding, state: Shared<'_>) {
+        let mut result = result(check, &finding, state);
         result.detail.extend(finding.remark.iter().map(|remark| format!("; {remark}")));
         self.results.push(result);
         self.violations.extend(finding.violations().cloned());
@@ -41,7 +41,8 @@ impl CheckReport {
 
 /// Returns a check's result. If the scenario's expectation names the check, an excused violation
 /// counts like any other violation.
-fn result(info: &CheckInfo, finding: &Finding, state: Shared<'_>) -> CheckResult {
+fn result(check: CheckId, finding: &Finding, state: Shared<'_>) -> CheckResult {
+    let info = check.info();
     let is_required = state.guarantees.named.contains(info.name);
     let result = |status, detail: &str| CheckResult {
         decides: is_required || !info.advisory,
@@ -77,7 +78,7 @@ fn result(info: &CheckInfo, finding: &Finding, state: Shared<'_>) -> CheckResult
             ..result
         };
     }
-    if let Some(reason) = missing_guarantee(info.name, finding, state).filter(|_| !is_required) {
+    if let Some(reason) = missing_guarantee(check, finding, state).filter(|_| !is_required) {
         return CheckResult { decides: false, ..result(Status::NotPromised, reason) };
     }
     match (&finding.open_question, &finding.risk) {

@@ -5,10 +5,42 @@ use std::ops::Range;
 use super::clients::sends::Reordering;
 use super::excuse::Excuse;
 use super::shared::disruptions::Dependencies;
-use super::{KnownKafkaBug, LogPosition, ViolationKind};
+use super::{CheckId, KnownKafkaBug, LogPosition, ViolationKind};
 use tribunal_model::event::{GroupId, TransactionalId};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::time::Instant;
+
+/// The kinds of thing that can go wrong in a run, starting with the most harmful.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Harm {
+    /// Acknowledged or committed records were lost.
+    Lost,
+    /// Records that were sent with `acks=0` were lost.
+    Dropped,
+    /// Consumers moved past records without receiving or without processing them.
+    Skipped,
+    Duplicated,
+    Reordered,
+    /// The logs of a partition's replicas differ.
+    Diverged,
+    /// Another invariant or a custom property does not hold.
+    Inconsistent,
+    Reprocessed,
+    /// A partition, a group, a transaction or a client made no progress.
+    Stalled,
+    ClientError,
+    /// The run did not do or test what was asked.
+    Unmet,
+}
+
+impl Harm {
+    /// Returns the harm that a violation of a built-in or custom check shows.
+    #[must_use]
+    pub fn from_check(name: &str) -> Self {
+        CheckId::from_name(name).map_or(Self::Inconsistent, CheckId::harm)
+    }
+}
 
 /// The parts of a cluster that a violation concerns. A field is `None` if it does not apply.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,6 +56,24 @@ pub struct Subject {
 }
 
 impl Subject {
+    /// Returns whether two subjects have a part in common and differ in none. A server and a client
+    /// have different roles, so they are not compared.
+    #[must_use]
+    pub fn agrees_with(&self, other: &Self) -> bool {
+        let is_client = |process| matches!(process, ProcessId::Client(_));
+        let processes = self.process.zip(other.process);
+        let offsets = self.offsets.as_ref().zip(other.offsets.as_ref());
+        let ids = self.transactional_id.as_ref().zip(other.transactional_id.as_ref());
+        let parts = [
+            self.partition.zip(other.partition).map(|(a, b)| a == b),
+            offsets.map(|(a, b)| a.start < b.end && b.start < a.end),
+            self.group.as_ref().zip(other.group.as_ref()).map(|(a, b)| a == b),
+            ids.map(|(a, b)| a == b),
+            processes.filter(|(a, b)| is_client(*a) == is_client(*b)).map(|(a, b)| a == b),
+        ];
+        parts.contains(&Some(true)) && !parts.contains(&Some(false))
+    }
+
     /// Returns the partition and the first affected offset, which is 0 if the subject is the whole
     /// partition.
     #[must_use]

@@ -2,6 +2,7 @@
 //! session's commands.
 
 use super::named_clients;
+use crate::check::CheckId;
 use crate::ids::{BrokerId, ProcessId};
 use crate::scenario::{
     ClusterLink, Document, Literal, Scenario, ScenarioError, format_time, read_time,
@@ -199,7 +200,10 @@ impl ClusterDefinition {
         // The expected guarantees are normally derived from the producers' settings, but the
         // settings of external clients are unknown. Assume only the guarantee that every
         // application relies on: records acknowledged with acks=all are durable.
-        root.set_default("expect", Document::from_entry("holds", vec!["acks-all-durable"]));
+        root.set_default(
+            "expect",
+            Document::from_entry("holds", vec![CheckId::AcksAllDurable.name()]),
+        );
         let link = scenario.and_then(|scenario| scenario.geography.line.as_ref());
         if let Some(link) = link {
             root.set("line", link_table(link));

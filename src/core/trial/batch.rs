@@ -7,6 +7,7 @@ use std::ops::RangeBounds;
 
 use super::verdict::{Allowance, FailureReason};
 use super::{Outcome, Trial};
+use crate::check::CheckId;
 use crate::check::{ClientSummary, Counts, KnownKafkaBug, Status};
 use crate::coverage::{CoveragePoint, MARKS};
 use crate::scenario::Scenario;
@@ -22,7 +23,7 @@ pub use super::verdict::FailureKind;
 pub const COUNTS: &str = "counts";
 
 /// The check that detects every lost acknowledged record, even if no guarantee covers the record.
-const ANY_LOSS: &str = "any-ack-durable";
+const ANY_LOSS: &str = CheckId::AnyAckDurable.name();
 
 /// A reason why one run of a batch did not pass.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,15 +5,12 @@
 
 use crate::Scenario;
 use crate::model::data_loss;
+use tribunal_checks::check::Harm;
 use tribunal_checks::check::{Checks, Deadline, Tolerances};
 use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::config::{BrokerConfig, Profile};
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::Duration;
-
-/// The checks that have a deadline.
-const LIVENESS_CHECKS: [&str; 4] =
-    ["converges", "transactions-complete", "stable-offset-advances", "share-completes"];
 
 pub(crate) fn default_heal_time(profile: Profile) -> Duration {
     match profile {
@@ -46,7 +43,7 @@ impl Scenario {
         let mut expected =
             self.expectation().into_iter().flat_map(|expectation| &expectation.violated);
         if self.heal_time != default_heal_time(self.profile)
-            || expected.any(|check| LIVENESS_CHECKS.contains(&check.as_str()))
+            || expected.any(|check| Harm::from_check(check) == Harm::Stalled)
         {
             return tolerances;
         }

@@ -1,6 +1,7 @@
 //! Explains why a check that found no violation does not count as passed. These rules never affect
 //! a violation.
 
+use crate::check::CheckId;
 use crate::check::ProcessingGuarantees;
 use crate::check::finding::Finding;
 use crate::check::list::Shared;
@@ -9,7 +10,7 @@ use tribunal_model::ids::Offset;
 
 /// Returns the reason why the run's settings do not guarantee the property of `check`.
 pub(in crate::check) fn missing_guarantee(
-    check: &str,
+    check: CheckId,
     finding: &Finding,
     state: Shared<'_>,
 ) -> Option<&'static str> {
@@ -21,33 +22,33 @@ pub(in crate::check) fn missing_guarantee(
     };
     let is_all_retried = finding.cases == 0 && finding.retried_cases > 0;
     match check {
-        "acks-all-durable" | "ack-on-min-isr" if !guarantees.acks.contains(&Acks::All) => {
+        CheckId::AcksAllDurable | CheckId::AckOnMinIsr if !guarantees.acks.contains(&Acks::All) => {
             Some("no producer uses acks=all")
         }
-        "acks-all-durable"
-        | "committed-kept"
-        | "leader-completeness"
-        | "strong-isr"
-        | "weak-isr"
-        | "latest-offset" => {
+        CheckId::AcksAllDurable
+        | CheckId::CommittedKept
+        | CheckId::LeaderCompleteness
+        | CheckId::StrongIsr
+        | CheckId::WeakIsr
+        | CheckId::LatestOffset => {
             let lost_disks =
                 "min.insync.replicas or more replicas may lose data on disk at the same time";
             let unclean = allows_unclean_elections_everywhere(state)
                 .then_some("unclean.leader.election.enable=true");
             unclean.or(guarantees.copies_unbounded.then_some(lost_disks))
         }
-        "election-safety" | "metadata-log-matching" if guarantees.voters_unbounded => {
+        CheckId::ElectionSafety | CheckId::MetadataLogMatching if guarantees.voters_unbounded => {
             Some("at least half of the quorum voters may lose data on disk")
         }
-        "no-duplicates" if is_all_retried => {
+        CheckId::NoDuplicates if is_all_retried => {
             Some("every committed record was retried by a producer without idempotence")
         }
-        "offset-order" if is_all_retried => {
+        CheckId::OffsetOrder if is_all_retried => {
             Some("every producer retried with several requests in flight")
         }
-        "processed-at-least-once" => no_application(|processing| processing.at_least_once),
-        "processed-at-most-once" => no_application(|processing| processing.at_most_once),
-        "converges" | "transactions-complete" | "stable-offset-advances"
+        CheckId::ProcessedAtLeastOnce => no_application(|processing| processing.at_least_once),
+        CheckId::ProcessedAtMostOnce => no_application(|processing| processing.at_most_once),
+        CheckId::Converges | CheckId::TransactionsComplete | CheckId::StableOffsetAdvances
             if guarantees.never_healed
                 && (finding.cases == 0 || finding.open_question.is_some()) =>
         {

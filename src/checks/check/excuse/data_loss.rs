@@ -7,6 +7,7 @@
 
 use super::disks::DiskLosses;
 use super::{Case, Excuse, ExcuseReason};
+use crate::check::CheckId;
 use crate::check::KnownKafkaBug;
 use crate::check::list::Shared;
 use crate::check::shared::ledger::PartitionLedger;
@@ -215,7 +216,7 @@ impl DataLossEvidence {
             let Some(survivor) = &incident.survivor else { return is_missing };
             // An uncleanly elected replica can learn of its election after it has already been
             // replaced.
-            let is_late = case.check == "leader-completeness"
+            let is_late = case.check == CheckId::LeaderCompleteness
                 && case.subject.process == incident.elected
                 && elected
                     .and_then(|elected| elected.leader_epoch)

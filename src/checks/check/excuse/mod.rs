@@ -26,7 +26,7 @@ mod reason;
 pub(super) use applicability::missing_guarantee;
 pub use reason::{Excuse, ExcuseReason};
 
-use super::list::Shared;
+use super::list::{CheckId, Shared};
 use super::violation::{Detection, Particulars, Subject};
 use tribunal_model::event::{ClientFact, Event, Fact, NetworkFact, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, ProcessId, TopicPartition};
@@ -89,7 +89,7 @@ impl Evidence {
 /// A violation, together with the state of the run at the time of its detection.
 #[derive(Clone, Copy)]
 struct Case<'a> {
-    check: &'static str,
+    check: CheckId,
     detection: &'a Detection,
     subject: &'a Subject,
     /// The event at which the violation was detected, or `None` at the end of the run.
@@ -97,58 +97,97 @@ struct Case<'a> {
     state: Shared<'a>,
 }
 
+/// The rules that the list of checks can name. Each rule applies to some kinds of violation.
+#[derive(Clone, Copy)]
+pub(super) enum ExcuseRule {
+    LostVoterDisks,
+    MissingCommitted,
+    MissingRecords,
+    UncleanShutdowns,
+    LowerEndOffset,
+    LostOffsets,
+    LateIsrChange,
+    ReusedSequence,
+    Duplicate,
+    Reordering,
+    OvertakenFirstBatch,
+    FormerCoordinator,
+    SharedEpoch,
+    TwoOwners,
+    FormerOwner,
+    InheritedPosition,
+    LateCommit,
+    StaleOffset,
+    ShareState,
+    UnansweredMarkers,
+    Stall,
+    NoEligibleLeader,
+}
+
 /// Returns the excuse for a violation of `check`, or `None` if the violation is a failure.
 pub(super) fn classify(
-    check: &'static str,
+    check: CheckId,
     detection: &Detection,
     event: Option<&Event>,
     state: Shared<'_>,
 ) -> Option<Excuse> {
+    use ExcuseRule as Rule;
     let Evidence { data_loss, groups, producers, progress } = state.evidence.as_deref()?;
     let case = Case { check, detection, subject: &detection.subject, event, state };
-    match (check, detection.kind.0, &detection.particulars) {
-        ("election-safety" | "metadata-log-matching", ..) => data_loss.lost_voter_disks(case),
-        ("committed-kept" | "leader-completeness", ..)
-            if case.subject.partition == Some(TopicPartition::METADATA) =>
-        {
-            data_loss.lost_voter_disks(case)
-        }
-        // This advisory check exists to show the losses that a configuration accepts.
-        ("any-ack-durable", _, Particulars::MissingRecords(epoch)) => data_loss
-            .missing_records(case, *epoch)
-            .filter(|excuse| excuse.reason == ExcuseReason::UncleanShutdowns),
-        (_, _, Particulars::MissingRecords(epoch)) => data_loss.missing_records(case, *epoch),
-        ("latest-offset", ..) => data_loss.lower_end_offset(case),
-        ("fetched-offset", "stale-offset", _) => data_loss.lost_offsets(case),
-        ("replication-quorum-superset", ..) => data_loss.late_isr_change(case),
-
-        ("acks-all-durable", _, Particulars::NeverStored) => producers::reused_sequence(case),
-        ("no-duplicates", ..) => producers::duplicate(case),
-        (_, _, Particulars::Reordered(reordering)) => producers::reordering(case, *reordering),
-        ("producer-sequences", "wrong-first-sequence", _) => producers.overtaken_first_batch(case),
-        ("fenced-for-a-reason", ..) => producers.former_coordinator(case),
-        ("transaction-boundaries", "mixed-transactions", _) => producers.shared_epoch(case),
-
-        (_, _, Particulars::OtherOwner(other)) => groups.two_owners(case, *other),
-        ("no-stale-commit", "not-the-owner", _) => groups.commit_by_former_owner(case),
-        (_, _, Particulars::InheritedPosition) => groups::inherited_position(case),
-        ("processed-at-most-once", ..) => groups.late_commit(case),
-        (_, _, Particulars::Input(input)) => groups.stale_offset(case, *input),
-        ("share-no-redelivery" | "share-start-offset", ..) => {
-            groups::share_state(case).or_else(|| data_loss.lost_share_state(case))
-        }
-
-        ("transactions-complete", "unanswered-markers", _) => {
-            progress.unanswered_markers(case, &|_| true)
-        }
-        (_, _, Particulars::Stalled(dependencies)) => {
-            groups.unassigned(case).or_else(|| progress.stall(case, dependencies))
-        }
-        ("converges", "no-partition-leader", _) => {
-            progress.no_eligible_leader(case, case.subject.partition?)
-        }
-        _ => None,
+    // The first rule that applies decides, even if it finds no evidence.
+    for rule in check.excuses() {
+        return match (rule, detection.kind.0, &detection.particulars) {
+            (Rule::LostVoterDisks, ..) => data_loss.lost_voter_disks(case),
+            (Rule::MissingCommitted, ..)
+                if case.subject.partition == Some(TopicPartition::METADATA) =>
+            {
+                data_loss.lost_voter_disks(case)
+            }
+            (
+                Rule::MissingCommitted | Rule::MissingRecords,
+                _,
+                Particulars::MissingRecords(epoch),
+            ) => data_loss.missing_records(case, *epoch),
+            // The advisory check exists to show the other losses that a configuration accepts.
+            (Rule::UncleanShutdowns, _, Particulars::MissingRecords(epoch)) => data_loss
+                .missing_records(case, *epoch)
+                .filter(|excuse| excuse.reason == ExcuseReason::UncleanShutdowns),
+            (Rule::LowerEndOffset, ..) => data_loss.lower_end_offset(case),
+            (Rule::LostOffsets, "stale-offset", _) => data_loss.lost_offsets(case),
+            (Rule::LateIsrChange, ..) => data_loss.late_isr_change(case),
+            (Rule::ReusedSequence, _, Particulars::NeverStored) => producers::reused_sequence(case),
+            (Rule::Duplicate, ..) => producers::duplicate(case),
+            (Rule::Reordering, _, Particulars::Reordered(sends)) => {
+                producers::reordering(case, *sends)
+            }
+            (Rule::OvertakenFirstBatch, "wrong-first-sequence", _) => {
+                producers.overtaken_first_batch(case)
+            }
+            (Rule::FormerCoordinator, ..) => producers.former_coordinator(case),
+            (Rule::SharedEpoch, "mixed-transactions", _) => producers.shared_epoch(case),
+            (Rule::TwoOwners, _, Particulars::OtherOwner(other)) => groups.two_owners(case, *other),
+            (Rule::FormerOwner, "not-the-owner", _) => groups.commit_by_former_owner(case),
+            (Rule::InheritedPosition, _, Particulars::InheritedPosition) => {
+                groups::inherited_position(case)
+            }
+            (Rule::LateCommit, ..) => groups.late_commit(case),
+            (Rule::StaleOffset, _, Particulars::Input(input)) => groups.stale_offset(case, *input),
+            (Rule::ShareState, ..) => {
+                groups::share_state(case).or_else(|| data_loss.lost_share_state(case))
+            }
+            (Rule::UnansweredMarkers, "unanswered-markers", _) => {
+                progress.unanswered_markers(case, &|_| true)
+            }
+            (Rule::Stall, _, Particulars::Stalled(dependencies)) => {
+                groups.unassigned(case).or_else(|| progress.stall(case, dependencies))
+            }
+            (Rule::NoEligibleLeader, "no-partition-leader", _) => {
+                progress.no_eligible_leader(case, case.subject.partition?)
+            }
+            _ => continue,
+        };
     }
+    None
 }
 
 fn is_client(process: ProcessId) -> bool {

@@ -2,6 +2,7 @@
 //! dependencies of the stalled subject.
 
 use super::{Case, Excuse, ExcuseReason, is_client};
+use crate::check::CheckId;
 use crate::check::KnownKafkaBug;
 use crate::check::list::Shared;
 use crate::check::shared::convergence::NO_QUORUM_LEADER;
@@ -83,11 +84,11 @@ impl ProgressEvidence {
     pub(super) fn stall(&self, case: Case<'_>, dependencies: &Dependencies) -> Option<Excuse> {
         let state = case.state;
         let known_bug = match case.check {
-            "converges" if case.detection.kind == NO_QUORUM_LEADER => Excuse::citing(
+            CheckId::Converges if case.detection.kind == NO_QUORUM_LEADER => Excuse::citing(
                 KnownKafkaBug::RemovedLeader,
                 state.liveness.uncommitted_self_removal().as_slice(),
             ),
-            "converges" => None,
+            CheckId::Converges => None,
             _ => {
                 let ledgers = || {
                     dependencies
@@ -154,7 +155,7 @@ impl ProgressEvidence {
         let matters = |process: ProcessId| match (subject.process, &subject.group) {
             _ if !is_client(process) => true,
             (Some(stalled), _) => process == stalled,
-            (None, Some(group)) if case.check == "converges" => {
+            (None, Some(group)) if case.check == CheckId::Converges => {
                 let owns = |partition| {
                     state
                         .groups

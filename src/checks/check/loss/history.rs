@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use crate::check::CheckId;
 use bytes::Bytes;
 
 use super::super::{CheckResult, LogPosition};
@@ -47,12 +48,13 @@ impl<'a> LossHistory<'a> {
     /// Reconstructs the history of the lost record that a check's result reports. Returns `None`
     /// unless the result concerns an acknowledged record.
     pub(super) fn from_events(events: &'a [Event], result: &CheckResult) -> Option<Self> {
-        if !matches!(result.name, "acks-all-durable" | "any-ack-durable") {
+        let check = CheckId::from_name(result.name)?;
+        if !matches!(check, CheckId::AcksAllDurable | CheckId::AnyAckDurable) {
             return None;
         }
         let location = result.place?;
         let is_relevant = |acks: Acks| {
-            acks == Acks::All || (acks == Acks::Leader && result.name == "any-ack-durable")
+            acks == Acks::All || (acks == Acks::Leader && check == CheckId::AnyAckDurable)
         };
         // Several records can be acknowledged at one offset, and the result names the
         // acknowledgment of the lost one.

@@ -5,6 +5,7 @@
 use super::super::{CheckResult, LogPosition};
 use super::fix::{Candidate, upgrade};
 use super::history::removals_after;
+use crate::check::CheckId;
 use tribunal_model::event::{Event, Fact, RaftFact};
 use tribunal_model::ids::{LeaderEpoch, ProcessId, Step, TopicPartition};
 use tribunal_model::sorted::SortedSet;
@@ -37,8 +38,10 @@ pub struct MissingRule {
 #[must_use]
 #[doc(hidden)]
 pub fn is_metadata_loss(result: &CheckResult) -> bool {
-    matches!(result.name, "committed-kept" | "leader-completeness")
-        && result.place.is_some_and(|location| location.partition == TopicPartition::METADATA)
+    matches!(
+        CheckId::from_name(result.name),
+        Some(CheckId::CommittedKept | CheckId::LeaderCompleteness)
+    ) && result.place.is_some_and(|location| location.partition == TopicPartition::METADATA)
 }
 
 impl MetadataLossHistory {

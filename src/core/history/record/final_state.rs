@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::check::CheckId;
 use crate::check::Guarantees;
 use crate::event::{
     Acks, CleaningReason, ClientFact, ControllerFact, Event, Fact, LogFact, Names, is_internal,
@@ -261,8 +262,10 @@ impl HistoryRecorder<'_> {
         };
         // If the scenario explicitly expects a check to pass, treat the checked property as
         // guaranteed.
-        let expects = |checks: &[&str]| checks.iter().any(|check| matching.contains(*check));
-        let is_loss_expected = expects(&["acks-all-durable", "committed-kept", "any-ack-durable"]);
+        let expects =
+            |checks: &[CheckId]| checks.iter().any(|check| matching.contains(check.name()));
+        let is_loss_expected =
+            expects(&[CheckId::AcksAllDurable, CheckId::CommittedKept, CheckId::AnyAckDurable]);
         let unclean = events.iter().filter(|_| *unclean_leader_election).filter_map(|event| {
             match event.fact {
                 Fact::Controller(ControllerFact::LeaderElected {
@@ -316,11 +319,11 @@ impl HistoryRecorder<'_> {
                 unordered.extend(key.filter(|_| !in_order.contains(&event.process)));
             }
         }
-        if !duplicated.is_empty() && !expects(&["no-duplicates"]) {
+        if !duplicated.is_empty() && !expects(&[CheckId::NoDuplicates]) {
             let reason = "enable.idempotence=false: a retry may create a duplicate";
             add(&["duplicate"], reason, Some(duplicated.into_iter().collect()));
         }
-        if !unordered.is_empty() && !expects(&["offset-order"]) {
+        if !unordered.is_empty() && !expects(&[CheckId::OffsetOrder]) {
             let reason = "enable.idempotence=false with multiple in-flight requests: records may \
                           be reordered";
             add(

@@ -4,6 +4,7 @@
 use super::run::{Run, within};
 use super::waits::Period;
 use super::{Incident, Mechanism, Remedy};
+use crate::check::CheckId;
 use crate::check::Violation;
 use crate::config::Variants;
 use crate::event::{Fact, LogFact};
@@ -16,31 +17,36 @@ pub(super) const UPGRADE_COST: &str = "The brokers or the clients need an upgrad
 const OLD_BEHAVIORS: &[(&str, &[&str], &str)] = &[
     (
         "truncation",
-        &["log-matching", "committed-kept"],
+        &[CheckId::LogMatching.name(), CheckId::CommittedKept.name()],
         "With KIP-101 alone, a follower truncates too little if the leader never saw the \
          follower's last epoch, so their logs stay different.",
     ),
     (
         "epoch-fencing",
-        &["strong-isr", "committed-kept", "log-matching", "lost"],
+        &[
+            CheckId::StrongIsr.name(),
+            CheckId::CommittedKept.name(),
+            CheckId::LogMatching.name(),
+            "lost",
+        ],
         "Before KIP-320, a leader counts a fetch as an acknowledgment even if the follower has \
          missed a leader change and its log has diverged.",
     ),
     (
         "isr-join-rule",
-        &["strong-isr"],
+        &[CheckId::StrongIsr.name()],
         "Before KAFKA-7128, a follower joins the ISR at the new leader's outdated high watermark, \
          even if it lacks a committed record.",
     ),
     (
         "hw-isr",
-        &["strong-isr", "replication-quorum-superset"],
+        &[CheckId::StrongIsr.name(), CheckId::ReplicationQuorumSuperset.name()],
         "Before KIP-497, a leader commits records without waiting for a replica that it has \
          proposed for the ISR.",
     ),
     (
         "isr-eligibility",
-        &["strong-isr", "fenced-not-in-isr"],
+        &[CheckId::StrongIsr.name(), CheckId::FencedNotInIsr.name()],
         "Before KIP-903, a delayed request can add a broker to the ISR after that broker has \
          restarted.",
     ),
@@ -64,36 +70,36 @@ const OLD_BEHAVIORS: &[(&str, &[&str], &str)] = &[
     ),
     (
         "folder-sync",
-        &["recovery-prefix"],
+        &[CheckId::RecoveryPrefix.name()],
         "Before KAFKA-3968, a broker does not sync the directory of a new segment.",
     ),
     ("formats-disks", &["halt"], "A server does not start with an unformatted disk."),
     (
         "position-validation",
-        &["log-truncated", "no-poll-skip"],
+        &["log-truncated", CheckId::NoPollSkip.name()],
         "Before KIP-320, a consumer does not compare its position with the new leader's log.",
     ),
     (
         "out-of-range-asks-leader",
-        &["offset-reset", "no-poll-skip"],
+        &["offset-reset", CheckId::NoPollSkip.name()],
         "The consumer reset its position because a follower lacked the offset, without asking the \
          leader (KIP-392).",
     ),
     (
         "commit-fencing",
-        &["no-stale-commit", "late-commit"],
+        &[CheckId::NoStaleCommit.name(), "late-commit"],
         "The coordinator accepted a commit from a member that it had already removed, because it \
          does not check the generation.",
     ),
     (
         "static-member-fencing",
-        &["member-session", "converges"],
+        &["member-session", CheckId::Converges.name()],
         "Before KAFKA-8500, a restarted static member does not replace its previous member ID, so \
          the rebalance waits for that ID.",
     ),
     (
         "sync-timer",
-        &["missing-sync", "converges"],
+        &["missing-sync", CheckId::Converges.name()],
         "Before KAFKA-12890, the coordinator does not remove a member that joins but never sends \
          SyncGroup.",
     ),
@@ -109,7 +115,7 @@ const OLD_BEHAVIORS: &[(&str, &[&str], &str)] = &[
     ),
     (
         "tombstone-clock",
-        &["tombstone-horizon", "reader-up-to-date"],
+        &[CheckId::TombstoneHorizon.name(), CheckId::ConsumerUpToDate.name()],
         "Before KIP-534, the age of a tombstone depends on the modification time of its segment.",
     ),
     (
@@ -134,22 +140,22 @@ const OLD_BEHAVIORS: &[(&str, &[&str], &str)] = &[
         &[
             "late-write",
             "late-end",
-            "atomic-transactions",
-            "read-committed",
-            "stable-offset-advances",
+            CheckId::AtomicTransactions.name(),
+            CheckId::ReadCommitted.name(),
+            CheckId::StableOffsetAdvances.name(),
         ],
         "Before KIP-890, consecutive transactions share a producer epoch, so a broker cannot \
          recognize a late request.",
     ),
     (
         "txn-offset-fencing",
-        &["exactly-once", "no-stale-commit"],
+        &[CheckId::ExactlyOnce.name(), CheckId::NoStaleCommit.name()],
         "Before KIP-447, the coordinator accepts the offsets in a transaction even if the \
          consumer has lost its partitions, so two consumers commit the same work.",
     ),
     (
         "marker-terms",
-        &["transactions-complete", "transaction-markers"],
+        &[CheckId::TransactionsComplete.name(), "transaction-markers"],
         "Before KAFKA-16352, a late response to a marker from the coordinator's previous epoch \
          cancels the wait for the new marker, so the transaction never completes.",
     ),
@@ -207,8 +213,8 @@ pub(super) fn for_violation(run: &Run<'_>, violation: &Violation) -> Option<Hypo
     let mut cleanings =
         within(run.index.logs.get(partition), Period::new(Instant::ZERO, violation.at))
             .filter(|event| matches!(&event.fact, Fact::Log(LogFact::SegmentCleaned { .. })));
-    let (mechanism, setting) = match violation.check {
-        "log-matching" => {
+    let (mechanism, setting) = match CheckId::from_name(violation.check)? {
+        CheckId::LogMatching => {
             let text = "Compaction removed the first records of a leader epoch. A later leader \
                         therefore reported the wrong end of the previous epoch, and the old \
                         leader did not truncate its uncommitted record.";
@@ -219,7 +225,7 @@ pub(super) fn for_violation(run: &Run<'_>, violation: &Violation) -> Option<Hypo
                 );
             (mechanism, "cleaner-keeps-epochs=on".to_owned())
         }
-        "compaction-contract" | "reader-up-to-date" => {
+        CheckId::CompactionContract | CheckId::ConsumerUpToDate => {
             let removal = cleanings.find(|event| {
                 matches!(
                     &event.fact,

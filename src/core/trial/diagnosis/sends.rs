@@ -8,6 +8,7 @@ use super::{
     Incident, IncidentKind, Mechanism, causes, partition_waits, quorum, retention, stalls,
     symptoms, transactions,
 };
+use crate::check::CheckId;
 use crate::error::ErrorCode;
 use crate::event::{
     ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, counted,
@@ -505,14 +506,14 @@ pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
                         Some(first) => (
                             IncidentKind::Duplicated,
                             first,
-                            "no-duplicates",
+                            CheckId::NoDuplicates.name(),
                             "Without enable.idempotence, a leader cannot recognize a batch that \
                              it has already stored.",
                         ),
                         None if sent.step < newest.0 => (
                             IncidentKind::Reordered,
                             newest.1,
-                            "offset-order",
+                            CheckId::OffsetOrder.name(),
                             "Without enable.idempotence, a later batch that is in flight at the \
                              same time can overtake it.",
                         ),

@@ -6,6 +6,7 @@ use super::cases::Cases;
 use super::run::{Run, after, before};
 use super::waits::{MIN_WAIT, explain};
 use super::{Incident, IncidentKind, Mechanism, partition_waits, retention, symptoms};
+use crate::check::CheckId;
 use crate::check::Violation;
 use crate::event::{
     Event, Fact, FailureAction, ReplicaFact, SHARE_STATE_TOPIC, SettleReason, ShareFact, counted,
@@ -70,7 +71,7 @@ pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
                     let cause = interruptions.get(partition).unwrap_or(&event);
                     repeated.add(run, (cause.step, event), 1, || {
                         let is_about_record = |violation: &&Violation| {
-                            violation.check == "share-no-redelivery"
+                            violation.check == CheckId::ShareNoRedelivery.name()
                                 && violation.subject.partition == Some(*partition)
                                 && violation
                                     .subject

@@ -31,6 +31,7 @@ mod workload;
 use std::fmt;
 use std::ops::ControlFlow;
 
+use crate::check::CheckId;
 use toml::Value;
 
 pub use self::custom::{Test, TestOutcome, shrink_by};
@@ -78,8 +79,8 @@ impl Goal {
     fn check(&self) -> Option<&str> {
         match self {
             Self::Violated(name) => Some(name),
-            Self::Lost => Some("any-ack-durable"),
-            Self::Twice => Some("no-duplicates"),
+            Self::Lost => Some(CheckId::AnyAckDurable.name()),
+            Self::Twice => Some(CheckId::NoDuplicates.name()),
             Self::Waited(_) => None,
         }
     }

@@ -1,12 +1,10 @@
 //! Prepares a scenario for a run whose end is not known in advance.
 
+use crate::check::Harm;
 use crate::ids::ProcessId;
 use crate::scenario::{DURATION_MAX, FailureTimeouts, ProducerSpec, Scenario};
 use crate::time::{Duration, Instant};
 
-/// The checks that are evaluated only after the cluster has been quiet for `heal-time`.
-const LIVENESS_CHECKS: [&str; 4] =
-    ["converges", "transactions-complete", "stable-offset-advances", "share-completes"];
 /// The time by which the liveness checks can postpone their evaluation.
 const POSTPONEMENT: Duration = Duration::from_secs(4);
 
@@ -54,7 +52,7 @@ impl RunSetup {
             commit.plus(setup.config.retry_backoff_max).plus(setup.application.per_poll)
         });
         let needs_quiet_period =
-            scenario.listed_checks().iter().any(|check| LIVENESS_CHECKS.contains(&check.as_str()));
+            scenario.listed_checks().iter().any(|check| Harm::from_check(check) == Harm::Stalled);
         let quiet_period = needs_quiet_period.then_some(scenario.heal_time.plus(POSTPONEMENT));
         let quiet_time = consumers.chain(quiet_period).fold(timeouts.brief(), Duration::max);
         let recovery_limit = scenario

@@ -6,6 +6,7 @@ use super::reason::{RECORDS, SERVICE, TOPICS};
 use super::{
     Allowance, FailureKind, FailureReason, Verdict, check_names, faults, lost_clause, test_gaps,
 };
+use crate::check::CheckId;
 use crate::check::{
     CheckReport, CheckResult, ClientSummary, Counts, OpenQuestion, Status, Violation, check_info,
 };
@@ -20,13 +21,18 @@ use crate::trial::{failures, is_violated};
 /// The name of the scenario that a served cluster records.
 const SESSION: &str = "session";
 /// The check that reports partitions without a leader, once the cluster has had time to recover.
-const CONVERGES: &str = "converges";
+const CONVERGES: &str = CheckId::Converges.name();
 /// The checks that report skipped records. A scenario that expects one of these checks to be
 /// violated also expects the skip.
-const SKIP_CHECKS: [&str; 3] = ["processed-at-least-once", "no-poll-skip", "healthy"];
+const SKIP_CHECKS: [&str; 3] =
+    [CheckId::ProcessedAtLeastOnce.name(), CheckId::NoPollSkip.name(), CheckId::Healthy.name()];
 /// The checks that report lost records.
-const LOSS_CHECKS: [&str; 4] =
-    ["acks-all-durable", "any-ack-durable", "committed-kept", "leader-completeness"];
+const LOSS_CHECKS: [&str; 4] = [
+    CheckId::AcksAllDurable.name(),
+    CheckId::AnyAckDurable.name(),
+    CheckId::CommittedKept.name(),
+    CheckId::LeaderCompleteness.name(),
+];
 
 /// The counters of consumed records. A scenario that sets an upper limit for one of them states how
 /// many records are skipped.
