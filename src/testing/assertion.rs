@@ -60,13 +60,17 @@ impl Subject<'_> {
         }
         if mode == Mode::Assert && batch.failed == 0 {
             let verdict = Verdict::from_batch(&batch);
-            for detail in verdict.doubts.iter().cloned() {
+            // Seeds differ, so some of them may test less than others.
+            let counts = batch.run_counts();
+            let is_occasional =
+                (1..batch.seeds).contains(&counts.doubts) && counts.unrecovered == 0;
+            for detail in verdict.doubts.iter().skip(is_occasional.into()).cloned() {
                 batch.add_failure(
                     Failure { seed: first, check: "doubts", detail },
                     FailureKind::NothingTested,
                 );
             }
-            if !batch.losses.is_empty() {
+            if is_occasional || !batch.losses.is_empty() {
                 eprintln!("{}", verdict.conclusion());
             }
         }

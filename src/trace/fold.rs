@@ -9,6 +9,7 @@
 //! Invariant: every key event belongs to exactly one [`Part`], and the parts are in chronological
 //! order.
 
+use tribunal_model::error::ErrorCode;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use crate::find;
@@ -397,6 +398,10 @@ fn category(fact: &Fact) -> EventCategory {
                 ControllerFact::BrokerFenced { .. }
                 | ControllerFact::UncleanShutdownFound { .. } => EventCategory::Fault,
                 ControllerFact::BrokerUnfenced { .. } => EventCategory::Recovery,
+                // Brokers race to create an internal topic. An operator's error has its own event.
+                ControllerFact::AdminRefused { code: ErrorCode::TopicAlreadyExists } => {
+                    EventCategory::Internal
+                }
                 ControllerFact::RegistrationRefused { .. }
                 | ControllerFact::AlterPartitionRefused { .. }
                 | ControllerFact::AdminRefused { .. } => EventCategory::Rejection,

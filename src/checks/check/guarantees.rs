@@ -113,6 +113,13 @@ impl Default for Guarantees {
 }
 
 impl Guarantees {
+    /// Returns the time after which a stall is more than an intermediate state. A `heal-time` that is
+    /// longer than the run must not hide a stall.
+    pub(super) fn notable_stall(&self) -> Duration {
+        let part_of_run = Duration(self.duration.0 / 4).max(Duration::from_secs(5));
+        part_of_run.min(Duration(self.heal_time.0 / 2))
+    }
+
     /// Returns the processing guarantees of this consumer's application, or `None` if it provides
     /// none or has no group.
     pub(super) fn processing_of(&self, consumer: ProcessId) -> Option<&ProcessingGuarantees> {

@@ -21,6 +21,8 @@ pub struct Tolerances {
     /// The `metadata.max.age.ms` of each consumer, which limits the time until the consumer finds a
     /// new partition.
     pub metadata_age: BTreeMap<ProcessId, Duration>,
+    /// The `metadata.max.age.ms` of each consumer that assigns partitions by rack (KIP-881).
+    pub rack_refresh: BTreeMap<ProcessId, Duration>,
     /// Whether a scripted fault destroys synced data on a broker. Random faults stay within what
     /// Kafka tolerates.
     pub has_scripted_disk_loss: bool,

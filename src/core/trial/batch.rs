@@ -175,6 +175,8 @@ pub struct RunCounts {
     pub refusing: u64,
     pub repeats: u64,
     pub waits: u64,
+    /// The runs among `doubts` that ended before the cluster had recovered.
+    pub unrecovered: u64,
 }
 
 impl RunCounts {
@@ -185,6 +187,7 @@ impl RunCounts {
             refusing: self.refusing + other.refusing,
             repeats: self.repeats + other.repeats,
             waits: self.waits + other.waits,
+            unrecovered: self.unrecovered + other.unrecovered,
         }
     }
 }
@@ -262,7 +265,10 @@ impl Batch {
             turns: outcome.summary.turns,
             counts: outcome.counts,
             short_tails: u64::from(verdict.skips_tail),
-            omitted: RunCounts::default(),
+            omitted: RunCounts {
+                unrecovered: verdict.is_unrecovered.into(),
+                ..RunCounts::default()
+            },
         };
         for FailureReason { check, kind, detail, .. } in failures {
             batch.add_failure(Failure { seed, check, detail: detail.clone() }, kind.clone());
@@ -367,6 +373,7 @@ impl Batch {
             refusing: rejecting,
             repeats: duplicates,
             waits,
+            unrecovered: 0,
         })
     }
 
@@ -389,6 +396,7 @@ impl Batch {
                 (Reverse(duplicates.stored + duplicates.read), duplicates.seed)
             }),
             waits: keep_min(&mut self.waits, |wait| (Reverse(wait.length), wait.seed)),
+            unrecovered: 0,
         });
         self.done = self.done.first().copied().into_iter().collect();
     }

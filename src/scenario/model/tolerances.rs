@@ -38,6 +38,11 @@ impl Scenario {
             .any(|server| matches!(server, ProcessId::Broker(_)));
         // A fault model does not protect any disk.
         tolerances.has_scripted_disk_loss |= self.strategy.overlap.is_some();
+        for setup in self.consumers.iter().map(|consumer| &consumer.setup) {
+            if self.edition >= 3 && setup.config.client_rack.is_some() {
+                tolerances.rack_refresh.insert(setup.process, setup.config.metadata_max_age);
+            }
+        }
         // A scenario that chooses its own `heal-time`, or that expects to miss it, has stated the
         // deadline.
         let mut expected =

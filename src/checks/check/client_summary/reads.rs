@@ -614,8 +614,15 @@ impl ConsumerProgress {
                 cause: SkipCause::Retention,
                 step: None,
             });
+            // A group may start after the oldest records have expired, but not after all of them.
+            let expired = not_started().filter(|_| self.received == 0).map(|end| Gap {
+                from: Offset::ZERO,
+                to: end.min(ledger.highest_start),
+                cause: SkipCause::Retention,
+                step: None,
+            });
             let gaps = progress.into_iter().flat_map(|progress| progress.gaps.iter().copied());
-            skips::skipped_records(partition, gaps.chain(deleted), losses, state)
+            skips::skipped_records(partition, gaps.chain(deleted).chain(expired), losses, state)
         };
         let ledgers = state.ledger.data_partitions();
         let has_gaps = |partition| {

@@ -12,7 +12,8 @@
 //! time. Members with a pattern subscription notice the change only when they refresh their
 //! metadata after `metadata.max.age.ms`.
 
-use tribunal_model::sorted::SortedSet;
+use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_model::time::Instant;
 
 use super::ObservedGroups;
 use tribunal_model::event::{GroupFact, GroupId};
@@ -27,6 +28,9 @@ pub(in super::super) struct AssignmentStability {
     have_topics_changed: bool,
     /// The groups that have used their one extra assignment since the last topic change.
     reassigned: SortedSet<GroupId>,
+    /// The time until which each group may react to a change of racks, and the number of assignments
+    /// that it has left for that.
+    rack_changes: SortedMap<GroupId, (Instant, u32)>,
 }
 
 impl AssignmentStability {
@@ -47,6 +51,12 @@ impl AssignmentStability {
         self.reassigned.clear();
     }
 
+    /// Allows a rack-aware group to rebalance until its leader has refreshed its metadata (KIP-881).
+    /// A cooperative rebalance has two assignments.
+    pub(in super::super) fn change_racks(&mut self, group: &GroupId, until: Instant) {
+        self.rack_changes.insert(group.clone(), (until, 2));
+    }
+
     /// Allows assignments to change again after a disruption or an admin operation.
     pub(in super::super) fn end(&mut self) {
         self.is_enforced = false;
@@ -58,7 +68,7 @@ impl AssignmentStability {
     pub(in super::super) fn evaluate<'a>(
         &mut self,
         groups: &ObservedGroups,
-        fact: &'a GroupFact,
+        (now, fact): (Instant, &'a GroupFact),
         is_settled: bool,
     ) -> Option<&'a GroupId> {
         if !(self.is_enforced || is_settled) {
@@ -70,6 +80,12 @@ impl AssignmentStability {
                 None
             }
             GroupFact::AssignmentDecided { group, .. } => {
+                if let Some((until, left @ 1..)) = self.rack_changes.get_mut(group)
+                    && now <= *until
+                {
+                    *left -= 1;
+                    return None;
+                }
                 let is_exempt = self.exempt.remove(group)
                     || (self.have_topics_changed && self.reassigned.insert(group.clone()));
                 (!is_exempt).then_some(group)

@@ -68,6 +68,14 @@ impl LiveGroup<'_> {
             if group.state() == GroupState::CompletingRebalance {
                 stall.deadline = stall.deadline.min(rebalance);
             }
+            // The timers of a classic group's coordinator are monotonic, and the last phase ends
+            // whatever the members do.
+            if group.kind() == GroupKind::Classic {
+                let is_joining = group.state() != GroupState::CompletingRebalance;
+                let members = self.consumers.iter().filter(|_| is_joining);
+                stall.dependencies.wall_clocks =
+                    Some(members.map(|(process, _)| *process).collect());
+            }
             // A consumer whose JoinGroup request was lost starts a rebalance when that request
             // times out.
             if group.state() == GroupState::PreparingRebalance {

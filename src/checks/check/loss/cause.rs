@@ -10,6 +10,7 @@
 
 use std::sync::Arc;
 
+use crate::check::Subject;
 use tribunal_model::event::{Acks, PartitionFacts, TruncationReason};
 use tribunal_model::ids::{
     BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition,
@@ -63,6 +64,9 @@ pub struct Loss {
     pub partition: TopicPartition,
     pub first: Acknowledgment,
     pub records: u64,
+    /// The offset after the last lost record.
+    pub end: Offset,
+    pub was_committed: bool,
     pub cause: Option<LossCause>,
     pub time: EventTime,
     pub stored: Vec<StoredRecord>,
@@ -124,6 +128,7 @@ impl Loss {
         loss.replicas =
             history.metadata_at(loss.time.step).map_or(loss.replicas, PartitionFacts::replica_set);
         let commit = history.commit(offset, &loss.stored);
+        loss.was_committed = commit.is_some();
         loss.cause =
             Classifier { index, history, append, takeover, commit, loss: &mut loss }.cause();
         loss
@@ -151,6 +156,8 @@ impl Loss {
             partition,
             first,
             records: 1,
+            end: first.offset.next(),
+            was_committed: false,
             cause: None,
             time: first.time,
             stored: Vec::new(),
@@ -180,8 +187,18 @@ impl Loss {
         (self.time, self.partition, self.first.producer, cause)
     }
 
+    pub fn subject(&self) -> Subject {
+        Subject {
+            partition: Some(self.partition),
+            offsets: Some(self.first.offset..self.end),
+            process: Some(self.first.producer),
+            ..Subject::default()
+        }
+    }
+
     pub(in crate::check) fn add(&mut self, other: &Self) {
         self.records += other.records;
+        self.end = self.end.max(other.end);
         self.deposed_records += other.deposed_records;
     }
 

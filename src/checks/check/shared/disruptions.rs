@@ -33,6 +33,8 @@ pub(in crate::check) struct Dependencies {
     /// The only broker that the clients need, if there is just one. Otherwise, a client may send
     /// metadata requests to any broker.
     pub(in crate::check) only_broker: Option<ProcessId>,
+    /// The only processes whose wall clocks can delay the subject, if not all of them can.
+    pub(in crate::check) wall_clocks: Option<SortedSet<ProcessId>>,
     /// Whether the subject needs a metadata quorum that is not working normally.
     needs_election: bool,
 }
@@ -315,7 +317,12 @@ impl Disruptions {
             dependencies.partitions.iter().filter_map(|partition| self.coordinators.get(partition));
         let links =
             self.links.iter().filter(|(link, _)| dependencies.has_link(**link)).map(|(_, at)| at);
-        let clocks = dependencies.processes.iter().filter_map(|process| self.clocks.get(process));
+        let clocks = dependencies
+            .wall_clocks
+            .as_ref()
+            .unwrap_or(&dependencies.processes)
+            .iter()
+            .filter_map(|process| self.clocks.get(process));
         processes.chain(coordinators).chain(clocks).chain(links).copied().max().unwrap_or_default()
     }
 

@@ -35,7 +35,7 @@ pub(in crate::check) struct QuietPeriod {
     /// changed.
     postponements: u32,
     /// Whether consumer group assignments are currently required to stay unchanged.
-    assignment_stability: AssignmentStability,
+    pub(in crate::check) assignment_stability: AssignmentStability,
     /// The last time that a broker became a group coordinator.
     coordinator_since: Instant,
     failed_links: u32,
@@ -71,22 +71,6 @@ impl QuietPeriod {
         self.assignment_stability.end();
     }
 
-    /// Notes that a topic was created or deleted while groups existed.
-    pub(in crate::check) fn change_topics(&mut self) {
-        self.assignment_stability.change_topics();
-    }
-
-    /// Returns the group ID if the event `fact` gives the group a new assignment for no valid
-    /// reason. Call this method before the event is applied.
-    pub(in crate::check) fn unexpected_assignment<'a>(
-        &mut self,
-        groups: &ObservedGroups,
-        fact: &'a GroupFact,
-        is_settled: bool,
-    ) -> Option<&'a GroupId> {
-        self.assignment_stability.evaluate(groups, fact, is_settled)
-    }
-
     /// Notes that a network link failed (`is_down` is true) or was restored.
     pub(in crate::check) fn count_link_change(&mut self, is_down: bool) {
         self.failed_links =
@@ -100,7 +84,8 @@ impl QuietPeriod {
 
     /// Schedules the next search for stalls. Returns whether a quiet period has just ended.
     pub(in crate::check) fn advance(&mut self, state: &SharedState, now: Instant) -> bool {
-        self.next_sample = now.plus(Duration(self.heal_time.0 / 10).max(SAMPLE_INTERVAL_MIN));
+        let interval = (self.heal_time.0 / 10).min(state.guarantees.notable_stall().0 / 3);
+        self.next_sample = now.plus(Duration(interval).max(SAMPLE_INTERVAL_MIN));
         // A new quiet period starts when a failed link is restored or a paused process resumes.
         if self.due.take_if(|due| *due <= now).is_none()
             || self.failed_links > 0

@@ -97,7 +97,7 @@ impl StallTracker {
                 && (is_quiet || has_lasted_half(deadline.length))
             {
                 finding.report(ctx, detection.with(Particulars::Stalled(dependencies)));
-            } else if has_lasted_half(heal_time)
+            } else if now.since(since) > shared.guarantees.notable_stall()
                 && finding.open_question.as_ref().is_none_or(|open| open.timeout.is_none())
             {
                 let Deadline { length, setting } = deadline;

@@ -116,6 +116,8 @@ pub struct Verdict {
     pub doubts: Vec<String>,
     /// The kinds of problems that a test can allow to dismiss the doubts.
     doubt_kinds: Vec<Allowance>,
+    /// Whether a part of the cluster was stalled at the end, before its deadline.
+    pub(super) is_unrecovered: bool,
     /// The results of the optional [`Requirements`] of an application test.
     pub requirements: Vec<Requirement>,
     /// The records that an application test expects, or `None` for any other run.

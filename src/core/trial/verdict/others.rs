@@ -44,15 +44,13 @@ impl Verdict {
         }
         let in_every_run = batch.not_tested.iter().filter(|(_, runs)| **runs == batch.seeds);
         verdict.not_tested = in_every_run.map(|(text, _)| text.clone()).collect();
-        // A doubt about some of the runs is normal, because seeds differ.
-        verdict.doubts.extend(
-            batch.doubts.first().filter(|_| batch.run_counts().doubts == batch.seeds).map(
-                |(seed, gap)| {
-                    format!("every run tested less than intended (with seed {seed:#x}, {gap})")
-                },
-            ),
-        );
         let runs = counted(batch.seeds, "run");
+        if let Some((seed, doubt)) = batch.doubts.first() {
+            let count = batch.run_counts().doubts;
+            verdict
+                .doubts
+                .push(format!("{count} of {runs} had no verdict (with seed {seed:#x}, {doubt})"));
+        }
         verdict.confirmed = vec![match batch.run_counts().losses {
             0 => format!("{runs} had no failure"),
             lossy => format!("{lossy} of {runs} lost acknowledged records, but no run failed"),

@@ -181,14 +181,10 @@ impl Verdict {
     /// Reports the stalls whose deadlines had not passed when the run ended.
     fn add_open_questions(&mut self, questions: &[OpenQuestion]) {
         for OpenQuestion { detail, timeout, .. } in questions.iter().filter(|_| !self.skips_tail) {
-            match timeout {
-                Some(timeout) => self
-                    .doubts
-                    .push(format!("the run is too short to decide, because {timeout} ({detail})")),
-                None => self.not_tested.push(format!(
-                    "recovery, because a fault was active or recent at the end ({detail})"
-                )),
-            }
+            let reason = timeout.as_deref().unwrap_or("a fault was active or recent at its end");
+            self.doubts
+                .push(format!("the run is too short to decide, because {reason} ({detail})"));
+            self.is_unrecovered = true;
         }
     }
 

@@ -195,6 +195,7 @@ pub(super) fn format_line_with(batch: &Batch, digests: &BTreeMap<u64, u64>) -> S
         "waits": waits.collect::<Vec<_>>(),
         "repeats": duplicates.collect::<Vec<_>>(),
         "refusing": batch.refusing,
+        "doubts": batch.doubts,
         "known": known_bugs.collect::<Vec<_>>(),
         "spared": [json!(batch.spared.disks), json!(batch.spared.runs), json!(batch.spared.first)],
         "marks": coverage_points.collect::<Vec<_>>(),
@@ -263,6 +264,8 @@ struct ResultsLine {
     #[serde(default)]
     refusing: Vec<u64>,
     #[serde(default)]
+    doubts: Vec<(u64, String)>,
+    #[serde(default)]
     known: Vec<(String, u64, u64)>,
     #[serde(default)]
     spared: (u64, u64, Option<u64>),
@@ -318,7 +321,7 @@ pub(super) fn read_line_with_digests(text: &str) -> Result<(Batch, Vec<StoredDig
         .into_iter()
         .map(|(seed, stored, read)| Duplicates { seed, stored, read })
         .collect();
-    batch.refusing = line.refusing;
+    (batch.refusing, batch.doubts) = (line.refusing, line.doubts);
     let details = batch
         .losses
         .iter_mut()

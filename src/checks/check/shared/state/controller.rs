@@ -47,6 +47,15 @@ impl SharedState {
                     checks.notify(self, ObservedChange::TopicConfigured { topic });
                 }
             }
+            ControllerFact::BrokerFenced { .. }
+            | ControllerFact::BrokerUnfenced { .. }
+            | ControllerFact::ReassignmentCompleted { .. } => {
+                for (process, age) in &self.tolerances.rack_refresh {
+                    let Some(consumer) = self.groups.consumer(*process) else { continue };
+                    let until = checks.event.at.plus(*age).plus(self.guarantees.heal_time);
+                    self.quiet_period.assignment_stability.change_racks(&consumer.group, until);
+                }
+            }
             ControllerFact::PartitionsAdded { topic, .. } => self.on_topic_change(*topic),
             _ => {}
         }
@@ -55,7 +64,7 @@ impl SharedState {
     /// Allows groups to receive new assignments after a topic change, unless the topic is internal.
     fn on_topic_change(&mut self, topic: TopicId) {
         if !is_internal(&self.names.topic(topic)) && self.groups.all().next().is_some() {
-            self.quiet_period.change_topics();
+            self.quiet_period.assignment_stability.change_topics();
         }
     }
 

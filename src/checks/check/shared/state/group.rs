@@ -49,8 +49,11 @@ impl SharedState {
             GroupFact::MemberLeft { group, .. } | GroupFact::AssignmentDecided { group, .. }
                 if self.is_settled(group, event.at)
         );
-        if let Some(group) = self.quiet_period.unexpected_assignment(&self.groups, fact, is_settled)
-        {
+        if let Some(group) = self.quiet_period.assignment_stability.evaluate(
+            &self.groups,
+            (event.at, fact),
+            is_settled,
+        ) {
             checks.notify(self, ObservedChange::AssignmentChanged { group });
         }
         self.groups.apply(event, fact);
