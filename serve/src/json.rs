@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
+use tribunal_core::check::Subject;
 use tribunal_core::check::Violation;
 use tribunal_core::check::client_summary::{
     ClientSummary, Health, MissingRecords, ShareGroupSummary, SkippedRecords, Span, TopicLag,
@@ -11,6 +12,7 @@ use tribunal_core::check::client_summary::{
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::Names;
 use tribunal_core::trial::diagnosis::{Diagnosis, Incident, Trigger};
+use tribunal_core::trial::verdict::Finding;
 use tribunal_core::{FailureReason, Verdict};
 
 /// Returns the `diagnosis` array of every command's JSON output.
@@ -30,6 +32,7 @@ pub fn incident_json(incident: &Incident) -> Value {
         .map(|line| json!({ "at_us": line.at.0, "subject": line.subject, "text": line.text }));
     json!({
         "kind": incident.kind.name(),
+        "standing": incident.standing.name(),
         "subject": incident.subject,
         "at_us": incident.at.0,
         "symptom": incident.symptom,
@@ -69,8 +72,21 @@ pub fn of_verdict(verdict: &Verdict) -> Value {
         };
         reasons.iter().map(reason).collect()
     };
+    let finding = |finding: &Finding| {
+        let fields = json!({
+            "standing": finding.standing.name(),
+            "harm": finding.harm.name(),
+            "records": finding.records,
+            "checks": finding.checks,
+            "detail": finding.detail,
+            "step": finding.step.map(|step| step.0),
+        });
+        with_subject(fields, &finding.subject, &verdict.names)
+    };
     json!({
         "status": verdict.status().as_str(),
+        "conclusion": verdict.conclusion(),
+        "findings": verdict.findings().iter().map(finding).collect::<Value>(),
         "failures": reasons(&verdict.failures),
         "allowed": reasons(&verdict.allowed),
         "doubts": verdict.doubts,
@@ -83,24 +99,33 @@ pub fn of_verdict(verdict: &Verdict) -> Value {
 }
 
 fn of_violation(violation: &Violation, names: &Names) -> Value {
-    let subject = &violation.subject;
     let excuse = violation.excuse.as_ref().map(|excuse| {
         let evidence: Vec<u32> = excuse.evidence.iter().map(|step| step.0).collect();
         json!({ "reason": excuse.reason.name(), "evidence": evidence })
     });
-    json!({
+    let fields = json!({
         "check": violation.check,
         "kind": violation.kind.0,
         "detail": violation.detail,
         "step": violation.step.map(|step| step.0),
         "at_us": violation.at.0,
-        "partition": subject.partition.map(|partition| names.partition(partition)),
-        "offsets": subject.offsets.as_ref().map(|offsets| [offsets.start.0, offsets.end.0]),
-        "group": subject.group.as_deref(),
-        "transactional_id": subject.transactional_id.as_deref(),
-        "process": subject.process.map(|process| names.process(process)),
         "excuse": excuse,
-    })
+    });
+    with_subject(fields, &violation.subject, names)
+}
+
+fn with_subject(mut fields: Value, subject: &Subject, names: &Names) -> Value {
+    let location = json!({
+    "partition": subject.partition.map(|partition| names.partition(partition)),
+    "offsets": subject.offsets.as_ref().map(|offsets| [offsets.start.0, offsets.end.0]),
+    "group": subject.group.as_deref(),
+    "transactional_id": subject.transactional_id.as_deref(),
+    "process": subject.process.map(|process| names.process(process)),
+    });
+    if let (Value::Object(all), Value::Object(more)) = (&mut fields, location) {
+        all.extend(more);
+    }
+    fields
 }
 
 pub fn client_summary_json(client_summary: &ClientSummary) -> Value {

@@ -35,6 +35,24 @@ pub enum Harm {
 }
 
 impl Harm {
+    /// Returns the harm as it appears in JSON.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Lost => "lost",
+            Self::Dropped => "dropped",
+            Self::Skipped => "skipped",
+            Self::Duplicated => "duplicated",
+            Self::Reordered => "reordered",
+            Self::Diverged => "diverged",
+            Self::Inconsistent => "inconsistent",
+            Self::Reprocessed => "reprocessed",
+            Self::Stalled => "stalled",
+            Self::ClientError => "client-error",
+            Self::Unmet => "unmet",
+        }
+    }
+
     /// Returns the harm that a violation of a built-in or custom check shows.
     #[must_use]
     pub fn from_check(name: &str) -> Self {
@@ -53,6 +71,12 @@ pub struct Subject {
     pub transactional_id: Option<TransactionalId>,
     /// The affected producer, consumer or server.
     pub process: Option<ProcessId>,
+}
+
+impl From<TopicPartition> for Subject {
+    fn from(partition: TopicPartition) -> Self {
+        Self { partition: Some(partition), ..Self::default() }
+    }
 }
 
 impl Subject {

@@ -121,11 +121,11 @@ impl fmt::Display for TestFailure {
         write!(f, "{}: {}", failure.check, shown(&failure.detail))?;
         let Some(count) = runs else { return Ok(()) };
         let command = command.as_ref().map(|command| format!("\n  {command}")).unwrap_or_default();
-        let incident = diagnosis
-            .incidents
-            .first()
-            .map(|worst| format!("\n\nMost severe incident: {worst}\n"))
-            .unwrap_or_default();
+        let incident = match (diagnosis.for_check(failure.check), diagnosis.incidents.first()) {
+            (Some(incident), _) => format!("\n\n{incident}\n"),
+            (None, Some(worst)) => format!("\n\nMost severe incident: {worst}\n"),
+            (None, None) => String::new(),
+        };
         if let Some(introduction) = introduction {
             let text = scenario.text.trim_end();
             write!(

@@ -7,6 +7,7 @@ use crate::check::{CheckResult, check_info};
 use crate::event::Event;
 use crate::ids::Step;
 use crate::scenario::{Scenario, run_text};
+use crate::time::Instant;
 use crate::trace::excerpt::{Excerpt, Selection, missing_steps};
 use crate::trace::fingerprint::{Fingerprint, RunDigest, ScenarioDigest};
 use crate::trace::{Recorder, Trace};
@@ -21,8 +22,7 @@ impl Trial<'_> {
     /// Like [`Trial::run`], but also returns the digest for the run's fingerprint.
     #[must_use]
     pub fn run_with_digest(&self, seed: u64) -> (Outcome, RunDigest) {
-        let mut digest = RunDigest::default();
-        (self.run_observed(seed, self.new_checks(), |event| digest.observe(event)), digest)
+        self.run_for_report(seed, None, &|_| {})
     }
 
     /// Like [`Trial::run_with_digest`], but the outcome's trace is an [`Excerpt`]. Such a trace is
@@ -32,7 +32,32 @@ impl Trial<'_> {
     /// The scenario is simulated again only if the report needs a discarded event. For example, a
     /// check can detect a missed deadline at a heartbeat early in a long run.
     #[must_use]
-    pub fn run_with_excerpt(&self, seed: u64, mut selection: Selection) -> (Outcome, RunDigest) {
+    pub fn run_with_excerpt(&self, seed: u64, selection: Selection) -> (Outcome, RunDigest) {
+        self.run_for_report(seed, Some(selection), &|_| {})
+    }
+
+    /// Keeps an excerpt if there is a `selection`, and passes the simulated time to `progress` at
+    /// regular intervals.
+    #[must_use]
+    pub fn run_for_report(
+        &self,
+        seed: u64,
+        selection: Option<Selection>,
+        progress: &dyn Fn(Instant),
+    ) -> (Outcome, RunDigest) {
+        let observe = |digest: &mut RunDigest, event: &Event| {
+            digest.observe(event);
+            if event.step.0 & 0xfff == 0 {
+                progress(event.at);
+            }
+        };
+        let Some(mut selection) = selection else {
+            let mut digest = RunDigest::default();
+            return (
+                self.run_observed(seed, self.new_checks(), |it| observe(&mut digest, it)),
+                digest,
+            );
+        };
         loop {
             let (mut recorder, mut digest, mut excerpt) =
                 (Recorder::new(false), RunDigest::default(), Excerpt::new(&selection));
@@ -42,7 +67,7 @@ impl Trial<'_> {
                 self.new_checks(),
                 &mut |event, source| {
                     recorder.observe(event, source);
-                    digest.observe(event);
+                    observe(&mut digest, event);
                     excerpt.observe(event);
                 },
             );

@@ -8,12 +8,12 @@
 //! connections.
 
 use super::convergence::cluster_stalls;
-use crate::check::group::ObservedGroups;
+
 use crate::check::group::assignment_stability::AssignmentStability;
 use crate::check::group::convergence::group_stalls;
 use crate::check::guarantees::Guarantees;
 use crate::check::shared::state::SharedState;
-use tribunal_model::event::{GroupFact, GroupId};
+
 use tribunal_model::time::{Duration, Instant};
 
 /// The time that brokers may take to apply a metadata change.

@@ -4,7 +4,8 @@
 use super::run::{Run, is_stop};
 use super::waits::Period;
 use super::{Incident, IncidentKind, Mechanism};
-use crate::event::{Event, Fact, FaultFact, event_at};
+use crate::check::Subject;
+use crate::event::{ClientFact, Event, Fact, FaultFact, LogFact, event_at};
 use crate::ids::Step;
 use crate::sorted::SortedMap;
 
@@ -26,6 +27,7 @@ struct Case {
     first: Step,
     period: Period,
     count: u64,
+    subjects: Vec<Subject>,
 }
 
 impl Cases {
@@ -62,12 +64,14 @@ impl Cases {
                         first: event.step,
                         period: Period::new(event.at, event.at),
                         count: 0,
+                        subjects: Vec::new(),
                     });
                     self.cases.len() - 1
                 })
         });
         if let Some(case) = self.cases.get_mut(index) {
             case.count += count;
+            case.subjects.extend(location(event).filter(|it| case.subjects.last() != Some(it)));
             case.period = Period::new(case.period.from.min(event.at), case.period.to.max(event.at));
         }
     }
@@ -80,15 +84,37 @@ impl Cases {
         subject: &str,
         describe: impl Fn(u64) -> String,
     ) -> impl Iterator<Item = Incident> {
-        self.cases.into_iter().map(move |Case { mechanism, first, period, count, .. }| {
-            let symptom = format!(
-                "{}{} at {}.",
-                describe(count),
-                if period.from < period.to { ", starting" } else { "" },
-                period.from
-            );
-            Incident { size: count, ..Incident::lasting(kind, subject, period, symptom, mechanism) }
+        self.cases.into_iter().map(
+            move |Case { mechanism, first, period, count, subjects, .. }| {
+                let symptom = format!(
+                    "{}{} at {}.",
+                    describe(count),
+                    if period.from < period.to { ", starting" } else { "" },
+                    period.from
+                );
+                Incident {
+                    size: count,
+                    subjects,
+                    ..Incident::lasting(kind, subject, period, symptom, mechanism)
+                }
                 .with_evidence([first])
-        })
+            },
+        )
     }
+}
+
+/// Returns the records that an event appends or returns.
+fn location(event: &Event) -> Option<Subject> {
+    let (partition, offsets) = match &event.fact {
+        Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
+            (*partition, batch.base..batch.last.next())
+        }
+        Fact::Client(ClientFact::PollReturned { poll }) => {
+            (poll.partition, poll.records.first()?.offset..poll.position)
+        }
+        _ => return None,
+    };
+    let mut subject = Subject::from(partition);
+    subject.offsets = Some(offsets);
+    Some(subject)
 }

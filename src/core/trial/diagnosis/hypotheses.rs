@@ -176,8 +176,9 @@ pub(super) struct Hypothesis {
 
 pub(super) fn for_incident(run: &Run<'_>, incident: &Incident) -> Vec<Hypothesis> {
     let rules = incident.mechanism.iter().flat_map(Mechanism::rules);
+    let findings = incident.findings.iter().filter_map(|index| run.findings.get(*index));
     let signs: Vec<&str> = rules
-        .chain(incident.check)
+        .chain(findings.flat_map(|finding| &finding.checks).copied())
         .chain(incident.mechanism.is_none().then(|| incident.kind.name()))
         .collect();
     let mut found = Vec::new();

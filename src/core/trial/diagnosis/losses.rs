@@ -137,7 +137,14 @@ fn incident(run: &Run<'_>, losses: &[&Loss], disruptions: &Disruptions) -> Optio
         .filter_map(|violation| super::hypotheses::for_violation(run, violation))
         .take(1)
         .collect();
-    Some(Incident { evidence: steps, record: Some(record.history), hypotheses, ..incident })
+    let subjects = losses.iter().map(|loss| loss.subject()).collect();
+    Some(Incident {
+        evidence: steps,
+        record: Some(record.history),
+        hypotheses,
+        subjects,
+        ..incident
+    })
 }
 
 /// Returns whether the scenario already has a variant or a topic setting, without parsing the

@@ -37,8 +37,9 @@ mod text;
 mod transactions;
 mod waits;
 
-use super::verdict::Verdict;
+use super::verdict::{Finding, Standing, Verdict};
 use super::{Outcome, Trial};
+use crate::check::Subject;
 use crate::event::{Event, Names};
 use crate::ids::Step;
 use crate::scenario::Scenario;
@@ -52,7 +53,7 @@ use waits::Period;
 
 const INCIDENTS_MAX: usize = 30;
 
-/// The incidents of a run, with the most severe one first.
+/// The incidents of a run, starting with those that decide its verdict.
 ///
 /// Use [`Diagnosis::tested`] to find the triggers and to confirm the fixes.
 #[derive(Clone, Debug, Default)]
@@ -61,6 +62,10 @@ pub struct Diagnosis {
     pub incidents: Vec<Incident>,
     /// The number of less severe incidents that are not listed.
     pub omitted: usize,
+    /// The findings of the verdict, which the incidents explain.
+    pub findings: Vec<Finding>,
+    /// The result line of the verdict.
+    pub conclusion: String,
     seed: u64,
     event_count: u64,
     /// Whether applications took part, which cannot be run again.
@@ -118,6 +123,34 @@ impl Diagnosis {
         self
     }
 
+    /// Returns the incident that a report begins with. If a finding fails the run, this is the
+    /// incident that explains that finding, or `None` if there is no such incident.
+    #[must_use]
+    pub fn leading(&self) -> Option<&Incident> {
+        let has_failed = self.findings.first().is_some_and(|it| it.standing == Standing::Fails);
+        self.for_finding(0)
+            .filter(|it| it.standing < Standing::Allowed)
+            .or(self.incidents.first().filter(|_| !has_failed || self.has_applications))
+    }
+
+    /// Returns the finding that gives an incident its standing.
+    #[must_use]
+    pub fn finding(&self, incident: &Incident) -> Option<&Finding> {
+        self.findings.get(*incident.findings.first()?)
+    }
+
+    /// Returns the incident that explains the finding with this index.
+    #[must_use]
+    pub fn for_finding(&self, index: usize) -> Option<&Incident> {
+        self.incidents.iter().find(|incident| incident.findings.contains(&index))
+    }
+
+    /// Returns the incident that explains the first finding of a check or a rule.
+    #[must_use]
+    pub fn for_check(&self, check: &str) -> Option<&Incident> {
+        self.for_finding(self.findings.iter().position(|it| it.checks.contains(&check))?)
+    }
+
     fn from_run(run: &Run<'_>, seed: u64) -> Self {
         let mut incidents = symptoms::incidents(run, None);
         let has_applications = applications::revise(run, &mut incidents);
@@ -154,6 +187,8 @@ impl Diagnosis {
             incidents,
             omitted,
             has_applications,
+            findings: run.findings.clone(),
+            conclusion: run.verdict.conclusion(),
             seed,
             event_count: run.events.last().map_or(0, |last| last.step.0.into()),
         }
@@ -252,6 +287,12 @@ pub struct Incident {
     pub fix: Option<Remedy>,
     /// The check that the incident violates, if any.
     pub check: Option<&'static str>,
+    /// The standing of the first finding that the incident explains. Any other incident is a note.
+    pub standing: Standing,
+    /// The indexes of the findings that the incident explains.
+    findings: Vec<usize>,
+    /// The affected partitions and offsets.
+    subjects: Vec<Subject>,
     period: Period,
     /// Whether the incident may well be intended, such as a new group that starts at the end of a
     /// log.
@@ -288,6 +329,9 @@ impl Incident {
             evidence: Vec::new(),
             record: None,
             check: None,
+            standing: Standing::Note,
+            findings: Vec::new(),
+            subjects: Vec::new(),
             period: Period::new(at, at),
             is_minor: false,
             hypotheses: Vec::new(),

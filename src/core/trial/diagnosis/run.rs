@@ -14,12 +14,13 @@ use crate::event::{
 use crate::ids::{PartitionIndex, ProcessId, Step, TopicPartition};
 use crate::scenario::{ConsumerSpec, Scenario};
 use crate::time::{Duration, Instant};
-use crate::trial::verdict::Verdict;
+use crate::trial::verdict::{Finding, Verdict};
 
 pub(super) struct Run<'a> {
     pub scenario: &'a Scenario,
     pub events: &'a [Event],
     pub verdict: &'a Verdict,
+    pub findings: Vec<Finding>,
     pub checks: &'a [CheckResult],
     pub summary: &'a ClientSummary,
     pub index: Index<'a>,
@@ -48,6 +49,7 @@ impl<'a> Run<'a> {
             verdict,
             checks,
             summary,
+            findings: verdict.findings(),
             index: Index::new(events),
             end,
             write_stalls: std::cell::OnceCell::new(),

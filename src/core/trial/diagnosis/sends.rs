@@ -31,6 +31,11 @@ pub(super) fn failures(run: &Run<'_>) -> Vec<Incident> {
                         *process != event.process || !code.is_retriable()
                     });
                 }
+                // An abort drops the records that the producer has not sent yet.
+                Fact::Client(ClientFact::SendFailed {
+                    code: ErrorCode::TransactionAbortable,
+                    ..
+                }) if transactions::is_aborting(run, event) => {}
                 Fact::Client(ClientFact::SendFailed { send, code, .. })
                 | Fact::Client(ClientFact::SendUnknown { send, code, .. })
                     if run.producer_config(event.process).is_some() =>

@@ -64,6 +64,7 @@ pub(super) fn explain_longest(
         SortedSet<TopicPartition>,
     )| {
         let mut incident = describe(&run.partition_name(partition), period, mechanism);
+        incident.subjects = all.iter().map(|partition| (*partition).into()).collect();
         if all.len() > 1 {
             incident.symptom +=
                 &format!(" This also affected {}.", counted(all.len() - 1, "other partition"));
@@ -524,13 +525,15 @@ pub(super) fn partitions(run: &Run<'_>) -> Vec<Incident> {
             counted(replicas.partitions.len(), "partition")
         );
         let period = Period::ending(run.end, replicas.length);
-        found.push(Incident::lasting(
+        let (kind, cause) = (
             IncidentKind::UnderReplicated,
-            &replicas.broker,
-            period,
-            symptom,
             partition_waits::out_of_sync(run, partition, broker, period),
-        ));
+        );
+        let partitions = replicas.partitions.iter().filter_map(|name| run.partition(name));
+        found.push(Incident {
+            subjects: partitions.map(Into::into).collect(),
+            ..Incident::lasting(kind, &replicas.broker, period, symptom, cause)
+        });
     }
     found
 }

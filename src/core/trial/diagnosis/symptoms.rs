@@ -3,49 +3,20 @@
 use std::cmp::Reverse;
 
 use super::groups::Group;
-use super::run::Run;
-use super::waits::MIN_WAIT;
+use super::run::{Run, within};
+use super::waits::{MIN_WAIT, Period};
 use super::{
     Incident, IncidentKind, Mechanism, hypotheses, losses, quorum, read_stalls, reads, rebalances,
     retention, sends, shares, stalls, transactions,
 };
-use crate::check::{Status, Violation};
+use crate::check::{CheckId, Harm, Subject, Violation};
 use crate::config::Variants;
-use crate::event::{Event, event_at};
+use crate::event::event_at;
 use crate::sorted::{SortedSet, StableSort};
+use crate::time::Instant;
+use crate::trial::verdict::{Finding, Standing};
 
 type Source = fn(&Run<'_>) -> Vec<Incident>;
-
-/// The checks that an incident of another kind already describes.
-const DESCRIBED_CHECKS: &[(IncidentKind, &[&str])] = &[
-    (
-        IncidentKind::Lost,
-        &[
-            "acks-all-durable",
-            "any-ack-durable",
-            "committed-kept",
-            "leader-completeness",
-            "strong-isr",
-            "weak-isr",
-            "fenced-not-in-isr",
-        ],
-    ),
-    (IncidentKind::Skipped, &["processed-at-least-once", "no-poll-skip", "fetched-offset"]),
-    (IncidentKind::Duplicated, &["no-duplicates"]),
-    (IncidentKind::Reordered, &["offset-order"]),
-    (
-        IncidentKind::Reprocessed,
-        &["processed-at-most-once", "fetched-offset", "committed-kept", "leader-completeness"],
-    ),
-    (IncidentKind::HangingTransaction, &["stable-offset-advances"]),
-    (IncidentKind::StalledReads, &["converges", "healthy"]),
-    (IncidentKind::StalledWrites, &["converges", "healthy"]),
-    (IncidentKind::NoLeader, &["converges"]),
-    (IncidentKind::NoController, &["converges"]),
-    (IncidentKind::UnderReplicated, &["converges", "healthy"]),
-    (IncidentKind::FailedSends, &["healthy"]),
-    (IncidentKind::Rebalances, &["converges", "healthy"]),
-];
 
 /// Returns the incidents, with the most severe first. If `only` is set, incidents of other kinds
 /// may be missing.
@@ -86,11 +57,26 @@ pub(super) fn incidents(run: &Run<'_>, only: Option<IncidentKind>) -> Vec<Incide
             found.extend(rebalances::incidents(&group));
         }
     }
-    add_violations(run, &mut found);
+    attach_findings(run, &mut found);
     for incident in &mut found {
         incident.hypotheses.extend(hypotheses::for_incident(run, incident));
     }
-    found.stable_sort_by_key(severity);
+    // What the configuration allows is ordered by its harm alone, like the waits.
+    found.stable_sort_by_key(|it| {
+        let deciding = it.findings.first().filter(|_| it.standing < Standing::Allowed);
+        (
+            deciding.map_or((usize::MAX, false), |index| (*index, it.mechanism.is_none())),
+            severity(it),
+        )
+    });
+    // An application that chooses the length of its transactions has the same wait in each of them.
+    let mut has_note = false;
+    found.retain(|it| {
+        let rules: Vec<_> = it.mechanism.iter().flat_map(Mechanism::rules).collect();
+        let is_chosen =
+            matches!(rules[..], ["long-transaction"] | ["open-transaction", "long-transaction"]);
+        !(is_chosen && it.findings.is_empty() && std::mem::replace(&mut has_note, true))
+    });
     found
 }
 
@@ -102,11 +88,7 @@ fn severity(incident: &Incident) -> (u8, Option<IncidentKind>, Reverse<u64>) {
         kind if incident.is_minor || kind >= IncidentKind::NeverDeleted => {
             (2 + u8::from(incident.is_minor), Some(kind), Reverse(incident.size))
         }
-        kind if kind < IncidentKind::Reprocessed
-            || incident.check == Some("processed-at-most-once") =>
-        {
-            (0, Some(kind), Reverse(incident.size))
-        }
+        kind if kind < IncidentKind::Reprocessed => (0, Some(kind), Reverse(incident.size)),
         IncidentKind::Reprocessed => delay(MIN_WAIT.0),
         IncidentKind::FailedSends => delay(10 * MIN_WAIT.0),
         // A group that lags still makes progress.
@@ -115,80 +97,134 @@ fn severity(incident: &Incident) -> (u8, Option<IncidentKind>, Reverse<u64>) {
     }
 }
 
-fn add_violations(run: &Run<'_>, found: &mut Vec<Incident>) {
+/// Gives each incident the standing of the first finding that it explains, and adds an incident
+/// for each violated check that none explains.
+fn attach_findings(run: &Run<'_>, found: &mut Vec<Incident>) {
     let mut seen = SortedSet::new();
-    let is_reported = |violation: &&Violation| {
-        violation.known_bug().is_some()
-            || run
-                .checks
-                .iter()
-                .any(|check| check.name == violation.check && check.status == Status::Violated)
-    };
-    for violation in run
-        .verdict
-        .violations
-        .iter()
-        .filter(is_reported)
-        .filter(|violation| seen.insert(violation.check))
-    {
-        let describes = |incident: &&mut Incident| {
-            DESCRIBED_CHECKS
-                .iter()
-                .any(|(kind, checks)| *kind == incident.kind && checks.contains(&violation.check))
-        };
-        // A failure to recover belongs only to a wait that had not ended by then.
-        let is_current = |incident: &&mut Incident| {
-            violation.check != "converges" || incident.period.to >= violation.at
-        };
-        if let Some(incident) = found
-            .iter_mut()
-            .filter(describes)
-            .filter(is_current)
-            .max_by_key(|incident| incident.size)
-        {
-            incident.check = incident
-                .check
-                .filter(|_| violation.check != "processed-at-most-once")
-                .or(Some(violation.check));
-            if violation.known_bug().is_some() {
-                incident.mechanism = incident
-                    .mechanism
-                    .take()
-                    .map(|found| found.and(excuse(violation)))
-                    .or_else(|| excuse(violation));
+    let known_bugs: Vec<_> =
+        run.verdict.violations.iter().filter(|it| it.known_bug().is_some()).collect();
+    for (index, finding) in run.findings.iter().enumerate() {
+        let violation = finding.violation.as_ref();
+        let mut is_explained = false;
+        for incident in found.iter_mut().filter(|incident| explains(run, incident, finding)) {
+            is_explained = true;
+            if incident.findings.is_empty() {
+                incident.standing = finding.standing;
+                incident.check = violation.map(|violation| violation.check);
             }
-            continue;
+            incident.findings.push(index);
+            let bugs = known_bugs.iter().filter(|bug| {
+                finding.checks.contains(&bug.check) && bug.subject.agrees_with(&finding.subject)
+            });
+            for bug in bugs.take(1).filter_map(|bug| excuse(bug)) {
+                let cause = incident.mechanism.take().map(|cause| cause.and(Some(bug.clone())));
+                incident.mechanism = cause.or(Some(bug));
+            }
         }
-        let is_late = ["atomic-transactions", "read-committed"].contains(&violation.check)
-            && run.scenario.variants.transactions != Variants::default().transactions;
-        let mechanism = is_late
-            .then(|| transactions::late_request(run, violation))
-            .flatten()
-            .or_else(|| excuse(violation));
-        let symptom = format!("Violation of {}: {}", violation.check, violation.detail);
-        let incident = Incident::new(
-            IncidentKind::Violation,
-            violation.check,
-            (violation.at, 1),
-            symptom,
-            mechanism,
-        );
-        let steps = [violation.earlier_step, violation.step]
-            .into_iter()
-            .flatten()
-            .filter(|step| event_at(run.events, *step).is_some_and(Event::is_key_event));
-        let (check, is_minor) =
-            (Some(violation.check), ["healthy", "converges"].contains(&violation.check));
-        found.push(
-            Incident {
-                check,
-                is_minor,
-                hypotheses: hypotheses::for_violation(run, violation).into_iter().collect(),
-                ..incident
-            }
-            .with_evidence(steps),
-        );
+        let Some(violation) = violation else { continue };
+        let is_reported = finding.standing < Standing::Allowed
+            || violation.excuse.is_none()
+            || violation.known_bug().is_some();
+        if is_reported && seen.insert(violation.check) && !is_explained {
+            let (standing, findings) = (finding.standing, vec![index]);
+            found.push(Incident { standing, findings, ..violation_incident(run, violation) });
+        }
     }
+}
+
+/// Returns whether an incident shows the harm of a finding, for the same subject.
+fn explains(run: &Run<'_>, incident: &Incident, finding: &Finding) -> bool {
+    use IncidentKind as Kind;
+    let violation = finding.violation.as_ref();
+    let is_similar = match (finding.harm, incident.kind) {
+        (Harm::Lost | Harm::Dropped, kind) if finding.records > 0 => {
+            return kind == Kind::Lost && incident.subjects.contains(&finding.subject);
+        }
+        // The loss of metadata or of committed offsets is a step in the cause of an incident.
+        (Harm::Lost, kind @ (Kind::Lost | Kind::Skipped | Kind::Reprocessed)) => {
+            return (kind != Kind::Lost || incident.record.is_none())
+                && finding.step.is_some_and(|step| incident.steps().contains(&step));
+        }
+        (Harm::Skipped, Kind::Skipped)
+        | (Harm::Duplicated, Kind::Duplicated)
+        | (Harm::Reordered, Kind::Reordered)
+        | (Harm::Reprocessed, Kind::Reprocessed) => true,
+        (Harm::Stalled, Kind::NoLeader) if violation.is_none() => {
+            return incident.period.to == run.end
+                && run.summary.health.leaderless.contains(&incident.subject);
+        }
+        (Harm::Stalled | Harm::ClientError, kind) => {
+            let is_error = (finding.harm, kind) == (Harm::ClientError, Kind::FailedSends);
+            let period = incident.period.from..=incident.period.to;
+            (kind.is_measured_in_time() || is_error)
+                && violation.is_some_and(|violation| period.contains(&violation.at))
+        }
+        _ => false,
+    };
+    let wanted = violation.map_or(&finding.subject, |violation| &violation.subject);
+    is_similar
+        && subjects(run, incident).iter().any(|subject| {
+            // Two clients that wait for the same partition do not have the same problem.
+            let is_same_client = subject.group == wanted.group
+                || subject.process.is_some_and(|process| wanted.process == Some(process));
+            is_same_client && (subject == wanted || subject.agrees_with(wanted))
+        })
+}
+
+/// Returns the partitions and offsets of an incident, each with the affected process or group.
+fn subjects(run: &Run<'_>, incident: &Incident) -> Vec<Subject> {
+    use IncidentKind as Kind;
+    let (name, mut subjects) = (&incident.subject, incident.subjects.clone());
+    subjects.resize_with(subjects.len().max(1), Subject::default);
+    for subject in &mut subjects {
+        match incident.kind {
+            Kind::NoLeader | Kind::HangingTransaction | Kind::NoController => {}
+            Kind::Skipped
+            | Kind::Reprocessed
+            | Kind::StalledReads
+            | Kind::Rebalances
+            | Kind::Lag
+                if !run.index.groups.get(name).is_empty() =>
+            {
+                subject.group = Some(name.clone().into());
+            }
+            _ => subject.process = run.process(name),
+        }
+    }
+    subjects
+}
+
+fn violation_incident(run: &Run<'_>, violation: &Violation) -> Incident {
+    let (check, subject) = (violation.check, &violation.subject);
+    let id = CheckId::from_name(check);
+    let is_late = matches!(
+        id,
+        Some(CheckId::AtomicTransactions | CheckId::ReadCommitted | CheckId::TransactionBoundaries)
+    ) && run.scenario.variants.transactions != Variants::default().transactions;
+    let mechanism = is_late
+        .then(|| transactions::late_request(run, violation))
+        .flatten()
+        .or_else(|| excuse(violation));
+    let history = match (&subject.group, &subject.transactional_id, subject.partition) {
+        _ if mechanism.is_some() => &[],
+        (Some(group), ..) => run.index.groups.get(group),
+        (_, Some(id), _) => run.index.transactions.get(id),
+        (.., Some(partition)) => run.index.replicas.get(partition),
+        _ => &[],
+    };
+    let ends = [violation.earlier_step, violation.step].into_iter().flatten();
+    let events = ends
+        .filter_map(|step| event_at(run.events, step))
+        .chain(within(history, Period::new(Instant::ZERO, violation.at)).rev());
+    let steps = events.filter(|event| event.is_key_event()).take(6).map(|event| event.step);
+    let symptom = format!("Violation of {check}: {}", violation.detail);
+    Incident {
+        check: Some(check),
+        is_minor: matches!(id, Some(CheckId::Healthy | CheckId::Converges)),
+        hypotheses: hypotheses::for_violation(run, violation).into_iter().collect(),
+        ..Incident::new(IncidentKind::Violation, check, (violation.at, 1), symptom, mechanism)
+    }
+    .with_evidence(steps)
 }
 
 /// Returns the reason for which the checks attribute a violation to Kafka's own behavior.

@@ -60,17 +60,17 @@ impl Incident {
     #[must_use]
     pub fn trigger_rows(&self) -> Vec<Row> {
         let (text, faults) = match &self.trigger {
-            Trigger::NotConfirmed => ("The trigger is not confirmed by a rerun.", &[][..]),
-            Trigger::Minimal(faults) => match faults.len() {
-                0 => ("The incident also occurs without any fault.", &[][..]),
-                1 => ("The incident occurs with only this fault, and not without it:", &faults[..]),
-                _ => (
-                    "The incident occurs with only these faults, and needs each of them:",
-                    &faults[..],
-                ),
-            },
+            Trigger::NotConfirmed => ("The trigger is not confirmed by a rerun.".into(), &[][..]),
+            Trigger::Minimal(faults) => (
+                match faults.len() {
+                    0 => "The incident also occurs without any fault.".into(),
+                    1 => "1 fault is enough, and the incident does not occur without it.".into(),
+                    count => format!("{count} faults are enough, and each of them is needed."),
+                },
+                &faults[..],
+            ),
             Trigger::Sufficient(faults) => (
-                "These faults are enough, but it is not confirmed that each is needed:",
+                format!("The incident needs at most {}.", counted(faults.len(), "fault")),
                 &faults[..],
             ),
         };
@@ -78,10 +78,7 @@ impl Incident {
             .then(|| format!("… {}", counted(faults.len() - FAULTS_MAX, "more fault")));
         labeled(
             "Trigger",
-            [text.to_owned()]
-                .into_iter()
-                .chain(faults.iter().take(FAULTS_MAX).cloned())
-                .chain(omitted),
+            [text].into_iter().chain(faults.iter().take(FAULTS_MAX).cloned()).chain(omitted),
         )
     }
 

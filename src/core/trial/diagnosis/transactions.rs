@@ -238,6 +238,7 @@ pub(super) fn hanging(run: &Run<'_>) -> Vec<Incident> {
             found.push(
                 Incident {
                     is_minor,
+                    subjects: vec![partition.into()],
                     ..Incident::lasting(
                         IncidentKind::HangingTransaction,
                         &name,
@@ -403,6 +404,16 @@ pub(super) fn failure(run: &Run<'_>, failure: &Event) -> Option<Mechanism> {
         }
     }
     None
+}
+
+/// Returns whether the latest transactional call of a producer before an event was an abort.
+pub(super) fn is_aborting(run: &Run<'_>, event: &Event) -> bool {
+    let call = |event: &Event| match event.fact {
+        Fact::Client(ClientFact::TransactionCalled { call, .. }) => Some(call),
+        _ => None,
+    };
+    before(run.index.clients.get(event.process), event.step).find_map(call)
+        == Some(TransactionCall::Abort)
 }
 
 pub(super) fn failed_calls(run: &Run<'_>) -> Vec<Incident> {

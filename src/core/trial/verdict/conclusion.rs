@@ -1,10 +1,11 @@
 //! Writes the last line of a result.
 //!
-//! Invariant: the line is true when it is read alone. It reports lost records first, it never
-//! starts with `PASSED` if records were lost, and it names every check with an excused violation.
+//! Invariant: the line is true when it is read alone. It begins with what decides the verdict, it
+//! never starts with `PASSED` if records were lost, and it names all allowed damage.
 
-use super::{Allowance, FailureKind, FailureReason, Verdict, VerdictStatus};
-use crate::check::{ExcuseReason, Violation};
+use super::findings::damage_phrase;
+use super::{Allowance, FailureKind, FailureReason, Finding, Standing, Verdict, VerdictStatus};
+use crate::check::{ExcuseReason, Harm, Violation};
 use crate::event::counted;
 use crate::event::keys::escaped;
 use crate::trace::narration::join_names;
@@ -15,15 +16,18 @@ impl Verdict {
     /// `KNOWN BUG` instead.
     #[must_use]
     pub fn conclusion(&self) -> String {
-        let (status, problems) = (self.status(), self.problems());
+        let (status, findings) = (self.status(), self.findings());
+        // Unless something else fails the run, a loss is its most important result.
+        let (leading, tolerated): (Vec<_>, Vec<_>) = findings.into_iter().partition(|it| {
+            let is_loss = it.harm == Harm::Lost && it.records > 0;
+            it.standing < Standing::Expected || (is_loss && self.failures.is_empty())
+        });
+        let problems = self.problems(&leading);
         let mut clauses = vec![match status {
             VerdictStatus::Passed => self.confirmed.join(", "),
             VerdictStatus::Failed => problems.join("; "),
             VerdictStatus::NoVerdict if self.failures.is_empty() && !self.doubts.is_empty() => {
-                format!(
-                    "nothing failed, but {}",
-                    [problems.as_slice(), &self.doubts].concat().join("; ")
-                )
+                [problems.as_slice(), &self.doubts].concat().join("; ")
             }
             VerdictStatus::NoVerdict => {
                 let found = if problems.is_empty() { &self.confirmed } else { &problems };
@@ -31,7 +35,10 @@ impl Verdict {
             }
         }];
         clauses.extend(self.causes.iter().filter(|_| status != VerdictStatus::Passed).cloned());
-        clauses.extend(self.excused_clause());
+        clauses.extend(tolerated_clause(&tolerated, Standing::Expected));
+        clauses.extend(tolerated_clause(&tolerated, Standing::Allowed));
+        let bugs = self.excused().into_iter().filter_map(|(reason, _)| reason.known_bug());
+        clauses.extend(bugs.map(|bug| format!("known in Kafka: {}", bug.scenario_name())));
         let label = self
             .loss_label
             .or((self.lost_records > 0).then_some(LOSS_ALLOWED))
@@ -46,7 +53,10 @@ impl Verdict {
         self.failures.extend(self.doubts.iter().cloned().map(fail));
         // An unprotected loss and the violation of an advisory check are not failures, but no
         // expectation accepts them here.
-        if self.failures.is_empty() && self.lacks_expectation && !self.problems().is_empty() {
+        if self.failures.is_empty()
+            && self.lacks_expectation
+            && !self.problems(&self.findings()).is_empty()
+        {
             self.failures.push(fail(format!(
                 "--strict does not accept this, because {}",
                 self.non_fatal_reason
@@ -76,54 +86,49 @@ impl Verdict {
         by_reason.into_iter().collect()
     }
 
-    /// Returns a clause such as
-    /// `2 violations were excused: no-duplicates (retry-without-idempotence)`.
-    fn excused_clause(&self) -> Option<String> {
-        let (mut count, mut groups) = (0, Vec::new());
-        for (reason, violations) in self.excused() {
-            count += violations.len();
-            let mut checks: Vec<&str> =
-                violations.iter().map(|violation| violation.check).collect();
-            checks.dedup();
-            let prefix = if reason.known_bug().is_some() { "known in Kafka: " } else { "" };
-            groups.push(format!("{} ({prefix}{})", join_names(&checks), reason.name()));
-        }
-        let verb = if count == 1 { "was" } else { "were" };
-        (count > 0).then(|| {
-            format!("{} {verb} excused: {}", counted(count, "violation"), groups.join(", "))
-        })
-    }
-
     /// Returns one clause for each failure. Violated checks share a clause, and a data loss comes
     /// first.
-    fn problems(&self) -> Vec<String> {
+    fn problems(&self, findings: &[Finding]) -> Vec<String> {
         let is_reported = |failure: &FailureReason| failure.allowance() == Some(Allowance::Lost);
-        let lost =
-            lost_clause(self.lost_records).filter(|_| !self.failures.iter().any(is_reported));
+        let lost = findings.iter().filter(|it| it.harm == Harm::Lost).map(|it| it.records).sum();
+        let lost = lost_clause(lost).filter(|_| !self.failures.iter().any(is_reported));
         let (violations, others): (Vec<_>, Vec<_>) =
             self.failures.iter().partition(|failure| failure.is_violated_check);
-        let mut checks: Vec<&str> = violations.iter().map(|failure| failure.check).collect();
-        // Without an expectation, nothing says that the violation of an advisory check is
-        // acceptable.
-        for violation in self
-            .violations
-            .iter()
-            .filter(|violation| self.lacks_expectation && violation.excuse.is_none())
-        {
-            if !checks.contains(&violation.check) {
-                checks.push(violation.check);
-            }
-        }
+        let deciding = findings.iter().filter(|it| it.standing < Standing::Expected);
+        let deciding = deciding.filter_map(|it| Some(it.violation.as_ref()?.check));
+        let checks = distinct(deciding.chain(violations.iter().map(|failure| failure.check)));
         let violated = (!checks.is_empty())
             .then(|| format!("{} violated {}", self.subject, check_names(&checks)));
-        let mut clauses: Vec<String> = lost
-            .into_iter()
-            .chain(violated)
-            .chain(others.iter().map(|it| it.summary.clone()))
-            .collect();
-        clauses.dedup();
-        clauses
+        distinct(lost.into_iter().chain(violated).chain(others.iter().map(|it| it.summary.clone())))
     }
+}
+
+/// Returns a clause such as `allowed: 1 lost record, 23 duplicates`.
+fn tolerated_clause(findings: &[Finding], standing: Standing) -> Option<String> {
+    let findings: Vec<_> = findings.iter().filter(|it| it.standing == standing).collect();
+    let (mut items, mut checks) = (Vec::new(), Vec::new());
+    for similar in findings.chunk_by(|a, b| a.harm == b.harm) {
+        match similar.iter().map(|finding| finding.records).sum() {
+            // The conclusion has already named the expected violations.
+            0 if standing == Standing::Expected => {}
+            0 => checks.extend(similar.iter().filter_map(|it| Some(it.violation.as_ref()?.check))),
+            records => items.push(damage_phrase(similar.first()?.harm, records)),
+        }
+    }
+    if !checks.is_empty() {
+        items.push(format!("the violation of {}", join_names(&distinct(checks.into_iter()))));
+    }
+    (!items.is_empty()).then(|| format!("{}: {}", standing.name(), items.join(", ")))
+}
+
+fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut found = Vec::new();
+    for item in items {
+        if !found.contains(&item) {
+            found.push(item);
+        }
+    }
+    found
 }
 
 /// The label of a passing result whose configuration does not guarantee the lost records.

@@ -5,8 +5,7 @@
 //! evidence and print the verdict, so they cannot disagree.
 //!
 //! Invariant: a run passes only if it tested what its scenario describes. A fault that never fired
-//! is therefore a failure, like a violated check. The conclusion reports lost records first, even
-//! if the scenario expects the loss.
+//! is therefore a failure, like a violated check.
 //!
 //! | module | rules |
 //! |---|---|
@@ -16,6 +15,7 @@
 //! | `records` | skipped records, partitions without a leader and expired tokens |
 //! | `applications` | the records of external applications and services, and the [`Requirements`] of their tests |
 //! | `test_gaps` | signs that a run tested less than its author intended |
+//! | `findings` | the ordered list of everything that these rules and the checks report |
 //! | `conclusion` | the last line of a result |
 //! | `others` | searches, replayed sessions and Jepsen histories |
 
@@ -23,6 +23,7 @@ mod admin;
 mod applications;
 mod conclusion;
 mod faults;
+mod findings;
 mod others;
 mod outcome;
 mod reason;
@@ -41,10 +42,11 @@ use conclusion::{check_names, lost_clause};
 
 pub use crate::scenario::Allowance;
 pub use applications::ApplicationEvidence;
+pub use findings::{Finding, Standing};
 pub use reason::{FailureKind, FailureReason, RULES};
 pub use requirements::{Requirement, Requirements};
 pub(super) use scenario::unmet_counts;
-pub use scenario::{RunEvidence, ServiceCode};
+pub use scenario::{RunEvidence, ServiceCode, is_binding};
 
 /// The overall result of a [`Verdict`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -136,6 +138,10 @@ pub struct Verdict {
     pub violations: Vec<Violation>,
     /// The checks that the expectation names, for which no excuse applies.
     listed_checks: std::collections::BTreeSet<String>,
+    /// The checks that the scenario expects to be violated.
+    expected_checks: Vec<String>,
+    /// The lost, skipped and reprocessed records, before any check or rule has classified them.
+    damage: Vec<Finding>,
     /// The label that replaces `PASSED` because records were lost.
     loss_label: Option<&'static str>,
     /// The names of the run's topics and processes, which the subjects of the violations refer to.
@@ -157,12 +163,11 @@ pub struct Verdict {
 impl Verdict {
     #[must_use]
     pub fn status(&self) -> VerdictStatus {
-        if self.failures.iter().any(|failure| failure.is_binding) {
-            VerdictStatus::Failed
-        } else if self.lacks_expectation || !self.failures.is_empty() || !self.doubts.is_empty() {
-            VerdictStatus::NoVerdict
-        } else {
-            VerdictStatus::Passed
+        match self.findings().first().map(|finding| finding.standing) {
+            Some(Standing::Fails) => VerdictStatus::Failed,
+            Some(Standing::Undecided) => VerdictStatus::NoVerdict,
+            _ if self.lacks_expectation => VerdictStatus::NoVerdict,
+            _ => VerdictStatus::Passed,
         }
     }
 

@@ -2,10 +2,10 @@
 //! external applications alike.
 
 use super::reason::{LEADERLESS, RECORDS, SKIPPED};
-use super::{FailureKind, FailureReason, Verdict};
-use crate::check::ClientSummary;
+use super::{FailureKind, FailureReason, Finding, Verdict};
 use crate::check::client_summary::{ConsumerSummary, ShareGroupSummary, SkipCause, SkippedRecords};
-use crate::event::counted;
+use crate::check::{ClientSummary, Harm, Subject};
+use crate::event::{Acks, counted};
 use crate::scenario::{ProcessingGuarantee, Scenario};
 
 /// The maximum number of partitions or users that a verdict lists.
@@ -17,13 +17,10 @@ impl Verdict {
     pub(super) fn add_records(&mut self, client_summary: &ClientSummary) {
         (self.lost_records, self.duplicate_records) =
             (client_summary.lost_records(), client_summary.duplicates);
+        self.add_damage(client_summary);
         for group in client_summary.readers.iter().filter(|consumer| consumer.is_group) {
-            // A group may start at the end of the log. However, a group that has missed every
-            // record has not been tested.
-            let (before_start, skipped): (Vec<_>, Vec<_>) = group
-                .skipped
-                .iter()
-                .partition(|skipped| skipped.cause == SkipCause::BeforeStart && group.received > 0);
+            let (before_start, skipped): (Vec<_>, Vec<_>) =
+                group.skipped.iter().partition(|skipped| is_late_start(group, skipped));
             if !before_start.is_empty() {
                 let records = counted(total(&before_start), "record");
                 self.not_tested.push(format!(
@@ -46,6 +43,37 @@ impl Verdict {
                 counted(brokers, "available broker")
             );
             self.failures.push(FailureReason::new(RECORDS, FailureKind::NothingTested, summary));
+        }
+    }
+
+    fn add_damage(&mut self, client_summary: &ClientSummary) {
+        for loss in &client_summary.health.losses {
+            let harm = if loss.first.acks == Acks::None { Harm::Dropped } else { Harm::Lost };
+            let (step, is_uncommitted) = (Some(loss.time.step), !loss.was_committed);
+            self.damage.push(Finding {
+                step,
+                is_uncommitted,
+                ..Finding::damage(harm, loss.subject(), loss.records)
+            });
+        }
+        let mut add_reader = |name: &str, is_group: bool, skipped: u64, repeated: u64| {
+            let mut subject = Subject::default();
+            if is_group {
+                subject.group = Some(name.to_owned().into());
+            } else {
+                subject.process = self.names.processes().find(|it| it.1 == name).map(|it| it.0);
+            }
+            self.damage.push(Finding::damage(Harm::Skipped, subject.clone(), skipped));
+            self.damage.push(Finding::damage(Harm::Reprocessed, subject, repeated));
+        };
+        for reader in &client_summary.readers {
+            let skipped = reader.skipped.iter().filter(|it| !is_late_start(reader, it));
+            let skipped = skipped.map(|it| it.records).sum::<u64>() + reader.never_processed;
+            add_reader(&reader.name, reader.is_group, skipped, reader.read_again);
+        }
+        for group in &client_summary.share_groups {
+            let skipped = group.exhausted + group.deleted + group.skipped;
+            add_reader(&group.name, true, skipped, group.processed_twice);
         }
     }
 
@@ -98,6 +126,12 @@ impl Verdict {
             FailureReason::new(LEADERLESS, FailureKind::NoLeader, summary).with_subject(first),
         );
     }
+}
+
+/// A consumer may start at the end of the log, but a group that has missed every record has not
+/// been tested.
+fn is_late_start(reader: &ConsumerSummary, skipped: &SkippedRecords) -> bool {
+    skipped.cause == SkipCause::BeforeStart && (reader.received > 0 || !reader.is_group)
 }
 
 fn total(skipped: &[&SkippedRecords]) -> u64 {

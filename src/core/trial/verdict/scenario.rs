@@ -8,7 +8,8 @@ use super::{
 };
 use crate::check::CheckId;
 use crate::check::{
-    CheckReport, CheckResult, ClientSummary, Counts, OpenQuestion, Status, Violation, check_info,
+    CheckReport, CheckResult, ClientSummary, Counts, Harm, OpenQuestion, Status, Violation,
+    check_info,
 };
 use crate::ids::ProcessId;
 use crate::scenario::{Comparison, CountSpec, Expectation, Scenario, Tail};
@@ -26,13 +27,6 @@ const CONVERGES: &str = CheckId::Converges.name();
 /// violated also expects the skip.
 const SKIP_CHECKS: [&str; 3] =
     [CheckId::ProcessedAtLeastOnce.name(), CheckId::NoPollSkip.name(), CheckId::Healthy.name()];
-/// The checks that report lost records.
-const LOSS_CHECKS: [&str; 4] = [
-    CheckId::AcksAllDurable.name(),
-    CheckId::AnyAckDurable.name(),
-    CheckId::CommittedKept.name(),
-    CheckId::LeaderCompleteness.name(),
-];
 
 /// The counters of consumed records. A scenario that sets an upper limit for one of them states how
 /// many records are skipped.
@@ -113,6 +107,7 @@ impl Verdict {
         (verdict.violations, verdict.names) =
             (evidence.violations.to_vec(), evidence.names.clone());
         verdict.listed_checks = scenario.listed_checks();
+        verdict.expected_checks = expectation.map(|it| it.violated.clone()).unwrap_or_default();
         verdict.add_services(evidence);
         verdict.failures.extend(failures(scenario, checks).map(FailureReason::from_check));
         verdict.add_expectation(evidence);
@@ -155,11 +150,8 @@ impl Verdict {
         verdict.add_open_questions(evidence.open_questions);
         verdict.add_late_faults(&scenario.faults, client_summary);
 
-        let is_stated = expectation.is_some_and(|expectation| {
-            expectation.is_stated || *expectation != Expectation::default()
-        });
         for failure in &mut verdict.failures {
-            failure.is_binding = is_stated || (expectation.is_some() && failure.is_violated_check);
+            failure.is_binding = is_binding(scenario, failure.is_violated_check);
         }
         verdict.lacks_expectation = expectation.is_none();
         let missing = if expectation.is_some() {
@@ -171,10 +163,7 @@ impl Verdict {
         let loss = verdict.describe_loss(expectation);
         verdict.loss_label = loss.as_ref().map(|(label, _)| *label);
         verdict.confirmed =
-            vec![loss.map_or_else(
-                || verdict.describe_checks(expectation, checks),
-                |(_, clause)| clause,
-            )];
+            vec![loss.map_or_else(|| verdict.describe_checks(expectation), |(_, clause)| clause)];
         verdict
     }
 
@@ -288,7 +277,11 @@ impl Verdict {
             producer.load.is_some() || !producer.sends.is_empty()
         };
         if counts.acked > 0 || counts.reads > 0 {
-            let idle = evidence.account.readers.iter().filter(|consumer| consumer.received == 0);
+            let idle = evidence
+                .account
+                .readers
+                .iter()
+                .filter(|it| it.received == 0 && it.unread == 0 && it.skipped.is_empty());
             let noun = |is_group: bool| if is_group { "group" } else { "consumer" };
             self.not_tested.extend(
                 idle.map(|it| {
@@ -407,8 +400,11 @@ impl Verdict {
     fn describe_loss(&self, expectation: Option<&Expectation>) -> Option<(&'static str, String)> {
         let (name, lost, expectation) =
             (&self.subject, lost_clause(self.lost_records)?, expectation?);
-        let losses =
-            || self.violations.iter().filter(|violation| LOSS_CHECKS.contains(&violation.check));
+        let losses = || {
+            self.violations
+                .iter()
+                .filter(|violation| Harm::from_check(violation.check) == Harm::Lost)
+        };
         let lists_loss =
             |checks: &[String]| losses().any(|loss| checks.iter().any(|check| check == loss.check));
         Some(if lists_loss(&expectation.violated) {
@@ -423,28 +419,25 @@ impl Verdict {
     }
 
     /// Returns the clause that the conclusion uses if the run has neither a failure nor a loss.
-    fn describe_checks(&self, expectation: Option<&Expectation>, checks: &[CheckResult]) -> String {
-        let name = &self.subject;
-        let violated: Vec<&str> =
-            checks.iter().filter(|check| is_violated(check)).map(|check| check.name).collect();
-        let skipped =
-            self.allowed.iter().find(|failure| failure.kind == FailureKind::SkippedRecords);
-        match (expectation, skipped) {
-            (Some(expectation), _) if !violated.is_empty() => {
-                let is_expected =
-                    violated.iter().all(|name| expectation.violated.iter().any(|it| it == name));
-                format!(
-                    "{name} {} the violation of {}",
-                    if is_expected { "expects" } else { "allows" },
-                    check_names(&violated)
-                )
+    fn describe_checks(&self, expectation: Option<&Expectation>) -> String {
+        let (name, expected) = (&self.subject, &self.expected_checks);
+        match expectation {
+            _ if !expected.is_empty() => {
+                format!("{name} expects the violation of {}", check_names(expected))
             }
-            (_, Some(skipped)) => format!("{}, which {name} allows", skipped.summary),
             _ if !self.violations.is_empty() => format!("nothing failed in {name}"),
-            (None, _) => "no check was violated".to_owned(),
-            (Some(_), _) => format!("{name} violated no check"),
+            None => "no check was violated".to_owned(),
+            Some(_) => format!("{name} violated no check"),
         }
     }
+}
+
+/// Returns whether a violated check, or another failure, contradicts what a scenario expects.
+#[doc(hidden)]
+pub fn is_binding(scenario: &Scenario, is_check: bool) -> bool {
+    scenario
+        .expectation()
+        .is_some_and(|it| is_check || it.is_stated || *it != Expectation::default())
 }
 
 /// Returns the problems that an expectation allows, either by name or because it expects their

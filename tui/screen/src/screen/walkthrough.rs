@@ -1,6 +1,5 @@
 //! Selects the incident that a run is about, and provides the list of its steps and its ending.
 
-use tribunal_console::incidents::for_check;
 use tribunal_core::check::loss::advice;
 use tribunal_core::trial::diagnosis::{Diagnosis, Experiments, Incident, IncidentKind};
 
@@ -19,32 +18,14 @@ impl Recording {
         Some(self.flow.0.diagnosis.get_or_init(|| Diagnosis::from_trace(scenario, &self.trace)))
     }
 
-    /// Returns the incident behind the violation that fails the run or, without a violation, the
-    /// most severe incident.
+    /// Returns the diagnosis, unless the run is long and has no problem.
+    fn affordable_diagnosis(&self) -> Option<&Diagnosis> {
+        let is_affordable = self.events().len() <= DIAGNOSED_EVENTS_MAX || !self.result.is_good();
+        is_affordable.then(|| self.diagnosis())?
+    }
+
     fn incident(&self) -> Option<&Incident> {
-        let scenario = self
-            .scenario
-            .as_deref()
-            .filter(|_| self.events().len() <= DIAGNOSED_EVENTS_MAX || !self.result.is_good())?;
-        let diagnosis = self.diagnosis()?;
-        let violations = self.violated_checks().filter_map(|(_, check)| {
-            Some((
-                scenario.chaos.is_some() && scenario.expect.may_violate.contains(&check.name),
-                for_check(diagnosis, &check.name)?,
-            ))
-        });
-        let rank =
-            |incident| diagnosis.incidents.iter().position(|other| std::ptr::eq(other, incident));
-        violations
-            .min_by_key(|(is_allowed, incident)| {
-                (
-                    *is_allowed,
-                    incident.mechanism.is_none() && incident.kind != IncidentKind::Violation,
-                    rank(*incident),
-                )
-            })
-            .map(|(_, incident)| incident)
-            .or(diagnosis.incidents.first())
+        self.affordable_diagnosis()?.leading()
     }
 
     pub(super) fn walkthrough(&self) -> Option<Walkthrough> {
@@ -149,9 +130,13 @@ impl Model {
     /// lesson already states its cause.
     #[must_use]
     pub fn ending(&self) -> Vec<(&'static str, String)> {
-        let Some(incident) = self.is_at_ending().then(|| self.main_incident()).flatten() else {
+        if !self.is_at_ending() || self.is_future_hidden() {
             return Vec::new();
-        };
+        }
+        let diagnosis =
+            (!self.is_lesson()).then(|| self.recording.affordable_diagnosis()).flatten();
+        let result = diagnosis.map(|it| ("Result", format!("{}.", it.conclusion)));
+        let Some(incident) = self.main_incident() else { return Vec::from_iter(result) };
         let fix = self.fix().map(|settings| {
             let text = if settings.len() > 3 {
                 format!(
@@ -171,6 +156,7 @@ impl Model {
         [("Problem", incident.symptom.clone()), ("Cause", incident.cause().to_owned())]
             .into_iter()
             .chain(fix.or_else(advice))
+            .chain(result)
             .collect()
     }
 }
