@@ -1,36 +1,77 @@
-//! A progress bar on standard error. The bar is shown only if standard error is a terminal.
+//! Reports the progress of long work on standard error. A terminal has one line that is redrawn,
+//! and a log gets a new line at growing intervals.
 
-use std::io::{IsTerminal as _, Write as _};
+#![allow(clippy::disallowed_methods, reason = "progress is reported in real time")]
 
-const WIDTH: u64 = 40;
+use std::io::{IsTerminal as _, Write as _, stderr};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
-pub struct ProgressBar {
-    is_shown: bool,
+const WIDTH: u64 = 30;
+const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
+const LOG_INTERVAL_MAX: Duration = Duration::from_secs(60);
+
+pub struct ProgressBar(Arc<Mutex<Line>>);
+
+#[derive(Default)]
+struct Line {
+    text: String,
+    is_drawn: bool,
 }
 
 impl ProgressBar {
     #[must_use]
     pub fn new(is_enabled: bool) -> Self {
-        Self { is_shown: is_enabled && std::io::stderr().is_terminal() }
+        let line = Arc::<Mutex<Line>>::default();
+        let (weak, is_terminal) = (Arc::downgrade(&line), stderr().is_terminal());
+        let delay = std::env::var("TRIBUNAL_PROGRESS_MS").ok().and_then(|text| text.parse().ok());
+        let mut wait =
+            Duration::from_millis(delay.unwrap_or(if is_terminal { 300 } else { 5_000 }).max(1));
+        // The work may not call back for a long time, so another thread prints.
+        let print = move || loop {
+            std::thread::sleep(wait);
+            wait = if is_terminal { REDRAW_INTERVAL } else { (wait * 2).min(LOG_INTERVAL_MAX) };
+            let Some(line) = weak.upgrade() else { return };
+            if let Ok(mut line) = line.lock()
+                && !line.text.is_empty()
+            {
+                line.is_drawn = is_terminal;
+                // A line that wraps cannot be redrawn, so the terminal's wrapping is suspended.
+                let (start, end) =
+                    if is_terminal { ("\r\x1b[?7l", "\x1b[K\x1b[?7h") } else { ("", "\n") };
+                _ = stderr().write_all(format!("{start}{}{end}", line.text).as_bytes());
+            }
+        };
+        _ = is_enabled.then(|| std::thread::Builder::new().spawn(print));
+        Self(line)
     }
 
-    /// Draws the bar, followed by a text such as `3/12 runs`, where `label` is the part after the
-    /// numbers.
+    /// Shows a text such as `3/12 runs`, where `label` is the part after the numbers.
     pub fn show(&self, done: u64, total: u64, label: &str) {
-        if !self.is_shown {
-            return;
-        }
         let filled = done.saturating_mul(WIDTH) / total.max(1);
         let bar: String =
             (0..WIDTH).map(|column| if column < filled { '█' } else { '·' }).collect();
-        let mut out = std::io::stderr().lock();
-        let _ = write!(out, "\r{bar} {done}/{total} {label} \x1b[K");
-        let _ = out.flush();
+        self.describe(&format!("{bar} {done}/{total} {label}"));
+    }
+
+    /// Shows what is being done, for work whose length is unknown.
+    pub fn describe(&self, text: &str) {
+        if let Ok(mut line) = self.0.lock() {
+            text.clone_into(&mut line.text);
+        }
     }
 
     pub fn clear(&self) {
-        if self.is_shown {
-            let _ = write!(std::io::stderr().lock(), "\r\x1b[K");
+        if let Ok(mut line) = self.0.lock()
+            && std::mem::take(&mut *line).is_drawn
+        {
+            _ = write!(stderr(), "\r\x1b[K");
         }
+    }
+}
+
+impl Drop for ProgressBar {
+    fn drop(&mut self) {
+        self.clear();
     }
 }

@@ -1,10 +1,14 @@
 //! Prints the parts of a [`Verdict`] that all commands have in common.
 
+use tribunal_core::event::counted;
+use tribunal_core::trial::verdict::Standing;
 use tribunal_core::{Verdict, VerdictStatus};
 pub use tribunal_serve::json::of_verdict as json;
 
 use crate::output::{self, escape_line};
 use crate::problem::Problem;
+use crate::run::page::{Page, Rank};
+use crate::run::printer::{Color, Printer};
 
 /// Returns the failures that a report must show before anything else. The report lists the violated
 /// checks further down, so the first of them comes first only if the exit status does not reveal
@@ -34,11 +38,32 @@ pub fn print_problems(verdict: &Verdict) -> Result<(), Problem> {
 
 /// Prints the warnings and the parts that were not tested.
 pub fn print_notes(verdict: &Verdict) -> Result<(), Problem> {
-    verdict
-        .all_warnings()
-        .try_for_each(|warning| output::line(&format!("warning: {}", escape_line(warning))))?;
-    verdict
-        .not_tested
-        .iter()
-        .try_for_each(|part| output::line(&format!("Not tested: {}", escape_line(part))))
+    let mut page = Page::default();
+    add_warnings(&mut page, verdict, false);
+    page.print(&Printer::stdout(), false)
+}
+
+/// Adds the warnings and the parts that were not tested. A short report counts all but the first
+/// few, and the report of a failure needs no warning that it tested too little.
+pub(crate) fn add_warnings(page: &mut Page, verdict: &Verdict, is_short: bool) {
+    let has_failure = !verdict.failures.is_empty();
+    let warnings = verdict.all_warnings().map(|text| (Color::Warning, "warning: ", text));
+    let untested = verdict.not_tested.iter().filter(|_| !(is_short && has_failure));
+    let mut notes = warnings.chain(untested.map(|text| (Color::Plain, "Not tested: ", text)));
+    let rank = if has_failure { Rank::Useful } else { Rank::Required };
+    for (color, label, text) in notes.by_ref().take(if is_short { 3 } else { usize::MAX }) {
+        page.row(rank, color, label, text);
+    }
+    if let rest @ 1.. = notes.count() {
+        page.row(rank, Color::Faint, "… ", &format!("{} (--long)", counted(rest, "more note")));
+    }
+}
+
+pub(crate) fn add_conclusion(page: &mut Page, verdict: &Verdict) {
+    let color = match verdict.findings().first().map(|finding| finding.standing) {
+        Some(Standing::Fails) => Color::Bad,
+        Some(_) => Color::Warning,
+        None => Color::Good,
+    };
+    page.row(Rank::Required, color, "", &format!("{}.", verdict.conclusion()));
 }

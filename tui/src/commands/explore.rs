@@ -8,13 +8,10 @@ use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::fingerprint::failure_names;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::report::RerunCommand;
-use tribunal_console::search::run::SeedSearch;
+use tribunal_console::search::run::{ReportOptions, SEEDS_MAX, SeedSearch};
 use tribunal_console::source::{Changes, find, seeds, shard};
 use tribunal_core::trial::explore::{Plan, Shard};
 use tribunal_core::{ChaosKind, FaultModel, Scenario};
-
-/// The number of seeds in an open-ended search. No search ever reaches this limit.
-const SEEDS_MAX: u64 = 1 << 40;
 
 /// Run a scenario with many seeds, and print each distinct failure with the command that reproduces
 /// it.
@@ -76,6 +73,8 @@ pub(crate) struct Explore {
     #[arg(long)]
     json: bool,
     #[command(flatten)]
+    report: ReportOptions,
+    #[command(flatten)]
     changes: Changes,
 }
 
@@ -120,7 +119,7 @@ impl Explore {
         }
         match self.exhaustive {
             Some(depth) => search.execute_exhaustive(&self.fault_model(&search.scenario), depth),
-            None => search.execute(&paths),
+            None => search.execute_with(&paths, self.report),
         }
     }
 

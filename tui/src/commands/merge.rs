@@ -12,8 +12,9 @@ use tribunal_console::search::commands::{ReplayCommands, stored_scenario};
 use tribunal_console::search::diagnosis::SeedIncident;
 use tribunal_console::search::file::{ResultsInfo, read};
 use tribunal_console::search::missing::missing_runs;
-use tribunal_console::search::report::{SearchReport, print_verdict};
+use tribunal_console::search::report::SearchReport;
 use tribunal_console::search::results::{batch_json_with, failure_json_with};
+use tribunal_console::search::run::ReportOptions;
 use tribunal_core::Verdict;
 use tribunal_core::event::counted;
 
@@ -30,6 +31,8 @@ pub(crate) struct Merge {
     /// Print the results as a JSON object.
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    report: ReportOptions,
 }
 
 impl Merge {
@@ -56,6 +59,7 @@ impl Merge {
         let mut verdict = Verdict::from_batch(&batch);
         missing.sentences().into_iter().for_each(|sentence| verdict.add_missing_runs(sentence));
         verdict.warnings.clone_from(&notes);
+        let verdict = if self.report.strict { verdict.strict() } else { verdict };
         // A run that has changed since the search would be diagnosed wrongly.
         let incident = stored_scenario(head)
             .filter(|_| changed.is_empty())
@@ -96,9 +100,7 @@ impl Merge {
                 rates: None,
                 has_marks: self.marks,
             }
-            .print_with(&commands)?;
-            incident.iter().try_for_each(SeedIncident::print)?;
-            print_verdict(&verdict)?;
+            .print_all(&commands, incident.as_ref(), &verdict, self.report.long)?;
         }
         Ok((&verdict).into())
     }

@@ -6,6 +6,7 @@ use clap::{Args, ValueEnum};
 use tribunal_console::files::{self, CommandPaths, OutputKind};
 use tribunal_console::fingerprint::{FingerprintOption, ReplayNotice};
 use tribunal_console::problem::{ExitVerdict, Problem};
+use tribunal_console::progress::ProgressBar;
 use tribunal_console::run::printer::Printer;
 use tribunal_console::run::region_latency::RegionLatencies;
 use tribunal_console::run::report::{Events, RunReport};
@@ -15,7 +16,7 @@ use tribunal_console::{history, json, output, shutdown};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::sim::host::{HostKind, abandon_runs};
 use tribunal_core::sim::report::FaultEffect;
-use tribunal_core::time::Duration;
+use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::excerpt::Selection;
 use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
 use tribunal_core::trace::metrics;
@@ -142,6 +143,10 @@ impl Run {
                 outcome.warnings.push(notice.summary());
             }
         }
+        if self.strict {
+            outcome.verdict = std::mem::take(&mut outcome.verdict).strict();
+            outcome.met = outcome.verdict.met();
+        }
         // A target that matches no process is an error in the scenario, which has its own exit
         // status.
         let is_unfired = |fault: &&FaultEffect| {
@@ -205,11 +210,11 @@ impl Run {
             }
             output::line(&run_report.to_string())?;
         } else {
-            self.print(scenario, &mut outcome)?;
+            self.print(scenario, &outcome)?;
         }
         // The verdict is printed even if the disk is full.
         history_written?;
-        Ok((&if self.strict { outcome.verdict.strict() } else { outcome.verdict }).into())
+        Ok((&outcome.verdict).into())
     }
 
     /// Runs the scenario and keeps only the events that the requested outputs need.
@@ -221,22 +226,20 @@ impl Run {
         // The latencies between regions are measured from events.
         let needs_some_events =
             !self.quiet || (self.json && !scenario.geography.regions.is_empty());
-        if needs_some_events && !needs_all_events {
-            trial.run_with_excerpt(seed, Selection::default())
-        } else {
-            trial.keep_trace(needs_all_events).run_with_digest(seed)
-        }
+        let bar = ProgressBar::new(!self.json && !self.quiet);
+        let seconds = scenario.duration.as_millis() / 1_000;
+        let progress = |at: Instant| bar.show(at.0 / 1_000_000, seconds, "simulated seconds");
+        let selection = (needs_some_events && !needs_all_events).then(Selection::default);
+        trial.keep_trace(needs_all_events).run_for_report(seed, selection, &progress)
     }
 
-    fn print(&self, scenario: &Scenario, outcome: &mut Outcome) -> Result<(), Problem> {
+    fn print(&self, scenario: &Scenario, outcome: &Outcome) -> Result<(), Problem> {
         let command = self.options.command_as_typed(&scenario.settings);
-        RunReport { scenario, outcome, command: String::new(), printer: Printer::stdout() }
-            .print_problems()?;
-        if self.strict {
-            outcome.verdict = std::mem::take(&mut outcome.verdict).strict();
-            outcome.met = outcome.verdict.met();
-        }
+
         let report = RunReport { scenario, outcome, command, printer: Printer::stdout() };
+        if self.quiet || self.long || self.steps || self.all {
+            report.print_problems()?;
+        }
         let default = if scenario.guide.is_empty() {
             Experiments::DEFAULT_BUDGET
         } else {

@@ -69,6 +69,8 @@ fn variables() -> Vec<(&'static str, OsString)> {
         ("LOCALAPPDATA", HOME.into()),
         ("LANG", "C.UTF-8".into()),
         ("TERM", "xterm-256color".into()),
+        // The output must not depend on the speed of the machine.
+        ("TRIBUNAL_PROGRESS_MS", "3600000".into()),
     ];
     variables.extend(INHERITED.iter().filter_map(|name| Some((*name, env::var_os(name)?))));
     variables

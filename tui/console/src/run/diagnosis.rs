@@ -1,20 +1,22 @@
-//! Prints the incidents of a run. The symptom of each incident appears before its experiments
-//! start.
+//! Prints the incidents of a run.
 
 use tribunal_core::check::loss::without_setting;
+use tribunal_core::check::{Harm, check_info};
 use tribunal_core::event::counted;
 use tribunal_core::scenario::Scenario;
-use tribunal_core::trial::diagnosis::{Diagnosis, Experiments, Incident};
+use tribunal_core::trace::narration::timeline::TimelineLine;
+use tribunal_core::trial::diagnosis::{Diagnosis, Experiments, Incident, IncidentKind, Trigger};
 
+use super::page::{Page, Rank};
 use super::printer::{Color, Printer};
 use crate::output;
 use crate::problem::Problem;
+use crate::progress::ProgressBar;
 
 /// The number of incidents that `explain` prints without `--all`.
 const EXPLAINED_MAX: usize = 5;
-/// The number of incidents that `run` prints after the worst one.
-const SUMMARIZED_MAX: usize = 2;
-const INDENT: &str = "           ";
+/// The number of steps that a short report prefers to its warnings and commands.
+const LATE_STEPS: usize = 5;
 
 pub struct DiagnosisReport<'a> {
     pub scenario: &'a Scenario,
@@ -28,100 +30,124 @@ pub struct DiagnosisReport<'a> {
 impl DiagnosisReport<'_> {
     /// Prints the incidents with their steps and experiments.
     pub fn print_details(&self, lists_all: bool) -> Result<(), Problem> {
-        let incidents = &self.diagnosis.incidents;
-        if incidents.is_empty() {
+        if self.diagnosis.incidents.is_empty() {
             return output::line(
                 "No incident of a known kind was found. Use `tribunal run` for the checks, or \
                  --step to explain one event.",
             );
         }
-        let (mut experiments, limit) = (None, if lists_all { usize::MAX } else { EXPLAINED_MAX });
         let mut seen = std::collections::BTreeSet::new();
-        let is_new = |incident: &&Incident| {
-            seen.insert((incident.kind, incident.subject.clone(), incident.cause().to_owned()))
-                || lists_all
+        let is_listed = |it: &&Incident| {
+            lists_all
+                || (seen.insert((it.kind, it.subject.clone(), it.cause().to_owned()))
+                    && seen.len() <= EXPLAINED_MAX)
         };
-        let listed: Vec<&Incident> = incidents.iter().filter(is_new).take(limit).collect();
-        for (index, &incident) in listed.iter().enumerate() {
-            if index > 0 {
-                output::line("")?;
+        let (mut experiments, mut printed) = (None, 0);
+        for incident in self.diagnosis.incidents.iter().filter(is_listed) {
+            let mut page = Page::default();
+            if printed > 0 {
+                page.blank();
             }
-            self.print_tested(incident.clone(), &mut experiments, true)?;
+            self.add_incident(&mut page, &self.tested(incident, &mut experiments));
+            page.print(&Printer::stdout(), false)?;
+            printed += 1;
         }
-        self.print_rest(listed.len(), if lists_all { "" } else { " (--all prints more)" })
+        let hint = if lists_all { "" } else { " (--all prints more)" };
+        Printer::stdout().text(Color::Faint, &self.rest(printed, hint).unwrap_or_default())
     }
 
-    /// Prints the worst incident with its experiments, and the causes of the next few. Returns
-    /// whether a fix was found to work.
+    /// Prints the first incident with its experiments. Returns whether a fix was found to work.
     pub fn print_summary(&self, shows_steps: bool) -> Result<bool, Problem> {
-        let Some((worst, others)) = self.diagnosis.incidents.split_first() else {
-            return Ok(false);
-        };
-        output::line("")?;
-        let has_fix = self
-            .print_tested(worst.clone(), &mut None, shows_steps)?
-            .fix
-            .is_some_and(|fix| fix.seeds > 0);
-        let mut causes = vec![worst.cause()];
-        for incident in others.iter().filter(|incident| incident.mechanism.is_some()) {
-            if causes.len() <= SUMMARIZED_MAX
-                && !causes.iter().any(|cause| cause.contains(incident.cause()))
-            {
-                causes.push(incident.cause());
-                output::line("")?;
-                Printer::stdout().row(Color::Warning, "", &incident.symptom)?;
-                print_rows([("Cause", incident.cause().to_owned())])?;
-            }
-        }
-        self.print_rest(causes.len(), " (see tribunal explain)").map(|()| has_fix)
+        let Some(first) = self.diagnosis.incidents.first() else { return Ok(false) };
+        let (mut page, mut incident) = (Page::default(), self.tested(first, &mut None));
+        incident.timeline.retain(|_| shows_steps);
+        page.blank();
+        self.add_incident(&mut page, &incident);
+        self.add_rest(&mut page, 1);
+        page.print(&Printer::stdout(), false)?;
+        Ok(incident.fix.is_some_and(|fix| fix.seeds > 0))
     }
 
-    fn print_rest(&self, printed: usize, hint: &str) -> Result<(), Problem> {
-        match self.diagnosis.incidents.len().saturating_sub(printed) + self.diagnosis.omitted {
-            0 => Ok(()),
-            rest => Printer::stdout()
-                .text(Color::Faint, &format!("… {}{hint}", counted(rest, "more incident"))),
+    pub(super) fn add_rest(&self, page: &mut Page, printed: usize) {
+        if let Some(rest) = self.rest(printed, " (see tribunal explain)") {
+            page.row(Rank::Required, Color::Faint, "", &rest);
         }
     }
 
-    fn print_tested(
-        &self,
-        mut incident: Incident,
-        experiments: &mut Option<Experiments>,
-        shows_steps: bool,
-    ) -> Result<Incident, Problem> {
-        Printer::stdout().row(Color::Bad, "", &incident.symptom)?;
-        let print_cause = |incident: &Incident| {
-            print_rows([("Cause", incident.cause().to_owned())])?;
-            print_rows(incident.step_rows().into_iter().filter(|_| shows_steps))
-        };
-        let is_final = !incident.has_hypothesis();
-        if is_final {
-            print_cause(&incident)?;
-        }
-        experiments
+    fn rest(&self, printed: usize, hint: &str) -> Option<String> {
+        let rest = self.diagnosis.incidents.len().saturating_sub(printed) + self.diagnosis.omitted;
+        (rest > 0).then(|| format!("… {}{hint}", counted(rest, "more incident")))
+    }
+
+    pub(super) fn tested(&self, incident: &Incident, shared: &mut Option<Experiments>) -> Incident {
+        let (progress, mut incident) = (ProgressBar::new(self.budget > 0), incident.clone());
+        progress.describe("rerunning to test the trigger and the fix (--budget 0 skips this)");
+        shared
             .get_or_insert_with(|| Experiments::new(self.scenario, self.diagnosis, self.budget))
             .test(&mut incident);
-        if !is_final {
-            print_cause(&incident)?;
-        }
-        // A scenario without faults has no trigger to report.
-        if !self.scenario.faults.is_empty() || self.scenario.chaos.is_some() {
-            print_rows(incident.trigger_rows())?;
-        }
-        for row in incident.fix_rows() {
-            let fix = incident.fix.as_ref().filter(|_| row.0 == "Fix");
-            print_rows([row])?;
-            if let Some((command, fix)) = self.command.zip(fix) {
-                Printer::command(
-                    INDENT,
-                    &fix.settings.iter().fold(command.to_owned(), |command, setting| {
-                        with_setting(&command, setting)
-                    }),
-                )?;
+        incident
+    }
+
+    pub(super) fn add_incident(&self, page: &mut Page, incident: &Incident) {
+        page.row(Rank::Required, Color::Bad, "", &incident.symptom);
+        let finding = self.diagnosis.finding(incident).filter(|it| it.harm != Harm::Lost);
+        if let Some(check) = incident.check.and_then(check_info) {
+            if incident.kind == IncidentKind::Violation {
+                page.labeled(Rank::Useful, "Expected", check.sentence);
+            } else if let Some(finding) = finding {
+                page.labeled(
+                    Rank::Required,
+                    "Check",
+                    &format!("{}: {}", check.name, finding.detail),
+                );
             }
         }
-        Ok(incident)
+        add_steps(page, &incident.timeline);
+        page.labeled(Rank::Required, "Cause", incident.cause());
+        let has_faults = !self.scenario.faults.is_empty() || self.scenario.chaos.is_some();
+        if has_faults && incident.trigger != Trigger::NotConfirmed {
+            for (label, text) in incident.trigger_rows() {
+                page.labeled(
+                    if label.is_empty() { Rank::Extra } else { Rank::Useful },
+                    label,
+                    &text,
+                );
+            }
+        }
+        // The fix that a scenario states applies only to its own settings and expected violation.
+        let Scenario { fixed_by, settings, .. } = self.scenario;
+        if incident.fix.is_none()
+            && incident.check.is_some()
+            && settings.is_empty()
+            && !fixed_by.is_empty()
+        {
+            return page.labeled(Rank::Required, "Fix", fixed_by);
+        }
+        for (label, text) in incident.fix_rows() {
+            page.labeled(if label == "Fix" { Rank::Required } else { Rank::Useful }, label, &text);
+            if let ("Fix", Some(command), Some(fix)) = (label, self.command, &incident.fix) {
+                let add = |command: String, setting: &String| with_setting(&command, setting);
+                page.command(
+                    Rank::Useful,
+                    &" ".repeat(11),
+                    &fix.settings.iter().fold(command.to_owned(), add),
+                );
+            }
+        }
+    }
+}
+
+pub(super) fn add_steps(page: &mut Page, lines: &[TimelineLine]) {
+    let width = lines.iter().map(|line| line.subject.chars().count()).max().unwrap_or(0);
+    let time_width = lines.last().map_or(0, |line| line.at.to_string().len());
+    for (index, TimelineLine { at, subject, text, mark, .. }) in lines.iter().enumerate() {
+        let rank = if index + LATE_STEPS < lines.len() { Rank::EarlyStep } else { Rank::LateStep };
+        let label = if index == 0 { "Steps" } else { "" };
+        let prefix = format!("  {label:<9}{:>time_width$}  {subject:<width$}  ", at.to_string());
+        match mark {
+            Some(mark) => page.row(rank, Color::for_mark(*mark), &prefix, text),
+            None => page.row(rank, Color::Faint, &prefix, &format!("… {text}")),
+        }
     }
 }
 
@@ -132,10 +158,4 @@ fn with_setting(command: &str, setting: &str) -> String {
         .all(|character| character.is_ascii_alphanumeric() || "=.,-_".contains(character));
     let quoted = shlex::try_quote(setting).ok().filter(|_| !is_plain).unwrap_or(setting.into());
     format!("{} --set {quoted}", without_setting(command, key))
-}
-
-fn print_rows(rows: impl IntoIterator<Item = (&'static str, String)>) -> Result<(), Problem> {
-    rows.into_iter().try_for_each(|(label, text)| {
-        Printer::stdout().row(Color::Plain, &format!("  {label:<9}"), &text)
-    })
 }

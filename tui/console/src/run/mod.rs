@@ -1,6 +1,7 @@
 //! The report of a single run.
 
 pub mod diagnosis;
+pub(crate) mod page;
 pub mod printer;
 pub mod region_latency;
 pub mod report;

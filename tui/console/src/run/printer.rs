@@ -44,7 +44,7 @@ impl Color {
 
 pub struct Printer {
     /// The width of the terminal in columns, or `None` if standard output is not a terminal.
-    width: Option<usize>,
+    pub(super) width: Option<usize>,
 }
 
 impl Printer {
@@ -88,7 +88,7 @@ fn write(color: Color, rows: &[String]) -> Result<(), Problem> {
 
 /// Breaks a line between words. A word that is longer than the width is left for the terminal to
 /// break.
-fn wrap(line: &str, width: Option<usize>, indent: usize) -> Vec<String> {
+pub(super) fn wrap(line: &str, width: Option<usize>, indent: usize) -> Vec<String> {
     let Some(width) = width else { return vec![line.trim_end().to_owned()] };
     let mut rows = vec![String::new()];
     for word in line.split_inclusive(' ') {

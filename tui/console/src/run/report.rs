@@ -4,17 +4,22 @@ use tribunal_core::check::{CheckResult, Status, check_info};
 use tribunal_core::event::{Acks, counted};
 use tribunal_core::ids::Step;
 use tribunal_core::scenario::{Omissions, ProducerSpec, Scenario, ScenarioKind, embedded};
+use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
 use tribunal_core::trace::fold::{self, CollapsedEvents, Part};
 use tribunal_core::trace::narration::line::line;
-use tribunal_core::trace::narration::timeline::{self, TimelineLine};
+use tribunal_core::trace::narration::timeline;
 use tribunal_core::trace::{PROGRAM, Trace};
 use tribunal_core::trial::Outcome;
-use tribunal_core::trial::diagnosis::{Diagnosis, IncidentKind};
+use tribunal_core::trial::diagnosis::Diagnosis;
+use tribunal_core::trial::reporting::scenario_digest;
+use tribunal_core::trial::verdict::Standing;
 
-use super::diagnosis::DiagnosisReport;
+use super::diagnosis::{DiagnosisReport, add_steps};
+use super::page::{Page, Rank};
 use super::printer::{Color, Printer};
 use super::region_latency::RegionLatencies;
 use crate::problem::Problem;
+use crate::verdict::{add_conclusion, add_warnings};
 use crate::{output, verdict};
 
 /// The events that the long report lists.
@@ -51,52 +56,53 @@ impl RunReport<'_> {
         self.print_long_with_budget(trace, events, 0)
     }
 
-    /// Prints the default report, which is the same on a terminal and in a pipe.
+    /// Prints the default report, which explains the finding that decides the verdict and counts the
+    /// rest.
     pub fn print_short_with_budget(
         &self,
         trace: &Trace,
         lists_checks: bool,
         budget: u64,
     ) -> Result<(), Problem> {
-        self.print_heading(embedded(&self.scenario.name).is_none())?;
-        let diagnosis = Diagnosis::from_outcome(self.scenario, self.outcome);
-        let loss = diagnosis
-            .incidents
-            .first()
-            .filter(|worst| worst.kind == IncidentKind::Lost && !worst.timeline.is_empty());
-        match loss {
-            Some(loss) => self.print_timeline(&loss.timeline)?,
-            None => self.print_timeline(&timeline::for_run(
-                &trace.events,
-                &trace.names(),
-                &self.violation_steps(),
-            ))?,
+        let (Self { scenario, outcome, .. }, mut page) = (self, Page::default());
+        let diagnosis = &Diagnosis::from_outcome(scenario, outcome);
+        let report = DiagnosisReport { scenario, diagnosis, budget, command: Some(&self.command) };
+        let deciding = diagnosis.findings.first().filter(|it| it.standing < Standing::Expected);
+        let heading =
+            format!("{}, seed {:#x}: {}", title(scenario), outcome.seed, cluster(scenario));
+        page.row(Rank::Required, Color::Plain, "", &heading);
+        if deciding.is_none() && !scenario.story.is_empty() {
+            page.row(Rank::Useful, Color::Faint, "", &scenario.story.replace('\n', " "));
         }
-        let has_fix = DiagnosisReport {
-            scenario: self.scenario,
-            diagnosis: &diagnosis,
-            budget,
-            command: Some(&self.command),
+        page.blank();
+        if let Some(finding) = deciding.filter(|_| diagnosis.for_finding(0).is_none()) {
+            page.row(Rank::Required, Color::Bad, "Problem: ", &finding.detail);
         }
-        .print_summary(loss.is_none())?;
-
-        if let Some(check) = self.violated().next().filter(|_| loss.is_none()) {
-            self.print_violation(check, has_fix)?;
+        match diagnosis.leading() {
+            Some(incident) => report.add_incident(&mut page, &report.tested(incident, &mut None)),
+            None => add_steps(
+                &mut page,
+                &timeline::for_run(&trace.events, &trace.names(), &self.violation_steps()),
+            ),
         }
-        self.print_clients(
-            trace,
-            diagnosis
-                .incidents
-                .iter()
-                .filter(|incident| incident.kind == IncidentKind::Lost)
-                .count()
-                == 1,
-        )?;
+        if let Some(arguments) = deciding.and(self.command.strip_prefix("tribunal run ")) {
+            let digest = RunDigest::from_events(&trace.events);
+            let fingerprint = Fingerprint::new(scenario_digest(scenario), outcome.seed, digest);
+            let command = fingerprint.append_to(&format!("tribunal watch {arguments}"));
+            page.command(Rank::Useful, "  Watch    ", &command);
+        }
+        page.blank();
+        report.add_rest(&mut page, diagnosis.leading().iter().len());
+        if let Some(note) = default_note(scenario).filter(|_| embedded(&scenario.name).is_none()) {
+            page.row(Rank::Useful, Color::Faint, "", note);
+        }
         if lists_checks {
-            self.print_table()?;
+            page.print(&self.printer, true)?;
+            return self.print_table().and_then(|()| self.print_result(false));
         }
-        output::line("")?;
-        self.print_result(false)
+        self.add_notes(&mut page, true);
+        add_conclusion(&mut page, &outcome.verdict);
+        page.print(&self.printer, true)
     }
 
     /// Prints the events with their steps and causes, the table of checks and the details of each
@@ -107,7 +113,7 @@ impl RunReport<'_> {
         events: Events,
         budget: u64,
     ) -> Result<(), Problem> {
-        self.print_heading(true)?;
+        self.print_heading()?;
         output::line("")?;
         self.print_events(trace, events)?;
         self.print_table()?;
@@ -120,14 +126,14 @@ impl RunReport<'_> {
             command: Some(&self.command),
         }
         .print_summary(false)?;
-        self.print_clients(trace, false)?;
+        self.print_clients(trace, !diagnosis.incidents.is_empty())?;
         output::line("")?;
         self.print_result(true)
     }
 
     /// Prints the warnings, the measurements and the result. The result is always the last line.
     pub fn print_result(&self, shows_hash: bool) -> Result<(), Problem> {
-        let Self { scenario, outcome, printer, .. } = self;
+        let Self { outcome, printer, .. } = self;
         if shows_hash {
             let (events, hash, seed) =
                 (counted(outcome.summary.events, "event"), outcome.hash, outcome.seed);
@@ -137,34 +143,30 @@ impl RunReport<'_> {
             )?;
         }
         self.print_excuses()?;
-        for warning in outcome.verdict.all_warnings() {
-            printer.row(Color::Warning, "warning: ", &output::escape_line(warning))?;
-        }
-        for part in &outcome.verdict.not_tested {
-            printer.row(Color::Plain, "Not tested: ", &output::escape_line(part))?;
-        }
-        let counts = &outcome.counts;
+        let mut page = Page::default();
+        self.add_notes(&mut page, false);
+        page.row(Rank::Required, Color::Plain, "", &self.check_counts());
+        add_conclusion(&mut page, &outcome.verdict);
+        page.print(printer, false)
+    }
+
+    fn add_notes(&self, page: &mut Page, is_short: bool) {
+        add_warnings(page, &self.outcome.verdict, is_short);
+        let counts = &self.outcome.counts;
         let pending = counts.sends.saturating_sub(counts.acked + counts.unknown + counts.failed);
         if pending > 0 {
-            printer.text(
-                Color::Plain,
-                &format!(
-                    "{} had not received a response when the run ended.",
-                    counted(pending, "send")
-                ),
-            )?;
+            let sends = counted(pending, "send");
+            let text = format!("{sends} had not received a response when the run ended.");
+            page.row(Rank::Extra, Color::Plain, "", &text);
         }
-        printer.text(Color::Plain, &measurements(scenario, outcome))?;
-        printer.text(Color::Plain, &self.check_counts())?;
-        let has_problem = !outcome.verdict.violations.is_empty()
-            || outcome.verdict.lost_records > 0
-            || !outcome.verdict.failures.is_empty();
-        let color = match outcome.met {
-            Some(false) => Color::Bad,
-            _ if has_problem => Color::Warning,
-            _ => Color::Good,
-        };
-        printer.text(color, &outcome.conclusion(scenario))
+        for (index, line) in measurements(self.scenario, self.outcome).lines().enumerate() {
+            page.row(
+                if index == 0 { Rank::Required } else { Rank::Useful },
+                Color::Plain,
+                "",
+                line,
+            );
+        }
     }
 
     /// Prints the first violation that each reason excuses, with the steps that justify the excuse.
@@ -201,61 +203,21 @@ impl RunReport<'_> {
         self.violated().filter_map(|check| check.step).collect()
     }
 
-    /// Prints the scenario's name, description and setup. If `explains_defaults` is set, a note for
-    /// the scenario's author points out any default that differs from Kafka's.
-    fn print_heading(&self, explains_defaults: bool) -> Result<(), Problem> {
+    /// Prints the scenario's name, description and setup.
+    fn print_heading(&self) -> Result<(), Problem> {
         let scenario = self.scenario;
-        let alternative = scenario
-            .rule()
-            .map(|rule| format!(" (alternative `{}`)", rule.name))
-            .unwrap_or_default();
         let colon = if scenario.story.is_empty() { "" } else { ":" };
-        let heading =
-            format!("{}{alternative}{colon} {}", scenario.name, scenario.story).replace('\n', " ");
+        let heading = format!("{}{colon} {}", title(scenario), scenario.story).replace('\n', " ");
         self.printer.text(Color::Plain, &heading)?;
-        self.printer
-            .text(Color::Faint, &describe_setup(scenario, self.outcome.seed, explains_defaults))
+        self.printer.text(Color::Faint, &describe_setup(scenario, self.outcome.seed))
     }
 
-    fn print_timeline(&self, lines: &[TimelineLine]) -> Result<(), Problem> {
-        output::line("")?;
-        let width = lines.iter().map(|line| line.subject.chars().count()).max().unwrap_or(0);
-        let time_width = lines.iter().map(|line| line.at.to_string().len()).fold(8, usize::max);
-        for TimelineLine { at, subject, text, mark, .. } in lines {
-            let prefix = format!("{:>time_width$}  {subject:<width$}  ", at.to_string());
-            match mark {
-                Some(mark) => self.printer.row(Color::for_mark(*mark), &prefix, text)?,
-                None => self.printer.row(Color::Faint, &prefix, &format!("… {text}"))?,
-            }
-        }
-        Ok(())
-    }
-
-    /// Names a violated check and its step. `has_fix` is set if the diagnosis has found a fix.
-    fn print_violation(&self, check: &CheckResult, has_fix: bool) -> Result<(), Problem> {
-        let step = check.step.map(|step| format!(", at step {}", step.0)).unwrap_or_default();
-        output::line("")?;
-        self.printer.row(Color::Bad, "Violation: ", &check.detail)?;
-        self.printer.row(Color::Plain, "  Check  ", &format!("{}{step}", check.name))?;
-        // The fix that the scenario suggests applies only if the command line overrides no
-        // settings.
-        if !has_fix && !self.scenario.fixed_by.is_empty() && self.scenario.settings.is_empty() {
-            self.printer.row(Color::Plain, "  Fix    ", &self.scenario.fixed_by)?;
-        }
-        Ok(())
-    }
-
-    /// Prints the client summary. If `is_loss_explained` is set, the summary omits the data loss
-    /// that the report has already described.
-    fn print_clients(&self, trace: &Trace, is_loss_explained: bool) -> Result<(), Problem> {
-        if let Some(mut summary) = self.outcome.account.clone() {
-            let causes: usize = summary.producers.iter().map(|producer| producer.lost.len()).sum();
-            if is_loss_explained && causes == 1 {
-                summary.producers.iter_mut().for_each(|producer| producer.lost.clear());
-            }
-            if !(is_loss_explained && summary.lines().is_empty()) {
-                self.printer.text(Color::Plain, &format!("\n{summary}"))?;
-            }
+    /// Prints the client summary. An empty summary would contradict an incident.
+    fn print_clients(&self, trace: &Trace, has_incident: bool) -> Result<(), Problem> {
+        if let Some(summary) = &self.outcome.account
+            && !(has_incident && summary.lines().is_empty())
+        {
+            self.printer.text(Color::Plain, &format!("\n{summary}"))?;
         }
         if self.outcome.verdict.duplicate_records > 0 {
             self.printer.text(
@@ -386,9 +348,12 @@ impl RunReport<'_> {
     }
 }
 
-/// Describes the cluster and the seed, followed by the settings that were chosen randomly for this
-/// seed.
-fn describe_setup(scenario: &Scenario, seed: u64, explains_defaults: bool) -> String {
+fn title(scenario: &Scenario) -> String {
+    let alternative = scenario.rule().map(|rule| format!(" (alternative `{}`)", rule.name));
+    format!("{}{}", scenario.name, alternative.unwrap_or_default())
+}
+
+fn cluster(scenario: &Scenario) -> String {
     let cluster = &scenario.cluster;
     let mut parts = vec![counted(cluster.initial_brokers(), "broker")];
     let spares = cluster.brokers - cluster.initial_brokers();
@@ -400,8 +365,13 @@ fn describe_setup(scenario: &Scenario, seed: u64, explains_defaults: bool) -> St
     }
     parts.extend((cluster.standbys > 0).then(|| counted(cluster.standbys, "standby controller")));
     parts.extend(cluster.release.map(|release| format!("Kafka {release} behavior")));
-    parts.extend([format!("{} simulated", scenario.duration), format!("seed {seed:#x}")]);
-    let mut lines = vec![parts.join(", ")];
+    format!("{}, {} simulated", parts.join(", "), scenario.duration)
+}
+
+/// Describes the cluster and the seed, followed by the settings that were chosen randomly for this
+/// seed.
+fn describe_setup(scenario: &Scenario, seed: u64) -> String {
+    let mut lines = vec![format!("{}, seed {seed:#x}", cluster(scenario))];
 
     let settings: Vec<_> = scenario
         .sampled_settings(seed)
@@ -414,20 +384,19 @@ fn describe_setup(scenario: &Scenario, seed: u64, explains_defaults: bool) -> St
     for (label, items) in [("Random settings", settings), ("Omitted with this seed", omitted)] {
         lines.extend((!items.is_empty()).then(|| format!("{label}: {}", items.join(", "))));
     }
+    lines.extend(default_note(scenario).map(str::to_owned));
+    lines.join("\n")
+}
+
+/// Returns a note for the scenario's author if a default differs from Kafka's.
+fn default_note(scenario: &Scenario) -> Option<&'static str> {
     let is_not_idempotent = |producer: &ProducerSpec| {
         !producer.setup.config.enable_idempotence && producer.setup.config.acks == Acks::All
     };
-    if explains_defaults
-        && scenario.edition == 1
-        && scenario.producers.iter().any(is_not_idempotent)
-    {
-        lines.push(
-            "Unlike in Kafka, producers are not idempotent by default, because the file has no \
-             `edition = 3`."
-                .to_owned(),
-        );
-    }
-    lines.join("\n")
+    (scenario.edition == 1 && scenario.producers.iter().any(is_not_idempotent)).then_some(
+        "Unlike in Kafka, producers are not idempotent by default, because the file has no \
+         `edition = 3`.",
+    )
 }
 
 /// Returns the results of a `measure` scenario: its counters, and how long the partitions of each

@@ -5,11 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use tribunal_core::Trial;
+use tribunal_core::check::check_info;
 use tribunal_core::scenario::{Scenario, run_text};
 use tribunal_core::trace::REVISION;
 use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest, RunIdentity, ScenarioDigest};
 use tribunal_core::trial::batch::{Batch, Failure};
 use tribunal_core::trial::reporting::scenario_digest;
+use tribunal_core::trial::verdict::is_binding;
 
 use super::report::RerunCommand;
 use super::results::ResultsHeader;
@@ -40,6 +42,9 @@ pub struct ReplayCommands {
     /// The failed runs. A failure of a whole search, such as a check that no run exercised, names a
     /// seed that did not fail.
     failed: BTreeSet<u64>,
+    /// Whether `run` fails for a violated check, and whether it fails for any other rule. A search
+    /// fails for both, so its commands may need `--strict`.
+    binding: (bool, bool),
 }
 
 impl ReplayCommands {
@@ -53,6 +58,7 @@ impl ReplayCommands {
         Self {
             rerun,
             scenario: Some(scenario_digest(scenario)),
+            binding: (is_binding(scenario, true), is_binding(scenario, false)),
             runs,
             failed: batch.lengths.keys().copied().collect(),
         }
@@ -64,6 +70,7 @@ impl ReplayCommands {
             scenario: None,
             runs: RunIdentities::new(),
             failed: BTreeSet::new(),
+            binding: (true, true),
         }
     }
 
@@ -100,7 +107,10 @@ impl ReplayCommands {
     }
 
     pub fn for_failure(&self, failure: &Failure) -> String {
+        let is_binding =
+            if check_info(failure.check).is_some() { self.binding.0 } else { self.binding.1 };
         self.with_fingerprint(failure.seed, Some(failure.check))
+            + if is_binding { "" } else { " --strict" }
     }
 
     /// Replays the example of each kind of failure that another simulator revision found, and
@@ -146,7 +156,13 @@ impl ReplayCommands {
             );
             let scenario = Some(ScenarioDigest::new(&run_text(&header.text), &changes.settings));
             return (
-                Self { rerun, scenario, runs, failed: batch.lengths.keys().copied().collect() },
+                Self {
+                    rerun,
+                    scenario,
+                    runs,
+                    binding: (true, true),
+                    failed: batch.lengths.keys().copied().collect(),
+                },
                 Vec::new(),
             );
         };

@@ -8,8 +8,8 @@ use tribunal_core::trial::diagnosis::{Diagnosis, Incident};
 use tribunal_serve::json::incident_json;
 
 use crate::problem::Problem;
-use crate::run::printer::{Color, Printer};
-use crate::{incidents, output};
+use crate::run::page::{Page, Rank};
+use crate::run::printer::Printer;
 
 #[derive(Debug)]
 pub struct SeedIncident {
@@ -24,19 +24,10 @@ impl SeedIncident {
     /// Diagnoses the first failing run that the report names. Returns `None` if no run failed, or
     /// if that run has no incident.
     pub fn from_batch(scenario: &Scenario, batch: &Batch) -> Option<Self> {
-        let kinds = batch.kinds();
+        let failure = super::report::ordered_kinds(batch).first()?.shortest;
         // A failure of the search as a whole, such as a fault that never fired, belongs to no run.
-        let failures: Vec<_> = kinds
-            .iter()
-            .map(|kind| kind.shortest)
-            .filter(|it| batch.lengths.contains_key(&it.seed))
-            .collect();
-        let seed = failures.first()?.seed;
-        Self::from_seed(
-            scenario,
-            seed,
-            failures.iter().filter(|it| it.seed == seed).map(|it| it.check),
-        )
+        batch.lengths.get(&failure.seed)?;
+        Self::from_seed(scenario, failure.seed, [failure.check])
     }
 
     /// Diagnoses a run that has failed `checks`. Returns `None` if the run has no incident.
@@ -46,7 +37,7 @@ impl SeedIncident {
         checks: impl IntoIterator<Item = &'a str>,
     ) -> Option<Self> {
         let diagnosis = Diagnosis::from_seed(scenario, seed);
-        let matching = checks.into_iter().find_map(|check| incidents::for_check(&diagnosis, check));
+        let matching = checks.into_iter().find_map(|check| diagnosis.for_check(check));
         Some(Self {
             seed,
             incident: matching.or(diagnosis.incidents.first())?.clone(),
@@ -69,21 +60,16 @@ impl SeedIncident {
     }
 
     pub fn print(&self) -> Result<(), Problem> {
-        let (Self { seed, incident, .. }, printer) = (self, Printer::stdout());
-        output::line(&match self.matches_failure {
-            true => format!("\nDiagnosis of seed {seed:#x}:"),
-            false => format!(
-                "\nThe worst incident of seed {seed:#x}, which may be unrelated to its failure:"
-            ),
-        })?;
-        printer.row(Color::Bad, "  ", &incident.symptom)?;
-        let rows = [
-            vec![("Cause", incident.cause().to_owned())],
-            incident.step_rows(),
-            incident.fix_rows(),
-        ]
-        .concat();
-        rows.iter()
-            .try_for_each(|(label, text)| printer.row(Color::Plain, &format!("  {label:<9}"), text))
+        let mut page = Page::default();
+        self.add_to(&mut page);
+        page.print(&Printer::stdout(), false)
+    }
+
+    /// Adds the symptom and the cause, if the incident explains the failure.
+    pub(super) fn add_to(&self, page: &mut Page) {
+        if let Some(cause) = self.cause().filter(|_| self.incident.mechanism.is_some()) {
+            page.labeled(Rank::Useful, "Symptom", &self.incident.symptom);
+            page.labeled(Rank::Useful, "Cause", cause);
+        }
     }
 }

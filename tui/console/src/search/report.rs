@@ -2,17 +2,21 @@
 
 use crate::files::quoted;
 use tribunal_core::Verdict;
+use tribunal_core::check::{CheckId, Harm};
 use tribunal_core::event::counted;
-use tribunal_core::trial::batch::{Batch, Duplicates, FailureKind};
+use tribunal_core::sorted::StableSort;
+use tribunal_core::trial::batch::{Batch, Failure, FailureKind, Kind};
 
 use super::commands::ReplayCommands;
-use crate::output::{escape_line, line};
+use super::diagnosis::SeedIncident;
+use crate::output::line;
 use crate::problem::Problem;
+use crate::run::page::{Page, Rank};
+use crate::run::printer::{Color, Printer};
 use crate::verdict;
 
-/// The maximum number of unreached coverage points that the summary names. `--coverage` prints the
-/// full table.
-const NAMES_MAX: usize = 12;
+/// The number of failing runs that the default report describes.
+const RUNS_MAX: usize = 4;
 
 /// The information needed to build the command that reproduces a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,157 +52,152 @@ impl SearchReport<'_> {
 
     /// Like [`SearchReport::print`], but takes the replay commands from `rerun`.
     pub fn print_with(&self, rerun: &ReplayCommands) -> Result<(), Problem> {
-        let batch = self.batch;
-        let speed = self
-            .rates
-            .map(|(events, turns)| format!(" · {events} events/s, {turns} turns/s"))
-            .unwrap_or_default();
-        // A loss that violates no guarantee is not a failure, so "0 failed" alone would hide it.
-        let lossy = if batch.losses.is_empty() {
-            String::new()
-        } else {
-            format!(", {} lost acknowledged records", batch.run_counts().losses)
-        };
-        line(&format!(
-            "{}: {}, {} failed{lossy} · {} events, {} turns{speed}",
-            self.name,
-            counted(batch.seeds, "seed"),
-            batch.failed,
-            batch.events,
-            batch.turns,
-        ))?;
-        let counts: Vec<_> = batch
-            .counts
-            .iter()
-            .filter(|(_, count)| *count > 0)
-            .map(|(name, count)| format!("{name} {count}"))
-            .collect();
-        line(&format!("  {}", counts.join(" · ")))?;
-        if batch.short_tails > 0 {
-            let (tails, runs) =
-                (batch.seeds.saturating_sub(batch.short_tails), counted(batch.seeds, "run"));
-            line(&format!(
-                "  quiet period after the faults: {tails} of {runs}; the checks at the end of a \
-                 run count only in these"
-            ))?;
+        self.page(rerun, None, true).print(&Printer::stdout(), false)
+    }
+
+    /// Prints the distinct failures, one line of totals and the verdict. A long report adds the
+    /// counters and an example of each problem that failed no run.
+    pub fn print_all(
+        &self,
+        rerun: &ReplayCommands,
+        incident: Option<&SeedIncident>,
+        verdict: &Verdict,
+        is_long: bool,
+    ) -> Result<(), Problem> {
+        let mut page = self.page(rerun, incident, is_long);
+        verdict::add_warnings(&mut page, verdict, !is_long);
+        verdict::add_conclusion(&mut page, verdict);
+        page.print(&Printer::stdout(), !is_long && !self.has_marks)
+    }
+
+    fn page(&self, rerun: &ReplayCommands, incident: Option<&SeedIncident>, is_long: bool) -> Page {
+        let (batch, mut page) = (self.batch, Page::default());
+        self.add_failures(&mut page, rerun, incident, is_long);
+        if is_long || batch.failures.is_empty() {
+            self.add_examples(&mut page, rerun, is_long);
         }
-        self.print_coverage()?;
-        for kind in batch.kinds() {
-            let seeds = counted(to_u64(kind.count), "seed");
-            let (check, events) = (kind.shortest.check, counted(kind.events, "event"));
-            line(&match kind.kind {
-                _ if !batch.lengths.contains_key(&kind.shortest.seed) => {
-                    format!("\n✗ {check} failed in every run:")
+        let mut add = |text: String| page.row(Rank::Required, Color::Plain, "", &text);
+        let counts = batch.run_counts();
+        let mut totals =
+            format!("{}: {}, {} failed", self.name, counted(batch.seeds, "seed"), batch.failed);
+        for (runs, label) in [
+            (counts.losses, "lost acknowledged records"),
+            (counts.repeats, "repeated records"),
+            (counts.refusing, "had failed calls"),
+            (counts.waits, "had long waits"),
+        ] {
+            totals.extend((runs > 0).then(|| format!(", {runs} {label}")));
+        }
+        add(totals);
+        if is_long {
+            let speed =
+                self.rates.map(|(events, turns)| format!(" · {events} events/s, {turns} turns/s"));
+            add(format!(
+                "  {} events, {} turns{}",
+                batch.events,
+                batch.turns,
+                speed.unwrap_or_default()
+            ));
+            let counts = batch.counts.iter().filter(|(_, count)| *count > 0);
+            let counts: Vec<_> = counts.map(|(name, count)| format!("{name} {count}")).collect();
+            add(format!("  {}", counts.join(" · ")));
+        }
+        if self.has_marks {
+            let total = batch.unreached().count() + batch.marks.len();
+            add(format!("  coverage points: {} of {total} reached", batch.marks.len()));
+            for (point, (first, runs)) in &batch.marks {
+                add(format!("  {runs:>7}  {:40}  {}  (seed {first:#x})", point.label, point.text));
+            }
+            batch
+                .unreached()
+                .for_each(|it| add(format!("    never  {:40}  {}", it.label, it.text)));
+        }
+        page
+    }
+
+    /// Adds the shortest run for each kind of failure. One bug often violates several checks in the
+    /// same run, so a short report describes each run once.
+    fn add_failures(
+        &self,
+        page: &mut Page,
+        rerun: &ReplayCommands,
+        incident: Option<&SeedIncident>,
+        is_long: bool,
+    ) {
+        let (mut seeds, mut omitted) = (Vec::new(), 0_usize);
+        for kind in ordered_kinds(self.batch) {
+            let Failure { seed, check, detail } = kind.shortest;
+            if !is_long && (seeds.contains(seed) || seeds.len() == RUNS_MAX) {
+                omitted += 1;
+                continue;
+            }
+            let count = counted(kind.count, "seed");
+            let heading = match kind.kind {
+                _ if !self.batch.lengths.contains_key(seed) => {
+                    format!("{check} failed in every run")
                 }
                 None | Some(FailureKind::Violation(_) | FailureKind::WrongCount(_)) => {
-                    format!("\n✗ {check} was violated with {seeds}. The shortest run has {events}:")
+                    format!("{check} was violated with {count}")
                 }
-                Some(_) => {
-                    format!("\n✗ {seeds} failed the rule `{check}`. The shortest run has {events}:")
-                }
-            })?;
-            line(&format!("  {}", escape_line(&kind.shortest.detail)))?;
-            line(&format!("  {}", rerun.for_failure(kind.shortest)))?;
+                Some(_) => format!("{count} failed the rule `{check}`"),
+            };
+            page.row(Rank::Required, Color::Bad, "✗ ", &format!("{heading}: {detail}"));
+            incident.iter().filter(|_| seeds.is_empty()).for_each(|it| it.add_to(page));
+            page.command(Rank::Required, "  ", &rerun.for_failure(kind.shortest));
+            page.blank();
+            seeds.push(*seed);
         }
-        self.print_losses(rerun)
+        if omitted > 0 {
+            let text = format!("{} of failure (--long)", counted(omitted, "more kind"));
+            page.row(Rank::Required, Color::Faint, "… ", &text);
+        }
     }
 
-    /// Prints how many coverage points the runs reached. A coverage point that no run reached is
-    /// untested.
-    fn print_coverage(&self) -> Result<(), Problem> {
-        let Self { batch, .. } = *self;
-        let missing: Vec<_> = batch.unreached().collect();
-        let total = missing.len() + batch.marks.len();
-        let header = format!("  coverage points: {} of {total} reached", batch.marks.len());
-        if self.has_marks {
-            line(&header)?;
-            for (coverage_point, (first, runs)) in &batch.marks {
-                line(&format!(
-                    "  {runs:>7}  {:40}  {}  (seed {first:#x})",
-                    coverage_point.label, coverage_point.text
-                ))?;
-            }
-            return missing.iter().try_for_each(|coverage_point| {
-                line(&format!(
-                    "  {:>7}  {:40}  {}",
-                    "never", coverage_point.label, coverage_point.text
-                ))
-            });
-        }
-        let names: Vec<_> =
-            missing.iter().take(NAMES_MAX).map(|coverage_point| coverage_point.label).collect();
-        let more = missing.len().saturating_sub(NAMES_MAX);
-        let rest = if more > 0 { format!(" and {more} more (--coverage)") } else { String::new() };
-        let unreached = if names.is_empty() {
-            String::new()
-        } else {
-            format!("; not reached: {}{rest}", names.join(", "))
-        };
-        line(&format!("{header}{unreached}"))
-    }
-
-    /// Prints any data loss and other problems that did not cause a run to fail, so that "0 failed"
-    /// does not hide them.
-    fn print_losses(&self, rerun: &ReplayCommands) -> Result<(), Problem> {
+    /// Adds the problems that failed no run, so that "0 failed" does not hide them.
+    fn add_examples(&self, page: &mut Page, rerun: &ReplayCommands, is_long: bool) {
         let batch = self.batch;
-        let runs = |runs: u64| format!("{runs} of {}", counted(batch.seeds, "run"));
-        for (fault, (first, count)) in &batch.known {
-            line(&format!(
-                "\n! {} hit a {fault}. To repeat the first of these runs:",
-                runs(*count)
-            ))?;
-            line(&format!("  {}", rerun.command(*first)))?;
+        let mut add = |text: String, seed: u64| {
+            page.row(Rank::Useful, Color::Warning, "! ", &text);
+            page.command(Rank::Useful, "  ", &rerun.command(seed));
+        };
+        if let Some(worst) = batch.losses.iter().rev().max_by_key(|loss| loss.records) {
+            let records = counted(worst.records, "record");
+            add(
+                format!("The worst run lost {records} without failing: {}", worst.detail),
+                worst.seed,
+            );
+        }
+        for (bug, (first, runs)) in &batch.known {
+            add(format!("{} hit a {bug}.", counted(runs, "run")), *first);
         }
         if let Some(first) = batch.spared.first {
-            let disks = counted(batch.spared.disks, "disk");
-            line(&format!(
-                "\n\
-                 ! To protect a partition's last in-sync replica, random faults left {disks} \
-                 intact in {}. To inject disk faults into topics with a single replica, set \
-                 `protect = \"none\"` in [chaos]. To repeat the first of these runs:",
-                runs(batch.spared.runs)
-            ))?;
-            line(&format!("  {}", rerun.command(first)))?;
+            let (disks, runs) =
+                (counted(batch.spared.disks, "disk"), counted(batch.spared.runs, "run"));
+            let text = format!(
+                "To protect a partition's last in-sync replica, random faults left {disks} intact \
+                 in {runs}. To inject disk faults into topics with a single replica, set \
+                 `protect = \"none\"` in [chaos]."
+            );
+            add(text, first);
+        }
+        if !is_long {
+            return;
         }
         if let Some(first) = batch.refusing.first() {
-            let rejecting = runs(batch.run_counts().refusing);
-            line(&format!(
-                "\n\
-                 ! {rejecting} had sends or calls that failed or never received a response. To \
-                 repeat the first of these runs:"
-            ))?;
-            line(&format!("  {}", rerun.command(*first)))?;
+            add("Sends or calls failed or never received a response.".to_owned(), *first);
         }
-        if let Some(worst) = batch.losses.iter().rev().max_by_key(|loss| loss.records) {
-            line(&format!(
-                "\n\
-                 ! {} lost acknowledged records. A loss is a failure only if it violates a \
-                 guarantee. The worst run lost {}:",
-                runs(batch.run_counts().losses),
-                worst.records
-            ))?;
-            line(&format!("  {}", escape_line(&worst.detail)))?;
-            line(&format!("  {}", rerun.command(worst.seed)))?;
-        }
-        if let Some(worst) =
-            batch.repeats.iter().rev().max_by_key(|duplicates| duplicates.stored + duplicates.read)
-        {
-            line(&format!(
-                "\n! {} had duplicated or reprocessed records. The worst run ({}):",
-                runs(batch.run_counts().repeats),
-                describe_duplicates(*worst)
-            ))?;
-            line(&format!("  {}", rerun.command(worst.seed)))?;
+        if let Some(it) = batch.repeats.iter().rev().max_by_key(|it| it.stored + it.read) {
+            add(
+                format!(
+                    "The most repeated records: {} duplicated, {} reprocessed",
+                    it.stored, it.read
+                ),
+                it.seed,
+            );
         }
         if let Some(worst) = batch.waits.iter().rev().max_by_key(|wait| wait.length) {
-            line(&format!(
-                "\n! {} had a client that waited for one second or longer. The longest wait:",
-                runs(batch.run_counts().waits)
-            ))?;
-            line(&format!("  {}", escape_line(&worst.detail)))?;
-            line(&format!("  {}", rerun.command(worst.seed)))?;
+            add(format!("The longest wait: {}", worst.detail), worst.seed);
         }
-        Ok(())
     }
 }
 
@@ -209,18 +208,14 @@ pub fn print_verdict(verdict: &Verdict) -> Result<(), Problem> {
     line(&format!("{}.", verdict.conclusion()))
 }
 
-fn to_u64(count: usize) -> u64 {
-    u64::try_from(count).unwrap_or(u64::MAX)
-}
-
-fn describe_duplicates(worst: Duplicates) -> String {
-    let parts = [(worst.stored, "duplicated"), (worst.read, "reprocessed")];
-    let parts: Vec<String> = parts
-        .iter()
-        .filter(|(count, _)| *count > 0)
-        .map(|(count, label)| format!("{count} {label}"))
-        .collect();
-    parts.join(" and ")
+/// Returns the kinds of failure in the order of a run's findings.
+pub(super) fn ordered_kinds(batch: &Batch) -> Vec<Kind<'_>> {
+    let mut kinds = batch.kinds();
+    kinds.stable_sort_by_key(|kind| {
+        let check = CheckId::from_name(kind.shortest.check);
+        (check.map_or(Harm::Unmet, CheckId::harm), check)
+    });
+    kinds
 }
 
 crate::former_names::aliases!(search::report);

@@ -19,7 +19,7 @@ use super::combined::CombinedRuns;
 use super::commands::{ReplayCommands, save_stored};
 use super::diagnosis::SeedIncident;
 use super::file::{ResultsFile, ResultsInfo, read};
-use super::report::{RerunCommand, SearchReport, print_verdict};
+use super::report::{RerunCommand, SearchReport};
 use super::results::{ResultsHeader, batch_json_with, failure_json_with};
 use crate::files::{CommandPaths, replace};
 use crate::fingerprint::{ReplayNotice, watch_command};
@@ -41,12 +41,37 @@ pub struct SeedSearch<'a> {
     pub json: bool,
 }
 
+/// The options that `explore` and `merge` share.
+#[derive(clap::Args, Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct ReportOptions {
+    /// Also print every kind of failure, the counters, and examples of the problems that failed no
+    /// run.
+    #[arg(long, conflicts_with = "json")]
+    pub long: bool,
+    /// Exit with status 1 if the search has no verdict or has a warning.
+    #[arg(long)]
+    pub strict: bool,
+}
+
+/// The number of seeds in an open-ended search. No search ever reaches this limit.
+pub const SEEDS_MAX: u64 = 1 << 40;
+
 impl SeedSearch<'_> {
     /// Runs the search and prints its results. A shrunk scenario never overwrites one of `paths`.
     pub fn execute(&self, paths: &CommandPaths) -> Result<ExitVerdict, Problem> {
+        self.execute_with(paths, ReportOptions::default())
+    }
+
+    /// Like [`SeedSearch::execute`], with options for the report.
+    pub fn execute_with(
+        &self,
+        paths: &CommandPaths,
+        options: ReportOptions,
+    ) -> Result<ExitVerdict, Problem> {
         match self.stored_version()? {
-            Some((search, header)) => search.run(&header, paths),
-            None => self.run(&self.header(), paths),
+            Some((search, header)) => search.run(&header, paths, options),
+            None => self.run(&self.header(), paths, options),
         }
     }
 
@@ -83,7 +108,12 @@ impl SeedSearch<'_> {
         Ok(Some((Self { scenario, repeat: rerun, plan: self.plan.clone(), ..*self }, header)))
     }
 
-    fn run(&self, header: &ResultsHeader, paths: &CommandPaths) -> Result<ExitVerdict, Problem> {
+    fn run(
+        &self,
+        header: &ResultsHeader,
+        paths: &CommandPaths,
+        options: ReportOptions,
+    ) -> Result<ExitVerdict, Problem> {
         let Self { scenario, plan, repeat: rerun, .. } = self;
         let mut file = self.results.map(|path| ResultsFile::open(path, header)).transpose()?;
         let previous = file.as_mut().map(ResultsFile::take_previous).unwrap_or_default();
@@ -91,6 +121,7 @@ impl SeedSearch<'_> {
             file.as_mut().map(ResultsFile::take_previous_identities).unwrap_or_default();
         let mut commands = ReplayCommands::new(rerun.clone(), scenario, identities, &previous);
         let bar = ProgressBar::new(!self.json);
+        bar.show(previous.seeds, plan.count(), "seeds");
         let started = Stopwatch::start();
         // After the first Ctrl-C, the runs in progress finish and the results so far are printed. A
         // second Ctrl-C exits immediately.
@@ -138,14 +169,8 @@ impl SeedSearch<'_> {
         let rates = batch.rates(wall);
         batch.add(&previous);
         batch.sort();
-        let mut verdict = Verdict::from_batch(&batch);
-        if scenario.luck == Randomness::None && scenario.vary.is_empty() && batch.seeds > 1 {
-            verdict.doubts.push(
-                "every seed produced the same run, because randomness is none (use --randomness \
-                 seeded)"
-                    .to_owned(),
-            );
-        }
+        let verdict = self.verdict(&batch, is_interrupted.load(Ordering::SeqCst));
+        let verdict = if options.strict { verdict.strict() } else { verdict };
         let is_wanted = !is_interrupted.load(Ordering::SeqCst) && !output::is_closed();
         let diagnose = || is_wanted.then(|| SeedIncident::from_batch(scenario, &batch)).flatten();
         if self.json {
@@ -165,16 +190,7 @@ impl SeedSearch<'_> {
                 has_marks: self.marks,
             };
             commands.changed_runs(scenario, &batch).iter().try_for_each(ReplayNotice::print)?;
-            report.print_with(&commands)?;
-            diagnose().iter().try_for_each(SeedIncident::print)?;
-            if is_interrupted.load(Ordering::SeqCst) {
-                output::line(&format!(
-                    "\ninterrupted after {} of {}",
-                    batch.seeds,
-                    counted(plan.count(), "seed")
-                ))?;
-            }
-            print_verdict(&verdict)?;
+            report.print_all(&commands, diagnose().as_ref(), &verdict, options.long)?;
         }
         // Report a failure to save the results only after printing them, so that a full disk does
         // not suppress the output.
@@ -184,6 +200,29 @@ impl SeedSearch<'_> {
         }
         self.shrink_failures(&batch, paths)?;
         Ok((&verdict).into())
+    }
+
+    /// Evaluates the search, which does not pass if it stopped before it had done what was asked.
+    fn verdict(&self, batch: &Batch, is_interrupted: bool) -> Verdict {
+        let (Self { scenario, plan, .. }, mut verdict) = (self, Verdict::from_batch(batch));
+        if scenario.luck == Randomness::None && scenario.vary.is_empty() && batch.seeds > 1 {
+            let doubt = "every seed produced the same run, because randomness is none";
+            verdict.doubts.push(format!("{doubt} (use --randomness seeded)"));
+        }
+        if batch.seeds >= plan.count() {
+            return verdict;
+        }
+        // Runs start in the order of their seeds, and every run that has started finishes.
+        let next = plan.seeds.start + plan.shard.index + batch.seeds * plan.shard.of;
+        let (end, done) = (plan.seeds.end, counted(batch.seeds, "seed"));
+        let missing = (end != SEEDS_MAX).then(|| format!(", so seeds {next}..{end} did not run"));
+        if is_interrupted {
+            let missing = missing.unwrap_or_default();
+            verdict.add_missing_runs(format!("the search was interrupted after {done}{missing}"));
+        } else if let Some(missing) = missing.filter(|_| batch.failed == 0) {
+            verdict.doubts.push(format!("the time limit ended the search after {done}{missing}"));
+        }
+        verdict
     }
 
     /// Shrinks one run for each kind of failure, if `--shrink` was given.

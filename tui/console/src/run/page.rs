@@ -1,0 +1,102 @@
+//! Fits a report on one screen by omitting its least important rows.
+
+use super::printer::{Color, Printer, wrap};
+use crate::output::escape_line;
+use crate::problem::Problem;
+
+/// The maximum number of lines in a default report, after wrapping.
+const LINES_MAX: usize = 25;
+/// The width that is assumed for a pipe or a file, in which lines are not wrapped.
+const ASSUMED_WIDTH: usize = 120;
+
+/// The importance of a row, starting with the rows that are omitted first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Rank {
+    /// These rows are omitted together.
+    Extra,
+    EarlyStep,
+    Useful,
+    LateStep,
+    Required,
+}
+
+struct Row {
+    rank: Rank,
+    color: Color,
+    prefix: String,
+    text: String,
+
+    is_command: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Page(Vec<Row>);
+
+impl Page {
+    pub fn row(&mut self, rank: Rank, color: Color, prefix: &str, text: &str) {
+        let (prefix, text) = (escape_line(prefix).into_owned(), escape_line(text).into_owned());
+        self.0.push(Row { rank, color, prefix, text, is_command: false });
+    }
+
+    pub fn blank(&mut self) {
+        self.row(Rank::Required, Color::Plain, "", "");
+    }
+
+    /// Adds an indented row with a label such as `Cause`. An empty label continues the last row.
+    pub fn labeled(&mut self, rank: Rank, label: &str, text: &str) {
+        self.row(rank, Color::Plain, &format!("  {label:<9}"), text);
+    }
+
+    /// Adds a command, which stays on one line so that the user can copy it.
+    pub fn command(&mut self, rank: Rank, prefix: &str, command: &str) {
+        self.row(rank, Color::Plain, prefix, command);
+        if let Some(row) = self.0.last_mut() {
+            row.is_command = true;
+        }
+    }
+
+    /// Prints the rows that fit on one screen, or all rows.
+    pub fn print(mut self, printer: &Printer, is_short: bool) -> Result<(), Problem> {
+        if is_short {
+            self.fit(printer.width.unwrap_or(ASSUMED_WIDTH));
+        }
+        self.0.iter().try_for_each(|row| match row.is_command {
+            true => Printer::command(&row.prefix, &row.text),
+            false => printer.row(row.color, &row.prefix, &row.text),
+        })
+    }
+
+    fn fit(&mut self, width: usize) {
+        let height = |row: &Row| -> usize {
+            let line = format!("{}{}", row.prefix, row.text);
+            let lines = wrap(&line, Some(width).filter(|_| !row.is_command), row.prefix.len());
+            lines.iter().map(|line| line.chars().count().div_ceil(width).max(1)).sum()
+        };
+        let (rows, mut has_gap) = (&mut self.0, false);
+        while rows.iter().map(height).sum::<usize>() > LINES_MAX {
+            let least = rows.iter().map(|row| row.rank).min().unwrap_or(Rank::Required);
+            let is_least = |row: &Row| row.rank == least;
+            match (least, rows.iter().position(is_least), rows.iter().rposition(is_least)) {
+                (Rank::Extra, ..) => rows.retain(|row| !is_least(row)),
+                (Rank::Useful, _, Some(last)) => _ = rows.remove(last),
+                (Rank::EarlyStep | Rank::LateStep, Some(first), _) => {
+                    let mut step = rows.remove(first);
+                    if !std::mem::replace(&mut has_gap, true) {
+                        (step.rank, step.color) = (Rank::Required, Color::Faint);
+                        step.text = "… earlier steps (--long)".to_owned();
+                        rows.insert(first, Row { prefix: "  Steps    ".to_owned(), ..step });
+                    }
+                }
+                _ => {
+                    let long = rows.iter_mut().filter(|row| !row.is_command && height(row) > 1);
+                    let Some(row) = long.max_by_key(|row| height(row)) else { return };
+                    let length = (row.text.chars().count() * 3 / 4).saturating_sub(1);
+                    if length == 0 {
+                        return;
+                    }
+                    row.text = row.text.chars().take(length).chain(['…']).collect();
+                }
+            }
+        }
+    }
+}
