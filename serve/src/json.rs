@@ -33,6 +33,7 @@ pub fn incident_json(incident: &Incident) -> Value {
     json!({
         "kind": incident.kind.name(),
         "standing": incident.standing.name(),
+        "records": incident.records(),
         "subject": incident.subject,
         "at_us": incident.at.0,
         "symptom": incident.symptom,

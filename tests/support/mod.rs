@@ -8,6 +8,7 @@ pub mod cluster;
 mod disk;
 mod files;
 pub mod fixtures;
+pub mod generated;
 pub mod groups;
 mod harness;
 mod proptest_config;

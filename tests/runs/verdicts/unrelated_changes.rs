@@ -5,9 +5,6 @@
 //! and groups have the same [`outcomes`] as before. The second condition does not depend on the
 //! checks, so it also reveals a check that has stopped looking.
 
-#[path = "../../../benches/support/bugs.rs"]
-mod bugs;
-
 use std::collections::BTreeMap;
 
 use toml::{Table, Value};
@@ -15,10 +12,11 @@ use tribunal::scenario::{FOUND, MUSEUM};
 use tribunal::trace::narration::line::line;
 use tribunal::trial::Outcome;
 use tribunal::{Scenario, Trial};
+use tribunal_tests::generated::bugs::{BUGS, Bug, Cause};
+use tribunal_tests::generated::{Random, TOPIC_SETTINGS, add, cases, list};
 use tribunal_tests::{parse_valid, sample};
 
-use super::{Random, TOPIC_SETTINGS, cases, failed_checks, text_of, without_expectations};
-use bugs::{BUGS, Bug, Cause};
+use super::{failed_checks, text_of, without_expectations};
 
 /// The events whose counts describe what happened to the records, groups and transactions of a run.
 const OUTCOMES: &[&str] = &[
@@ -174,38 +172,6 @@ fn addition(random: &mut Random, scenario: &Scenario, number: u64) -> String {
     }
 }
 
-fn list<'a>(tables: &'a mut Table, key: &str) -> &'a mut Vec<Value> {
-    tables
-        .entry(key)
-        .or_insert_with(|| Value::Array(Vec::new()))
-        .as_array_mut()
-        .expect("the key holds a list")
-}
-
-fn add(tables: &mut Table, addition: &str) {
-    let addition: Table = addition.parse().expect("the addition is valid TOML");
-    // The first user enables authorization, so the existing clients need a user that may do
-    // everything.
-    if addition.contains_key("users") && !tables.contains_key("users") {
-        list(tables, "users").push(
-            "{ name = 'root', acls = ['all topic *', 'all group *', 'all transactional-id *'] }"
-                .parse()
-                .expect("the user entry is valid TOML"),
-        );
-    }
-    for (key, items) in addition {
-        list(tables, &key).extend(items.as_array().into_iter().flatten().cloned());
-    }
-    if tables.get("users").is_some_and(|users| users.to_string().contains("root")) {
-        for key in ["producers", "consumers"] {
-            list(tables, key)
-                .iter_mut()
-                .filter_map(Value::as_table_mut)
-                .for_each(|client| _ = client.entry("user").or_insert("root".into()));
-        }
-    }
-}
-
 /// Replaces a word in every string.
 fn rename(value: &mut Value, old: &str, new: &str) {
     match value {
@@ -298,4 +264,76 @@ fn unrelated_changes_never_hide_a_failure() {
         if is_quick { reported > 0 } else { reported * 4 > total * 3 && invalid * 10 < total },
         "{reported} changes kept the damage, and {invalid} were invalid"
     );
+}
+
+/// Adds a fault or a setting that affects the original processes.
+fn interfere(random: &mut Random, original: &FailingRun) -> String {
+    let (mut tables, scenario) = (original.tables.clone(), &original.scenario);
+    let mut processes =
+        Vec::from_iter((1..=scenario.cluster.initial_brokers()).map(|id| format!("b{id}")));
+    let broker = random.pick(&processes);
+    processes.extend(scenario.producers.iter().map(|it| it.setup.name.clone()));
+    processes.extend(scenario.consumers.iter().map(|it| it.setup.name.clone()));
+    let (process, end) = (random.pick(&processes), scenario.duration.as_millis());
+    let link = format!("from = '{process}', to = '{broker}'");
+    let heal = random.pick(&["heal = 'never'", "heal-after = '1s'"]);
+    let action = match random.between(0, 11) {
+        0..=2 => format!(
+            "clock-jump = {{ process = '{process}', by = '{}' }}",
+            random.pick(&["-5min", "-10s", "5min"])
+        ),
+        3 => format!("cut = ['{process}', '{broker}'], {heal}"),
+        4 => format!("loss = {{ {link}, percent = 20 }}, {heal}"),
+        5 => format!("delay = {{ {link}, by = '2s' }}, {heal}"),
+        6 => format!("duplicate = {{ {link}, percent = 20 }}, {heal}"),
+        7 => format!("pause = '{process}', {}", heal.replace("heal-", "resume-")),
+        8 => format!(
+            "{} = '{process}', restart-after = '1s'",
+            random.pick(&["crash", "power-off", "shutdown"])
+        ),
+        9 => {
+            tables.insert("heal-time".to_owned(), "1h".into());
+            return tables.to_string();
+        }
+        _ => {
+            let (owners, key, value) = random.pick(&[
+                ("topics", "unclean.leader.election.enable", "true"),
+                ("topics", "retention.ms", "1000"),
+                ("consumers", "max.poll.interval.ms", "3600000"),
+                ("consumers", "request.timeout.ms", "3600000"),
+                ("consumers", "client.rack", "A"),
+                ("producers", "delivery.timeout.ms", "3600000"),
+            ]);
+            for owner in list(&mut tables, owners).iter_mut().filter_map(Value::as_table_mut) {
+                let config = owner.entry("config").or_insert(Table::new().into());
+                config.as_table_mut().expect("config is a table").insert(key.into(), value.into());
+            }
+            return tables.to_string();
+        }
+    };
+    let at = random.between(end / 10, end * 19 / 20);
+    add(&mut tables, &format!("faults = [{{ at = '{at}ms', {action} }}]"));
+    tables.to_string()
+}
+
+#[test]
+fn no_fault_or_setting_turns_the_same_damage_into_a_pass() {
+    let cases = cases(4, 500);
+    let originals = failing_runs(cases == (0..4));
+    let (mut statuses, mut hidden) = (BTreeMap::<_, u32>::new(), Vec::new());
+    for case in cases {
+        let mut random = Random(case);
+        let original = random.pick(&Vec::from_iter(&originals));
+        let changed = (0..20)
+            .find_map(|_| Scenario::read(&interfere(&mut random, original), "changed.toml").ok())
+            .expect("a change is valid");
+        let outcome = run(&changed, original.bug, original.seed);
+        *statuses.entry(outcome.verdict.status().label()).or_default() += 1;
+        if outcome.verdict.is_passed() && outcomes(&outcome) == original.outcomes {
+            println!("# case {case}\n{}", changed.text);
+            hidden.push(format!("case {case} hides {:?}: {}", original.checks, outcome.verdict));
+        }
+    }
+    println!("# {statuses:?}, and {} passed with the same damage", hidden.len());
+    assert!(hidden.is_empty(), "{hidden:#?}");
 }

@@ -7,6 +7,7 @@
     reason = "a test may panic, and waits for a program"
 )]
 
+mod agreement;
 mod application;
 mod reports;
 

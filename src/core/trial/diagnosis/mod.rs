@@ -370,6 +370,17 @@ impl Incident {
         self.size
     }
 
+    /// Returns the number of damaged records, or `None` for an incident of another kind.
+    #[must_use]
+    pub fn records(&self) -> Option<u64> {
+        let is_damage = match self.kind {
+            // The extent of a loss in the metadata log is unknown.
+            IncidentKind::Lost => !self.subjects.is_empty(),
+            kind => kind <= IncidentKind::Reprocessed && kind != IncidentKind::Violation,
+        };
+        is_damage.then_some(self.size)
+    }
+
     /// Returns the steps of the timeline, in order.
     #[must_use]
     pub fn steps(&self) -> Vec<Step> {
