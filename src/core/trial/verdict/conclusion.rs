@@ -16,7 +16,8 @@ impl Verdict {
     /// `KNOWN BUG` instead.
     #[must_use]
     pub fn conclusion(&self) -> String {
-        let (status, findings) = (self.status(), self.findings());
+        let (status, mut findings) = (self.status(), self.findings());
+        findings.retain(|finding| finding.records > 0 || !self.is_stored);
         // Unless something else fails the run, a loss is its most important result.
         let (leading, tolerated): (Vec<_>, Vec<_>) = findings.into_iter().partition(|it| {
             let is_loss = it.harm == Harm::Lost && it.records > 0;

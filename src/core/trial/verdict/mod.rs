@@ -142,6 +142,8 @@ pub struct Verdict {
     expected_checks: Vec<String>,
     /// The lost, skipped and reprocessed records, before any check or rule has classified them.
     damage: Vec<Finding>,
+    /// Whether the verdict is that of a test, which has not evaluated `violations`.
+    is_stored: bool,
     /// The label that replaces `PASSED` because records were lost.
     loss_label: Option<&'static str>,
     /// The names of the run's topics and processes, which the subjects of the violations refer to.

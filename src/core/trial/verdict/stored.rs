@@ -107,6 +107,8 @@ impl Verdict {
             return Self {
                 listed_checks,
                 violations: self.violations,
+                damage: self.damage,
+                is_stored: true,
                 names: self.names,
                 ..stored
             };
