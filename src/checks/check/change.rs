@@ -6,9 +6,9 @@
 //! every check at each change. A check ignores the changes that are irrelevant to it.
 
 use super::clients::sends::{ForeignRecord, Reordering, StoredCounts};
-use super::durability::acked::AckedRecord;
 use crate::check::shared::comparison::IsrComparison;
 use crate::check::shared::ledger::CommitAdvance;
+use tribunal_trace::record_index::Acknowledgment;
 
 use crate::check::shared::replica_log::{AppendResult, ComparedRecord};
 use tribunal_model::event::{BatchFacts, GroupId, PartitionFacts, RecoveryFacts, TruncationReason};
@@ -123,7 +123,7 @@ pub(super) enum ObservedChange<'a> {
     /// correctly ordered neighbors or a pair of reordered sends.
     Acknowledged {
         partition: TopicPartition,
-        record: AckedRecord,
+        record: Acknowledgment,
         order: Result<usize, Reordering>,
     },
     /// A poll returned records. `foreign` is the first record that was never sent, or that was read

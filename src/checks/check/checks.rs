@@ -4,7 +4,6 @@
 //! at each resulting state change (`on_change`), and after the event has been applied (`observe`).
 //! Each check implements only the methods that it needs.
 
-use super::client_summary::losses::Losses;
 use super::client_summary::sends::SendTracker;
 use super::client_summary::{ClientSummary, SummaryBuilder};
 use super::counts::Counts;
@@ -17,6 +16,7 @@ use crate::check::shared::run_state::RunState;
 use crate::check::shared::state::{Listeners, SharedState};
 use tribunal_model::event::{ConnectionNumber, Event, Fact, NetworkFact, WorldFact};
 
+use tribunal_model::ids::Step;
 use tribunal_model::time::{Duration, Instant};
 use tribunal_trace::Names;
 
@@ -89,10 +89,6 @@ impl Checks {
         self.client_summary.as_ref().map(|client_summary| &client_summary.sends)
     }
 
-    pub(super) fn losses(&self) -> Option<&Losses> {
-        self.client_summary.as_ref().map(|client_summary| &client_summary.losses)
-    }
-
     /// Returns the client summary so far, or `None` if no summary is being collected.
     #[must_use]
     pub fn client_summary(&self) -> Option<ClientSummary> {
@@ -138,7 +134,7 @@ impl Checks {
     /// applications sent them.
     #[must_use]
     pub fn duplicate_records(&self) -> u64 {
-        self.checks.no_duplicates.duplicates
+        self.state.index.duplicates(Step(u32::MAX)).count() as u64
     }
 
     /// Returns how long the partitions of each group had no owner. Call this method after the run

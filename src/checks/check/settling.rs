@@ -18,7 +18,8 @@ impl Checks {
     pub fn has_recovered(&self, send_time: Duration) -> bool {
         let state = &self.state;
         let is_replicating = |stall: &Stall| REPLICATING.contains(&stall.detection.kind.0);
-        state.sends.oldest_pending().all(|(_, _, send)| state.now.since(send.at) <= send_time)
+        let mut pending = state.index.sends.oldest_pending();
+        pending.all(|send| state.now.since(state.sends.queued(send).at) <= send_time)
             && cluster_stalls(state, state.now).iter().all(is_replicating)
             && group_stalls(state).is_empty()
     }
@@ -28,7 +29,7 @@ impl Checks {
     pub fn is_settled(&self) -> bool {
         let state = &self.state;
         let mut partitions = state.ledger.data_partitions();
-        state.sends.oldest_pending().next().is_none()
+        state.index.sends.oldest_pending().next().is_none()
             && !state.liveness.is_any_lagging()
             && state.coordinator_transactions.prepared().next().is_none()
             && partitions.all(|ledger| {

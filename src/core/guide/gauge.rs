@@ -3,12 +3,14 @@
 
 use crate::check::{CheckResult, Status};
 use crate::event::{
-    ClientFact, ControllerFact, Event, Fact, LogFact, Names, PartitionFacts, ShareFact,
+    Acks, ClientFact, ControllerFact, Event, Fact, LogFact, Names, PartitionFacts, ReplicaFact,
+    ShareFact,
 };
 use crate::ids::{BrokerId, BrokerSet, Offset, ProcessId, Step, TopicPartition};
 use crate::protocol::NamedPartition;
 use crate::scenario::{ConsumerSelector, Measure, QuestionOptions, QuestionSpec, Scenario};
 use crate::trace::View;
+use crate::trace::record_index::RecordIndex;
 use crate::trace::view::{PartitionView, ReplicaView};
 
 use super::{Answer, Question, choices, text};
@@ -59,14 +61,12 @@ pub(super) struct Gauge<'a> {
 /// Replays the run's events to update the value of each [`Gauge`].
 pub(super) fn replay(mut gauges: Vec<&mut Gauge<'_>>, events: &[Event], checks: &[CheckResult]) {
     let Some(end) = gauges.iter().map(|gauge| gauge.until).max() else { return };
-    let mut view = View::new();
-    let mut acknowledged = 0;
+    let (mut view, mut index) = (View::new(), RecordIndex::default());
     for event in events.iter().take_while(|event| event.step <= end) {
         view.apply(event);
-        acknowledged +=
-            u64::from(matches!(event.fact, Fact::Client(ClientFact::SendAcknowledged { .. })));
+        index.observe(event);
         for gauge in gauges.iter_mut().filter(|gauge| event.step <= gauge.until) {
-            gauge.observe(event, &view, checks);
+            gauge.observe(event, &view, &index, checks);
             match &gauge.spec.measure {
                 // Only the members that are consuming when the question is asked can stop.
                 Measure::Stopped(group) if event.step == gauge.asked_at => {
@@ -75,7 +75,7 @@ pub(super) fn replay(mut gauges: Vec<&mut Gauge<'_>>, events: &[Event], checks: 
                 }
                 Measure::Stopped(_) => {}
                 _ if event.step == gauge.until => {
-                    gauge.other = gauge.distractor(&view, acknowledged);
+                    gauge.other = gauge.distractor(&view, &index);
                 }
                 _ => {}
             }
@@ -104,12 +104,12 @@ impl<'a> Gauge<'a> {
             explained_by: None,
             other: None,
         };
-        gauge.value = gauge.measure(&View::new(), &[], Step(0));
+        gauge.value = gauge.measure(&View::new(), &RecordIndex::default(), &[], Step(0));
         gauge.initial_value = gauge.value;
         gauge
     }
 
-    fn observe(&mut self, event: &Event, view: &View, checks: &[CheckResult]) {
+    fn observe(&mut self, event: &Event, view: &View, index: &RecordIndex, checks: &[CheckResult]) {
         self.count += self.increment(event, view);
         if let Measure::Stopped(group) = &self.spec.measure
             && self.revoked(event, group) > 0
@@ -122,7 +122,7 @@ impl<'a> Gauge<'a> {
             self.explained_by = Some(event.step);
         }
         if self.may_change(&event.fact) || event.step == self.until {
-            let value = self.measure(view, checks, event.step);
+            let value = self.measure(view, index, checks, event.step);
             if value != self.value {
                 self.value = value;
                 if event.step <= self.asked_at {
@@ -144,11 +144,8 @@ impl<'a> Gauge<'a> {
                     fact,
                     LogFact::RecordsAppended { .. } | LogFact::RecordsReplicated { .. }
                 ),
-                Fact::Replica(_)
-                | Fact::Network(_)
-                | Fact::Group(_)
-                | Fact::Transaction(_)
-                | Fact::Share(_) => false,
+                Fact::Replica(fact) => matches!(fact, ReplicaFact::BecameLeader { .. }),
+                Fact::Network(_) | Fact::Group(_) | Fact::Transaction(_) | Fact::Share(_) => false,
                 Fact::Client(fact) => matches!(fact, ClientFact::SendAcknowledged { .. }),
                 Fact::Controller(_) | Fact::Raft(_) | Fact::Fault(_) | Fact::World(_) => true,
             },
@@ -216,7 +213,8 @@ impl<'a> Gauge<'a> {
     /// Returns a plausible wrong answer. If the question asks how many records were consumed, the
     /// wrong answer is the number of records available. If the question asks for an offset, the
     /// wrong answer is another of the leader's offsets that is easily confused with it.
-    fn distractor(&self, view: &View, acknowledged: u64) -> Option<u64> {
+    fn distractor(&self, view: &View, index: &RecordIndex) -> Option<u64> {
+        let acknowledged = index.sends.all().iter().filter(|it| it.is_acknowledged).count() as u64;
         let readable = |consumers: &ConsumerSelector| {
             let is_read = |partition: &&PartitionView| {
                 consumers
@@ -287,7 +285,13 @@ impl<'a> Gauge<'a> {
         }
     }
 
-    fn measure(&self, view: &View, checks: &[CheckResult], step: Step) -> GaugeValue {
+    fn measure(
+        &self,
+        view: &View,
+        index: &RecordIndex,
+        checks: &[CheckResult],
+        step: Step,
+    ) -> GaugeValue {
         let partition = |target: &NamedPartition| {
             resolve_partition(view, target).and_then(|id| view.partition(id))
         };
@@ -328,7 +332,11 @@ impl<'a> Gauge<'a> {
                     .and_then(|partition| first_with_key(partition, key))
                     .map(|offset| offset.0),
             ),
-            Measure::Lost(target) => number(Some(partition(target).map_or(0, lost))),
+            Measure::Lost(target) => {
+                let target = resolve_partition(view, target);
+                let lost = index.lost().filter(|(partition, _)| Some(*partition) == target);
+                GaugeValue::Number(lost.filter(|(_, it)| it.ack.acks != Acks::None).count() as u64)
+            }
             Measure::Acknowledged(_)
             | Measure::Read(_)
             | Measure::Processed(_)
@@ -549,15 +557,4 @@ fn first_with_key(partition: &PartitionView, key: &str) -> Option<Offset> {
     records
         .find(|record| record.key.is_some_and(|record_key| record_key == key.as_bytes()))
         .map(|record| record.offset)
-}
-
-/// Returns the number of acknowledged records that are missing but were not removed by retention or
-/// compaction.
-fn lost(partition: &PartitionView) -> u64 {
-    let lost = partition
-        .acked
-        .iter()
-        .filter(|(offset, acked)| !partition.is_accounted_for(*offset, acked.digest))
-        .count();
-    u64::try_from(lost + partition.overwritten.len()).unwrap_or(u64::MAX)
 }

@@ -7,15 +7,14 @@
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use crate::record_index::{RecordIndex, Removal, RemovalKind};
+use crate::record_index::{RecordIndex, Removal, RemovalKind, TrackedSend};
 use tribunal_model::event::keys::one_line;
 use tribunal_model::event::{
     BatchFacts, CleaningReason, ClientFact, Event, Fact, GroupFact, GroupId, LogFact, Names,
-    ReplicaFact, WorldFact,
+    ReplicaFact,
 };
 use tribunal_model::ids::{
-    Digest, Incarnation, LeaderEpoch, Offset, ProcessId, ProducerEpoch, ProducerId, SendId, Step,
-    TopicPartition,
+    Digest, LeaderEpoch, Offset, ProcessId, ProducerEpoch, ProducerId, SendId, Step, TopicPartition,
 };
 
 /// Identifies a record that a leader has appended.
@@ -122,82 +121,26 @@ pub fn record_history(events: &[Event], record: RecordId, names: &Names) -> Vec<
         removals: stored.iter().filter_map(|stored| stored.removal).collect(),
         open_transactions: SortedMap::new(),
         transaction: None,
-        incarnations: Incarnations::default(),
         entries: Vec::new(),
     };
-    let send = find_send(events, record);
+    let send = find_send(&index, record, stored.first().map(|append| append.written));
     for event in events {
         builder.observe(event, send);
     }
     builder.entries
 }
 
-/// Identifies a send. A restarted producer reuses send IDs, so the identity includes the producer's
-/// incarnation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct SendIdentity {
-    producer: ProcessId,
-    incarnation: Incarnation,
-    send: SendId,
-}
-
-/// The current incarnation of each process.
-#[derive(Default)]
-struct Incarnations(SortedMap<ProcessId, Incarnation>);
-
-impl Incarnations {
-    fn observe(&mut self, event: &Event) {
-        if let Fact::World(WorldFact::ProcessStarted { incarnation }) = &event.fact {
-            self.0.insert(event.process, *incarnation);
-        }
-    }
-
-    fn send_identity(&self, event: &Event, send: SendId) -> SendIdentity {
-        SendIdentity {
-            producer: event.process,
-            incarnation: self.0.get(&event.process).copied().unwrap_or_default(),
-            send,
-        }
-    }
-}
-
 /// Returns the `send` call that produced a record. An acknowledged send is matched by its offset.
 /// For an unacknowledged record, the function returns the last send that had the same content and
 /// preceded the append.
-fn find_send(events: &[Event], record: RecordId) -> Option<SendIdentity> {
-    let mut last = None;
-    let mut is_appended = false;
-    let mut incarnations = Incarnations::default();
-    for event in events {
-        incarnations.observe(event);
-        match &event.fact {
-            Fact::Client(ClientFact::SendInvoked { partition, send, record: sent, .. })
-                if !is_appended
-                    && *partition == record.partition
-                    && sent.digest == record.digest =>
-            {
-                last = Some(incarnations.send_identity(event, *send));
-            }
-            Fact::Log(LogFact::RecordsAppended { partition, batch })
-                if *partition == record.partition =>
-            {
-                is_appended |= contains_record(batch, record);
-            }
-            Fact::Client(ClientFact::SendAcknowledged {
-                partition,
-                send,
-                offset: Some(offset),
-                digest,
-                ..
-            }) if (*partition, *offset, *digest)
-                == (record.partition, record.offset, record.digest) =>
-            {
-                return Some(incarnations.send_identity(event, *send));
-            }
-            _ => {}
-        }
-    }
-    last
+fn find_send(index: &RecordIndex, record: RecordId, append: Option<Step>) -> Option<&TrackedSend> {
+    let RecordId { partition, offset, digest, .. } = record;
+    let mut acks = index.acknowledged(partition).iter().map(|record| record.ack);
+    let ack = acks.find(|ack| (ack.offset, ack.digest) == (offset, digest));
+    ack.and_then(|ack| index.sends.completed_at(ack.time.step)).or_else(|| {
+        let mut sends = index.sends.with_content(partition, digest);
+        sends.rfind(|send| append.is_none_or(|append| send.sent.step < append))
+    })
 }
 
 fn contains_record(batch: &BatchFacts, record: RecordId) -> bool {
@@ -221,13 +164,11 @@ struct HistoryBuilder<'a> {
     open_transactions: SortedMap<ProducerId, ProducerEpoch>,
     /// The producer whose open transaction contains the record, if any.
     transaction: Option<ProducerId>,
-    incarnations: Incarnations,
     entries: Vec<HistoryEntry>,
 }
 
 impl HistoryBuilder<'_> {
-    fn observe(&mut self, event: &Event, send: Option<SendIdentity>) {
-        self.incarnations.observe(event);
+    fn observe(&mut self, event: &Event, send: Option<&TrackedSend>) {
         if let Some(removal) = self.removals.iter().find(|removal| removal.step == event.step)
             && self.replicas_with_record.contains(&event.process)
         {
@@ -284,11 +225,16 @@ impl HistoryBuilder<'_> {
         &mut self,
         event: &Event,
         fact: &ClientFact,
-        tracked_send: Option<SendIdentity>,
+        tracked_send: Option<&TrackedSend>,
     ) {
         let RecordId { partition, offset, digest, .. } = self.record;
-        let is_send =
-            |send: SendId| tracked_send == Some(self.incarnations.send_identity(event, send));
+        // A restarted producer reuses the IDs of its sends.
+        let pending = tracked_send.filter(|send| {
+            send.producer == event.process
+                && send.sent.step <= event.step
+                && send.ended.is_none_or(|ended| event.step <= ended.step)
+        });
+        let is_send = |id: SendId| pending.is_some_and(|send| send.id == id);
         let name = self.names.partition(partition);
         let text = match fact {
             ClientFact::SendInvoked { send, record, acks, .. } if is_send(*send) => {
@@ -310,12 +256,8 @@ impl HistoryBuilder<'_> {
             {
                 // A retry resends a whole batch, and the retry event identifies the batch by the
                 // send ID of its first record.
-                let Some(SendIdentity { send, .. }) = tracked_send.filter(|tracked_send| {
-                    *tracked_send == self.incarnations.send_identity(event, tracked_send.send)
-                }) else {
-                    return;
-                };
-                if !(first.0..first.0.saturating_add(*records)).contains(&send.0) {
+                let Some(send) = pending else { return };
+                if !(first.0..first.0.saturating_add(*records)).contains(&send.id.0) {
                     return;
                 }
                 format!("resends the record after {}", code.name())

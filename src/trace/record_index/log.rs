@@ -42,7 +42,9 @@ struct Extent {
 #[derive(Clone, Debug, Default)]
 pub(super) struct LogHistory {
     extents: Vec<Extent>,
-    end: Offset,
+    /// The offset below which retention or compaction has removed records.
+    start: Offset,
+    pub(super) end: Offset,
     flushed: Offset,
     /// The step at which the log was last loaded from disk.
     loaded: Step,
@@ -73,6 +75,7 @@ impl LogHistory {
                     ),
                 );
             }
+            Fact::Log(LogFact::LogStartAdvanced { new, .. }) => self.start = *new,
             Fact::Log(LogFact::LogFlushed { to, .. }) => self.flushed = *to,
             Fact::Log(LogFact::LogDeleted { .. }) => {
                 self.remove(Offset::ZERO, Removal::new(event, RemovalKind::Deleted));
@@ -136,6 +139,9 @@ impl LogHistory {
             });
         }
         let Some(extent) = self.extents.last_mut() else { return };
+        if base > self.end {
+            self.start = base;
+        }
         (self.end, extent.end) = (end, end);
         extent.writes.push((end, event.step));
         if !matches!(event.fact, Fact::Log(LogFact::RecordsReplicated { .. })) {
@@ -146,6 +152,7 @@ impl LogHistory {
     }
 
     fn remove(&mut self, from: Offset, removal: Removal) {
+        self.start = self.start.min(from);
         if from >= self.end {
             return;
         }
@@ -181,6 +188,7 @@ impl LogHistory {
             crashes,
         );
         recovery.batches.iter().skip(known).for_each(|batch| self.write(event, batch));
+        self.start = recovery.start;
     }
 
     /// Removes the records that a loaded log lacks, and attributes their loss to a failure of the
@@ -211,6 +219,23 @@ impl LogHistory {
         (self.loaded, self.lost_bytes) = (event.step, None);
     }
 
+    /// Returns the end offset and the epoch of each part of the current log, in order.
+    pub(super) fn epochs(&self) -> impl Iterator<Item = (Offset, LeaderEpoch)> {
+        self.extents.iter().filter(|it| it.end > it.base).map(|it| (it.end, it.epoch))
+    }
+
+    /// Returns the epoch of the current record at an offset and, unless the record was replicated,
+    /// its digest.
+    pub(super) fn current(&self, offset: Offset) -> Option<(LeaderEpoch, Option<Digest>)> {
+        let extent = self.extents.iter().rfind(|it| (it.base..it.end).contains(&offset))?;
+        Some((extent.epoch, extent.digest(offset)))
+    }
+
+    /// Returns whether an offset is below the log start offset, or in a gap between two batches.
+    pub(super) fn is_cleaned_up(&self, offset: Offset) -> bool {
+        offset < self.start || (offset < self.end && self.current(offset).is_none())
+    }
+
     /// Returns every record that the log has ever had at an offset.
     pub(super) fn records_at(
         &self,
@@ -227,9 +252,7 @@ impl LogHistory {
         offset: Offset,
     ) -> impl Iterator<Item = (StoredRecord, Digest)> {
         self.extents.iter().filter_map(move |extent| {
-            let record = extent.record(server, offset)?;
-            let index = extent.digests.binary_search_by_key(&offset, |(offset, _)| *offset).ok()?;
-            Some((record, extent.digests.get(index)?.1))
+            Some((extent.record(server, offset)?, extent.digest(offset)?))
         })
     }
 
@@ -245,6 +268,14 @@ impl LogHistory {
 }
 
 impl Extent {
+    fn digest(&self, offset: Offset) -> Option<Digest> {
+        // A leader's offsets are consecutive, which usually saves the search.
+        let guess = self.digests.get(usize::try_from(offset.since(self.base)).ok()?);
+        let search = || self.digests.get(self.digests.partition_point(|(at, _)| *at < offset));
+        let (at, digest) = guess.filter(|(at, _)| *at == offset).or_else(search)?;
+        (*at == offset).then_some(*digest)
+    }
+
     fn record(&self, server: ProcessId, offset: Offset) -> Option<StoredRecord> {
         if offset < self.base || offset >= self.writes.last()?.0 {
             return None;

@@ -1,23 +1,34 @@
-//! The index of what happened to a record: which replicas stored it, when it was committed, how
-//! each replica lost it, and which brokers led its partition.
+//! The index of what happened to a record. The checks build an index during the run, and the views
+//! and explanations build one from a trace, so that all of them share these definitions:
+//!
+//! * A record is *sent* when an application passes it to a producer, and *acknowledged* when that
+//!   send succeeds.
+//! * A replica *stores* a record from its write until a [`Removal`].
+//! * An acknowledged record is *lost* while the newest leader lacks it. If the partition has no
+//!   leader, the record is also lost if no replica has it.
+//! * A record is a *duplicate* if its leader's log already had a copy for each send. A duplicate
+//!   counts once it is committed.
 //!
 //! An offset and a leader epoch identify a record (KIP-101), so the index stores ranges of offsets
-//! and examines a single record only when it is queried. The client summary builds an index during
-//! the run. Explanations and `--follow` build one from a trace.
+//! for each replica.
 //!
 //! Invariant: the index reads only events that an [`Excerpt`](crate::excerpt::Excerpt) retains.
 //! Retention and compaction are not losses, so they do not remove a record from the index.
 //!
-//! Tests: `tests/runs/loss_diagnosis.rs`, `tests/runs/record_history.rs`.
+//! Tests: `tests/runs/loss_diagnosis.rs`, `tests/runs/record_history.rs`,
+//! `tui/screen/src/flow/count_tests.rs`.
 
 mod log;
+mod outcomes;
 mod partition;
 mod removal;
+mod sends;
 
 use std::sync::Arc;
 
 use tribunal_model::event::{
-    ControllerFact, CrashKind, Event, Fact, LogFact, ReplicaFact, TopicFacts, WorldFact,
+    Acks, BatchFacts, ControllerFact, CrashKind, Event, Fact, LogFact, ReplicaFact, TopicFacts,
+    WorldFact,
 };
 use tribunal_model::files::DirectoryPath;
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicId, TopicPartition};
@@ -25,8 +36,10 @@ use tribunal_model::sorted::{SortedMap, StableSort};
 use tribunal_model::time::Instant;
 
 pub use log::StoredRecord;
+pub use outcomes::{AcknowledgedRecord, Acknowledgment, DuplicateRecord, LossPeriod};
 pub use partition::{IsrProposal, Leadership, MetadataChange, PartitionHistory};
 pub use removal::{DiskFailure, Removal, RemovalKind};
+pub use sends::{Content, Sends, TrackedSend};
 
 /// The step and the time of an event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,6 +65,7 @@ pub struct Crash {
 
 #[derive(Clone, Debug, Default)]
 pub struct RecordIndex {
+    pub sends: Sends,
     partitions: SortedMap<TopicPartition, PartitionHistory>,
     /// The only partition to index. By default, the index covers all partitions except the metadata
     /// log.
@@ -61,9 +75,19 @@ pub struct RecordIndex {
     crashes: Vec<Crash>,
     /// The time at which the controller last detected an unclean shutdown.
     unclean_shutdown: Option<Instant>,
+    /// Whether the disks of the servers that are down count as intact. Only the restart decides
+    /// whether a random fault keeps a disk, and a run without a tail can end before that.
+    pub spares_disks: bool,
 }
 
 impl RecordIndex {
+    #[must_use]
+    pub fn from_events(events: &[Event]) -> Self {
+        let mut index = Self::default();
+        events.iter().for_each(|event| index.observe(event));
+        index
+    }
+
     /// Indexes one partition of a trace.
     #[must_use]
     pub fn for_partition(events: &[Event], partition: TopicPartition) -> Self {
@@ -79,6 +103,7 @@ impl RecordIndex {
                 | LogFact::RecordsReplicated { partition, .. }
                 | LogFact::LogTruncated { partition, .. }
                 | LogFact::LogFlushed { partition, .. }
+                | LogFact::LogStartAdvanced { partition, .. }
                 | LogFact::LogCreated { partition }
                 | LogFact::LogDeleted { partition }
                 | LogFact::BatchRecognised { partition, .. },
@@ -86,6 +111,9 @@ impl RecordIndex {
             | Fact::Replica(
                 ReplicaFact::BecameLeader { partition, .. }
                 | ReplicaFact::HighWatermarkAdvanced { partition, .. }
+                | ReplicaFact::BecameFollower { partition, .. }
+                | ReplicaFact::ReplicaOffline { partition, .. }
+                | ReplicaFact::ReplicaResigned { partition, .. }
                 | ReplicaFact::IsrProposed { partition, .. },
             )
             | Fact::Controller(
@@ -103,20 +131,61 @@ impl RecordIndex {
                 _ => return,
             },
             Fact::World(_) | Fact::Controller(_) => return self.observe_cluster(event),
+            Fact::Client(fact) => {
+                self.sends.observe(event, fact);
+                if let Some((partition, ack)) = Acknowledgment::from_event(event)
+                    && self.covers(partition)
+                {
+                    self.partitions.entry(partition).or_default().acknowledge(ack);
+                }
+                return;
+            }
             _ => return,
         };
-        if self.only.map_or(partition != TopicPartition::METADATA, |only| only == partition) {
-            self.partitions.entry(partition).or_default().observe(
-                event,
-                &self.crashes,
-                self.unclean_shutdown,
-            );
+        if !self.covers(partition) {
+            return;
         }
+        let history = self.partitions.entry(partition).or_default();
+        // A leader can crash after a write but before the event of the append.
+        let mut unreported = Vec::new();
+        if let Fact::Log(LogFact::LogRecovered { recovery }) = &event.fact {
+            let end = history.logs.get(&event.process).map_or(Offset::ZERO, |log| log.end);
+            unreported.extend(recovery.batches.iter().rev().take_while(|batch| {
+                batch.base >= end
+                    && history.appends_at(batch.base).all(|(it, _)| it.epoch != batch.leader_epoch)
+            }));
+        }
+        history.observe(event, &self.crashes, self.unclean_shutdown);
+        let mut store = |batch: &BatchFacts| {
+            for record in &batch.records {
+                if let Some(content) = self.sends.content_mut((partition, record.digest)) {
+                    history.store(event, (record.offset, batch.leader_epoch), content);
+                }
+            }
+        };
+        match &event.fact {
+            Fact::Log(LogFact::RecordsAppended { batch, .. }) => store(batch),
+            _ => unreported.iter().rev().for_each(|batch| store(batch)),
+        }
+    }
+
+    fn covers(&self, partition: TopicPartition) -> bool {
+        self.only.map_or(partition != TopicPartition::METADATA, |only| only == partition)
     }
 
     fn observe_cluster(&mut self, event: &Event) {
         let (server, time) = (event.process, EventTime::from(event));
+        if matches!(&event.fact, Fact::World(fact) if fact.is_end_of_process()) {
+            self.sends.abandon(event);
+            self.partitions.values_mut().for_each(|history| history.resign(server));
+        }
         match &event.fact {
+            Fact::Controller(ControllerFact::TopicDeleted { topic }) => {
+                for (_, history) in self.partitions.iter_mut().filter(|(id, _)| id.topic == *topic)
+                {
+                    history.deleted.get_or_insert(event.step);
+                }
+            }
             Fact::Controller(ControllerFact::TopicCreated { topic }) => {
                 self.topics.insert(topic.id, Arc::clone(topic));
             }
@@ -167,6 +236,78 @@ impl RecordIndex {
     #[must_use]
     pub fn partition(&self, partition: TopicPartition) -> Option<&PartitionHistory> {
         self.partitions.get(&partition)
+    }
+
+    pub fn partitions(&self) -> impl Iterator<Item = (TopicPartition, &PartitionHistory)> {
+        self.partitions.iter().map(|(partition, history)| (*partition, history))
+    }
+
+    /// Returns [`PartitionHistory::acknowledged`], which is empty for an unknown partition.
+    #[must_use]
+    pub fn acknowledged(&self, partition: TopicPartition) -> &[AcknowledgedRecord] {
+        self.partition(partition).map_or(&[], |history| &history.acknowledged)
+    }
+
+    /// Returns the offsets in `from..to` that were acknowledged in a response and are not lost.
+    pub fn surviving_offsets(
+        &self,
+        partition: TopicPartition,
+        from: Offset,
+        to: Offset,
+    ) -> impl Iterator<Item = Offset> {
+        let records = self.acknowledged(partition);
+        let later = records.iter().skip(records.partition_point(|it| it.ack.offset < from));
+        let surviving = later.filter(|it| it.ack.acks != Acks::None && it.lost.is_none());
+        surviving.map(|it| it.ack.offset).take_while(move |offset| *offset < to)
+    }
+
+    /// Returns the records that are lost now, including those with `acks=0`.
+    pub fn lost(&self) -> impl Iterator<Item = (TopicPartition, &AcknowledgedRecord)> {
+        self.partitions().flat_map(move |(partition, history)| {
+            let records = history.acknowledged.iter();
+            records.filter(move |it| self.is_lost(history, it)).map(move |it| (partition, it))
+        })
+    }
+
+    fn is_lost(&self, history: &PartitionHistory, record: &AcknowledgedRecord) -> bool {
+        let Acknowledgment { offset, digest, .. } = record.ack;
+        let has_record = |(server, log): (&ProcessId, &log::LogHistory)| {
+            let is_stored = log.current(offset).is_some_and(|(it, _)| Some(it) == record.epoch)
+                || log.is_cleaned_up(offset)
+                || history.find(*server, offset, digest).is_some();
+            is_stored && (self.spares_disks || self.lost_disk(*server).is_none())
+        };
+        let is_leaderless = history.leader.is_none() && history.deleted.is_none();
+        record.lost.is_some() || (is_leaderless && !history.logs.iter().any(has_record))
+    }
+
+    /// Adds the losses that no leader has revealed to [`PartitionHistory::losses`]. `last` is the
+    /// last step of the run.
+    pub fn finish(&mut self, last: Step) {
+        let unrevealed =
+            self.lost().filter(|(_, it)| it.lost.is_none() && it.ack.acks != Acks::None);
+        let unrevealed: Vec<_> = unrevealed.map(|(partition, it)| (partition, it.ack)).collect();
+        for (partition, ack) in unrevealed {
+            let loss = LossPeriod { ack, since: last, until: None };
+            self.partitions.entry(partition).or_default().losses.push(loss);
+        }
+    }
+
+    /// Returns [`PartitionHistory::losses`] for all partitions.
+    pub fn losses(&self) -> impl Iterator<Item = &LossPeriod> {
+        self.partitions.values().flat_map(|history| &history.losses)
+    }
+
+    /// Returns whether a record is a duplicate, even if it has not been committed.
+    #[must_use]
+    pub fn is_duplicate(&self, id: TopicPartition, offset: Offset, epoch: LeaderEpoch) -> bool {
+        self.partition(id).is_some_and(|it| it.duplicate_records.contains_key(&(offset, epoch)))
+    }
+
+    /// Returns the duplicates that were committed up to a step.
+    pub fn duplicates(&self, step: Step) -> impl Iterator<Item = &DuplicateRecord> {
+        let all = self.partitions.values().flat_map(|history| history.duplicate_records.values());
+        all.filter(move |duplicate| duplicate.committed.is_some_and(|since| since <= step))
     }
 
     /// Returns each period during which a replica stored a record, in the order of the writes.

@@ -4,7 +4,9 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::log::LogHistory;
-use super::{Crash, EventTime, StoredRecord};
+use super::{
+    AcknowledgedRecord, Acknowledgment, Crash, DuplicateRecord, EventTime, LossPeriod, StoredRecord,
+};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ControllerFact, Event, Fact, LogFact, PartitionFacts, ReplicaFact};
 use tribunal_model::ids::{BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, Step};
@@ -46,7 +48,7 @@ pub struct IsrProposal {
     pub isr: BrokerSet,
 }
 
-/// The history of a partition. All lists are in step order.
+/// The history of a partition. The lists are in step order unless stated otherwise.
 #[derive(Clone, Debug, Default)]
 pub struct PartitionHistory {
     pub leaderships: Vec<Leadership>,
@@ -54,6 +56,18 @@ pub struct PartitionHistory {
     pub proposals: Vec<IsrProposal>,
     /// The offsets that leaders returned for the batches that they discarded as duplicates.
     pub duplicates: Vec<(RangeInclusive<Offset>, EventTime)>,
+    /// The acknowledged records and the stored records with `acks=0`, in offset order.
+    pub acknowledged: Vec<AcknowledgedRecord>,
+    /// The losses of records that were acknowledged with `acks=1` or `acks=all`.
+    pub losses: Vec<LossPeriod>,
+    pub duplicate_records: SortedMap<(Offset, LeaderEpoch), DuplicateRecord>,
+    /// The step at which the topic was deleted. A deletion neither causes nor undoes a loss.
+    pub deleted: Option<Step>,
+    /// The retries that were no duplicates, because only another log had the first copy. Each entry
+    /// has the positions of the first and the second copy.
+    pub(super) rewrites: Vec<([(Offset, LeaderEpoch); 2], DuplicateRecord)>,
+    /// The broker that acts as the leader in the newest epoch.
+    pub(super) leader: Option<(ProcessId, LeaderEpoch)>,
     pub(super) logs: SortedMap<ProcessId, LogHistory>,
 }
 
@@ -66,7 +80,8 @@ impl PartitionHistory {
     ) {
         let (leader, time) = (event.process, EventTime::from(event));
         match &event.fact {
-            Fact::Replica(ReplicaFact::HighWatermarkAdvanced { new, .. }) => {
+            Fact::Replica(ReplicaFact::HighWatermarkAdvanced { old, new, .. }) => {
+                self.commit_duplicates(event, *old, *new);
                 if let Some(leadership) =
                     self.leaderships.iter_mut().rfind(|leadership| leadership.leader == leader)
                 {
@@ -90,7 +105,19 @@ impl PartitionHistory {
                     is_stale,
                     high_watermarks,
                 });
+                let is_replaced = self.metadata.last().is_some_and(|last| last.facts.epoch > epoch);
+                if !is_stale && !is_replaced && self.deleted.is_none() {
+                    self.leader = Some((leader, epoch));
+                    self.evaluate_leader(leader, event.step);
+                    // If the logs have diverged, the takeover itself exposes records.
+                    self.commit_duplicates(event, Offset::ZERO, first_high_watermark);
+                }
             }
+            Fact::Replica(
+                ReplicaFact::BecameFollower { .. }
+                | ReplicaFact::ReplicaOffline { .. }
+                | ReplicaFact::ReplicaResigned { .. },
+            ) => self.resign(leader),
             Fact::Replica(ReplicaFact::IsrProposed { isr, .. }) => {
                 self.proposals.push(IsrProposal { step: event.step, leader, isr: *isr });
             }
@@ -104,6 +131,10 @@ impl PartitionHistory {
         }
     }
 
+    pub(super) fn resign(&mut self, server: ProcessId) {
+        self.leader.take_if(|(leader, _)| *leader == server);
+    }
+
     fn observe_controller(
         &mut self,
         time: EventTime,
@@ -115,6 +146,7 @@ impl PartitionHistory {
             (ControllerFact::PartitionChanged { now, .. }, [.., last])
                 if now.partition_epoch <= last.facts.partition_epoch => {}
             (ControllerFact::PartitionChanged { now, .. }, _) => {
+                self.leader.take_if(|(_, epoch)| *epoch < now.epoch);
                 let facts = Arc::clone(now);
                 self.metadata.push(MetadataChange {
                     time,
@@ -152,6 +184,15 @@ impl PartitionHistory {
     /// Returns the records that leaders have appended at an offset, each with its digest.
     pub fn appends_at(&self, offset: Offset) -> impl Iterator<Item = (StoredRecord, Digest)> {
         self.logs.iter().flat_map(move |(server, log)| log.appends_at(*server, offset))
+    }
+
+    /// Returns the append that an acknowledgment confirms.
+    #[must_use]
+    pub fn append_of(&self, ack: &Acknowledgment) -> Option<StoredRecord> {
+        let appends = self.appends_at(ack.offset).filter(|(_, digest)| *digest == ack.digest);
+        let earlier = appends.map(|(append, _)| append).filter(|it| it.written <= ack.time.step);
+        // A retry can put the same record at the same offset in a later epoch.
+        earlier.max_by_key(|it| (Some(it.server) == ack.by.map(ProcessId::Broker), it.epoch))
     }
 
     /// Returns the record that a replica had at an offset after a step.

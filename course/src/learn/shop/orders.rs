@@ -6,6 +6,7 @@ use tribunal_core::event::{ClientFact, Event, Fact};
 use tribunal_core::ids::{Digest, Step};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::Trace;
+use tribunal_core::trace::record_index::RecordIndex;
 
 /// The maximum time from placing a customer order to packing it. An order that exceeds this limit
 /// counts as late.
@@ -64,6 +65,14 @@ impl Orders {
         // Each customer order is identified by the digest of its record key and value, which is
         // unique.
         let mut orders: BTreeMap<Digest, ShopOrder> = BTreeMap::new();
+        let index = RecordIndex::from_events(&trace.events);
+        let sends = index.sends.all().iter();
+        for send in sends.filter(|send| names.process(send.producer).starts_with(ORDER_PRODUCER)) {
+            let placed = (send.sent.at, send.sent.step);
+            let acknowledged = send.ended.filter(|_| send.is_acknowledged).map(|ended| ended.step);
+            let order = ShopOrder { placed, acknowledged, is_counted: false, packed: Vec::new() };
+            orders.insert(send.digest, order);
+        }
         // An invoice identifies its order, so duplicate invoices have the same digest. Rereading
         // the same offset does not count as a second invoice.
         let mut invoices: BTreeMap<Digest, BTreeMap<_, Step>> = BTreeMap::new();
@@ -71,20 +80,6 @@ impl Orders {
             let Fact::Client(fact) = &event.fact else { continue };
             let now = (event.at, event.step);
             match fact {
-                ClientFact::SendInvoked { record, .. } if is_from(event, ORDER_PRODUCER) => {
-                    orders.insert(
-                        record.digest,
-                        ShopOrder {
-                            placed: now,
-                            acknowledged: None,
-                            is_counted: false,
-                            packed: Vec::new(),
-                        },
-                    );
-                }
-                ClientFact::SendAcknowledged { digest, .. } if is_from(event, ORDER_PRODUCER) => {
-                    orders.entry(*digest).and_modify(|order| order.acknowledged = Some(event.step));
-                }
                 ClientFact::RecordProcessed { digest, .. } if is_from(event, PACKER) => {
                     orders.entry(*digest).and_modify(|order| order.packed.push(now));
                 }

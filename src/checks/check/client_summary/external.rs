@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use super::ConsumerSummary;
 use super::lag::{LagEndpoint, LagTracker};
-use super::losses::Losses;
 use super::readable::ReadableTimes;
 use super::skips::{self, Gap, SkipCause};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
@@ -138,7 +137,6 @@ impl ExternalGroups {
     pub(super) fn report(
         &self,
         now: Instant,
-        losses: &Losses,
         readable: &ReadableTimes,
         state: &SharedState,
     ) -> Vec<ConsumerSummary> {
@@ -152,7 +150,6 @@ impl ExternalGroups {
                     skips::skipped_records(
                         ledger.partition,
                         group.gaps(ledger, started, readable, state),
-                        losses,
                         state,
                     )
                 })

@@ -6,9 +6,7 @@
 //! both live runs and saved traces. Every verdict takes its lost, skipped and duplicated records
 //! from this summary. Call [`super::Checks::enable_client_summary`] to enable the summary.
 //!
-//! Invariant: the cost of processing an event depends only on the records in that event. A whole
-//! partition is examined only when a server terminates or a leader takes over, and only from the
-//! first offset at which the leader's log diverges.
+//! Invariant: the cost of processing an event depends only on the records in that event.
 //!
 //! The summary does not cover records that were read but neither processed nor committed. The
 //! `processed-at-least-once` check covers those records.
@@ -23,7 +21,7 @@ mod history;
 mod lag;
 mod late_writes;
 mod leaders;
-pub(super) mod losses;
+mod losses;
 mod queue_times;
 mod readable;
 mod reads;
@@ -36,21 +34,18 @@ mod writes;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::guarantees::ClientStart;
-use crate::check::loss::Acknowledgment;
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::state::SharedState;
 use calls::CallTracker;
 use health::HealthTracker;
 use late_writes::LateWrites;
 use leaders::LeaderTracker;
-use losses::Losses;
 use reads::ReadTracker;
 use sends::SendTracker;
 use text::MIN_REPORTED_WAIT;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
-    Acks, ClientFact, ConnectionNumber, ControllerFact, Event, Fact, LogFact, ReplicaFact,
-    WorldFact,
+    ConnectionNumber, ControllerFact, Event, Fact, LogFact, ReplicaFact, WorldFact,
 };
 use tribunal_model::ids::{Offset, ProcessId};
 use tribunal_model::time::{Duration, Instant};
@@ -255,7 +250,6 @@ pub(super) struct SummaryBuilder {
     pub(super) sends: SendTracker,
     producers: WriteTracker,
     late_writes: LateWrites,
-    pub(super) losses: Losses,
     consumers: ReadTracker,
     leaders: LeaderTracker,
     calls: CallTracker,
@@ -306,35 +300,20 @@ impl SummaryBuilder {
         self.now = event.at;
         self.activity.observe(event);
         self.health.observe(event, state);
-        self.losses.index.observe(event);
         match &event.fact {
             Fact::Client(fact) => {
-                self.sends.observe(event, fact, (ledger, &self.leaders), sender);
-                self.observe_client(event, fact, state);
+                self.sends.observe(event, fact, (state, &self.leaders), sender);
+                self.producers.observe(event, fact);
+                self.consumers.observe(event, fact, state);
+                self.calls.observe(event, fact);
             }
-            // With acks=0 there is no response, so only the leader's append shows that a record
-            // arrived.
-            Fact::Log(LogFact::RecordsAppended { batch, partition }) => {
+            Fact::Log(LogFact::RecordsAppended { batch, .. }) => {
                 self.late_writes.append(event, batch.records.len());
-                for (producer, offset, digest) in self.producers.store(*partition, batch) {
-                    let ack = Acknowledgment {
-                        producer,
-                        acks: Acks::None,
-                        by: None,
-                        offset,
-                        digest,
-                        time: event.into(),
-                    };
-                    self.losses.acknowledge(ledger.partition(*partition), ack);
-                }
             }
             Fact::Network(fact) => self.late_writes.observe(event, fact),
             Fact::Group(fact) => self.consumers.observe_group(event, fact, ledger),
             Fact::Transaction(fact) => self.calls.observe_transaction(fact),
             Fact::Replica(fact) => {
-                if let ReplicaFact::BecameLeader { partition, .. } = fact {
-                    self.losses.evaluate(event, ledger.partition(*partition));
-                }
                 if let ReplicaFact::BecameLeader { partition, .. }
                 | ReplicaFact::HighWatermarkAdvanced { partition, .. }
                 | ReplicaFact::ProduceCommitted { partition, .. } = fact
@@ -345,43 +324,13 @@ impl SummaryBuilder {
             }
             Fact::Controller(fact) => {
                 if let ControllerFact::TopicDeleted { topic } = fact {
-                    self.losses.forget_topic(*topic);
                     self.producers.delete(*topic, event.at);
                 }
                 self.leaders.observe_controller(event.at, fact, ledger);
             }
-            Fact::World(WorldFact::RunEnded { .. }) if state.guarantees.skips_tail => {
-                self.losses.forget_lost_disks();
-            }
             Fact::World(fact) => self.observe_world(event, fact, ledger),
             _ => {}
         }
-    }
-
-    fn observe_client(&mut self, event: &Event, fact: &ClientFact, state: &SharedState) {
-        let ledger = &state.ledger;
-        if let ClientFact::SendAcknowledged {
-            partition,
-            acks,
-            offset: Some(offset),
-            by,
-            digest,
-            ..
-        } = *fact
-        {
-            let ack = Acknowledgment {
-                producer: event.process,
-                acks,
-                by,
-                offset,
-                digest,
-                time: event.into(),
-            };
-            self.losses.acknowledge(ledger.partition(partition), ack);
-        }
-        self.producers.observe(event, fact);
-        self.consumers.observe(event, fact, state);
-        self.calls.observe(event, fact);
     }
 
     fn observe_world(&mut self, event: &Event, fact: &WorldFact, ledger: &Ledger) {
@@ -399,16 +348,15 @@ impl SummaryBuilder {
                 .end_incarnation(event.process, matches!(fact, WorldFact::ProcessStopped { .. }));
             self.leaders.update_all(event.at, ledger);
         }
-        self.losses.observe_world(event, fact);
     }
 
     /// Returns the client summary for the run so far.
     pub(super) fn report(&self, state: &SharedState) -> ClientSummary {
         let SharedState { ledger, names, .. } = state;
-        let mut losses = self.losses.explain(ledger);
+        let mut losses = losses::explain(&state.index);
         let producers =
-            self.producers.report(self.now, names, &losses, &self.late_writes, &self.sends);
-        losses.extend(self.producers.never_stored(self.now, &self.losses.index));
+            self.producers.report(self.now, state, &losses, &self.late_writes, &self.sends);
+        losses.extend(losses::never_stored(&state.index, self.now));
         let has_record = |ledger: &&PartitionLedger| {
             ledger.is_deleted
                 || ledger.has_lost_committed
@@ -417,7 +365,7 @@ impl SummaryBuilder {
         };
         ClientSummary {
             producers,
-            readers: self.consumers.report(self.now, &self.losses, state),
+            readers: self.consumers.report(self.now, state),
             share_groups: shares::report(state),
             missing_share_state: state.shares.insufficient_brokers,
             topics: self.leaders.report(self.now, names),

@@ -11,7 +11,6 @@ use super::super::LogPosition;
 use super::super::guarantees::ClientStart;
 use super::external::ExternalGroups;
 use super::lag::{LagEndpoint, LagTracker};
-use super::losses::Losses;
 use super::readable::ReadableTimes;
 use super::skips::{self, Gap, SkipCause, SkippedRecords};
 use super::{ConsumerSummary, GRACE_PERIOD, Span, keep_longest};
@@ -273,12 +272,7 @@ impl ReadTracker {
         }
     }
 
-    pub(super) fn report(
-        &self,
-        now: Instant,
-        losses: &Losses,
-        state: &SharedState,
-    ) -> Vec<ConsumerSummary> {
+    pub(super) fn report(&self, now: Instant, state: &SharedState) -> Vec<ConsumerSummary> {
         let SharedState { ledger, names, .. } = state;
         let mut order: Vec<(ProcessId, usize)> =
             self.index_by_process.iter().map(|(process, index)| (*process, *index)).collect();
@@ -286,7 +280,7 @@ impl ReadTracker {
         order.retain(|(_, index)| seen.insert(*index));
         let summarize = |(process, index): (ProcessId, usize)| {
             let consumer = self.consumers.get(index)?;
-            let skipped = consumer.skipped(&self.readable, losses, state);
+            let skipped = consumer.skipped(&self.readable, state);
             let (lags, until) = if consumer.has_processed {
                 (&consumer.processed, LagEndpoint::Processed)
             } else {
@@ -316,11 +310,9 @@ impl ReadTracker {
             // A group without members is not expected to read anything, so it has no period without
             // reads.
             if !consumer.members.is_empty() {
-                (summarize.unread, longest) =
-                    self.unread_and_longest_wait(consumer, now, ledger, losses, names);
+                (summarize.unread, longest) = self.unread_and_longest_wait(consumer, now, state);
             } else {
-                summarize.unread_after_stop =
-                    self.unread_and_longest_wait(consumer, now, ledger, losses, names).0;
+                summarize.unread_after_stop = self.unread_and_longest_wait(consumer, now, state).0;
             }
             summarize.without_reads = longest.span;
             summarize.longest_partition =
@@ -330,7 +322,7 @@ impl ReadTracker {
         order
             .into_iter()
             .filter_map(summarize)
-            .chain(self.external.report(now, losses, &self.readable, state))
+            .chain(self.external.report(now, &self.readable, state))
             .collect()
     }
 
@@ -340,9 +332,7 @@ impl ReadTracker {
         &self,
         consumer: &ConsumerProgress,
         now: Instant,
-        ledger: &Ledger,
-        losses: &Losses,
-        names: &Names,
+        SharedState { ledger, index, names, .. }: &SharedState,
     ) -> (u64, ReadWait) {
         let (mut total_unread, mut longest) = (0, consumer.longest);
         let never_started = || {
@@ -381,8 +371,8 @@ impl ReadTracker {
             // A record that became readable just before the run ended may still be in flight in a
             // fetch response.
             let end = self.readable.end_at(partition, cutoff);
-            let unread = losses
-                .offsets(partition, max_position, end)
+            let unread = index
+                .surviving_offsets(partition, max_position, end)
                 .filter(|offset| ledger.is_readable(*offset))
                 .count() as u64;
             if unread > 0 {
@@ -588,12 +578,7 @@ impl ConsumerProgress {
         progress.max_position = progress.max_position.max(to);
     }
 
-    fn skipped(
-        &self,
-        readable: &ReadableTimes,
-        losses: &Losses,
-        state: &SharedState,
-    ) -> Vec<SkippedRecords> {
+    fn skipped(&self, readable: &ReadableTimes, state: &SharedState) -> Vec<SkippedRecords> {
         let is_subscribed =
             |partition: TopicPartition| self.topics.contains(&*state.names.topic(partition.topic));
         let skipped_in = |ledger: &PartitionLedger| {
@@ -622,7 +607,7 @@ impl ConsumerProgress {
                 step: None,
             });
             let gaps = progress.into_iter().flat_map(|progress| progress.gaps.iter().copied());
-            skips::skipped_records(partition, gaps.chain(deleted).chain(expired), losses, state)
+            skips::skipped_records(partition, gaps.chain(deleted).chain(expired), state)
         };
         let ledgers = state.ledger.data_partitions();
         let has_gaps = |partition| {

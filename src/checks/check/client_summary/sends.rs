@@ -10,16 +10,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::history::{Attempt, SendHistory};
 use super::leaders::LeaderTracker;
 use super::{MIN_REPORTED_WAIT, Span, keep_longest};
-use crate::check::shared::ledger::Ledger;
+use crate::check::shared::state::SharedState;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ApiKey, ClientFact, ConnectionNumber, Event, NetworkFact};
 use tribunal_model::ids::{ProcessId, SendId, TopicPartition};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::Instant;
+use tribunal_trace::record_index::{Sends, TrackedSend};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct SendTracker {
-    pending: SortedMap<(ProcessId, SendId), Attempt>,
+    /// The pending attempts of external applications.
+    attempts: SortedMap<(ProcessId, SendId), Attempt>,
     stats: SortedMap<ProcessId, SendStats>,
     /// The send history for external applications. Simulated producers do not need a history.
     pub(super) history: Option<SendHistory>,
@@ -51,37 +53,30 @@ impl SendTracker {
         &mut self,
         event: &Event,
         fact: &ClientFact,
-        (ledger, leaders): (&Ledger, &LeaderTracker),
+        (SharedState { ledger, index, .. }, leaders): (&SharedState, &LeaderTracker),
         sender: ConnectionNumber,
     ) {
         let producer = event.process;
         match fact {
             ClientFact::SendInvoked { partition, send, record, .. } => {
-                let attempt = match &mut self.history {
-                    Some(history) => {
-                        let leaderless = leaders.longest_leaderless(*partition, event.at);
-                        history.begin(
-                            (producer, event.at, event.step),
-                            (*partition, leaderless),
-                            record,
-                            sender,
-                        )
-                    }
-                    None => Attempt::first(event.at),
-                };
-                self.stats.entry(producer).or_default().total += u64::from(attempt.is_first);
-                self.pending.insert((producer, *send), attempt);
+                let mut is_first = true;
+                if let Some(history) = &mut self.history {
+                    let leaderless = leaders.longest_leaderless(*partition, event.at);
+                    let origin = (producer, event.at, event.step);
+                    let attempt = history.begin(origin, (*partition, leaderless), record, sender);
+                    self.attempts.insert((producer, *send), attempt);
+                    is_first = attempt.is_first;
+                }
+                self.stats.entry(producer).or_default().total += u64::from(is_first);
             }
-            ClientFact::SendAcknowledged { send, partition, offset, .. } => {
-                if let Some(attempt) = self.pending.remove(&(producer, *send)) {
-                    if let Some((history, offset)) = self.history.as_mut().zip(*offset) {
-                        history.acknowledge(attempt, *partition, offset);
-                    }
-                    self.end(producer, attempt, event.at);
+            ClientFact::SendAcknowledged { partition, offset, .. } => {
+                let Some(attempt) = self.end(&index.sends, event) else { return };
+                if let Some((history, offset)) = self.history.as_mut().zip(*offset) {
+                    history.acknowledge(attempt, *partition, offset);
                 }
             }
-            ClientFact::SendUnknown { partition, send, code, .. }
-            | ClientFact::SendFailed { partition, send, code, .. } => {
+            ClientFact::SendUnknown { partition, code, .. }
+            | ClientFact::SendFailed { partition, code, .. } => {
                 let leader = ledger
                     .partition(*partition)
                     .and_then(|ledger| ledger.newest_leader)
@@ -94,8 +89,7 @@ impl SendTracker {
                     .entry((*partition, leader))
                     .or_default();
                 *failed.entry(*code).or_default() += 1;
-                let Some(attempt) = self.pending.remove(&(producer, *send)) else { return };
-                let attempt = self.end(producer, attempt, event.at);
+                let Some(attempt) = self.end(&index.sends, event) else { return };
                 if let Some(history) = &mut self.history {
                     history.fail_attempt(attempt);
                 }
@@ -127,16 +121,24 @@ impl SendTracker {
         }
     }
 
+    fn attempt(&self, send: &TrackedSend) -> Attempt {
+        let external = self.attempts.get(&(send.producer, send.id));
+        external.copied().unwrap_or(Attempt::first(send.sent.at))
+    }
+
     /// Marks the end of an attempt. A retry of the same send is still timed from the start of the
     /// first attempt.
-    fn end(&mut self, producer: ProcessId, mut attempt: Attempt, at: Instant) -> Attempt {
+    fn end(&mut self, sends: &Sends, event: &Event) -> Option<Attempt> {
+        let (send, producer, at) = (sends.completed_at(event.step)?, event.process, event.at);
+        let mut attempt = self.attempt(send);
+        self.attempts.remove(&(producer, send.id));
         let stats = self.stats.entry(producer).or_default();
         keep_longest(&mut stats.longest, attempt.started_at, at);
         if !attempt.is_slow && at.since(attempt.started_at) >= MIN_REPORTED_WAIT {
             attempt.is_slow = true;
             stats.slow += 1;
         }
-        attempt
+        Some(attempt)
     }
 
     /// Sets how far the clock of the application's host is ahead of the simulated clock.
@@ -148,18 +150,16 @@ impl SendTracker {
 
     /// Discards the pending sends of a terminated process.
     pub(super) fn end_incarnation(&mut self, process: ProcessId) {
-        self.pending.retain(|(producer, _), _| *producer != process);
+        self.attempts.retain(|(producer, _), _| *producer != process);
         self.history.iter_mut().for_each(|history| history.forget_failed_attempts(process));
     }
 
     /// Returns a producer's send statistics up to `now`, including pending sends.
-    pub(super) fn stats(&self, producer: ProcessId, now: Instant) -> SendStats {
+    pub(super) fn stats(&self, sends: &Sends, producer: ProcessId, now: Instant) -> SendStats {
         let mut stats = self.stats.get(&producer).cloned().unwrap_or_default();
-        for attempt in self
-            .pending
-            .range((producer, SendId(0))..=(producer, SendId(u32::MAX)))
-            .map(|(_, attempt)| attempt)
-        {
+        let queues = sends.oldest_pending().filter(|send| send.producer == producer);
+        for send in queues.flat_map(|oldest| sends.pending(producer, oldest.partition)) {
+            let attempt = self.attempt(send);
             keep_longest(&mut stats.longest, attempt.started_at, now);
             stats.slow +=
                 u64::from(!attempt.is_slow && now.since(attempt.started_at) >= MIN_REPORTED_WAIT);
@@ -168,8 +168,8 @@ impl SendTracker {
     }
 
     /// Returns the duration of the slowest send by any producer.
-    pub(super) fn longest(&self, now: Instant) -> Span {
-        let longest = self.stats.keys().map(|producer| self.stats(*producer, now).longest);
+    pub(super) fn longest(&self, sends: &Sends, now: Instant) -> Span {
+        let longest = self.stats.keys().map(|producer| self.stats(sends, *producer, now).longest);
         longest.max_by_key(|span| span.length).unwrap_or_default()
     }
 }

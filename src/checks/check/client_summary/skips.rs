@@ -5,7 +5,6 @@
 //! transactions do not count.
 
 use super::MissingRecords;
-use super::losses::Losses;
 use crate::check::shared::state::SharedState;
 use tribunal_model::ids::{Offset, Step, TopicPartition};
 use tribunal_model::sorted::SortedMap;
@@ -113,7 +112,6 @@ pub(super) fn cause_of_late_start(
 pub(super) fn skipped_records(
     partition: TopicPartition,
     gaps: impl IntoIterator<Item = Gap>,
-    losses: &Losses,
     state: &SharedState,
 ) -> Vec<SkippedRecords> {
     let Some(ledger) = state.ledger.partition(partition) else { return Vec::new() };
@@ -127,7 +125,9 @@ pub(super) fn skipped_records(
         |offset: Offset| !ledger.cleaned.contains(offset) && !ledger.transactions.is_hidden(offset);
     let mut by_cause: SortedMap<SkipCause, SkippedRecords> = SortedMap::new();
     for Gap { from, to, cause, step } in gaps {
-        for offset in losses.offsets(partition, from, to).filter(|offset| is_needed(*offset)) {
+        for offset in
+            state.index.surviving_offsets(partition, from, to).filter(|offset| is_needed(*offset))
+        {
             let entry = by_cause.entry(cause).or_insert_with(|| {
                 let (topic, partition) = (
                     state.names.topic(partition.topic).into_owned(),

@@ -5,18 +5,16 @@ use std::collections::BTreeMap;
 
 use super::super::guarantees::ClientStart;
 use super::late_writes::LateWrites;
-use super::losses::describe;
+use super::losses::{describe, is_never_stored};
 use super::sends::SendTracker;
-use super::{GRACE_PERIOD, ProducerSummary, Span, UnwritableTopic, keep_longest};
-use crate::check::loss::{Acknowledgment, Loss, LossCause};
+use super::{ProducerSummary, Span, UnwritableTopic, keep_longest};
+use crate::check::loss::{Loss, LossCause};
 use crate::check::shared::state::SharedState;
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::{Acks, BatchFacts, ClientFact, Event, RecordFacts};
-use tribunal_model::ids::{Digest, Offset, ProcessId, TopicId, TopicPartition};
+use tribunal_model::event::{Acks, ClientFact, Event};
+use tribunal_model::ids::{ProcessId, TopicId, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Duration, Instant};
-use tribunal_trace::Names;
-use tribunal_trace::record_index::{EventTime, RecordIndex};
 
 #[derive(Clone, Debug, Default)]
 struct ProducerStats {
@@ -39,7 +37,6 @@ struct ProducerStats {
 struct SendCounts {
     /// The number of sends that are awaiting a response.
     pending: u64,
-    acknowledged: u64,
     /// The start of the current period with pending sends but no acknowledgment.
     waiting_since: Option<Instant>,
     failed_at: Instant,
@@ -53,17 +50,6 @@ pub(super) struct WriteTracker {
     deleted: SortedSet<TopicId>,
     /// The partitions that rejected a write with `NOT_ENOUGH_REPLICAS`.
     under_min_isr: SortedSet<TopicPartition>,
-    /// The records sent with `acks=0` that no leader has written yet.
-    unconfirmed: SortedMap<(TopicPartition, Digest), UnconfirmedSend>,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct UnconfirmedSend {
-    producer: ProcessId,
-    sent_at: Instant,
-    /// The number of the producer's successful sends to the partition up to this one, and the event
-    /// of this success.
-    success: Option<(u64, EventTime)>,
 }
 
 impl WriteTracker {
@@ -99,30 +85,15 @@ impl WriteTracker {
                     .last_errors
                     .insert(*partition, *code);
             }
-            ClientFact::SendInvoked { partition, acks, record, .. } => {
-                if *acks == Acks::None {
-                    let send = UnconfirmedSend {
-                        producer: event.process,
-                        sent_at: event.at,
-                        success: None,
-                    };
-                    self.unconfirmed.insert((*partition, record.digest), send);
-                }
+            ClientFact::SendInvoked { partition, .. } => {
                 let stats = self.producers.entry(event.process).or_default();
                 stats.first_send.get_or_insert(event.at);
                 stats.update_counts(live(*partition), |counts| counts.send(event.at));
             }
-            ClientFact::SendAcknowledged { partition, acks, digest, .. } => {
+            ClientFact::SendAcknowledged { partition, .. } => {
                 let stats = self.producers.entry(event.process).or_default();
                 stats.last_errors.remove(partition);
                 stats.update_counts(live(*partition), |counts| counts.acknowledge(event.at));
-                if *acks == Acks::None
-                    && let Some(send) = self.unconfirmed.get_mut(&(*partition, *digest))
-                {
-                    send.success = live(*partition)
-                        .and_then(|it| stats.by_partition.get(&it))
-                        .map(|counts| (counts.acknowledged, event.into()));
-                }
             }
             ClientFact::SendUnknown { partition, code, .. } => {
                 let stats = self.producers.entry(event.process).or_default();
@@ -146,24 +117,6 @@ impl WriteTracker {
             }
             _ => {}
         }
-    }
-
-    /// Processes a batch that a leader wrote. Returns the records in the batch that were sent with
-    /// `acks=0`, each with its producer.
-    pub(super) fn store(
-        &mut self,
-        partition: TopicPartition,
-        batch: &BatchFacts,
-    ) -> Vec<(ProcessId, Offset, Digest)> {
-        if self.unconfirmed.is_empty() {
-            return Vec::new();
-        }
-        let mut confirm = |record: &RecordFacts| {
-            let UnconfirmedSend { producer, .. } =
-                self.unconfirmed.remove(&(partition, record.digest))?;
-            Some((producer, record.offset, record.digest))
-        };
-        batch.records.iter().filter_map(&mut confirm).collect()
     }
 
     /// Stops measuring the time without acknowledgments for the partitions of a deleted topic.
@@ -203,43 +156,11 @@ impl WriteTracker {
         unwritable
     }
 
-    /// Returns the successful sends with `acks=0` that no leader stored. Consecutive sends to a
-    /// partition are one loss.
-    pub(super) fn never_stored(&self, now: Instant, index: &RecordIndex) -> Vec<Loss> {
-        let mut sends = SortedMap::new();
-        for (&(partition, digest), &UnconfirmedSend { producer, sent_at, success }) in
-            &self.unconfirmed
-        {
-            if let Some((number, time)) = success.filter(|_| now.since(sent_at) >= GRACE_PERIOD) {
-                let ack = Acknowledgment {
-                    producer,
-                    acks: Acks::None,
-                    by: None,
-                    offset: Offset::ZERO,
-                    digest,
-                    time,
-                };
-                sends.insert((producer, partition, number), ack);
-            }
-        }
-        let mut losses: Vec<Loss> = Vec::new();
-        for (&(producer, partition, number), ack) in &sends {
-            match losses
-                .last_mut()
-                .filter(|_| sends.contains_key(&(producer, partition, number - 1)))
-            {
-                Some(loss) => loss.records += 1,
-                None => losses.push(Loss::never_stored(index, partition, *ack)),
-            }
-        }
-        losses
-    }
-
     /// Returns the summary for each producer, in scenario order.
     pub(super) fn report(
         &self,
         now: Instant,
-        names: &Names,
+        SharedState { index, names, .. }: &SharedState,
         lost: &[Loss],
         late: &LateWrites,
         sends: &SendTracker,
@@ -260,9 +181,8 @@ impl WriteTracker {
                 .push(lost);
         }
         let mut never_stored: SortedMap<ProcessId, u64> = SortedMap::new();
-        for UnconfirmedSend { producer, sent_at, .. } in self.unconfirmed.values() {
-            *never_stored.entry(*producer).or_default() +=
-                u64::from(now.since(*sent_at) >= GRACE_PERIOD);
+        for send in index.sends.all().iter().filter(|send| is_never_stored(index, send, now)) {
+            *never_stored.entry(send.producer).or_default() += 1;
         }
         let summarize = |(process, stats): (&ProcessId, &ProducerStats)| {
             let lost = losses.get(process).into_iter().flatten();
@@ -279,7 +199,7 @@ impl WriteTracker {
                 stats.first_send.unwrap_or(now).since(starts_at)
             });
             let late = late.for_producer(*process);
-            let send_stats = sends.stats(*process, now);
+            let send_stats = sends.stats(&index.sends, *process, now);
             let failed_at = send_stats.failed.iter().map(|((partition, leader), codes)| {
                 let leader =
                     leader.map_or_else(String::new, |leader| names.process(leader).into_owned());
@@ -350,7 +270,6 @@ impl SendCounts {
     }
 
     fn acknowledge(&mut self, at: Instant) {
-        self.acknowledged += 1;
         if let Some(since) = self.waiting_since {
             keep_longest(&mut self.longest, since, at);
         }

@@ -18,8 +18,6 @@ use tribunal_model::event::counted;
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct NoDuplicates {
     finding: Finding,
-    /// The number of duplicates, including those that the configuration allows.
-    pub(in crate::check) duplicates: u64,
 }
 
 impl Check for NoDuplicates {
@@ -45,7 +43,6 @@ impl Check for NoDuplicates {
         self.finding.count_cases(stored.records);
         self.finding.retried_cases += stored.resent;
         for duplicate in &stored.duplicates {
-            self.duplicates += 1;
             let detail = format!(
                 "a duplicate was stored at {}: the record was stored {} but sent {}",
                 ctx.names.location(partition, duplicate.offset),
@@ -58,7 +55,8 @@ impl Check for NoDuplicates {
                     ViolationKind("duplicate"),
                     Some(LogPosition::new(partition, duplicate.offset)),
                     detail,
-                ),
+                )
+                .for_process(duplicate.producer),
             );
         }
     }

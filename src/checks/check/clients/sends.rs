@@ -1,4 +1,5 @@
-//! Tracks the order and outcome of each producer's sends to each partition.
+//! Compares the sends in the record index with the committed log and the polls, and notes why
+//! records were resent.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -7,20 +8,20 @@ use crate::check::shared::ledger::{CommitAdvance, Ledger, PartitionLedger};
 use crate::check::shared::replica_log::{ComparedRecord, ReplicaLog};
 use tribunal_model::event::{Event, PollFacts};
 use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
-use tribunal_model::time::Instant;
+use tribunal_trace::record_index::{EventTime, Sends, TrackedSend};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct ClientSends {
-    queues: SortedMap<(ProcessId, TopicPartition), PartitionSends>,
+    /// The acknowledged sends of each running producer to each partition, in send order.
+    acknowledged: SortedMap<(ProcessId, TopicPartition), Vec<AcknowledgedSend>>,
     /// The number of sends to each partition, summed over all producers.
     by_partition: SortedMap<TopicPartition, u64>,
-    /// The number of times that each record was sent and stored.
-    digests: DigestTable,
+    pub(in crate::check) digests: DigestTable,
     /// The non-idempotent producers that retried a send or had a request duplicated by the network.
     pub(in crate::check) retrying_producers: SortedSet<ProcessId>,
     /// The sends that were queued before their topic was deleted and were then redirected to the
     /// recreated topic.
-    moved: SortedMap<(ProcessId, SendId), Step>,
+    moved: SortedMap<(ProcessId, SendId), EventTime>,
     /// The producer and partition of each send that was abandoned with an unknown outcome.
     abandoned: SortedSet<(ProcessId, TopicPartition)>,
     /// The producer and partition of each idempotent batch that was rejected as out of order and
@@ -32,24 +33,6 @@ pub(in crate::check) struct ClientSends {
     /// The step at which a producer abandoned a transactional batch with an unknown outcome, while
     /// it still uses that batch's epoch.
     renumbered: SortedMap<(ProcessId, TopicPartition), Step>,
-}
-
-#[derive(Clone, Debug, Default)]
-struct PartitionSends {
-    sends: Vec<TrackedSend>,
-    first_pending: usize,
-    acknowledged: Vec<AcknowledgedSend>,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(in crate::check) struct TrackedSend {
-    id: SendId,
-    digest: Digest,
-    is_pending: bool,
-    /// The step at which the send completed, if it is not pending.
-    completed_at: Step,
-    pub(in crate::check) step: Step,
-    pub(in crate::check) at: Instant,
 }
 
 /// An acknowledged send and its offset.
@@ -93,6 +76,8 @@ pub(in crate::check) struct ForeignRecord {
 /// A record that was stored more often than it was sent.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::check) struct Duplicate {
+    /// The producer that last sent the record.
+    pub(in crate::check) producer: Option<ProcessId>,
     pub(in crate::check) offset: Offset,
     pub(in crate::check) sent: u32,
     pub(in crate::check) stored: u32,
@@ -109,37 +94,8 @@ pub(in crate::check) struct StoredCounts {
 }
 
 impl ClientSends {
-    /// Tracks a new send, or a send that moved to a recreated topic. Returns the number of sends to
-    /// the partition.
-    pub(in crate::check) fn invoke(
-        &mut self,
-        event: &Event,
-        partition: TopicPartition,
-        send: SendId,
-        digest: Digest,
-    ) -> u64 {
-        let queue = self.queues.entry((event.process, partition)).or_default();
-        // A record that was queued for a deleted topic can reach the recreated topic after records
-        // that were sent later.
-        let index = queue.sends.partition_point(|existing| existing.id < send);
-        // The same send may be registered twice, because stale metadata from a lagging broker can
-        // redirect it to the deleted topic again.
-        match queue.sends.get_mut(index).filter(|existing| existing.id == send) {
-            Some(existing) => existing.is_pending = true,
-            None => queue.sends.insert(
-                index,
-                TrackedSend {
-                    id: send,
-                    digest,
-                    is_pending: true,
-                    completed_at: event.step,
-                    step: event.step,
-                    at: event.at,
-                },
-            ),
-        }
-        queue.first_pending = queue.first_pending.min(index);
-        self.digests.entry(partition, digest).sent += 1;
+    /// Counts a send, and returns the number of sends to the partition.
+    pub(in crate::check) fn count(&mut self, partition: TopicPartition) -> u64 {
         let sends = self.by_partition.entry(partition).or_default();
         *sends += 1;
         *sends
@@ -151,10 +107,14 @@ impl ClientSends {
         event: &Event,
         to: TopicPartition,
         send: SendId,
-        digest: Digest,
     ) {
-        self.moved.insert((event.process, send), event.step);
-        self.invoke(event, to, send, digest);
+        self.moved.insert((event.process, send), event.into());
+        self.count(to);
+    }
+
+    /// Returns the event at which a pending send was queued for its current partition.
+    pub(in crate::check) fn queued(&self, send: &TrackedSend) -> EventTime {
+        self.moved.get(&(send.producer, send.id)).copied().unwrap_or(send.sent)
     }
 
     /// Returns the step at which either send moved from a deleted topic to the recreated topic.
@@ -166,26 +126,7 @@ impl ClientSends {
         [sends.first, sends.second]
             .iter()
             .find_map(|acked| self.moved.get(&(producer, acked.send)))
-            .copied()
-    }
-
-    pub(in crate::check) fn counts(
-        &self,
-        partition: TopicPartition,
-        digest: Digest,
-    ) -> Option<&SendCounts> {
-        self.digests.get(partition, digest)
-    }
-
-    /// Marks a send as completed, whether it succeeded or failed.
-    pub(in crate::check) fn finish(
-        &mut self,
-        event: &Event,
-        partition: TopicPartition,
-        send: SendId,
-    ) {
-        let Some(queue) = self.queues.get_mut(&(event.process, partition)) else { return };
-        queue.close(send, event.step);
+            .map(|time| time.step)
     }
 
     /// Adds an acknowledged send and compares its offset with those of the previous and the next
@@ -193,6 +134,7 @@ impl ClientSends {
     /// is out of order and its record is still in a replica's log.
     pub(in crate::check) fn acknowledge(
         &mut self,
+        index: &Sends,
         producer: ProcessId,
         ledger: &PartitionLedger,
         acked: AcknowledgedSend,
@@ -201,14 +143,14 @@ impl ClientSends {
         // cause resends.
         let key = (producer, ledger.partition);
         if !(self.abandoned.is_empty() && self.out_of_order.is_empty())
-            && self.queues.get(&key).is_some_and(|queue| queue.pending().next().is_none())
+            && index.pending(producer, ledger.partition).next().is_none()
         {
             self.abandoned.remove(&key);
             self.out_of_order.remove(&key);
         }
+        let acknowledged = self.acknowledged.entry(key).or_default();
         loop {
-            let Reordering { first, second } = match self.insert(producer, ledger.partition, acked)
-            {
+            let Reordering { first, second } = match insert(acknowledged, acked) {
                 Err(reordering) => reordering,
                 outcome @ Ok(_) => return outcome,
             };
@@ -218,20 +160,25 @@ impl ClientSends {
             if ledger.replicas().iter().any(|replica| is_stored(ledger, replica, neighbor)) {
                 return Err(Reordering { first, second });
             }
-            self.remove(producer, ledger.partition, neighbor.send);
+            acknowledged.retain(|acked| acked.send != neighbor.send);
         }
     }
 
     /// Counts the records of a poll. Returns the first record that was never sent or was read more
     /// often than it was sent.
-    pub(in crate::check) fn read(&mut self, poll: &PollFacts) -> Option<ForeignRecord> {
+    pub(in crate::check) fn read(
+        &mut self,
+        index: &Sends,
+        poll: &PollFacts,
+    ) -> Option<ForeignRecord> {
         let mut foreign = None;
         for record in &poll.records {
-            let sent_and_read = match self.digests.get_mut(poll.partition, record.digest) {
+            let sent_and_read = match index.content(poll.partition, record.digest) {
                 None => None,
-                Some(counts) => {
+                Some(content) => {
+                    let (sent, counts) = (content.times_sent(), self.digests.entry(content));
                     counts.note_read(record.offset);
-                    let SendCounts { sent, read, resend, .. } = *counts;
+                    let SendCounts { read, resend, .. } = *counts;
                     // `no-duplicates` reports the copies of a resent record.
                     if resend.is_some() || read <= sent {
                         continue;
@@ -247,6 +194,7 @@ impl ClientSends {
     /// Counts the newly committed records and detects duplicates among them.
     pub(in crate::check) fn store(
         &mut self,
+        index: &Sends,
         ledger: &PartitionLedger,
         commit: &CommitAdvance,
         step: Step,
@@ -254,35 +202,32 @@ impl ClientSends {
         let mut stored = StoredCounts::default();
         for offset in (commit.from.0..commit.to.0).map(Offset) {
             let Some(entry) = ledger.committed(offset) else { break };
-            let Some(counts) = self.digests.get_mut(ledger.partition, entry.digest) else {
-                continue;
-            };
+            let Some(content) = index.content(ledger.partition, entry.digest) else { continue };
+            let (sent, counts) = (content.times_sent(), self.digests.entry(content));
             counts.stored += 1;
-            *if counts.resend.is_some() || counts.stored > counts.sent {
+            *if counts.resend.is_some() || counts.stored > sent {
                 &mut stored.resent
             } else {
                 &mut stored.records
             } += 1;
-            if counts.stored <= counts.sent {
+            if counts.stored <= sent {
                 continue;
             }
-            stored.duplicates.push(Duplicate { offset, sent: counts.sent, stored: counts.stored });
+            let send = index.with_content(ledger.partition, entry.digest).next_back();
+            let producer = send.map(|send| send.producer);
+            stored.duplicates.push(Duplicate { producer, offset, sent, stored: counts.stored });
             // A replica has no state for removed batches if it reset its log to the leader's log
             // start offset or restarted after compaction. If that replica becomes the leader, it
             // cannot recognize a retry of those batches.
             let resends = counts.resend.map_or(0, |resend| u32::from(resend.times));
-            if counts.stored - counts.sent > resends
-                && !ledger.has_earlier_duplicate(offset, entry.digest)
+            if counts.stored - sent > resends && !ledger.has_earlier_duplicate(offset, entry.digest)
             {
                 counts.note_resend(ResendCause::FirstCopyRemoved, step);
                 // The producer starts a new epoch with this batch and resends the later in-flight
                 // batches in that epoch.
-                let mut queues =
-                    self.queues.iter().filter(|((_, partition), _)| *partition == ledger.partition);
-                if let Some((key, _)) = queues
-                    .find(|(_, queue)| queue.sends.iter().any(|send| send.digest == entry.digest))
-                {
-                    self.resend_pending(*key, ResendCause::FirstCopyRemoved, step);
+                if let Some(producer) = producer {
+                    let key = (producer, ledger.partition);
+                    self.resend_pending(index, key, ResendCause::FirstCopyRemoved, step);
                 }
             }
         }
@@ -292,29 +237,15 @@ impl ClientSends {
     /// Removes records that were lost from the committed log.
     pub(in crate::check) fn remove_lost(
         &mut self,
+        index: &Sends,
         partition: TopicPartition,
         lost: &[ComparedRecord],
     ) {
         for entry in lost {
-            if let Some(counts) = self.digests.get_mut(partition, entry.digest) {
+            if let Some(content) = index.content(partition, entry.digest) {
+                let counts = self.digests.entry(content);
                 counts.stored = counts.stored.saturating_sub(1);
             }
-        }
-    }
-
-    fn insert(
-        &mut self,
-        producer: ProcessId,
-        partition: TopicPartition,
-        acked: AcknowledgedSend,
-    ) -> Result<usize, Reordering> {
-        self.queues.entry((producer, partition)).or_default().insert(acked)
-    }
-
-    /// Forgets an acknowledged send whose record was lost.
-    fn remove(&mut self, producer: ProcessId, partition: TopicPartition, lost: SendId) {
-        if let Some(queue) = self.queues.get_mut(&(producer, partition)) {
-            queue.acknowledged.retain(|acked| acked.send != lost);
         }
     }
 
@@ -322,52 +253,69 @@ impl ClientSends {
     /// is the number of records in it.
     pub(in crate::check) fn retry_batch(
         &mut self,
+        index: &Sends,
         event: &Event,
         partition: TopicPartition,
         first: SendId,
         records: u32,
     ) {
         self.retrying_producers.insert(event.process);
-        self.resend_batch(event, partition, (first, records), ResendCause::WithoutIdempotence);
+        self.resend_batch(
+            index,
+            event,
+            partition,
+            (first, records),
+            ResendCause::WithoutIdempotence,
+        );
     }
 
     /// Notes that a producer abandoned a record without knowing whether it was stored.
-    pub(in crate::check) fn abandon_send(&mut self, event: &Event, partition: TopicPartition) {
+    pub(in crate::check) fn abandon_send(
+        &mut self,
+        index: &Sends,
+        event: &Event,
+        partition: TopicPartition,
+    ) {
         let key = (event.process, partition);
         self.abandoned.insert(key);
         if self.out_of_order.contains(&key) {
-            self.resend_pending(key, ResendCause::AfterOutOfOrder, event.step);
+            self.resend_pending(index, key, ResendCause::AfterOutOfOrder, event.step);
         }
     }
 
     /// Notes that a transactional producer abandoned a batch that may still be stored. The
     /// producer's pending batches can take over the sequence numbers of that batch, so the broker
     /// cannot recognize their earlier attempts.
-    pub(in crate::check) fn renumber(&mut self, event: &Event, partition: TopicPartition) {
+    pub(in crate::check) fn renumber(
+        &mut self,
+        index: &Sends,
+        event: &Event,
+        partition: TopicPartition,
+    ) {
         self.renumbered.insert((event.process, partition), event.step);
-        self.resend_pending((event.process, partition), ResendCause::Renumbered, event.step);
+        self.resend_pending(index, (event.process, partition), ResendCause::Renumbered, event.step);
     }
 
     /// Notes that a producer has a new epoch, in which its sequence numbers start at 0. If a leader
     /// stored a later batch before an earlier one, the producer resends both in the new epoch, so
     /// the later batch is stored twice.
-    pub(in crate::check) fn begin_epoch(&mut self, event: &Event, ledger: &Ledger) {
+    pub(in crate::check) fn begin_epoch(&mut self, index: &Sends, event: &Event, ledger: &Ledger) {
         self.renumbered.retain(|(owner, _), _| *owner != event.process);
-        for key in self.queues_of(event.process) {
-            let Some(queue) = self.queues.get(&key) else { continue };
-            if let Some(first_stored) =
-                queue.overtaking_send().filter(|_| self.out_of_order.contains(&key))
+        for oldest in index.oldest_pending().filter(|send| send.producer == event.process) {
+            let key = (oldest.producer, oldest.partition);
+            let acknowledged = self.acknowledged.get(&key).map_or(&[][..], Vec::as_slice);
+            if let Some(first) = acknowledged.first()
+                && oldest.id < first.send
+                && self.out_of_order.contains(&key)
             {
-                self.resent_after_later.insert(key, (first_stored, event.step));
+                self.resent_after_later.insert(key, (first.send, event.step));
             }
-            if ledger.partition(key.1).is_some_and(|ledger| queue.is_reordered(ledger)) {
-                self.resend_pending(key, ResendCause::AfterOutOfOrder, event.step);
+            // The pending sends can only follow the last acknowledged one.
+            let from = acknowledged.last().map_or(Offset::ZERO, |acked| acked.offset.next());
+            if ledger.partition(key.1).is_some_and(|it| is_overtaken(index, oldest, it, from)) {
+                self.resend_pending(index, key, ResendCause::AfterOutOfOrder, event.step);
             }
         }
-    }
-
-    fn queues_of(&self, producer: ProcessId) -> Vec<(ProcessId, TopicPartition)> {
-        self.queues.keys().filter(|(owner, _)| *owner == producer).copied().collect()
     }
 
     /// Returns the step at which the producer may have renumbered its batches for this partition in
@@ -385,6 +333,7 @@ impl ClientSends {
     /// delayed earlier attempt as the same batch.
     pub(in crate::check) fn retry_out_of_order(
         &mut self,
+        index: &Sends,
         event: &Event,
         partition: TopicPartition,
         first: SendId,
@@ -392,48 +341,56 @@ impl ClientSends {
     ) {
         self.out_of_order.insert((event.process, partition));
         if self.abandoned.contains(&(event.process, partition)) {
-            self.resend_batch(event, partition, (first, records), ResendCause::AfterExpiry);
+            self.resend_batch(index, event, partition, (first, records), ResendCause::AfterExpiry);
         }
     }
 
     fn resend_batch(
         &mut self,
+        index: &Sends,
         event: &Event,
         partition: TopicPartition,
         (first, records): (SendId, u32),
         cause: ResendCause,
     ) {
-        let Some(queue) = self.queues.get(&(event.process, partition)) else { return };
-        let from = queue.sends.partition_point(|send| send.id < first);
-        for send in queue.sends.iter().skip(from).take(records as usize) {
-            self.digests.entry(partition, send.digest).note_resend(cause, event.step);
-        }
+        let is_own = |it: &TrackedSend| (it.producer, it.partition) == (event.process, partition);
+        let from = index.all().iter().rposition(|send| send.id == first && is_own(send));
+        let batch = index.all().iter().skip(from.unwrap_or(usize::MAX)).filter(|send| is_own(send));
+        batch.take(records as usize).for_each(|send| self.resend(index, send, cause, event.step));
     }
 
     /// Notes that the network duplicated the request from step `sent`, which may have contained any
     /// send that was pending then.
-    pub(in crate::check) fn mark_producer_retried(&mut self, event: &Event, sent: Step) {
+    pub(in crate::check) fn mark_producer_retried(
+        &mut self,
+        index: &Sends,
+        event: &Event,
+        sent: Step,
+    ) {
         self.retrying_producers.insert(event.process);
-        for key in self.queues_of(event.process) {
-            self.resend_pending(key, ResendCause::WithoutIdempotence, event.step);
-            // With acks=0, a send completes as soon as its request is written.
-            let completed = self
-                .queues
-                .get(&key)
-                .into_iter()
-                .flat_map(|queue| queue.sends.iter().rev())
-                .filter(|send| !send.is_pending);
-            for send in completed.take_while(|send| send.completed_at > sent) {
-                self.digests
-                    .entry(key.1, send.digest)
-                    .note_resend(ResendCause::WithoutIdempotence, event.step);
-            }
+        let cause = ResendCause::WithoutIdempotence;
+        for oldest in index.oldest_pending().filter(|send| send.producer == event.process) {
+            self.resend_pending(index, (oldest.producer, oldest.partition), cause, event.step);
+        }
+        // With acks=0, a send completes as soon as its request is written.
+        for send in index.completed_since(sent).filter(|send| send.producer == event.process) {
+            self.resend(index, send, cause, event.step);
         }
     }
 
-    fn resend_pending(&mut self, key: (ProcessId, TopicPartition), cause: ResendCause, step: Step) {
-        for send in self.queues.get(&key).into_iter().flat_map(PartitionSends::pending) {
-            self.digests.entry(key.1, send.digest).note_resend(cause, step);
+    fn resend_pending(
+        &mut self,
+        index: &Sends,
+        key: (ProcessId, TopicPartition),
+        cause: ResendCause,
+        step: Step,
+    ) {
+        index.pending(key.0, key.1).for_each(|send| self.resend(index, send, cause, step));
+    }
+
+    fn resend(&mut self, index: &Sends, send: &TrackedSend, cause: ResendCause, step: Step) {
+        if let Some(content) = index.content(send.partition, send.digest) {
+            self.digests.entry(content).note_resend(cause, step);
         }
     }
 
@@ -451,90 +408,45 @@ impl ClientSends {
             .map(|(_, step)| *step)
     }
 
-    /// Returns the step of the producer's oldest pending send, if that send precedes the record
-    /// with this digest.
-    pub(in crate::check) fn pending_before(
-        &self,
-        producer: ProcessId,
-        partition: TopicPartition,
-        digest: Digest,
-    ) -> Option<Step> {
-        let queue = self.queues.get(&(producer, partition))?;
-        let (oldest, later) = queue.sends.get(queue.first_pending..)?.split_first()?;
-        later.iter().any(|send| send.digest == digest).then_some(oldest.step)
-    }
-
-    /// Drops the pending sends of a producer that has terminated. After a restart, the producer
-    /// numbers its sends from 1 again.
+    /// Forgets the sends of a producer that has terminated. After a restart, the producer numbers
+    /// its sends from 1 again.
     pub(in crate::check) fn abandon(&mut self, producer: ProcessId) {
-        self.queues.retain(|(owner, _), _| *owner != producer);
+        self.acknowledged.retain(|(owner, _), _| *owner != producer);
         self.moved.retain(|(owner, _), _| *owner != producer);
         self.resent_after_later.retain(|(owner, _), _| *owner != producer);
     }
-
-    /// Returns the oldest pending send of each producer and partition.
-    pub(in crate::check) fn oldest_pending(
-        &self,
-    ) -> impl Iterator<Item = (ProcessId, TopicPartition, &TrackedSend)> {
-        self.queues.iter().filter_map(|((producer, partition), queue)| {
-            Some((*producer, *partition, queue.pending().next()?))
-        })
-    }
 }
 
-impl PartitionSends {
-    /// Returns whether a replica's log contains a pending send although it lacks the first pending
-    /// send.
-    fn is_reordered(&self, ledger: &PartitionLedger) -> bool {
-        let mut pending = self.pending().map(|send| &send.digest);
-        let Some(first) = pending.next() else { return false };
-        let later: SortedSet<Digest> = pending.copied().collect();
-        // The pending sends can only follow the last acknowledged one.
-        let from = self.acknowledged.last().map_or(Offset::ZERO, |acked| acked.offset.next());
-        ledger.replicas().iter().any(|replica| {
-            let mut stored = (from.0..replica.end().0)
-                .filter_map(|offset| ledger.entry(replica, Offset(offset)));
-            stored
-                .find(|entry| entry.digest == *first || later.contains(&entry.digest))
-                .is_some_and(|entry| entry.digest != *first)
-        })
-    }
+/// Returns whether a replica's log contains a pending send at or above `from` although it lacks the
+/// `oldest` pending send.
+fn is_overtaken(
+    index: &Sends,
+    oldest: &TrackedSend,
+    ledger: &PartitionLedger,
+    from: Offset,
+) -> bool {
+    let pending: SortedSet<Digest> =
+        index.pending(oldest.producer, oldest.partition).map(|send| send.digest).collect();
+    ledger.replicas().iter().any(|replica| {
+        let mut stored =
+            (from.0..replica.end().0).filter_map(|offset| ledger.entry(replica, Offset(offset)));
+        stored.find(|it| pending.contains(&it.digest)).is_some_and(|it| it.digest != oldest.digest)
+    })
+}
 
-    /// Returns the first acknowledged send, if a pending send precedes it.
-    fn overtaking_send(&self) -> Option<SendId> {
-        let first = self.acknowledged.first()?.send;
-        (self.pending().next()?.id < first).then_some(first)
+/// Inserts an acknowledged send in send order, unless it is already present.
+fn insert(sends: &mut Vec<AcknowledgedSend>, acked: AcknowledgedSend) -> Result<usize, Reordering> {
+    let position = sends.partition_point(|earlier| earlier.send < acked.send);
+    if sends.get(position).is_none_or(|existing| existing.send != acked.send) {
+        sends.insert(position, acked);
     }
-
-    fn close(&mut self, send: SendId, step: Step) {
-        let index = self.sends.binary_search_by_key(&send, |send| send.id).ok();
-        if let Some(send) = index.and_then(|index| self.sends.get_mut(index)) {
-            (send.is_pending, send.completed_at) = (false, step);
-        }
-        while self.sends.get(self.first_pending).is_some_and(|send| !send.is_pending) {
-            self.first_pending += 1;
-        }
+    let before = position.checked_sub(1).and_then(|index| sends.get(index)).copied();
+    let after = sends.get(position + 1).copied();
+    if let Some(first) = before.filter(|earlier| earlier.offset >= acked.offset) {
+        return Err(Reordering { first, second: acked });
     }
-
-    fn pending(&self) -> impl Iterator<Item = &TrackedSend> {
-        self.sends.iter().skip(self.first_pending).filter(|send| send.is_pending)
+    if let Some(second) = after.filter(|later| later.offset <= acked.offset) {
+        return Err(Reordering { first: acked, second });
     }
-
-    /// Inserts an acknowledged send in send order, unless it is already present.
-    fn insert(&mut self, acked: AcknowledgedSend) -> Result<usize, Reordering> {
-        let position = self.acknowledged.partition_point(|earlier| earlier.send < acked.send);
-        if self.acknowledged.get(position).is_none_or(|existing| existing.send != acked.send) {
-            self.acknowledged.insert(position, acked);
-        }
-        let before =
-            position.checked_sub(1).and_then(|index| self.acknowledged.get(index)).copied();
-        let after = self.acknowledged.get(position + 1).copied();
-        if let Some(first) = before.filter(|earlier| earlier.offset >= acked.offset) {
-            return Err(Reordering { first, second: acked });
-        }
-        if let Some(second) = after.filter(|later| later.offset <= acked.offset) {
-            return Err(Reordering { first: acked, second });
-        }
-        Ok(usize::from(before.is_some()) + usize::from(after.is_some()))
-    }
+    Ok(usize::from(before.is_some()) + usize::from(after.is_some()))
 }

@@ -21,13 +21,13 @@
 
 use crate::check::CheckInfo;
 use crate::check::change::ObservedChange;
-use crate::check::durability::acked::{AckedRecords, never_stored};
+use crate::check::durability::acked::AckedRecords;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use tribunal_model::event::Acks;
 
 #[derive(Clone, Debug, Default)]
-pub(in crate::check) struct AcksAllDurable(pub(in crate::check) AckedRecords);
+pub(in crate::check) struct AcksAllDurable(pub(in crate::check) AckedRecords<false>);
 
 impl Check for AcksAllDurable {
     const INFO: CheckInfo = CheckInfo {
@@ -56,12 +56,12 @@ impl Check for AcksAllDurable {
                     shared.applications.is_aborted(partition, record.offset, other.digest)
                         && !is_stored()
                 }) {
-                    self.0.finding.report(ctx, never_stored(ctx, ledger, record));
+                    self.0.report_never_stored(ctx, ledger, &record);
                 } else {
-                    self.0.acknowledge(ctx, ledger, record);
+                    self.0.acknowledge(ctx, shared, ledger, &record);
                 }
             }
-            _ => self.0.on_change(ctx, &shared.ledger, change),
+            _ => self.0.on_change(ctx, shared, change),
         }
     }
 

@@ -19,7 +19,7 @@ use crate::check::list::{Check, RunEnd, Shared};
 use tribunal_model::event::Acks;
 
 #[derive(Clone, Debug, Default)]
-pub(in crate::check) struct AnyAckDurable(pub(in crate::check) AckedRecords);
+pub(in crate::check) struct AnyAckDurable(pub(in crate::check) AckedRecords<true>);
 
 impl Check for AnyAckDurable {
     const INFO: CheckInfo = CheckInfo {
@@ -34,12 +34,10 @@ impl Check for AnyAckDurable {
     fn on_change(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
             ObservedChange::Acknowledged { partition, record, .. } if record.acks != Acks::None => {
-                self.0.acknowledge(ctx, shared.ledger.expect_partition(partition), record);
+                self.0.acknowledge(ctx, shared, shared.ledger.expect_partition(partition), &record);
             }
-            ObservedChange::DiskReplaced => {
-                self.0.evaluate_new_disk(ctx, &shared.ledger, &shared.liveness);
-            }
-            _ => self.0.on_change(ctx, &shared.ledger, change),
+            ObservedChange::DiskReplaced => self.0.evaluate_new_disk(ctx, shared),
+            _ => self.0.on_change(ctx, shared, change),
         }
     }
 

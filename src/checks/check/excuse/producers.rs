@@ -66,11 +66,13 @@ impl ProducerEvidence {
         let mut evidence = vec![*self.interruptions.get(partition)?];
         // No event reports the sends of an external application.
         if let Some(producer) = case.subject.process {
-            evidence.push(case.state.sends.pending_before(
-                producer,
-                *partition,
-                batch.records.first()?.digest,
-            )?);
+            let sends = &case.state.index.sends;
+            let oldest = sends.pending(producer, *partition).next()?;
+            let mut candidates = sends.with_content(*partition, batch.records.first()?.digest);
+            candidates.find(|it| {
+                it.producer == producer && it.number > oldest.number && it.id > oldest.id
+            })?;
+            evidence.push(case.state.sends.queued(oldest).step);
         }
         Excuse::citing(KnownKafkaBug::AnyFirstSequence, &evidence)
     }
@@ -109,11 +111,10 @@ pub(super) fn duplicate(case: Case<'_>) -> Option<Excuse> {
     let position = case.subject.position()?;
     let digest =
         case.state.ledger.partition(position.partition)?.committed(position.offset)?.digest;
-    let counts = case.state.sends.counts(position.partition, digest)?;
+    let content = case.state.index.sends.content(position.partition, digest)?;
+    let (sent, counts) = (content.times_sent(), case.state.sends.digests.get(content));
     resent(
-        counts
-            .resend
-            .filter(|resend| counts.stored <= counts.sent.saturating_add(resend.times.into()))?,
+        counts.resend.filter(|resend| counts.stored <= sent.saturating_add(resend.times.into()))?,
     )
 }
 
@@ -134,7 +135,8 @@ pub(super) fn reordering(case: Case<'_>, reordering: Reordering) -> Option<Excus
         ResendCause::AfterExpiry | ResendCause::FirstCopyRemoved | ResendCause::Renumbered => false,
     };
     // Only a resend of the earlier record can place it after the later record.
-    resent(sends.counts(partition, reordering.first.digest)?.resend.filter(can_reorder)?)
+    let content = case.state.index.sends.content(partition, reordering.first.digest)?;
+    resent(sends.digests.get(content).resend.filter(can_reorder)?)
 }
 
 /// Excuses a record that a broker took for the retry of an aborted record with the same sequence

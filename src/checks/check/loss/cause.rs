@@ -13,11 +13,11 @@ use std::sync::Arc;
 use crate::check::Subject;
 use tribunal_model::event::{Acks, PartitionFacts, TruncationReason};
 use tribunal_model::ids::{
-    BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition,
+    BrokerId, BrokerSet, LeaderEpoch, Offset, ProcessId, Step, TopicPartition,
 };
 use tribunal_trace::record_index::{
-    Crash, DiskFailure, EventTime, Leadership, MetadataChange, PartitionHistory, RecordIndex,
-    Removal, RemovalKind, StoredRecord,
+    Acknowledgment, Crash, DiskFailure, EventTime, Leadership, MetadataChange, PartitionHistory,
+    RecordIndex, Removal, RemovalKind, StoredRecord,
 };
 
 pub(super) const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
@@ -42,19 +42,6 @@ pub enum LossCause {
     LateIsrChange,
     UnsyncedDirectory,
     ReusedSequence,
-}
-
-/// A send that succeeded from the producer's point of view.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Acknowledgment {
-    pub producer: ProcessId,
-    pub acks: Acks,
-    pub by: Option<BrokerId>,
-    /// The offset of the record, or 0 if a record with `acks=0` was never stored.
-    pub offset: Offset,
-    pub digest: Digest,
-    /// The event of the acknowledgment or, for a stored record with `acks=0`, of the append.
-    pub time: EventTime,
 }
 
 /// Records of one producer and one partition that were lost together. The details describe the
@@ -103,14 +90,8 @@ impl Loss {
     ) -> Self {
         let mut loss = Self::unexplained(index, partition, record);
         let Some(history) = index.partition(partition) else { return loss };
-        let Acknowledgment { offset, digest, time, by, .. } = record;
-        let appends = history
-            .appends_at(offset)
-            .filter(|(append, other)| *other == digest && append.written <= time.step);
-        // A retry can put the same record at the same offset in a later epoch.
-        let Some((append, _)) =
-            appends.max_by_key(|(append, _)| (broker(append.server) == by, append.epoch))
-        else {
+        let Acknowledgment { offset, time, .. } = record;
+        let Some(append) = history.append_of(&record) else {
             let duplicate = history
                 .duplicates
                 .iter()

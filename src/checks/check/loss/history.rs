@@ -60,26 +60,10 @@ impl<'a> LossHistory<'a> {
         // acknowledgment of the lost one.
         let mut candidates =
             events.iter().filter(|event| result.earlier_step.is_none_or(|step| step == event.step));
-        let (event, record) = candidates.find_map(|event| match event.fact {
-            Fact::Client(ClientFact::SendAcknowledged {
-                partition,
-                acks,
-                offset: Some(offset),
-                by,
-                digest,
-                ..
-            }) if LogPosition::new(partition, offset) == location && is_relevant(acks) => Some((
-                event,
-                Acknowledgment {
-                    producer: event.process,
-                    acks,
-                    by,
-                    offset,
-                    digest,
-                    time: event.into(),
-                },
-            )),
-            _ => None,
+        let (event, record) = candidates.find_map(|event| {
+            let (partition, record) = Acknowledgment::from_event(event)?;
+            (LogPosition::new(partition, record.offset) == location && is_relevant(record.acks))
+                .then_some((event, record))
         })?;
         let (index, end) =
             (RecordIndex::for_partition(events, location.partition), events.last()?.step);

@@ -20,7 +20,7 @@ use crate::check::durability::acked::acks_value;
 use advice::capitalized_advice;
 pub use advice::{advice, without_setting};
 #[doc(hidden)]
-pub use cause::{Acknowledgment, Loss, LossCause};
+pub use cause::{Loss, LossCause};
 use history::{FinalLeader, LossHistory, ReplicasAtAck};
 #[doc(hidden)]
 pub use metadata::{MetadataLossHistory, is_metadata_loss};
@@ -30,6 +30,8 @@ use tribunal_trace::Names;
 use tribunal_trace::fingerprint::Fingerprint;
 use tribunal_trace::narration::join_names;
 use tribunal_trace::narration::timeline::FollowedRecord;
+#[doc(hidden)]
+pub use tribunal_trace::record_index::Acknowledgment;
 use tribunal_trace::record_index::Removal;
 
 /// The explanation of a violated check. [`fmt::Display`] prints its [lines](Explanation::lines).

@@ -15,11 +15,14 @@ pub use self::record::Record;
 use self::record::SendCall;
 use super::list::Shared;
 use tribunal_model::event::{BatchFacts, ClientFact, Event, Fact, LogFact, ShareFact};
-use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, TopicPartition};
+use tribunal_model::ids::{Digest, Offset, TopicPartition};
 use tribunal_model::sorted::SortedMap;
+use tribunal_trace::record_index::TrackedSend;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct RecordHistory {
+    /// The number of sends that preceded the start of the history.
+    earlier_sends: usize,
     /// The sent records, indexed by their numbers.
     sent: Vec<Record>,
     acknowledged: Vec<Record>,
@@ -31,16 +34,12 @@ pub(super) struct RecordHistory {
     appended: SortedMap<(TopicPartition, Offset), Vec<Record>>,
     /// What happened to each send, indexed by its number.
     histories: Vec<SendHistory>,
-    by_id: SortedMap<(ProcessId, SendId), usize>,
-    by_content: SortedMap<(TopicPartition, Digest), Vec<usize>>,
-
     flags: QueryFlags,
 }
 
 #[derive(Clone, Debug, Default)]
 struct SendHistory {
     appends: Vec<Record>,
-    is_acknowledged: bool,
     times_processed: usize,
 }
 
@@ -49,16 +48,12 @@ impl RecordHistory {
         match &event.fact {
             Fact::Client(fact) => _ = self.observe_client(event, fact, state),
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
-                self.append(event, *partition, batch);
+                self.append(event, state, *partition, batch);
             }
             Fact::Share(ShareFact::ShareRecordProcessed { group, partition, offset, .. }) => {
                 if let Some(record) = self.consumed(event, state, (*partition, *offset), None) {
                     self.process(Record { group: Some(group.clone()), ..record });
                 }
-            }
-            // A restarted client reuses the IDs of its sends.
-            Fact::World(fact) if fact.is_end_of_process() => {
-                self.by_id.retain(|(process, _), _| *process != event.process);
             }
             _ => {}
         }
@@ -73,10 +68,9 @@ impl RecordHistory {
     ) -> Option<()> {
         let (process, at) = (event.process, event.at);
         match fact {
-            ClientFact::SendInvoked { partition, send, record, .. } => {
+            ClientFact::SendInvoked { partition, record, .. } => {
                 let number = self.sent.len();
-                self.by_id.insert((process, *send), number);
-                self.by_content.entry((*partition, record.digest)).or_default().push(number);
+                self.earlier_sends = state.index.sends.all().len() - number - 1;
                 self.histories.push(SendHistory::default());
                 let (producer, topic) = (
                     state.names.process(process).into_owned(),
@@ -94,15 +88,8 @@ impl RecordHistory {
                     group: None,
                 });
             }
-            ClientFact::SendMoved { to, send, digest, .. } => {
-                self.by_content
-                    .entry((*to, *digest))
-                    .or_default()
-                    .push(*self.by_id.get(&(process, *send))?);
-            }
-            ClientFact::SendAcknowledged { partition, send, offset, .. } => {
-                let number = self.by_id.remove(&(process, *send))?;
-                self.histories.get_mut(number)?.is_acknowledged = true;
+            ClientFact::SendAcknowledged { partition, offset, .. } => {
+                let number = self.number(state.index.sends.completed_at(event.step)?)?;
                 self.acknowledged.push(Record {
                     partition: *partition,
                     offset: *offset,
@@ -110,8 +97,8 @@ impl RecordHistory {
                     ..self.sent.get(number)?.clone()
                 });
             }
-            ClientFact::SendFailed { send, .. } | ClientFact::SendUnknown { send, .. } => {
-                let number = self.by_id.remove(&(process, *send))?;
+            ClientFact::SendFailed { .. } | ClientFact::SendUnknown { .. } => {
+                let number = self.number(state.index.sends.completed_at(event.step)?)?;
                 self.failed.push(Record { at, ..self.sent.get(number)?.clone() });
             }
 
@@ -133,11 +120,22 @@ impl RecordHistory {
         Some(())
     }
 
-    fn append(&mut self, event: &Event, partition: TopicPartition, batch: &BatchFacts) {
+    fn number(&self, send: &TrackedSend) -> Option<usize> {
+        send.number.checked_sub(self.earlier_sends)
+    }
+
+    fn append(
+        &mut self,
+        event: &Event,
+        state: Shared<'_>,
+        partition: TopicPartition,
+        batch: &BatchFacts,
+    ) {
         for appended in &batch.records {
-            let numbers = self.by_content.get(&(partition, appended.digest)).into_iter().flatten();
-            let candidates = numbers
-                .filter_map(|number| self.sent.get(*number).zip(self.histories.get(*number)));
+            let sends = state.index.sends.with_content(partition, appended.digest);
+            let candidates = sends
+                .filter_map(|send| self.number(send))
+                .filter_map(|number| self.sent.get(number).zip(self.histories.get(number)));
             let best = candidates.min_by_key(|(sent, history)| {
                 (sent.send.content.timestamp != appended.timestamp, history.appends.len())
             });

@@ -78,7 +78,8 @@ impl<'a> RunState<'a> {
     }
 
     pub fn is_acknowledged(self, record: &Record) -> bool {
-        self.send_history(record).is_some_and(|history| history.is_acknowledged)
+        let number = self.history().earlier_sends + record.number();
+        self.0.state.index.sends.all().get(number).is_some_and(|send| send.is_acknowledged)
     }
 
     /// Returns how often a record appears in [`RunState::stored`].

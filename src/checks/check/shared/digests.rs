@@ -1,16 +1,11 @@
-//! A hash table that counts how often each record was sent to a partition, committed and read.
-//!
-//! Invariant: the table uses open addressing, the number of slots is a power of two, and at most
-//! half of the slots are occupied. A digest is already a hash, so the slot index is derived
-//! directly from the digest.
+//! Counts how often each record was committed, read and resent.
 
-use tribunal_model::ids::{Digest, Offset, Step, TopicPartition};
+use tribunal_model::ids::{Offset, Step};
+use tribunal_trace::record_index::Content;
 
-/// The number of times that one record was sent, stored and read.
+/// The number of times that one record was stored, read and resent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::check) struct SendCounts {
-    /// The number of times that an application sent the record to this partition.
-    pub(in crate::check) sent: u32,
     /// The number of offsets at which the committed log contains the record.
     pub(in crate::check) stored: u32,
     /// The number of offsets at which the record was read. A read counts only if it is at a higher
@@ -62,87 +57,19 @@ impl SendCounts {
     }
 }
 
-/// The send, commit and read counts of all records in a run.
+/// The counts of all records in a run, by [`Content::number`].
 #[derive(Clone, Debug, Default)]
-pub(in crate::check) struct DigestTable {
-    slots: Vec<Option<(TopicPartition, Digest, SendCounts)>>,
-    occupied: usize,
-}
+pub(in crate::check) struct DigestTable(Vec<SendCounts>);
 
 impl DigestTable {
-    pub(in crate::check) fn get(
-        &self,
-        partition: TopicPartition,
-        digest: Digest,
-    ) -> Option<&SendCounts> {
-        self.slots.get(self.find(partition, digest)?)?.as_ref().map(|(_, _, counts)| counts)
+    pub(in crate::check) fn get(&self, content: &Content) -> SendCounts {
+        self.0.get(content.number).copied().unwrap_or_default()
     }
 
-    /// Returns the counts for a record, or `None` if the record was never sent.
-    pub(in crate::check) fn get_mut(
-        &mut self,
-        partition: TopicPartition,
-        digest: Digest,
-    ) -> Option<&mut SendCounts> {
-        let index = self.find(partition, digest)?;
-        match self.slots.get_mut(index) {
-            Some(Some((_, _, counts))) => Some(counts),
-            _ => None,
+    pub(in crate::check) fn entry(&mut self, content: &Content) -> &mut SendCounts {
+        while self.0.len() <= content.number {
+            self.0.push(SendCounts::default());
         }
-    }
-
-    /// Returns the counts for a record, creating an entry if necessary.
-    pub(in crate::check) fn entry(
-        &mut self,
-        partition: TopicPartition,
-        digest: Digest,
-    ) -> &mut SendCounts {
-        if self.occupied * 2 >= self.slots.len() {
-            self.grow();
-        }
-        let index =
-            self.find(partition, digest).expect("at least half of the slots should be free");
-        let slot = self.slots.get_mut(index).expect("`find` should return a valid slot index");
-        if slot.is_none() {
-            self.occupied += 1;
-        }
-        let (_, _, counts) = slot.get_or_insert((partition, digest, SendCounts::default()));
-        counts
-    }
-
-    /// Returns the index of the slot that holds the record, or of the free slot where the record
-    /// belongs.
-    fn find(&self, partition: TopicPartition, digest: Digest) -> Option<usize> {
-        let mask = self.slots.len().checked_sub(1)?;
-        // Identical records may be sent to several partitions, and each partition is counted
-        // separately.
-        let salt = u64::from(partition.partition.0) << 32 | u64::from(partition.topic.0);
-        let hash = (digest.0 ^ salt.wrapping_mul(0x9E37_79B9_7F4A_7C15))
-            .wrapping_mul(0xD6E8_FEB8_6659_FD93)
-            >> 20;
-        let mut index = usize::try_from(hash).unwrap_or_default() & mask;
-        loop {
-            match self.slots.get(index)? {
-                Some((slot_partition, slot_digest, _))
-                    if *slot_partition != partition || *slot_digest != digest =>
-                {
-                    index = (index + 1) & mask;
-                }
-                Some(_) | None => return Some(index),
-            }
-        }
-    }
-
-    fn grow(&mut self) {
-        let capacity = (self.slots.len() * 2).max(1024);
-        let old = std::mem::replace(&mut self.slots, vec![None; capacity]);
-        for (partition, digest, counts) in old.into_iter().flatten() {
-            let index = self
-                .find(partition, digest)
-                .expect("the larger table should have room for all existing entries");
-            if let Some(slot) = self.slots.get_mut(index) {
-                *slot = Some((partition, digest, counts));
-            }
-        }
+        self.0.get_mut(content.number).expect("the table has just been extended")
     }
 }

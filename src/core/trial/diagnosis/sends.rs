@@ -11,11 +11,12 @@ use super::{
 use crate::check::CheckId;
 use crate::error::ErrorCode;
 use crate::event::{
-    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, counted,
+    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, counted, event_at,
 };
-use crate::ids::{Digest, ProcessId, Step, TopicPartition};
+use crate::ids::{ProcessId, Step, TopicPartition};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Duration;
+use crate::trace::record_index::RecordIndex;
 
 /// Lists the failed sends of the simulated producers. An external producer has an event for each
 /// attempt instead.
@@ -481,6 +482,7 @@ fn retry(
 /// later.
 pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
     let mut cases = SortedMap::<(ProcessId, IncidentKind), Cases>::new();
+    let index = std::cell::LazyCell::new(|| RecordIndex::from_events(run.events));
     for (partition, events) in run.index.sends.iter() {
         if run.summary.duplicates == 0
             && !events.iter().any(|event| {
@@ -493,52 +495,41 @@ pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
         {
             continue;
         }
-        let mut sends = SortedMap::<Digest, Vec<&Event>>::new();
-        for &event in events {
-            if let Fact::Client(ClientFact::SendInvoked { record, .. }) = &event.fact {
-                sends.entry(record.digest).or_default().push(event);
-            }
+        let mut add = |kind, [sent, append, other]: [Step; 3], check, consequence| {
+            let (sent, append) = (event_at(run.events, sent)?, event_at(run.events, append)?);
+            run.producer_config(sent.process)?;
+            let cause = || {
+                Some(retry(run, partition, (sent, append), consequence, check)?.with_steps([other]))
+            };
+            let cases = cases.entry((sent.process, kind)).or_default();
+            cases.add(run, (append.step, append), 1, cause);
+            Some(())
+        };
+        for copy in index.duplicates(Step(u32::MAX)).filter(|it| it.send.partition == partition) {
+            add(
+                IncidentKind::Duplicated,
+                [copy.send.sent.step, copy.written, copy.original],
+                CheckId::NoDuplicates.name(),
+                "Without enable.idempotence, a leader cannot recognize a batch that it has \
+                 already stored.",
+            );
         }
-        let (mut stored, mut latest) =
-            (SortedMap::new(), SortedMap::<ProcessId, (Step, Step)>::new());
+        let (mut stored, mut latest) = (SortedSet::new(), SortedMap::<_, (Step, Step)>::new());
         for (append, batch) in run.final_log(partition) {
-            for record in &batch.records {
-                let Some(&[sent]) = sends.get(&record.digest).map(Vec::as_slice) else { continue };
-                let newest = latest.entry(sent.process).or_default();
-                let (kind, other, check, consequence) =
-                    match stored.insert(record.digest, append.step) {
-                        Some(_) if run.summary.duplicates == 0 => continue,
-                        Some(first) => (
-                            IncidentKind::Duplicated,
-                            first,
-                            CheckId::NoDuplicates.name(),
-                            "Without enable.idempotence, a leader cannot recognize a batch that \
-                             it has already stored.",
-                        ),
-                        None if sent.step < newest.0 => (
-                            IncidentKind::Reordered,
-                            newest.1,
-                            CheckId::OffsetOrder.name(),
-                            "Without enable.idempotence, a later batch that is in flight at the \
-                             same time can overtake it.",
-                        ),
-                        None => {
-                            *newest = (sent.step, append.step);
-                            continue;
-                        }
-                    };
-                if run.producer_config(sent.process).is_some() {
-                    cases.entry((sent.process, kind)).or_default().add(
-                        run,
-                        (append.step, append),
-                        1,
-                        || {
-                            Some(
-                                retry(run, partition, (sent, append), consequence, check)?
-                                    .with_steps([other]),
-                            )
-                        },
+            for record in batch.records.iter().filter(|record| stored.insert(record.digest)) {
+                let mut sends = index.sends.with_content(partition, record.digest);
+                let (Some(send), None) = (sends.next(), sends.next()) else { continue };
+                let newest = latest.entry(send.producer).or_default();
+                if send.sent.step < newest.0 {
+                    add(
+                        IncidentKind::Reordered,
+                        [send.sent.step, append.step, newest.1],
+                        CheckId::OffsetOrder.name(),
+                        "Without enable.idempotence, a later batch that is in flight at the same \
+                         time can overtake it.",
                     );
+                } else {
+                    *newest = (send.sent.step, append.step);
                 }
             }
         }

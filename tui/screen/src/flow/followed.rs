@@ -129,14 +129,9 @@ impl Flow {
         is_match: impl Fn(TopicPartition) -> bool,
     ) -> Option<SentRecord> {
         let history = &self.history;
-        let lost: SortedSet<Digest> = history
-            .losses
-            .values()
-            .flat_map(|losses| losses.until(Step(u32::MAX)))
-            .map(|(_, (_, digest))| *digest)
-            .collect();
+        let lost: SortedSet<Digest> = history.index.losses().map(|loss| loss.ack.digest).collect();
         let duplicated: SortedSet<Digest> =
-            history.duplicates.keys().map(|(.., digest)| *digest).collect();
+            history.index.duplicates(Step(u32::MAX)).map(|it| it.send.digest).collect();
         let retries = events
             .iter()
             .filter(|event| matches!(event.fact, Fact::Client(ClientFact::SendRetried { .. })));

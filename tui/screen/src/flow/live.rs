@@ -5,7 +5,8 @@
 //! point.
 //!
 //! Invariant: the size of a [`LiveFlow`] and the cost of a batch do not grow with the number of old
-//! events, apart from the logs in the view. Only the recent events and the recent steps are kept.
+//! events, apart from the logs in the view and the record index. Only the recent events and the
+//! recent steps are kept.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -474,10 +475,8 @@ impl LiveFlow {
             || history.send_state.values().filter_map(|send_state| send_state.at(step));
         Totals {
             acknowledged: send_state().map(|it| it.acknowledged).sum(),
-            // A loss stays a loss while its partition is offline, and after retention has passed
-            // its offset.
-            lost: history.losses.values().map(|losses| losses.until(step).len() as u64).sum(),
-            duplicates: history.duplicates.values().filter(|since| **since <= step).count() as u64,
+            lost: history.index.losses().filter(|loss| loss.includes(step)).count() as u64,
+            duplicates: history.index.duplicates(step).count() as u64,
             repeated: history.consumption.iter().map(|it| it.repeated.total(step)).sum(),
             skipped: history.consumption.iter().map(|it| it.skipped.total(step)).sum(),
             failed: send_state().map(|it| it.failed).sum(),

@@ -17,6 +17,8 @@
 mod caption;
 #[cfg(test)]
 mod claim_tests;
+#[cfg(test)]
+mod count_tests;
 pub mod diagram;
 mod focus;
 mod followed;
@@ -41,7 +43,7 @@ mod walkthrough_tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tribunal_core::event::{Event, FaultFact, Names};
+use tribunal_core::event::{Event, Fact, FaultFact, Names, WorldFact};
 use tribunal_core::ids::{ProcessId, Step};
 use tribunal_core::scenario::{Region, Scenario};
 use tribunal_core::trace::View;
@@ -120,7 +122,12 @@ impl Flow {
     ) -> Self {
         let FlowInput { events, names, scenario, is_as_written, .. } = input;
         let participants = Participants::from_events(events, names);
-        let history = History::from_events(events, &participants, names);
+        let sampled = scenario.map(|scenario| match events.first().map(|first| &first.fact) {
+            Some(Fact::World(WorldFact::RunStarted { run })) => scenario.for_seed(run.seed),
+            _ => scenario.for_seed(scenario.seed),
+        });
+        let skips_tail = sampled.as_ref().is_some_and(|it| it.guarantees().skips_tail);
+        let history = History::from_events(events, &participants, names, skips_tail);
         let script = scenario
             .map(|scenario| LessonScript::from_scenario(scenario, events, is_as_written))
             .unwrap_or_default();
@@ -174,6 +181,16 @@ impl Flow {
             history,
             script,
         };
+        let result = flow.steps.iter().rfind(|it| it.kind == StepKind::Result).map(|it| it.step);
+        if let Some((scenario, end)) = sampled.zip(result.or(events.last().map(|last| last.step)))
+            && !flow.participants.subscribers.is_empty()
+        {
+            let mut checks = scenario.checks();
+            checks.enable_client_summary();
+            events.iter().for_each(|event| checks.observe(event));
+            let summary = checks.client_summary().unwrap_or_default();
+            flow.history.settle_skips(&flow.participants.subscribers, &summary, end);
+        }
         flow.narrate(events);
         flow
     }

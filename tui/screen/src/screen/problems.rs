@@ -4,10 +4,11 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_core::event::{ClientFact, Event, Fact, ReplicaFact};
-use tribunal_core::ids::{Offset, ProcessId, Step, TopicPartition};
+use tribunal_core::event::{ClientFact, Event, Fact};
+use tribunal_core::ids::{ProcessId, Step};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::fold;
+use tribunal_core::trace::record_index::RecordIndex;
 
 use super::recording::CheckFinding;
 
@@ -25,28 +26,20 @@ pub fn problems(events: &[Event], findings: &[CheckFinding]) -> Vec<Step> {
     // Ignore errors before the first record, because clients are still waiting for the cluster to
     // start.
     let opening = fold::first_activity(events).unwrap_or(Step(0));
-    let mut acknowledged = AcknowledgedOffsets::default();
+    // Each election that loses records is one problem, however many acknowledgments arrive later.
+    let index = RecordIndex::from_events(events);
+    steps.extend(index.losses().filter(|it| it.since > it.ack.time.step).map(|loss| loss.since));
     // The time of each client's last error, and whether the client has succeeded since then.
     let mut errors: BTreeMap<ProcessId, (Instant, bool)> = BTreeMap::new();
     for event in events {
         match &event.fact {
-            Fact::Client(ClientFact::SendAcknowledged {
-                partition, offset: Some(offset), ..
-            }) => {
-                acknowledged.add(*partition, *offset);
-                errors.entry(event.process).and_modify(|(_, has_succeeded)| *has_succeeded = true);
-            }
             Fact::Client(
-                ClientFact::PollReturned { .. }
+                ClientFact::SendAcknowledged { offset: Some(_), .. }
+                | ClientFact::PollReturned { .. }
                 | ClientFact::CommitAnswered { code: None, .. }
                 | ClientFact::TransactionReturned { code: None, .. },
             ) => {
                 errors.entry(event.process).and_modify(|(_, has_succeeded)| *has_succeeded = true);
-            }
-            Fact::Replica(ReplicaFact::BecameLeader { partition, end, .. })
-                if acknowledged.truncate(*partition, *end) =>
-            {
-                steps.push(event.step);
             }
             Fact::Client(fact) if event.step >= opening && is_error(fact) => {
                 let before = errors.insert(event.process, (event.at, false));
@@ -62,26 +55,6 @@ pub fn problems(events: &[Event], findings: &[CheckFinding]) -> Vec<Step> {
     steps.sort_unstable();
     steps.dedup();
     steps
-}
-
-/// The acknowledged offsets, which are used to detect a new leader whose log lacks acknowledged
-/// records. The check results cannot be used instead, because they report only the first data loss
-/// in a run.
-#[derive(Default)]
-struct AcknowledgedOffsets(BTreeMap<TopicPartition, Vec<Offset>>);
-
-impl AcknowledgedOffsets {
-    fn add(&mut self, partition: TopicPartition, offset: Offset) {
-        self.0.entry(partition).or_default().push(offset);
-    }
-
-    /// Removes the offsets at or above `end`. Returns whether any offsets were removed.
-    fn truncate(&mut self, partition: TopicPartition, end: Offset) -> bool {
-        let Some(offsets) = self.0.get_mut(&partition) else { return false };
-        let before = offsets.len();
-        offsets.retain(|offset| *offset < end);
-        offsets.len() < before
-    }
 }
 
 /// Returns whether an event reports an error to the application. Errors that the client retries

@@ -6,7 +6,7 @@ use super::{Applications, readable_offsets, visible_offsets};
 use crate::check::LogPosition;
 use crate::check::client_summary::MissingRecords;
 use crate::check::client_summary::history::{SendHistory, SentContent};
-use crate::check::client_summary::losses::Losses;
+use crate::check::client_summary::losses;
 use tribunal_model::event::{Acks, FaultIndex, TransactionState, is_internal, keys};
 use tribunal_model::ids::{Digest, Offset, PartitionIndex, Step, TopicId, TopicPartition};
 use tribunal_model::time::Duration;
@@ -138,21 +138,21 @@ impl Applications {
     /// the time before any client connected.
     #[must_use]
     pub fn findings(&self, names: &Names) -> Findings {
-        let losses = self.checks.losses();
+        let index = &self.checks.state.index;
+        let existing = index.partitions().filter(|(_, history)| history.deleted.is_none());
+        let acknowledged = existing.flat_map(|(_, history)| &history.acknowledged);
         let mut findings = Findings {
             clients: self.clients.len(),
             groups: self.group_progress.groups().count(),
             errors: self.errors.clone(),
             longest_wait: self
                 .sends()
-                .map(|sends| sends.longest(self.now).length)
+                .map(|sends| sends.longest(&index.sends, self.now).length)
                 .unwrap_or_default(),
             struck: self.fired_faults.clone(),
             too_early: self.early_faults.clone(),
-            written: losses.map(Losses::acknowledged).unwrap_or_default(),
-            lost: losses
-                .map(|losses| losses.by_partition(&self.checks.state.ledger, names))
-                .unwrap_or_default(),
+            written: acknowledged.filter(|record| record.ack.acks != Acks::None).count() as u64,
+            lost: losses::by_partition(index, names),
             unjudged: self.group_progress.partially_checked_groups(),
             ..self.empty_findings()
         };
@@ -161,16 +161,10 @@ impl Applications {
         let total_lost = findings.lost.values().map(|lost| lost.records).sum();
         findings.never_stored =
             self.missing_from_logs().values().sum::<u64>().saturating_sub(total_lost);
-        let lost = losses
-            .into_iter()
-            .flat_map(|losses| losses.report(&self.checks.state.ledger))
-            .filter(|lost| lost.acks != Acks::None);
-        for lost in lost.take(EXAMPLES_MAX) {
-            let example = self.name_record(
-                names,
-                LogPosition::new(lost.partition, lost.offset),
-                Some(lost.digest),
-            );
+        let lost = index.lost().filter(|(_, record)| record.ack.acks != Acks::None);
+        for (partition, record) in lost.take(EXAMPLES_MAX) {
+            let location = LogPosition::new(partition, record.ack.offset);
+            let example = self.name_record(names, location, Some(record.ack.digest));
             findings.examples.entry("lost").or_default().push(example);
         }
         for location in duplicates {

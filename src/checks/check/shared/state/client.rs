@@ -3,10 +3,10 @@
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
 use crate::check::clients::sends::AcknowledgedSend;
-use crate::check::durability::acked::{AckedRecord, write_epoch};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, Event, NetworkFact, PollFacts};
 use tribunal_model::ids::{ProcessId, TopicPartition};
+use tribunal_trace::record_index::Acknowledgment;
 
 impl SharedState {
     pub(super) fn apply_network(&mut self, event: &Event, fact: &NetworkFact) {
@@ -16,7 +16,7 @@ impl SharedState {
             (fact, event.process)
             && !self.guarantees.idempotent.contains(&event.process)
         {
-            self.sends.mark_producer_retried(event, *sent);
+            self.sends.mark_producer_retried(&self.index.sends, event, *sent);
         }
     }
 
@@ -26,61 +26,41 @@ impl SharedState {
         if let Some(transaction) = self.applications.apply(event.process, fact) {
             checks.notify(self, ObservedChange::TransactionOutcomeReported { transaction });
         }
+        let index = &self.index.sends;
         match fact {
-            ClientFact::SendInvoked { partition, send, record, .. } => {
-                let sends = self.sends.invoke(event, *partition, *send, record.digest);
+            ClientFact::SendInvoked { partition, .. } => {
+                let sends = self.sends.count(*partition);
                 self.counts.busiest_partition_sends =
                     self.counts.busiest_partition_sends.max(sends);
                 self.quiet_period.on_disruption(event.at);
             }
-            ClientFact::SendAcknowledged { partition, send, acks, offset, digest, by } => {
-                self.sends.finish(event, *partition, *send);
+            ClientFact::SendAcknowledged { send, .. } => {
                 // With acks=0, the producer never learns the offset, and Kafka provides no
                 // guarantee.
-                if let Some(offset) = *offset {
-                    let (digest, producer, step) = (*digest, event.process, event.step);
-                    let ledger = self.ledger.partition_mut(*partition);
-                    let record = AckedRecord {
-                        offset,
-                        digest,
-                        producer,
-                        acks: *acks,
-                        step,
-                        epoch: write_epoch(ledger, offset, digest, *by),
-                    };
-                    let order = self.sends.acknowledge(
-                        producer,
-                        ledger,
-                        AcknowledgedSend { send: *send, offset, digest },
-                    );
-                    checks.notify(
-                        self,
-                        ObservedChange::Acknowledged { partition: *partition, record, order },
-                    );
-                }
+                let Some((partition, record)) = Acknowledgment::from_event(event) else { return };
+                let Acknowledgment { producer, offset, digest, .. } = record;
+                let acked = AcknowledgedSend { send: *send, offset, digest };
+                let ledger = self.ledger.partition_mut(partition);
+                let order = self.sends.acknowledge(index, producer, ledger, acked);
+                checks.notify(self, ObservedChange::Acknowledged { partition, record, order });
             }
-            ClientFact::SendUnknown { partition, send, .. } => {
-                self.sends.finish(event, *partition, *send);
-                self.sends.abandon_send(event, *partition);
+            ClientFact::SendUnknown { partition, .. } => {
+                self.sends.abandon_send(index, event, *partition);
                 if self.applications.is_in_transaction(event.process) {
-                    self.sends.renumber(event, *partition);
+                    self.sends.renumber(index, event, *partition);
                 }
             }
-            ClientFact::ProducerIdSet { .. } => self.sends.begin_epoch(event, &self.ledger),
-            ClientFact::SendFailed { partition, send, .. } => {
-                self.sends.finish(event, *partition, *send);
-            }
+            ClientFact::ProducerIdSet { .. } => self.sends.begin_epoch(index, event, &self.ledger),
             ClientFact::SendRetried { partition, first, records, code, .. } => {
                 if *code == ErrorCode::OutOfOrderSequenceNumber {
-                    self.sends.retry_out_of_order(event, *partition, *first, *records);
+                    self.sends.retry_out_of_order(index, event, *partition, *first, *records);
                 }
                 if !self.guarantees.idempotent.contains(&event.process) {
-                    self.sends.retry_batch(event, *partition, *first, *records);
+                    self.sends.retry_batch(index, event, *partition, *first, *records);
                 }
             }
-            ClientFact::SendMoved { from, to, send, digest } => {
-                self.sends.finish(event, *from, *send);
-                self.sends.move_to_recreated_topic(event, *to, *send, *digest);
+            ClientFact::SendMoved { to, send, .. } => {
+                self.sends.move_to_recreated_topic(event, *to, *send)
             }
             ClientFact::PositionSet { partition, .. } => {
                 self.idle_times.end(
@@ -92,7 +72,7 @@ impl SharedState {
                 );
             }
             ClientFact::PollReturned { poll } => {
-                let foreign = self.sends.read(poll);
+                let foreign = self.sends.read(index, poll);
                 checks.notify(self, ObservedChange::Read { foreign });
                 self.commit_polled(checks, poll);
             }

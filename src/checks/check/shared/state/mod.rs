@@ -43,6 +43,7 @@ use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicId, TopicPa
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::Instant;
 use tribunal_trace::Names;
+use tribunal_trace::record_index::RecordIndex;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct SharedState {
@@ -56,7 +57,9 @@ pub(in crate::check) struct SharedState {
     pub(in crate::check) liveness: Liveness,
     /// The committed records and each replica's log.
     pub(in crate::check) ledger: Ledger,
-    /// The records that producers have sent.
+    /// What has happened to each record.
+    pub(in crate::check) index: RecordIndex,
+    /// The order of the acknowledged sends, and the reasons why records were resent.
     pub(in crate::check) sends: ClientSends,
     pub(in crate::check) groups: ObservedGroups,
     pub(in crate::check) shares: ObservedShares,
@@ -191,6 +194,7 @@ impl SharedState {
     fn apply_fact(&mut self, checks: &mut Listeners<'_>) {
         let event = checks.event;
         self.now = event.at;
+        self.index.observe(event);
         if !matches!(event.fact, Fact::Log(_) | Fact::Replica(_)) {
             self.disruptions.observe(event, self.guarantees.heal_time);
         }
@@ -244,7 +248,8 @@ impl SharedState {
         let ledger = self.ledger.partition_mut(partition);
         let commit = ledger.advance_committed(leader, epoch, end);
         let has_advanced = commit.to > commit.from && ledger.is_data();
-        let stored = has_advanced.then(|| self.sends.store(ledger, &commit, checks.event.step));
+        let stored = has_advanced
+            .then(|| self.sends.store(&self.index.sends, ledger, &commit, checks.event.step));
         if has_advanced {
             self.retention_state.commit(ledger, &commit);
         }

@@ -30,6 +30,7 @@ impl SharedState {
                 // a tail can end before that.
                 if self.guarantees.skips_tail {
                     self.liveness.lost_disks.clear();
+                    self.index.spares_disks = true;
                 }
                 return;
             }

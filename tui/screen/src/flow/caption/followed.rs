@@ -160,9 +160,9 @@ impl CaptionWriter<'_> {
             _ if self
                 .flow
                 .history
-                .duplicates
-                .keys()
-                .any(|(.., duplicate)| *duplicate == digest) =>
+                .index
+                .duplicates(self.step.step)
+                .any(|duplicate| duplicate.send.digest == digest) =>
             {
                 "is in the log more than once".to_owned()
             }

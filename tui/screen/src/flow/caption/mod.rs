@@ -328,14 +328,9 @@ impl CaptionWriter<'_> {
             (send_state().map(|it| it.acknowledged).sum(), send_state().map(|it| it.failed).sum());
         let is_waiting = send_state().any(|it| it.pending_since.is_some());
         // The end of the run can reveal a loss after this step, so all losses count.
-        let is_lost = |id: &TopicPartition, (offset, digest): &(_, _)| {
-            self.view.partition(*id).is_some_and(|it| !it.is_accounted_for(*offset, *digest))
-        };
-        let losses = history.losses.iter().map(|(id, all)| {
-            all.until(Step(u32::MAX)).iter().filter(|(_, record)| is_lost(id, record)).count()
-        });
-        let duplicates = history.duplicates.values().filter(|since| **since <= step).count();
-        let mut clauses = vec![match (acknowledged, losses.sum::<usize>()) {
+        let lost = history.index.losses().filter(|loss| loss.until.is_none()).count();
+        let duplicates = history.index.duplicates(Step(u32::MAX)).count();
+        let mut clauses = vec![match (acknowledged, lost) {
             (0, _) => "no record was acknowledged".to_owned(),
             (_, 0) => format!("{} acknowledged", counted(acknowledged, "record")),
             (_, lost) => {

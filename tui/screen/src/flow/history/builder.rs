@@ -7,9 +7,9 @@ use tribunal_core::event::{
     ApiKey, BatchFacts, ClientFact, ControllerFact, DiskFault, Event, Fact, FaultFact, FaultIndex,
     GroupFact, LogFact, NetworkFact, PositionReason, Purpose, ReplicaFact, WorldFact, event_at,
 };
-use tribunal_core::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
-use tribunal_core::sorted::{SortedMap, SortedSet};
-use tribunal_core::time::{Duration, Instant};
+use tribunal_core::ids::{Digest, Offset, ProcessId, Step, TopicPartition};
+use tribunal_core::sorted::SortedMap;
+use tribunal_core::time::Duration;
 use tribunal_core::trace::View;
 
 use super::{Anomaly, History, Key, RecordSends, RecordStatus, SendState, ShareHistory};
@@ -18,18 +18,14 @@ use crate::flow::participants::Participants;
 
 /// The maximum number of keys in a consumer's table.
 const TABLE_MAX: usize = 16;
-/// The number of offsets below a new leader's log end that are searched for lost records.
-const LOSS_SEARCH_OFFSETS: u64 = 1_000;
 
 /// The state that is needed only to add further events.
 #[derive(Clone, Debug, Default)]
 pub(in crate::flow) struct BuilderState {
     /// The cluster after the last event that was added.
     pub view: View,
-    pending: SortedMap<ProcessId, SortedMap<SendId, (Instant, Digest)>>,
     /// The latest send of each producer that a partition has stored.
     newest: SortedMap<(ProcessId, TopicPartition), (Step, Digest)>,
-    lost: SortedSet<(TopicPartition, Offset, Digest)>,
     /// The latest fault that has hit each process.
     latest_faults: SortedMap<ProcessId, FaultIndex>,
 }
@@ -45,6 +41,7 @@ impl HistoryBuilder<'_> {
     pub fn add(&mut self, event: &Event) {
         self.record_changes(event);
         self.state.view.apply(event);
+        self.history.index.observe(event);
         self.history.activity.observe(event, self.events);
         self.observe(event);
     }
@@ -116,13 +113,9 @@ impl HistoryBuilder<'_> {
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
                 self.observe_append(event, *partition, batch);
             }
-            Fact::Log(LogFact::LogTruncated { partition, to: end, .. })
-            | Fact::Replica(ReplicaFact::BecameLeader { partition, end, .. }) => {
-                self.find_losses(
-                    *partition,
-                    Offset(end.0.saturating_sub(LOSS_SEARCH_OFFSETS)),
-                    step,
-                );
+            Fact::Log(LogFact::LogTruncated { partition, .. })
+            | Fact::Replica(ReplicaFact::BecameLeader { partition, .. }) => {
+                history.reveal_losses(*partition, step);
             }
             Fact::Controller(ControllerFact::TopicCreated { topic }) => {
                 for (key, value) in &topic.config {
@@ -158,7 +151,7 @@ impl HistoryBuilder<'_> {
                 if fact.is_end_of_process() || matches!(fact, WorldFact::ProcessPaused {}) =>
             {
                 history.has_controller_faults |= matches!(event.process, ProcessId::Controller(_));
-                if fact.is_end_of_process() && self.state.pending.remove(&event.process).is_some() {
+                if fact.is_end_of_process() && history.send_state.contains_key(&event.process) {
                     self.update_send_state(event, |_| {});
                 }
             }
@@ -168,7 +161,7 @@ impl HistoryBuilder<'_> {
 
     fn observe_producer(&mut self, event: &Event, fact: &ClientFact) {
         match fact {
-            ClientFact::SendInvoked { send, record, .. } => {
+            ClientFact::SendInvoked { record, .. } => {
                 let (history, step) = (&mut *self.history, event.step);
                 let sent = history.sent.entry(record.digest).or_insert_with(|| {
                     if let Some(key) = &record.key {
@@ -190,31 +183,26 @@ impl HistoryBuilder<'_> {
                     }
                 });
                 (sent.step, sent.sends, sent.producer) = (step, sent.sends + 1, event.process);
-                self.state
-                    .pending
-                    .entry(event.process)
-                    .or_default()
-                    .insert(*send, (event.at, record.digest));
                 self.update_send_state(event, |_| {});
             }
-            ClientFact::SendAcknowledged { send, digest, .. } => {
-                let waited = self.complete_send(event, *send);
+            ClientFact::SendAcknowledged { digest, .. } => {
+                let send = self.history.index.sends.completed_at(event.step);
+                let waited = send.map_or(Duration::ZERO, |send| event.at.since(send.sent.at));
                 self.history.outcomes.insert(event.step, (*digest, waited));
                 self.update_send_state(event, |now| {
                     (now.acknowledged, now.latency) = (now.acknowledged + 1, waited);
                 });
                 self.set_problem(event.process, event.step, "");
             }
-            ClientFact::SendUnknown { send, .. } | ClientFact::SendFailed { send, .. } => {
-                self.complete_send(event, *send);
+            ClientFact::SendUnknown { .. } | ClientFact::SendFailed { .. } => {
                 self.update_send_state(event, |now| now.failed += 1);
             }
-            ClientFact::SendRetried { first, .. } => {
-                if let Some((at, digest)) =
-                    self.state.pending.get(&event.process).and_then(|pending| pending.get(first))
-                {
-                    self.history.outcomes.insert(event.step, (*digest, event.at.since(*at)));
-                    self.history.activity.add_record(event, *digest, RecordStatus::Retried);
+            ClientFact::SendRetried { partition, first, .. } => {
+                let History { index, outcomes, activity, .. } = &mut *self.history;
+                let mut pending = index.sends.pending(event.process, *partition);
+                if let Some(send) = pending.find(|send| send.id == *first) {
+                    outcomes.insert(event.step, (send.digest, event.at.since(send.sent.at)));
+                    activity.add_record(event, send.digest, RecordStatus::Retried);
                 }
             }
             ClientFact::TransactionReturned {
@@ -227,22 +215,10 @@ impl HistoryBuilder<'_> {
         }
     }
 
-    /// Removes a send from the pending sends, and returns how long it was pending.
-    fn complete_send(&mut self, event: &Event, send: SendId) -> Duration {
-        let sent =
-            self.state.pending.get_mut(&event.process).and_then(|pending| pending.remove(&send));
-        sent.map_or(Duration::ZERO, |(at, _)| event.at.since(at))
-    }
-
     fn update_send_state(&mut self, event: &Event, change: impl FnOnce(&mut SendState)) {
         let timeline = self.history.send_state.entry(event.process).or_default();
         let mut now = timeline.last().copied().unwrap_or_default();
-        now.pending_since = self
-            .state
-            .pending
-            .get(&event.process)
-            .and_then(|pending| pending.values().next())
-            .map(|(at, _)| *at);
+        now.pending_since = self.history.index.sends.pending_since(event.process);
         change(&mut now);
         timeline.set(event.step, now);
     }
@@ -255,14 +231,8 @@ impl HistoryBuilder<'_> {
     }
 
     fn observe_append(&mut self, event: &Event, partition: TopicPartition, batch: &BatchFacts) {
-        let (ProcessId::Broker(broker), Some(partition_row)) =
-            (event.process, self.participants.partition_row(partition))
-        else {
-            return;
-        };
+        let Some(partition_row) = self.participants.partition_row(partition) else { return };
         let (history, mut written) = (&mut *self.history, 0);
-        let log =
-            self.state.view.partition(partition).and_then(|partition| partition.replica(broker));
         // Two producers can send identical records, so the request is a better witness than the
         // record.
         let sender = match event
@@ -285,15 +255,8 @@ impl HistoryBuilder<'_> {
                 .batch_producers
                 .entry(event.step)
                 .or_insert(sender.unwrap_or(sent.producer));
-            let is_in_log = |(at, offset): &&(TopicPartition, Offset)| {
-                *at == partition
-                    && *offset < record.offset
-                    && log
-                        .and_then(|log| log.record(*offset))
-                        .is_some_and(|it| it.digest == record.digest)
-            };
-            let is_duplicate = sent.stored.len() >= sent.sends
-                && sent.stored.iter().filter(is_in_log).count() >= sent.sends;
+            let is_duplicate =
+                history.index.is_duplicate(partition, record.offset, batch.leader_epoch);
             sent.stored.push((partition, record.offset));
             sent.first_stored.get_or_insert(event.at);
             let newest = self
@@ -309,9 +272,6 @@ impl HistoryBuilder<'_> {
             let moved = before
                 .filter(|before| before.topic == partition.topic && *before != partition)
                 .map(Anomaly::KeyMoved);
-            if is_duplicate {
-                history.duplicates.insert((partition, record.offset, record.digest), event.step);
-            }
             history.anomalies.extend(
                 is_duplicate
                     .then_some(Anomaly::Duplicate)
@@ -532,24 +492,6 @@ impl HistoryBuilder<'_> {
                 self.set_problem(*client, event.step, "rejected");
             }
             _ => {}
-        }
-    }
-
-    /// Notes the acknowledged records at or above `from` that the partition no longer has.
-    pub fn find_losses(&mut self, id: TopicPartition, from: Offset, step: Step) {
-        let Some(partition) =
-            self.state.view.partition(id).filter(|partition| !partition.is_deleted)
-        else {
-            return;
-        };
-        let end = partition.acked.last().map_or(from, |(last, _)| last.next());
-        let overwritten = partition.overwritten.iter().map(|(offset, acked)| (*offset, acked));
-        for (offset, acked) in overwritten.chain(partition.acked.range(from, end.max(from))) {
-            if !partition.is_accounted_for(offset, acked.digest)
-                && self.state.lost.insert((id, offset, acked.digest))
-            {
-                self.history.losses.entry(id).or_default().set(step, (offset, acked.digest));
-            }
         }
     }
 

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use bytes::Bytes;
+use tribunal_core::check::ClientSummary;
 use tribunal_core::event::{
     ClientFact, DiskFault, Event, Fact, FaultIndex, GroupId, Names, SentRecord, ShareFact,
     WorldFact,
@@ -19,6 +20,7 @@ use tribunal_core::event::{
 use tribunal_core::ids::{BrokerSet, Digest, Offset, ProcessId, Step, TopicPartition};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::View;
+use tribunal_core::trace::record_index::RecordIndex;
 
 use super::participants::{Participants, Subscriber};
 pub(super) use activity::{RECENT_RECORDS, RecordStatus, Signal};
@@ -187,6 +189,7 @@ pub(super) struct FaultScope {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
+    pub index: RecordIndex,
     pub activity: activity::Activity,
     pub sent: SortedMap<Digest, RecordSends>,
     pub keys: SortedMap<Bytes, Key>,
@@ -197,9 +200,8 @@ pub(super) struct History {
     pub reloads: SortedSet<Step>,
     /// The record and the time since its send, for each acknowledgment and retry.
     pub outcomes: SortedMap<Step, (Digest, Duration)>,
-    pub duplicates: SortedMap<(TopicPartition, Offset, Digest), Step>,
-    /// The acknowledged records that each partition has lost, each with the step at which a leader
-    /// first lacked it.
+    /// The losses of the index in the same order, each with the step that presents it: an election,
+    /// a truncation or the end of the run.
     pub losses: SortedMap<TopicPartition, TimeSeries<(Offset, Digest)>>,
     pub send_state: SortedMap<ProcessId, TimeSeries<SendState>>,
     /// A word or two about a client's current problem, or an empty string.
@@ -238,7 +240,12 @@ impl History {
         super::phrases::clock_offset(view, process).saturating_sub(self.correct_clock_offset)
     }
 
-    pub fn from_events(events: &[Event], participants: &Participants, names: &Names) -> Self {
+    pub fn from_events(
+        events: &[Event],
+        participants: &Participants,
+        names: &Names,
+        skips_tail: bool,
+    ) -> Self {
         let is_send =
             |event: &&Event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }));
         let is_traffic = |event: &&Event| match &event.fact {
@@ -298,11 +305,37 @@ impl History {
         }
         // A loss that no election or truncation revealed is still found at the end of the run.
         if let Some(last) = events.last() {
-            participants.partition_rows.iter().for_each(|partition_row| {
-                builder.find_losses(partition_row.id, Offset::ZERO, last.step);
-            });
+            history.index.spares_disks = skips_tail;
+            history.index.finish(last.step);
+            for partition_row in &participants.partition_rows {
+                history.reveal_losses(partition_row.id, last.step);
+            }
         }
         history
+    }
+
+    fn reveal_losses(&mut self, id: TopicPartition, step: Step) {
+        let Some(partition) = self.index.partition(id) else { return };
+        let revealed = self.losses.entry(id).or_default();
+        for loss in partition.losses.iter().skip(revealed.0.len()) {
+            revealed.set(step, (loss.ack.offset, loss.ack.digest));
+        }
+    }
+
+    /// Replaces the running counts of skipped records with those of the client summary, from `step`
+    /// on. Only the end of a run shows whether a skipped record was read later or was lost.
+    pub fn settle_skips(&mut self, readers: &[Subscriber], summary: &ClientSummary, step: Step) {
+        for (subscriber, Consumption { skipped, .. }) in readers.iter().zip(&mut self.consumption) {
+            let key = (&subscriber.name, subscriber.group().is_some());
+            let Some(reader) = summary.readers.iter().find(|it| (&it.name, it.is_group) == key)
+            else {
+                continue;
+            };
+            // The unprocessed records can include the unreceived ones, so the two are not added.
+            let unreceived = reader.skipped.iter().map(|skipped| skipped.records).sum();
+            skipped.0.retain(|(at, _)| *at < step);
+            skipped.set(step, if unreceived > 0 { unreceived } else { reader.never_processed });
+        }
     }
 
     /// Drops the details that only a frame before `step` would need, so that the history of an
@@ -312,8 +345,7 @@ impl History {
         sends.sort_unstable();
         let oldest =
             sends.iter().rev().nth(SENDS_RETAINED).map_or(Step(0), |oldest| step.min(*oldest));
-        let lost: SortedSet<Digest> =
-            self.losses.values().flat_map(|all| &all.0).map(|(_, (_, digest))| *digest).collect();
+        let lost: SortedSet<Digest> = self.index.losses().map(|loss| loss.ack.digest).collect();
         self.sent.retain(|digest, sent| sent.step >= oldest || lost.contains(digest));
         if self.keys.len() > 2 * SENDS_RETAINED {
             let used: SortedSet<&Bytes> =
@@ -373,15 +405,9 @@ impl History {
         view: &'a View,
         id: TopicPartition,
     ) -> impl Iterator<Item = (Offset, Digest)> + 'a {
-        let losses = self
-            .losses
-            .get(&id)
-            .zip(view.step())
-            .map(|(losses, step)| losses.until(step))
-            .unwrap_or_default();
-        let is_lost = move |(offset, digest): &(Offset, Digest)| {
-            view.partition(id).is_some_and(|it| !it.is_accounted_for(*offset, *digest))
-        };
-        losses.iter().map(|(_, record)| *record).filter(is_lost)
+        let step = view.step().unwrap_or_default();
+        let revealed = self.losses.get(&id).map_or(0, |losses| losses.until(step).len());
+        let losses = self.index.partition(id).into_iter().flat_map(|it| &it.losses).take(revealed);
+        losses.filter(move |loss| loss.includes(step)).map(|it| (it.ack.offset, it.ack.digest))
     }
 }

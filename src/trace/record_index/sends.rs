@@ -1,0 +1,227 @@
+//! The sends of all producers, and the outcome of each send.
+//!
+//! Only a producer's own events name a send. Brokers and consumers identify a record by the digest
+//! of its key and value, so the sends are also grouped by their [`Content`].
+
+use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::Range;
+
+use super::EventTime;
+use tribunal_model::event::{Acks, ClientFact, Event};
+use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
+use tribunal_model::sorted::SortedMap;
+use tribunal_model::time::Instant;
+
+/// One call of a producer's `send`. For an external application, each attempt is a separate send.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct TrackedSend {
+    /// The position among all sends of the run. A restarted producer reuses only the `id`.
+    pub number: usize,
+    pub id: SendId,
+    pub producer: ProcessId,
+    pub partition: TopicPartition,
+    pub acks: Acks,
+    pub digest: Digest,
+    pub sent: EventTime,
+    /// The event at which the send succeeded or failed, or its producer terminated.
+    pub ended: Option<EventTime>,
+    pub is_acknowledged: bool,
+}
+
+/// The sends of one key and value to one partition.
+#[derive(Clone, Debug)]
+pub struct Content {
+    /// The position among all contents of the run.
+    pub number: usize,
+    key: (TopicPartition, Digest),
+    latest: usize,
+    earlier: Vec<usize>,
+    /// The number of sends that no append accounts for yet.
+    pub(super) unwritten: u32,
+    /// A range that includes every offset at which a leader has appended the content.
+    pub(super) offsets: Range<Offset>,
+}
+
+impl Content {
+    /// Returns the numbers of the sends, in order.
+    pub fn sends(&self) -> impl DoubleEndedIterator<Item = usize> {
+        self.earlier.iter().copied().chain([self.latest])
+    }
+
+    #[must_use]
+    pub fn times_sent(&self) -> u32 {
+        u32::try_from(self.earlier.len() + 1).unwrap_or(u32::MAX)
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Sends {
+    all: Vec<TrackedSend>,
+    pending: SortedMap<(ProcessId, TopicPartition, SendId), usize>,
+    /// The sends that have succeeded or failed, in that order.
+    completed: Vec<(Step, usize)>,
+    contents: Vec<Content>,
+    /// A hash table of indexes into `contents`, with open addressing. The number of slots is a
+    /// power of two, and at most half of the slots are occupied.
+    slots: Vec<usize>,
+}
+
+impl Sends {
+    pub(super) fn observe(&mut self, event: &Event, fact: &ClientFact) -> Option<()> {
+        let producer = event.process;
+        match *fact {
+            ClientFact::SendInvoked { partition, send, acks, ref record } => {
+                let send = TrackedSend {
+                    number: self.all.len(),
+                    id: send,
+                    producer,
+                    partition,
+                    acks,
+                    digest: record.digest,
+                    sent: event.into(),
+                    ended: None,
+                    is_acknowledged: false,
+                };
+                self.all.push(send);
+                self.enqueue(&send)
+            }
+            ClientFact::SendMoved { from, to, send, .. } => {
+                let number = self.pending.remove(&(producer, from, send))?;
+                self.all.get_mut(number)?.partition = to;
+                self.enqueue(&self.all.get(number).copied()?)
+            }
+            ClientFact::SendAcknowledged { partition, send, .. }
+            | ClientFact::SendUnknown { partition, send, .. }
+            | ClientFact::SendFailed { partition, send, .. } => {
+                let send = self.all.get_mut(self.pending.remove(&(producer, partition, send))?)?;
+                send.ended = Some(event.into());
+                send.is_acknowledged = matches!(fact, ClientFact::SendAcknowledged { .. });
+                self.completed.push((event.step, send.number));
+                Some(())
+            }
+            _ => None,
+        }
+    }
+
+    fn enqueue(&mut self, send: &TrackedSend) -> Option<()> {
+        self.pending.insert((send.producer, send.partition, send.id), send.number);
+        let (key, number) = ((send.partition, send.digest), self.contents.len());
+        if number * 2 >= self.slots.len() {
+            self.slots = vec![usize::MAX; (self.slots.len() * 4).max(64)];
+            for content in &self.contents {
+                let slot = self.slot(content.key)?;
+                *self.slots.get_mut(slot)? = content.number;
+            }
+        }
+        let slot = self.slot(key).and_then(|slot| self.slots.get_mut(slot))?;
+        if let Some(content) = self.contents.get_mut(*slot) {
+            content.earlier.push(std::mem::replace(&mut content.latest, send.number));
+            content.unwritten += 1;
+        } else {
+            *slot = number;
+            let (latest, earlier) = (send.number, Vec::new());
+            let offsets = Offset(u64::MAX)..Offset::ZERO;
+            self.contents.push(Content { number, key, latest, earlier, unwritten: 1, offsets });
+        }
+        Some(())
+    }
+
+    /// Returns the slot that holds a content, or the free slot where the content belongs.
+    fn slot(&self, key: (TopicPartition, Digest)) -> Option<usize> {
+        let (mask, (partition, digest)) = (self.slots.len().checked_sub(1)?, key);
+        let salt = u64::from(partition.partition.0) << 16 ^ u64::from(partition.topic.0);
+        let hash = (digest.0 ^ salt).wrapping_mul(0xD6E8_FEB8_6659_FD93) >> 32;
+        let mut slot = usize::try_from(hash).ok()? & mask;
+        while self.contents.get(*self.slots.get(slot)?).is_some_and(|other| other.key != key) {
+            slot = (slot + 1) & mask;
+        }
+        Some(slot)
+    }
+
+    /// Ends the pending sends of a process that has terminated.
+    pub(super) fn abandon(&mut self, event: &Event) {
+        self.pending.retain(|(producer, ..), number| {
+            if let Some(send) = self.all.get_mut(*number).filter(|_| *producer == event.process) {
+                send.ended = Some(event.into());
+            }
+            *producer != event.process
+        });
+    }
+
+    /// Returns all sends, indexed by their numbers.
+    #[must_use]
+    pub fn all(&self) -> &[TrackedSend] {
+        &self.all
+    }
+
+    #[must_use]
+    pub fn content(&self, partition: TopicPartition, digest: Digest) -> Option<&Content> {
+        self.contents.get(*self.slots.get(self.slot((partition, digest))?)?)
+    }
+
+    /// Returns a content and its latest send.
+    pub(super) fn content_mut(
+        &mut self,
+        key: (TopicPartition, Digest),
+    ) -> Option<(&mut Content, &TrackedSend)> {
+        let number = *self.slots.get(self.slot(key)?)?;
+        let content = self.contents.get_mut(number)?;
+        self.all.get(content.latest).map(|send| (content, send))
+    }
+
+    /// Returns the sends of a key and value to a partition, in order.
+    pub fn with_content(
+        &self,
+        partition: TopicPartition,
+        digest: Digest,
+    ) -> impl DoubleEndedIterator<Item = &TrackedSend> {
+        let numbers = self.content(partition, digest).into_iter().flat_map(Content::sends);
+        numbers.filter_map(|number| self.all.get(number))
+    }
+
+    /// Returns whether a leader has appended the record of a send. Identical records are attributed
+    /// to their sends in order.
+    #[must_use]
+    pub fn is_written(&self, send: &TrackedSend) -> bool {
+        self.content(send.partition, send.digest).is_some_and(|content| {
+            content.sends().nth_back(content.unwritten as usize) >= Some(send.number)
+        })
+    }
+
+    /// Returns the sends that have succeeded or failed at or after a step, with the latest first.
+    pub fn completed_since(&self, step: Step) -> impl Iterator<Item = &TrackedSend> {
+        let recent = self.completed.iter().rev().take_while(move |(ended, _)| *ended >= step);
+        recent.filter_map(|(_, number)| self.all.get(*number))
+    }
+
+    /// Returns the send that succeeded or failed at a step.
+    #[must_use]
+    pub fn completed_at(&self, step: Step) -> Option<&TrackedSend> {
+        self.completed_since(step).find(|send| send.ended.is_some_and(|ended| ended.step == step))
+    }
+
+    /// Returns a producer's pending sends to a partition, in order.
+    pub fn pending(
+        &self,
+        producer: ProcessId,
+        partition: TopicPartition,
+    ) -> impl Iterator<Item = &TrackedSend> {
+        let ids = (producer, partition, SendId(0))..=(producer, partition, SendId(u32::MAX));
+        self.pending.range(ids).filter_map(|(_, number)| self.all.get(*number))
+    }
+
+    /// Returns the time of a producer's oldest pending send.
+    #[must_use]
+    pub fn pending_since(&self, producer: ProcessId) -> Option<Instant> {
+        self.oldest_pending().filter(|it| it.producer == producer).map(|it| it.sent.at).min()
+    }
+
+    /// Returns the oldest pending send of each producer and partition.
+    pub fn oldest_pending(&self) -> impl Iterator<Item = &TrackedSend> {
+        let oldest = std::iter::successors(self.pending.first_key_value(), |(key, _)| {
+            self.pending.range((Excluded((key.0, key.1, SendId(u32::MAX))), Unbounded)).next()
+        });
+        oldest.filter_map(|(_, number)| self.all.get(*number))
+    }
+}
