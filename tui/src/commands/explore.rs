@@ -118,7 +118,16 @@ impl Explore {
             return search.find(check);
         }
         match self.exhaustive {
-            Some(depth) => search.execute_exhaustive(&self.fault_model(&search.scenario), depth),
+            Some(depth) => {
+                let verdict =
+                    search.execute_exhaustive(&self.fault_model(&search.scenario), depth)?;
+                // Only the merged shards of an exhaustive search have a verdict.
+                Ok(if self.report.strict && search.plan.shard.of > 1 {
+                    ExitVerdict::NotMet
+                } else {
+                    verdict
+                })
+            }
             None => search.execute_with(&paths, self.report),
         }
     }

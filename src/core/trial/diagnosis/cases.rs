@@ -104,7 +104,7 @@ impl Cases {
 }
 
 /// Returns the records that an event appends or returns.
-fn location(event: &Event) -> Option<Subject> {
+pub(super) fn location(event: &Event) -> Option<Subject> {
     let (partition, offsets) = match &event.fact {
         Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
             (*partition, batch.base..batch.last.next())

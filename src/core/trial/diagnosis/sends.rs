@@ -1,22 +1,24 @@
 //! Explains why a producer's records failed, were stored twice, were stored out of order, or piled
 //! up in one partition.
 
-use super::cases::Cases;
+use super::cases::{Cases, location};
 use super::run::{Run, after, before, seconds, within};
 use super::waits::{Period, explain};
 use super::{
     Incident, IncidentKind, Mechanism, causes, partition_waits, quorum, retention, stalls,
     symptoms, transactions,
 };
-use crate::check::CheckId;
+use crate::check::{CheckId, Harm};
 use crate::error::ErrorCode;
 use crate::event::{
-    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, counted, event_at,
+    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, ReplicaFact, counted,
+    event_at,
 };
 use crate::ids::{ProcessId, Step, TopicPartition};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Duration;
 use crate::trace::record_index::RecordIndex;
+use crate::trial::verdict::Standing;
 
 /// Lists the failed sends of the simulated producers. An external producer has an event for each
 /// attempt instead.
@@ -390,6 +392,25 @@ fn temporary_error(
     ))))
 }
 
+/// Explains a record that was never resent, but that a broker appended after another had led.
+fn returning_leader(
+    run: &Run<'_>,
+    partition: TopicPartition,
+    period: Period,
+    append: &Event,
+) -> Option<Mechanism> {
+    let mut leaders = within(run.index.replicas.get(partition), period)
+        .filter(|event| matches!(event.fact, Fact::Replica(ReplicaFact::BecameLeader { .. })));
+    let other = leaders.find(|event| event.process != append.process)?;
+    let back = leaders.rfind(|event| event.process == append.process)?;
+    let [first, second] = [back, other].map(|event| run.name(event.process));
+    let text = format!(
+        "The request to {first} was still pending while {second} led the partition, and {first} \
+         handled it after becoming the leader."
+    );
+    Some(Mechanism::new("returning-leader", text, [other.step, back.step]))
+}
+
 /// Explains a record that a retry duplicated or reordered.
 fn retry(
     run: &Run<'_>,
@@ -426,14 +447,23 @@ fn retry(
         });
     }
     let period = run.period(sent, Some(append));
-    let (rule, cause) = match within(run.index.sends.get(partition), period).find(|event| {
-        event.process == producer
-            && matches!(
-                event.fact,
-                Fact::Client(ClientFact::SendRetried { .. })
-                    | Fact::Client(ClientFact::SendUnknown { .. })
-            )
-    }) {
+    let sends = run.index.sends.get(partition);
+    let own_id = |event: &Event| match event.fact {
+        Fact::Client(ClientFact::SendInvoked { send, .. }) if event.process == producer => {
+            Some(send)
+        }
+        _ => None,
+    };
+    let is_own_retry = |event: &&Event| match event.fact {
+        _ if event.process != producer => false,
+        Fact::Client(ClientFact::SendRetried { first, records, .. }) => {
+            let earlier = std::iter::once(sent).chain(before(sends, sent.step)).filter_map(own_id);
+            earlier.take(records as usize).any(|id| id == first)
+        }
+        Fact::Client(ClientFact::SendUnknown { send, .. }) => Some(send) == own_id(sent),
+        _ => false,
+    };
+    let (rule, cause) = match within(sends, period).find(is_own_retry) {
         Some(retry) => {
             let action = if matches!(retry.fact, Fact::Client(ClientFact::SendRetried { .. })) {
                 "resent"
@@ -453,11 +483,15 @@ fn retry(
             let duplicate =
                 within(run.index.link(producer, append.process), period).find(|event| {
                     matches!(&event.fact, Fact::Network(NetworkFact::MessageDuplicated { .. }))
-                })?;
-            (
-                Mechanism::new("retry-without-idempotence", consequence, [sent.step]),
-                Some(causes::link_failure(run, duplicate, (producer, append.process))),
-            )
+                });
+            let cause = match duplicate {
+                Some(duplicate) => causes::link_failure(run, duplicate, (producer, append.process)),
+                None if check == CheckId::OffsetOrder.name() => {
+                    returning_leader(run, partition, period, append)?
+                }
+                None => return None,
+            };
+            (Mechanism::new("retry-without-idempotence", consequence, [sent.step]), Some(cause))
         }
     };
     let in_flight =
@@ -481,7 +515,12 @@ fn retry(
 /// Lists the records that a log contains twice, or behind a record that the same producer sent
 /// later.
 pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
-    let mut cases = SortedMap::<(ProcessId, IncidentKind), Cases>::new();
+    let mut cases = SortedMap::<(ProcessId, IncidentKind, bool), Cases>::new();
+    // The records that fail the run must not share an incident with allowed ones.
+    let failing = run.findings.iter().filter(|it| {
+        it.standing < Standing::Expected && matches!(it.harm, Harm::Duplicated | Harm::Reordered)
+    });
+    let failing = Vec::from_iter(failing.map(symptoms::deciding_subject));
     let index = std::cell::LazyCell::new(|| RecordIndex::from_events(run.events));
     for (partition, events) in run.index.sends.iter() {
         if run.summary.duplicates == 0
@@ -501,7 +540,9 @@ pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
             let cause = || {
                 Some(retry(run, partition, (sent, append), consequence, check)?.with_steps([other]))
             };
-            let cases = cases.entry((sent.process, kind)).or_default();
+            let records = location(append)?;
+            let fails = failing.iter().any(|subject| subject.agrees_with(&records));
+            let cases = cases.entry((sent.process, kind, fails)).or_default();
             cases.add(run, (append.step, append), 1, cause);
             Some(())
         };
@@ -535,7 +576,7 @@ pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
         }
     }
     let mut found = Vec::new();
-    for ((process, kind), cases) in cases {
+    for ((process, kind, _), cases) in cases {
         let (name, how) = (
             run.name(process),
             if kind == IncidentKind::Duplicated { "again" } else { "out of order" },

@@ -161,14 +161,26 @@ fn explains(run: &Run<'_>, incident: &Incident, finding: &Finding) -> bool {
         }
         _ => false,
     };
-    let wanted = violation.map_or(&finding.subject, |violation| &violation.subject);
-    is_similar
-        && subjects(run, incident).iter().any(|subject| {
-            // Two clients that wait for the same partition do not have the same problem.
-            let is_same_client = subject.group == wanted.group
-                || subject.process.is_some_and(|process| wanted.process == Some(process));
-            is_same_client && (subject == wanted || subject.agrees_with(wanted))
-        })
+    if !is_similar {
+        return false;
+    }
+    let wanted = &deciding_subject(finding);
+    subjects(run, incident).iter().any(|subject| {
+        // Two clients that wait for the same partition do not have the same problem.
+        let is_same_client = subject.group == wanted.group
+            || subject.process.is_some_and(|process| wanted.process == Some(process));
+        is_same_client && (subject == wanted || subject.agrees_with(wanted))
+    })
+}
+
+/// Returns the part of a finding's subject that sets its standing.
+pub(super) fn deciding_subject(finding: &Finding) -> Subject {
+    let mut subject = finding.violation.as_ref().map_or(&finding.subject, |it| &it.subject).clone();
+    // A reordering spans the overtaking records, and ends with the late one.
+    if let (Harm::Reordered, Some(offsets)) = (finding.harm, &mut subject.offsets) {
+        offsets.start.0 = offsets.end.0 - 1;
+    }
+    subject
 }
 
 /// Returns the partitions and offsets of an incident, each with the affected process or group.
