@@ -323,3 +323,38 @@ fn command_that_tests_nothing_does_not_pass() {
     let (status, output_text) = tribunal_test(&["--response-fault", "Offsets=drop", "--", "true"]);
     assert!(status == Some(2) && output_text.contains("unknown API `Offsets`"), "{output_text}");
 }
+
+#[test]
+fn saved_files_have_verdict_of_their_test() {
+    for (options, label) in [
+        ("", "PASSED"),
+        ("--strict --count orders=1", "PASSED"),
+        ("--count orders=2", "FAILED"),
+        ("--response-fault Fetch=drop", "FAILED"),
+        ("--response-fault Fetch=drop --allow unused", "PASSED"),
+        ("--response-fault Produce=INVALID_RECORD --allow idle", "NO VERDICT"),
+        ("--response-fault Produce=INVALID_RECORD --allow idle --strict", "FAILED"),
+    ] {
+        let directory = Directory::empty();
+        let [trace, session] = ["t", "s"].map(|name| directory.path(name).display().to_string());
+        let mut arguments = vec!["--record", &trace, "--session", &session];
+        arguments.extend(options.split_whitespace());
+        let (status, report) = test_with(&arguments, |leader, _| {
+            crate::control_api::produce(leader, 1, batch(b"hello"));
+        });
+        let conclusion = report.lines().find(|line| line.starts_with(label)).expect(&report);
+        for command in ["check t", "check s", "replay s --trace replayed", "check replayed"] {
+            let (actual, text) = directory.run(command);
+            let expected = if command.starts_with("check") { status } else { Some(0) };
+            assert_eq!(Some(actual), expected, "{options}, {command}: {text}");
+            assert!(text.contains(&format!("{conclusion} (")), "{options}, {command}: {text}");
+        }
+        for command in ["check t --strict", "replay s --strict"] {
+            assert_eq!(directory.run(command).0, i32::from(label != "PASSED"), "{options}");
+        }
+        for command in ["watch t --snapshot 80x24", "watch s --narrate"] {
+            let (_, text) = directory.run_with_input(command, "");
+            assert!(text.contains(label), "{options}, {command}: {text}");
+        }
+    }
+}

@@ -118,7 +118,7 @@ impl Api {
     }
 }
 
-fn produce(address: &str, acks: i16, records: Bytes) -> bool {
+pub(super) fn produce(address: &str, acks: i16, records: Bytes) -> bool {
     let partition_data =
         vec![PartitionProduceData { records: Some(records), ..Default::default() }];
     let topic_data =
@@ -586,4 +586,24 @@ fn rust_api_offers_same_operations_as_control_api() -> Result<(), String> {
         Err(ControlErrorKind::Timeout)
     );
     Ok(())
+}
+
+#[test]
+fn trace_has_verdict_of_kit_until_more_records_arrive() {
+    let (directory, (_process, mut api)) = (Directory::empty(), fixture(&[]));
+    let trace = directory.path("a.trace");
+    api.deliver(1, "first");
+    for count in [2, 1] {
+        let response = api.ok(&json!({
+            "op": "verdict", "count": { "orders": count }, "trace": trace, "keep_trace": true
+        }));
+        let (status, text) = directory.run("check a.trace");
+        let conclusion = response["report"].as_str().and_then(|report| report.lines().next());
+        assert!(status == count - 1 && conclusion.is_some_and(|it| text.contains(it)), "{text}");
+    }
+    api.deliver(1, "second");
+    api.command(&format!("save {}", trace.display()));
+    let (status, text) = directory.run("check a.trace");
+    assert!(status == 0 && text.contains("\nNO VERDICT: nothing failed, but the file"), "{text}");
+    assert_eq!(directory.run("check a.trace --strict").0, 1);
 }

@@ -39,6 +39,8 @@ mod shell;
 mod shell_input;
 mod shell_parity;
 mod shell_terminal;
+#[cfg(target_os = "linux")]
+mod shutdown;
 mod terminal_held;
 mod tokens;
 mod two_clusters;
