@@ -19,7 +19,7 @@ pub(super) struct CheckContext<'a> {
     pub(super) event: &'a Event,
     pub(super) names: &'a Names,
     state: Shared<'a>,
-    check: CheckId,
+    pub(super) check: CheckId,
 }
 
 impl<'a> CheckContext<'a> {
@@ -81,7 +81,7 @@ pub(super) struct Finding {
     /// The partitions of the violations that have no excuse.
     failed: SortedSet<Option<TopicPartition>>,
     pub(super) risk: Option<(LogPosition, String)>,
-    pub(super) open_question: Option<OpenQuestion>,
+    pub(super) open_questions: Vec<OpenQuestion>,
     /// A clause that is appended to the detail of the result.
     pub(super) remark: Option<String>,
     pub(super) cases: u64,

@@ -239,7 +239,7 @@ checks! {
     acks_all_durable: AcksAllDurable => Lost [MissingRecords ReusedSequence],
     any_ack_durable: AnyAckDurable => Lost [UncleanShutdowns],
     committed_kept: CommittedKept => Lost [MissingCommitted],
-    log_matching: LogMatching => Diverged [],
+    log_matching: LogMatching => Inconsistent [],
     strong_isr: StrongIsr => Diverged [MissingRecords],
     weak_isr: WeakIsr => Diverged [MissingRecords],
     high_watermark_monotone: HighWatermarkMonotone => Inconsistent [],

@@ -3,7 +3,7 @@
 use super::excuse::missing_guarantee;
 use super::finding::Finding;
 use super::list::Shared;
-use super::{CheckId, CheckResult, Status, Violation};
+use super::{CheckId, CheckResult, Status, Subject, Violation};
 
 /// Everything that the checks found in a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,8 +24,11 @@ pub struct OpenQuestion {
     /// A clause that describes the stall.
     pub detail: String,
     /// A clause that names the timeout that extends the deadline beyond `heal-time`. The value is
-    /// `None` if the deadline had not passed because of a recent fault.
+    /// `None` if the deadline had not passed since the last disruption.
     pub timeout: Option<String>,
+    /// The name of the check that could not decide.
+    pub check: &'static str,
+    pub subject: Subject,
 }
 
 impl CheckReport {
@@ -35,7 +38,7 @@ impl CheckReport {
         self.results.push(result);
         self.violations.extend(finding.violations().cloned());
         let has_failed = finding.has_failed();
-        self.open_questions.extend(finding.open_question.filter(|_| !has_failed));
+        self.open_questions.extend(finding.open_questions.into_iter().filter(|_| !has_failed));
     }
 }
 
@@ -81,7 +84,8 @@ fn result(check: CheckId, finding: &Finding, state: Shared<'_>) -> CheckResult {
     if let Some(reason) = missing_guarantee(check, finding, state).filter(|_| !is_required) {
         return CheckResult { decides: false, ..result(Status::NotPromised, reason) };
     }
-    match (&finding.open_question, &finding.risk) {
+    let question = finding.open_questions.iter().min_by_key(|open| open.timeout.is_none());
+    match (question, &finding.risk) {
         (Some(OpenQuestion { timeout: Some(timeout), .. }), _) => result(
             Status::NotExercised,
             &format!("the run is too short to decide, because {timeout}"),

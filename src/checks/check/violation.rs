@@ -22,7 +22,7 @@ pub enum Harm {
     Skipped,
     Duplicated,
     Reordered,
-    /// The logs of a partition's replicas differ.
+    /// An in-sync replica lacks a committed record.
     Diverged,
     /// Another invariant or a custom property does not hold.
     Inconsistent,

@@ -59,6 +59,21 @@ fn stuck_group_never_passes() {
 }
 
 #[test]
+fn stall_at_the_end_passes_only_if_the_scenario_asks_for_it() {
+    let fixed = text_of("c9")
+        .replace("sync-timer = \"off\"", "")
+        .replace("[\"converges\"]", "[]")
+        .replace("\"= 0\"", "\">= 50\"");
+    for (text, request, replacement) in [
+        (fixed, "heal = \"never\"", "heal-after = \"39s\""),
+        (text_of("found/min-isr-lowered"), "\"leaderless\"", ""),
+    ] {
+        assert!(run(&parse_valid(&text)).verdict.is_passed(), "{text}");
+        assert!(!run(&parse_valid(&text.replace(request, replacement))).verdict.doubts.is_empty());
+    }
+}
+
+#[test]
 fn deletion_before_first_read_is_one_finding() {
     let findings = run(&scenario("seconds-timestamp")).verdict.findings();
     let found = Vec::from_iter(findings.iter().map(|it| (it.standing, it.harm, it.records)));

@@ -50,7 +50,7 @@ pub(in crate::check) fn missing_guarantee(
         CheckId::ProcessedAtMostOnce => no_application(|processing| processing.at_most_once),
         CheckId::Converges | CheckId::TransactionsComplete | CheckId::StableOffsetAdvances
             if guarantees.never_healed
-                && (finding.cases == 0 || finding.open_question.is_some()) =>
+                && (finding.cases == 0 || !finding.open_questions.is_empty()) =>
         {
             Some("a fault never ends")
         }

@@ -166,6 +166,7 @@ impl LiveGroup<'_> {
                 .first_subscription(self.id)
                 .is_some_and(|subscribed| subscribed < ledger.created_at);
         if is_new && self.group.kind() == GroupKind::Classic {
+            stall.is_routine = true;
             stall.deadline = stall
                 .deadline
                 .max(self.timeout("metadata.max.age.ms", &self.shared.tolerances.metadata_age));

@@ -24,6 +24,8 @@ pub(in crate::check) struct Stall {
     pub(in crate::check) deadline: Deadline,
     /// The earliest time at which the deadline can start.
     pub(in crate::check) not_before: Instant,
+    /// Whether a healthy cluster also has this stall for a long time.
+    pub(in crate::check) is_routine: bool,
     /// A value that changes whenever the subject makes progress, such as an offset.
     progress: u64,
 }
@@ -40,6 +42,7 @@ impl Stall {
             detection,
             dependencies,
             not_before: Instant::ZERO,
+            is_routine: false,
             progress,
         }
     }
@@ -70,8 +73,9 @@ impl StallTracker {
     ) {
         let (now, heal_time) = (ctx.event.at, shared.guarantees.heal_time);
         let previous = std::mem::take(&mut self.0);
-        finding.open_question = None;
-        for Stall { detection, dependencies, deadline, not_before, progress } in stalls {
+        finding.open_questions.clear();
+        for Stall { detection, dependencies, deadline, not_before, is_routine, progress } in stalls
+        {
             let key = (identity(detection.kind, &detection.subject), progress);
             let mut history = previous
                 .get(&key)
@@ -97,14 +101,15 @@ impl StallTracker {
                 && (is_quiet || has_lasted_half(deadline.length))
             {
                 finding.report(ctx, detection.with(Particulars::Stalled(dependencies)));
-            } else if now.since(since) > shared.guarantees.notable_stall()
-                && finding.open_question.as_ref().is_none_or(|open| open.timeout.is_none())
+            } else if has_lasted_half(heal_time)
+                || (!is_routine && now.since(since) > shared.guarantees.notable_stall())
             {
                 let Deadline { length, setting } = deadline;
                 let timeout = (undisrupted >= Some(heal_time))
                     .then(|| format!("{setting} allows {length} for the recovery"));
-                finding.open_question =
-                    Some(OpenQuestion { detail: one_line(detection.detail).into_owned(), timeout });
+                let (check, subject) = (ctx.check.name(), detection.subject);
+                let detail = one_line(detection.detail).into_owned();
+                finding.open_questions.push(OpenQuestion { detail, timeout, check, subject });
             }
         }
     }

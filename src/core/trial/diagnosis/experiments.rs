@@ -12,6 +12,7 @@ use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 use crate::trace::excerpt::Selection;
 use crate::trial::fixes::{apply_settings, is_already_set};
+use crate::trial::verdict::Standing;
 use crate::trial::{Trial, shrink};
 
 /// The number of seeds with which a fix must work, because a changed setting can avoid an incident
@@ -87,7 +88,11 @@ fn observe(
             }
             (expected, _) => expected.is_none() || original.kind == IncidentKind::Violation,
         };
-        has_rule && (!is_wait || other.size * 2 >= original.size)
+        // Allowed damage of the same kind does not reproduce a failure.
+        let is_failure = |incident: &Incident| incident.standing < Standing::Expected;
+        has_rule
+            && (is_failure(other) || !is_failure(original))
+            && (!is_wait || other.size * 2 >= original.size)
     };
     let sizes = similar.iter().map(|other| other.size);
     Observation {

@@ -520,7 +520,7 @@ pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
     let failing = run.findings.iter().filter(|it| {
         it.standing < Standing::Expected && matches!(it.harm, Harm::Duplicated | Harm::Reordered)
     });
-    let failing = Vec::from_iter(failing.map(symptoms::deciding_subject));
+    let failing = Vec::from_iter(failing.map(|it| symptoms::deciding_subject(run, it)));
     let index = std::cell::LazyCell::new(|| RecordIndex::from_events(run.events));
     for (partition, events) in run.index.sends.iter() {
         if run.summary.duplicates == 0

@@ -12,8 +12,10 @@ use super::{
 use crate::check::{CheckId, Harm, Subject, Violation};
 use crate::config::Variants;
 use crate::event::event_at;
+use crate::ids::Offset;
 use crate::sorted::{SortedSet, StableSort};
 use crate::time::Instant;
+use crate::trace::record_index::Acknowledgment;
 use crate::trial::verdict::{Finding, Standing};
 
 type Source = fn(&Run<'_>) -> Vec<Incident>;
@@ -44,7 +46,7 @@ pub(super) fn incidents(run: &Run<'_>, only: Option<IncidentKind>) -> Vec<Incide
         .collect();
     for summary in &run.summary.readers {
         let group = Group::new(run, summary);
-        if needs(&[Kind::Skipped]) {
+        if needs(&[Kind::Skipped, Kind::DeletedEarly]) {
             found.extend(reads::skips(&group));
         }
         if needs(&[Kind::Reprocessed]) {
@@ -58,6 +60,7 @@ pub(super) fn incidents(run: &Run<'_>, only: Option<IncidentKind>) -> Vec<Incide
         }
     }
     attach_findings(run, &mut found);
+    merge_early_deletions(&mut found);
     for incident in &mut found {
         incident.hypotheses.extend(hypotheses::for_incident(run, incident));
     }
@@ -132,6 +135,23 @@ fn attach_findings(run: &Run<'_>, found: &mut Vec<Incident>) {
     }
 }
 
+/// Removes each skip that only repeats the early deletion of the same records.
+fn merge_early_deletions(found: &mut Vec<Incident>) {
+    let deletions =
+        Vec::from_iter(found.extract_if(.., |it| it.kind == IncidentKind::DeletedEarly));
+    for mut deletion in deletions {
+        let is_same = |skip: &Incident| {
+            (skip.kind, skip.size) == (IncidentKind::Skipped, deletion.size)
+                && deletion.evidence.iter().all(|step| skip.steps().contains(step))
+        };
+        if let Some(skip) = found.iter().position(is_same).map(|index| found.remove(index)) {
+            (deletion.standing, deletion.findings, deletion.check) =
+                (skip.standing, skip.findings, skip.check);
+        }
+        found.push(deletion);
+    }
+}
+
 /// Returns whether an incident shows the harm of a finding, for the same subject.
 fn explains(run: &Run<'_>, incident: &Incident, finding: &Finding) -> bool {
     use IncidentKind as Kind;
@@ -164,7 +184,7 @@ fn explains(run: &Run<'_>, incident: &Incident, finding: &Finding) -> bool {
     if !is_similar {
         return false;
     }
-    let wanted = &deciding_subject(finding);
+    let wanted = &deciding_subject(run, finding);
     subjects(run, incident).iter().any(|subject| {
         // Two clients that wait for the same partition do not have the same problem.
         let is_same_client = subject.group == wanted.group
@@ -174,11 +194,15 @@ fn explains(run: &Run<'_>, incident: &Incident, finding: &Finding) -> bool {
 }
 
 /// Returns the part of a finding's subject that sets its standing.
-pub(super) fn deciding_subject(finding: &Finding) -> Subject {
+pub(super) fn deciding_subject(run: &Run<'_>, finding: &Finding) -> Subject {
     let mut subject = finding.violation.as_ref().map_or(&finding.subject, |it| &it.subject).clone();
-    // A reordering spans the overtaking records, and ends with the late one.
+    // A reordering starts at the overtaking record. Its event usually acknowledges the late one.
     if let (Harm::Reordered, Some(offsets)) = (finding.harm, &mut subject.offsets) {
-        offsets.start.0 = offsets.end.0 - 1;
+        let ack =
+            finding.step.and_then(|step| Acknowledgment::from_event(event_at(run.events, step)?));
+        let late = ack.map(|(_, ack)| ack.offset).filter(|offset| *offset > offsets.start);
+        let late = late.unwrap_or(Offset(offsets.end.0 - 1));
+        *offsets = late..late.next();
     }
     subject
 }

@@ -36,8 +36,13 @@ impl Verdict {
             }
         }];
         clauses.extend(self.causes.iter().filter(|_| status != VerdictStatus::Passed).cloned());
-        clauses.extend(tolerated_clause(&tolerated, Standing::Expected));
-        clauses.extend(tolerated_clause(&tolerated, Standing::Allowed));
+        let mut named = Vec::from_iter(self.failures.iter().map(|failure| failure.check));
+        if status == VerdictStatus::Passed && self.loss_label.is_none() {
+            named.extend(self.expected_checks.iter().map(String::as_str));
+        }
+        for standing in [Standing::Expected, Standing::Allowed] {
+            clauses.extend(tolerated_clause(&tolerated, standing, &named));
+        }
         let bugs = self.excused().into_iter().filter_map(|(reason, _)| reason.known_bug());
         clauses.extend(bugs.map(|bug| format!("known in Kafka: {}", bug.scenario_name())));
         let label = self
@@ -104,18 +109,21 @@ impl Verdict {
     }
 }
 
-/// Returns a clause such as `allowed: 1 lost record, 23 duplicates`.
-fn tolerated_clause(findings: &[Finding], standing: Standing) -> Option<String> {
+/// Returns a clause such as `allowed: 1 lost record, 23 duplicates`, without the checks that the
+/// conclusion has already `named`.
+fn tolerated_clause(findings: &[Finding], standing: Standing, named: &[&str]) -> Option<String> {
     let findings: Vec<_> = findings.iter().filter(|it| it.standing == standing).collect();
     let (mut items, mut checks) = (Vec::new(), Vec::new());
     for similar in findings.chunk_by(|a, b| a.harm == b.harm) {
         match similar.iter().map(|finding| finding.records).sum() {
-            // The conclusion has already named the expected violations.
-            0 if standing == Standing::Expected => {}
+            0 if similar.first()?.harm == Harm::Reordered => {
+                items.push(counted(similar.len(), "reordering"))
+            }
             0 => checks.extend(similar.iter().filter_map(|it| Some(it.violation.as_ref()?.check))),
             records => items.push(damage_phrase(similar.first()?.harm, records)),
         }
     }
+    checks.retain(|check| !named.contains(check));
     if !checks.is_empty() {
         items.push(format!("the violation of {}", join_names(&distinct(checks.into_iter()))));
     }

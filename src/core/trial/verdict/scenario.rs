@@ -12,7 +12,7 @@ use crate::check::{
     check_info,
 };
 use crate::ids::ProcessId;
-use crate::scenario::{Comparison, CountSpec, Expectation, Scenario, Tail};
+use crate::scenario::{Comparison, CountSpec, Expectation, Scenario, Tail, Target};
 use crate::sim::host::RunSummary;
 use crate::sorted::SortedSet;
 use crate::trace::{Names, Trace};
@@ -147,7 +147,7 @@ impl Verdict {
             let is_specific = !(stated.violated.is_empty() && stated.counts.is_empty());
             verdict.add_test_gaps(test_gaps::for_run(evidence), &allowed, is_specific);
         }
-        verdict.add_open_questions(evidence.open_questions);
+        verdict.add_open_questions(evidence, stated);
         verdict.add_late_faults(&scenario.faults, client_summary);
 
         for failure in &mut verdict.failures {
@@ -167,10 +167,31 @@ impl Verdict {
         verdict
     }
 
-    /// Reports the stalls whose deadlines had not passed when the run ended.
-    fn add_open_questions(&mut self, questions: &[OpenQuestion]) {
-        for OpenQuestion { detail, timeout, .. } in questions.iter().filter(|_| !self.skips_tail) {
-            let reason = timeout.as_deref().unwrap_or("a fault was active or recent at its end");
+    /// Adds a doubt if the run ended before the deadline of a stall that the scenario does not ask for.
+    fn add_open_questions(&mut self, evidence: &RunEvidence<'_>, stated: &Expectation) {
+        let RunEvidence { scenario, account: summary, names, .. } = *evidence;
+        let is_leaderless = |partition| {
+            stated.allow.contains(&Allowance::Leaderless)
+                && summary.health.leaderless.contains(&names.partition(partition))
+        };
+        // The counts say what the other clients must achieve without this one.
+        let is_cut_off = |client| {
+            let permanent = scenario.faults.iter().filter(|fault| fault.lasts.is_none());
+            let mut sides = permanent.filter_map(|fault| fault.action.sides());
+            matches!(client, ProcessId::Client(_))
+                && !stated.counts.is_empty()
+                && sides.any(|(from, _)| from == [Target::Process(client)])
+        };
+        let questions = evidence.open_questions.iter().filter(|it| {
+            !(self.skips_tail
+                || stated.allowed_violations().contains(it.check)
+                || it.subject.partition.is_some_and(is_leaderless)
+                || it.subject.process.is_some_and(is_cut_off))
+        });
+        if let Some(OpenQuestion { detail, timeout, .. }) =
+            questions.min_by_key(|it| it.timeout.is_none())
+        {
+            let reason = timeout.as_deref().unwrap_or("heal-time has not passed without a fault");
             self.doubts
                 .push(format!("the run is too short to decide, because {reason} ({detail})"));
             self.is_unrecovered = true;

@@ -77,6 +77,7 @@ impl RunReport<'_> {
         page.blank();
         if let Some(finding) = deciding.filter(|_| diagnosis.for_finding(0).is_none()) {
             page.row(Rank::Required, Color::Bad, "Problem: ", &finding.detail);
+            page.blank();
         }
         match diagnosis.leading() {
             Some(incident) => report.add_incident(&mut page, &report.tested(incident, &mut None)),
@@ -93,6 +94,12 @@ impl RunReport<'_> {
         }
         page.blank();
         report.add_rest(&mut page, diagnosis.leading().iter().len());
+        let is_clean = diagnosis.findings.is_empty() && diagnosis.incidents.is_empty();
+        if let Some(summary) =
+            outcome.account.as_ref().filter(|it| is_clean && it.lines().is_empty())
+        {
+            page.row(Rank::Useful, Color::Plain, "", &summary.to_string());
+        }
         if let Some(note) = default_note(scenario).filter(|_| embedded(&scenario.name).is_none()) {
             page.row(Rank::Useful, Color::Faint, "", note);
         }

@@ -81,12 +81,12 @@ impl SearchReport<'_> {
         let mut totals =
             format!("{}: {}, {} failed", self.name, counted(batch.seeds, "seed"), batch.failed);
         for (runs, label) in [
-            (counts.losses, "lost acknowledged records"),
+            (counts.losses, "lost records"),
             (counts.repeats, "repeated records"),
-            (counts.refusing, "had failed calls"),
-            (counts.waits, "had long waits"),
+            (counts.refusing, "failed calls"),
+            (counts.waits, "long waits"),
         ] {
-            totals.extend((runs > 0).then(|| format!(", {runs} {label}")));
+            totals.extend((runs > 0).then(|| format!(", {runs} with {label}")));
         }
         add(totals);
         if is_long {

@@ -49,8 +49,13 @@ fn count_differences(run: &Value) -> Vec<String> {
         let findings = list(&run["verdict"]["findings"]).iter();
         let found =
             sum(findings.filter(|it| harms.iter().any(|harm| it["harm"] == *harm)), "records");
-        let is_counted =
-            |it: &&Value| it["kind"] == harms[0] && (summary.is_some() || it["standing"] != "note");
+        let is_counted = |it: &&Value| match summary {
+            Some(_) => it["kind"] == harms[0],
+            None => {
+                it["standing"] != "note"
+                    && (it["kind"] == "skipped" || it["kind"] == "deleted-early")
+            }
+        };
         let explained = sum(incidents.iter().filter(is_counted), "records");
         // The diagnosis lists at most 30 incidents.
         let is_complete = explained == found || (incidents.len() == 30 && explained < found);
