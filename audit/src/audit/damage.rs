@@ -84,7 +84,7 @@ impl Damage {
                 &[IncidentKind::StalledWrites, IncidentKind::NoLeader, IncidentKind::StalledReads]
             }
             Self::Lost => &[IncidentKind::Lost],
-            Self::Skipped => &[IncidentKind::Skipped],
+            Self::Skipped => &[IncidentKind::Skipped, IncidentKind::DeletedEarly],
             Self::FailedSends => &[IncidentKind::FailedSends],
             Self::Duplicated => &[IncidentKind::Duplicated],
             Self::WriteStall => &[IncidentKind::StalledWrites],

@@ -127,9 +127,7 @@ fn stop_with(signal: Signal, (line, ready, succeeds, readers): (&str, Ready, boo
         send_signal(id, Signal::TERM);
     }
     let status = terminal.wait_for_exit();
-    if !line.starts_with("explore tiny") {
-        assert_eq!(status, u32::from(!succeeds), "{}", terminal.raw_output);
-    }
+    assert_eq!(status, u32::from(!succeeds), "{}", terminal.raw_output);
     assert!(terminal.is_restored());
     for (reader, expected) in readers {
         let (_, text) = directory.run(reader);
