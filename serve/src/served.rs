@@ -325,7 +325,7 @@ impl ServedCluster {
         let mut verdict = self.control.verdict(&self.live, requirements);
         // A test that ignores the error from `inject` has not tested that fault.
         self.rejected.iter().for_each(|fault| verdict.add_missed_fault(fault, requirements));
-        self.live.set_verdict(Some(&verdict));
+        self.live.set_verdict(Some(verdict.to_stored()));
         verdict
     }
 }

@@ -21,7 +21,6 @@ use crate::scenario::{DURATION_MAX, Document, FaultSpec, ResponseFault, Scenario
 use crate::sim::world::World;
 use crate::time::{Duration, Instant};
 use crate::trace::{Source, Trace, TraceError};
-use crate::trial::verdict::Verdict;
 
 /// The I/O layer of a session with external clients. A `Gateway` passes client requests to the
 /// simulator, returns the responses, and keeps simulated time in step with its own clock.
@@ -117,9 +116,9 @@ impl Live {
     /// Sets the verdict that the trace and the session file store. The verdict is discarded when a
     /// later record or fault makes it outdated.
     #[doc(hidden)]
-    pub fn set_verdict(&mut self, verdict: Option<&Verdict>) {
+    pub fn set_verdict(&mut self, verdict: Option<Source>) {
         self.observe_events(&mut |_| false);
-        self.verdict = verdict.map(Verdict::to_stored);
+        self.verdict = verdict;
     }
 
     /// Writes the trace of a session with external clients. A scenario file alone cannot reproduce

@@ -88,7 +88,7 @@ fn last_line_names_allowed_damage() {
             .ends_with("allowed: 3 skipped records, 10 reprocessed records")
     );
     assert_eq!(
-        conclusion("slow-poll"),
+        conclusion("never-commits"),
         "NO VERDICT: group service left 58 records unread; allowed: 760 reprocessed records, the \
          violation of healthy"
     );

@@ -62,8 +62,8 @@ pub(crate) fn add_warnings(page: &mut Page, verdict: &Verdict, is_short: bool) {
 pub(crate) fn add_conclusion(page: &mut Page, verdict: &Verdict) {
     let color = match verdict.findings().first().map(|finding| finding.standing) {
         Some(Standing::Fails) => Color::Bad,
+        Some(Standing::Note) | None => Color::Good,
         Some(_) => Color::Warning,
-        None => Color::Good,
     };
     page.row(Rank::Required, color, "", &format!("{}.", verdict.conclusion()));
 }

@@ -149,9 +149,7 @@ fn no_verdict_if_no_record_was_stored() {
     let (status, verdict) =
         send_until_acknowledged(&["--response-fault", "Produce=INVALID_RECORD", "--allow", "idle"]);
     assert!(
-        status == Some(0)
-            && verdict
-                .contains("NO VERDICT: nothing failed, but the application sent 1 record that"),
+        status == Some(0) && verdict.contains("NO VERDICT: the application sent 1 record that"),
         "{verdict}"
     );
 }

@@ -61,12 +61,8 @@ fn lost_ack_scenario_loses_record_unless_acks_is_all() {
     let output = tribunal(&["run", "06-lost-ack", "--rules"]);
     assert_eq!(status(&output), 0, "{}", combined_output(&output));
     let text = combined_output(&output);
-    assert!(text.contains("any-ack-durable"), "{text}");
     assert!(
-        text.contains(
-            "1 violated: any-ack-durable\n\
-             AS EXPECTED: 1 acknowledged record was lost, as lost-ack expects."
-        ),
+        text.contains("\nAS EXPECTED: 1 acknowledged record was lost, as lost-ack expects."),
         "{text}"
     );
     assert!(

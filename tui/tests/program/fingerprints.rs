@@ -130,7 +130,7 @@ fn other_revision_is_reported_only_if_run_differs() {
 fn merge_reports_changed_runs_of_old_results() {
     let directory = Directory::new();
     directory.write("old", include_bytes!("../data/squall-results-53c3ee21.jsonl"));
-    let (status, printed) = directory.run("merge old");
+    let (status, printed) = directory.run("merge old --long");
     assert!(status == 1 && printed.starts_with("Changed run:"), "{printed}");
     let replay = command(&printed, "-x-n37770-epoch-cache");
     assert!(

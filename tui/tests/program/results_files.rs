@@ -169,10 +169,7 @@ fn search_and_merge_count_runs_that_end_with_fault_free_period() {
     let directory = Directory::new();
     directory.write("short.toml", SHORT_TAIL);
     let (status, printed) = directory.run("explore short.toml --seeds 0..10 --results all");
-    assert!(
-        status == 0 && printed.contains("quiet period after the faults: 2 of 10 runs"),
-        "{printed}"
-    );
+    assert!(status == 0 && printed.contains("2 of the runs also tested recovery"), "{printed}");
     let merged: Value =
         serde_json::from_str(&directory.run("merge --json all").1).expect("the output is JSON");
     assert_eq!((&merged["seeds"], &merged["runs_with_tail"]), (&json!(10), &json!(2)));

@@ -48,22 +48,21 @@ fn words(text: &str) -> Vec<&str> {
 }
 
 #[test]
-fn report_has_timeline_cause_fix_check_counts_and_result() {
+fn report_has_finding_steps_cause_fix_and_result() {
     let report = run_piped("tribunal run 06-lost-ack");
     let mut rest = report.as_str();
     for part in [
+        "Data loss: 1 acknowledged record (orders-0, offset 1, key \"Bob\")\n",
         "  1.180s  network  leader b3 is partitioned from its followers b1 and b2\n",
         "  1.190s  shop     sends \"Bob\" to orders-0 with acks=1\n",
         "  1.204s  b3       acknowledges it at offset 1; no follower has it yet\n",
         "  1.284s  b3       crashes",
         "  2.012s  b1       becomes leader; its log ends before offset 1\n",
         "  2.516s  b3       truncates offset 1 to match the new leader\n",
-        "Data loss: 1 acknowledged record (orders-0, offset 1, key \"Bob\")\n",
         "  Cause    With acks=1, the leader responds before any follower has the record.\n",
-        "  Trigger  The incident occurs with only these faults, and needs each of them:\n",
+        "  Trigger  2 faults are enough, and each of them is needed.\n",
         "  Fix      Set producer.shop.acks=all. This prevents the incident with 3 of 3 seeds.\n",
         "tribunal run 06-lost-ack --set producer.shop.acks=all\n",
-        "Checks: 24 passed, 29 not applicable, 1 violated: any-ack-durable\n",
         "AS EXPECTED: 1 acknowledged record was lost, as lost-ack expects.\n",
     ] {
         rest = rest
@@ -89,7 +88,7 @@ fn table_of_checks_is_printed_only_on_request() {
             .filter(|name| words(&report).iter().any(|word| word.trim_end_matches(',') == *name))
             .collect::<Vec<_>>()
     };
-    assert_eq!(named_by("tribunal run 06-lost-ack"), ["any-ack-durable"]);
+    assert!(named_by("tribunal run 06-lost-ack").is_empty());
     assert_eq!(named_by("tribunal run 06-lost-ack --checks"), names);
     assert_eq!(named_by("tribunal run 06-lost-ack --long"), names);
 }
@@ -121,11 +120,14 @@ fn printed_fix_prevents_loss() {
 
 #[cfg(unix)]
 #[test]
-fn terminal_and_pipe_show_same_text() {
+fn terminal_shows_what_fits_in_25_lines() {
     let report = run_piped("tribunal run 06-lost-ack");
     for (rows, cols) in tribunal_tests::first_or_all([(24, 80), (8, 50), (60, 160)]) {
         let shown = run_on_terminal(rows, cols);
-        assert_eq!(words(&shown), words(&report), "{cols}x{rows}");
+        let height = |line: &str| line.chars().count().div_ceil(cols.into()).max(1);
+        assert!(shown.lines().map(height).sum::<usize>() <= 25, "{shown}");
+        assert!(["Data loss", "Cause", "Fix", "AS EXPECTED"].iter().all(|it| shown.contains(it)));
+        assert!(cols < 160 || words(&shown) == words(&report), "{shown}");
         // A command stays on one line so that it can be copied.
         let mut wrapped = shown.lines().filter(|line| !line.trim_start().starts_with("tribunal "));
         assert!(

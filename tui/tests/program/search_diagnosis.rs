@@ -34,7 +34,7 @@ fn only_a_failing_search_is_diagnosed() {
             assert_eq!(directory.run(command).1.contains("With acks=1"), fails, "{command}");
         }
         assert_eq!(
-            (status != 0, text.contains("Diagnosis of seed 0x3"), text.contains("  Cause ")),
+            (status != 0, text.contains("  Symptom  Data loss"), text.contains("  Cause ")),
             (fails, fails, fails),
             "{text}"
         );

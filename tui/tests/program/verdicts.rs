@@ -248,9 +248,7 @@ fn run_without_expectations_exits_0_and_prints_problem_first() {
         };
         let text = stdout(&run(&[]));
         assert!(
-            text.starts_with(
-                "Problem: group packers never received 2 records in orders-0 (offsets 1 to 2)"
-            ),
+            text.lines().nth(2).is_some_and(|line| line.starts_with("Group packers skipped 2 ")),
             "{text}"
         );
         assert!(

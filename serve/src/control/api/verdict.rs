@@ -58,7 +58,7 @@ impl VerdictRequest {
         let needs_diagnosis = !verdict.is_passed() || self.keep_trace;
         let diagnosis =
             if needs_diagnosis { diagnose(live, &mut verdict) } else { Diagnosis::default() };
-        live.set_verdict(Some(&verdict));
+        live.set_verdict(Some(verdict.to_stored()));
         // A full disk must not hide the verdict.
         let saved = self
             .trace

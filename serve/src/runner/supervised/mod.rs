@@ -489,7 +489,7 @@ impl ActiveRun<'_> {
             Vec::new(),
             facts,
         );
-        self.live.set_verdict(Some(&result.verdict));
+        self.live.set_verdict(Some(result.verdict.to_stored()));
         let is_failed = result.verdict.status() == VerdictStatus::Failed;
         let watch = run
             .trace

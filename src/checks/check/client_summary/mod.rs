@@ -159,6 +159,14 @@ pub struct ConsumerSummary {
     pub longest_partition: String,
 }
 
+impl ConsumerSummary {
+    /// Returns the number of records that were skipped, or that were committed but never processed.
+    #[must_use]
+    pub fn missed_records(&self) -> u64 {
+        self.skipped.iter().map(|skipped| skipped.records).sum::<u64>() + self.never_processed
+    }
+}
+
 /// The availability summary for a topic's partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicSummary {

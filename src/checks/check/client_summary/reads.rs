@@ -81,6 +81,10 @@ struct ProcessingProgress {
     earlier_commits: [(Offset, Instant); 2],
     /// The offset of the last record that was processed.
     last_processed: Offset,
+    /// The consumer that committed last.
+    committer: Option<ProcessId>,
+    /// The offset that a consumer had committed when it terminated.
+    abandoned: Offset,
 }
 
 impl ProcessingProgress {
@@ -94,7 +98,7 @@ impl ProcessingProgress {
 
     /// Returns the number of unprocessed records below the group's committed offset. The group will
     /// never read those records again.
-    fn unprocessed_count(&self, ledger: &PartitionLedger, now: Instant) -> u64 {
+    fn unprocessed_count(&self, ledger: &PartitionLedger, gaps: &[Gap], now: Instant) -> u64 {
         let (committed, since) = self.committed;
         let Some(from) = self.from else { return 0 };
         // An application that commits first may still be processing the records of a recent commit.
@@ -104,10 +108,13 @@ impl ProcessingProgress {
         let end = if now.since(since) >= GRACE_PERIOD {
             committed
         } else {
-            committed.min(older).min(self.last_processed)
+            committed.min(older).min(self.last_processed).max(self.abandoned.min(committed))
         };
-        let unprocessed_count =
-            |offset: &Offset| ledger.is_readable(*offset) && !self.processed.contains(*offset);
+        let unprocessed_count = |offset: &Offset| {
+            ledger.is_readable(*offset)
+                && !self.processed.contains(*offset)
+                && !gaps.iter().any(|gap| (gap.from..gap.to).contains(offset))
+        };
         (from.0..end.0).map(Offset).filter(unprocessed_count).count() as u64
     }
 }
@@ -229,7 +236,9 @@ impl ReadTracker {
             ClientFact::CommitAnswered { commit, code: None } => {
                 let consumer = self.consumer_mut(process);
                 for (partition, next) in &commit.offsets {
-                    consumer.processing.entry(*partition).or_default().commit(*next, event.at);
+                    let processing = consumer.processing.entry(*partition).or_default();
+                    processing.commit(*next, event.at);
+                    processing.committer = Some(process);
                 }
             }
             ClientFact::CommitAnswered { code: Some(code), .. } => {
@@ -264,10 +273,14 @@ impl ReadTracker {
     /// Handles the termination of a process. A consumer that shut down cleanly is no longer
     /// expected to read, but a crashed consumer is.
     pub(super) fn end_incarnation(&mut self, process: ProcessId, is_clean_shutdown: bool) {
-        if is_clean_shutdown
-            && let Some(consumer) =
-                self.index_by_process.get(&process).and_then(|index| self.consumers.get_mut(*index))
+        let index = self.index_by_process.get(&process);
+        let Some(consumer) = index.and_then(|index| self.consumers.get_mut(*index)) else { return };
+        for processing in
+            consumer.processing.values_mut().filter(|it| it.committer == Some(process))
         {
+            processing.abandoned = processing.committed.0;
+        }
+        if is_clean_shutdown {
             consumer.members.remove(&process);
         }
     }
@@ -433,7 +446,11 @@ impl ConsumerProgress {
             Some((ledger.partition(*partition)?, processing))
         });
         live.filter(|(ledger, _)| !ledger.is_deleted)
-            .map(|(ledger, processing)| processing.unprocessed_count(ledger, now))
+            .map(|(ledger, processing)| {
+                // The records that the group never received are already counted as skipped.
+                let gaps = self.partitions.get(&ledger.partition).map_or(&[][..], |it| &it.gaps);
+                processing.unprocessed_count(ledger, gaps, now)
+            })
             .sum()
     }
 

@@ -28,6 +28,7 @@ pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
         // records again.
         let (mut interruptions, mut pending, mut exhausted) =
             (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
+        let mut counted_once = BTreeSet::new();
         for &event in events {
             match &event.fact {
                 Fact::Share(ShareFact::SharePartitionLoaded { partition, .. })
@@ -66,7 +67,8 @@ pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
                     }
                 }
                 Fact::Share(ShareFact::ShareRecordProcessed { partition, offset, .. })
-                    if !processed.insert((*partition, *offset)) =>
+                    if !processed.insert((*partition, *offset))
+                        && counted_once.insert((*partition, *offset)) =>
                 {
                     let cause = interruptions.get(partition).unwrap_or(&event);
                     repeated.add(run, (cause.step, event), 1, || {

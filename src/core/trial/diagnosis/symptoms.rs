@@ -213,6 +213,8 @@ fn subjects(run: &Run<'_>, incident: &Incident) -> Vec<Subject> {
     let (name, mut subjects) = (&incident.subject, incident.subjects.clone());
     subjects.resize_with(subjects.len().max(1), Subject::default);
     for subject in &mut subjects {
+        // The event of a skip returns the records after the skipped ones.
+        subject.offsets.take_if(|_| incident.kind == Kind::Skipped);
         match incident.kind {
             Kind::NoLeader | Kind::HangingTransaction | Kind::NoController => {}
             Kind::Skipped

@@ -214,7 +214,9 @@ impl Verdict {
 /// Adds `new` to each finding that shows the same damage, or else to the list.
 fn merge(findings: &mut Vec<Finding>, new: Finding, is_same: &dyn Fn(&Finding) -> bool) {
     let mut is_new = true;
-    for known in findings.iter_mut().filter(|known| is_same(known)) {
+    for known in
+        findings.iter_mut().filter(|known| known.standing < Standing::Note && is_same(known))
+    {
         known.absorb(&new);
         is_new = false;
     }

@@ -2,7 +2,7 @@
 //! external applications alike.
 
 use super::reason::{LEADERLESS, RECORDS, SKIPPED};
-use super::{FailureKind, FailureReason, Finding, Verdict};
+use super::{FailureKind, FailureReason, Finding, Standing, Verdict};
 use crate::check::client_summary::{ConsumerSummary, ShareGroupSummary, SkipCause, SkippedRecords};
 use crate::check::{ClientSummary, Harm, Subject};
 use crate::event::{Acks, counted};
@@ -56,24 +56,32 @@ impl Verdict {
                 ..Finding::damage(harm, loss.subject(), loss.records)
             });
         }
-        let mut add_reader = |name: &str, is_group: bool, skipped: u64, repeated: u64| {
-            let mut subject = Subject::default();
-            if is_group {
-                subject.group = Some(name.to_owned().into());
-            } else {
-                subject.process = self.names.processes().find(|it| it.1 == name).map(|it| it.0);
-            }
-            self.damage.push(Finding::damage(Harm::Skipped, subject.clone(), skipped));
-            self.damage.push(Finding::damage(Harm::Reprocessed, subject, repeated));
-        };
+        let mut add_reader =
+            |name: &str, is_group: bool, [skipped, earlier, repeated]: [u64; 3]| {
+                let mut subject = Subject::default();
+                if is_group {
+                    subject.group = Some(name.to_owned().into());
+                } else {
+                    subject.process = self.names.processes().find(|it| it.1 == name).map(|it| it.0);
+                }
+                self.damage.push(Finding::damage(Harm::Skipped, subject.clone(), skipped));
+                let late_start = Finding::damage(Harm::Skipped, subject.clone(), earlier);
+                self.damage.push(Finding { standing: Standing::Note, ..late_start });
+                self.damage.push(Finding::damage(Harm::Reprocessed, subject, repeated));
+            };
         for reader in &client_summary.readers {
-            let skipped = reader.skipped.iter().filter(|it| !is_late_start(reader, it));
-            let skipped = skipped.map(|it| it.records).sum::<u64>() + reader.never_processed;
-            add_reader(&reader.name, reader.is_group, skipped, reader.read_again);
+            let earlier = reader
+                .skipped
+                .iter()
+                .filter(|it| is_late_start(reader, it))
+                .map(|it| it.records)
+                .sum();
+            let counts = [reader.missed_records() - earlier, earlier, reader.read_again];
+            add_reader(&reader.name, reader.is_group, counts);
         }
         for group in &client_summary.share_groups {
             let skipped = group.exhausted + group.deleted + group.skipped;
-            add_reader(&group.name, true, skipped, group.processed_twice);
+            add_reader(&group.name, true, [skipped, 0, group.processed_twice]);
         }
     }
 

@@ -116,6 +116,7 @@ impl Verdict {
         // An external client appears in the scenario as a consumer that has nothing to do.
         let is_application = |ConsumerSpec { setup, commands, .. }: &ConsumerSpec| {
             setup.config.group_id.is_none()
+                && setup.share.is_none()
                 && setup.assign.is_empty()
                 && commands.is_empty()
                 && evidence.account.activity.active.contains(&setup.process)

@@ -15,8 +15,8 @@ use crate::progress::ProgressBar;
 
 /// The number of incidents that `explain` prints without `--all`.
 const EXPLAINED_MAX: usize = 5;
-/// The number of steps that a short report prefers to its warnings and commands.
-const LATE_STEPS: usize = 5;
+/// The number of final steps that a short report prefers to its warnings and commands.
+const KEY_STEPS: usize = 3;
 
 pub struct DiagnosisReport<'a> {
     pub scenario: &'a Scenario,
@@ -141,7 +141,11 @@ pub(super) fn add_steps(page: &mut Page, lines: &[TimelineLine]) {
     let width = lines.iter().map(|line| line.subject.chars().count()).max().unwrap_or(0);
     let time_width = lines.last().map_or(0, |line| line.at.to_string().len());
     for (index, TimelineLine { at, subject, text, mark, .. }) in lines.iter().enumerate() {
-        let rank = if index + LATE_STEPS < lines.len() { Rank::EarlyStep } else { Rank::LateStep };
+        let rank = match index {
+            0 => Rank::Required,
+            _ if index == 1 || index + KEY_STEPS >= lines.len() => Rank::KeyStep,
+            _ => Rank::Step,
+        };
         let label = if index == 0 { "Steps" } else { "" };
         let prefix = format!("  {label:<9}{:>time_width$}  {subject:<width$}  ", at.to_string());
         match mark {

@@ -14,9 +14,10 @@ const ASSUMED_WIDTH: usize = 120;
 pub(crate) enum Rank {
     /// These rows are omitted together.
     Extra,
-    EarlyStep,
+    Background,
+    Step,
     Useful,
-    LateStep,
+    KeyStep,
     Required,
 }
 
@@ -78,13 +79,13 @@ impl Page {
             let is_least = |row: &Row| row.rank == least;
             match (least, rows.iter().position(is_least), rows.iter().rposition(is_least)) {
                 (Rank::Extra, ..) => rows.retain(|row| !is_least(row)),
-                (Rank::Useful, _, Some(last)) => _ = rows.remove(last),
-                (Rank::EarlyStep | Rank::LateStep, Some(first), _) => {
-                    let mut step = rows.remove(first);
+                (Rank::Background | Rank::Useful, _, Some(last)) => _ = rows.remove(last),
+                (Rank::Step | Rank::KeyStep, Some(first), _) => {
+                    let step = rows.remove(first);
                     if !std::mem::replace(&mut has_gap, true) {
-                        (step.rank, step.color) = (Rank::Required, Color::Faint);
-                        step.text = "… earlier steps (--long)".to_owned();
-                        rows.insert(first, Row { prefix: "  Steps    ".to_owned(), ..step });
+                        let (prefix, text) = (" ".repeat(11), "… more steps (--long)".to_owned());
+                        let (rank, color) = (Rank::Required, Color::Faint);
+                        rows.insert(first, Row { rank, color, prefix, text, ..step });
                     }
                 }
                 _ => {

@@ -72,7 +72,7 @@ impl RunReport<'_> {
             format!("{}, seed {:#x}: {}", title(scenario), outcome.seed, cluster(scenario));
         page.row(Rank::Required, Color::Plain, "", &heading);
         if deciding.is_none() && !scenario.story.is_empty() {
-            page.row(Rank::Useful, Color::Faint, "", &scenario.story.replace('\n', " "));
+            page.row(Rank::Background, Color::Faint, "", &scenario.story.replace('\n', " "));
         }
         page.blank();
         if let Some(finding) = deciding.filter(|_| diagnosis.for_finding(0).is_none()) {

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use tribunal_core::check::client_summary::SkipCause;
+use tribunal_core::check::Harm;
 use tribunal_core::event::counted;
 use tribunal_core::trace::View;
 use tribunal_core::{Scenario, Trial};
@@ -95,11 +95,8 @@ fn last_frame_agrees_with_the_verdict() {
         let drawn = view.partitions().flat_map(|it| flow.history.lost(&view, it.partition));
         assert_eq!(drawn.count() as u64, verdict.lost_records, "seed {seed}");
 
-        // The verdict reports the records before a group's first position separately, as untested.
-        let readers = outcome.account.expect("the run has a client summary").readers;
-        let skips = readers.iter().filter(|it| it.received > 0).flat_map(|it| &it.skipped);
-        let untested = skips.filter(|it| it.cause == SkipCause::BeforeStart).map(|it| it.records);
-        let skips = verdict.skipped_records + untested.sum::<u64>();
+        let skips = verdict.findings().into_iter().filter(|it| it.harm == Harm::Skipped);
+        let skips: u64 = skips.map(|it| it.records).sum();
         let (losses, duplicates) = (verdict.lost_records, verdict.duplicate_records);
         // A run whose last event reveals a loss ends with that step instead of a result.
         let (last, caption) = flow.captioned_steps().next_back().expect("the run has steps");

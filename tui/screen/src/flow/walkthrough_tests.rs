@@ -55,7 +55,10 @@ fn seed_with_random_faults_shows_the_offsets_of_its_loss() {
     );
     let ending = text(&after(&model, [ScreenMessage::End]), (80, 24));
     assert!(
-        row(&ending, "187✗").contains("audit-0") && row(&ending, "Problem").contains("offset 187"),
+        ending.contains("topic audit")
+            && row(&ending, "187✗").contains("partition 0")
+            && row(&ending, "Result").contains("LOSS ALLOWED")
+            && row(&ending, "Problem").contains("offset 187"),
         "{ending}"
     );
 }

@@ -378,7 +378,7 @@ impl Test {
         if !repetition.may_record || (verdict.failures.is_empty() && !repetition.is_last) {
             return Ok(());
         }
-        live.set_verdict(Some(verdict));
+        live.set_verdict(Some(verdict.to_stored()));
         if let Some(file) = &self.record {
             let is_complete = live.save_trace(file).unwrap_or(Ok(true)).map_err(Problem::new)?;
             let part = if is_complete { "" } else { "the beginning of " };

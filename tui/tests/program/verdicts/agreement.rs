@@ -52,8 +52,8 @@ fn count_differences(run: &Value) -> Vec<String> {
         let is_counted = |it: &&Value| match summary {
             Some(_) => it["kind"] == harms[0],
             None => {
-                it["standing"] != "note"
-                    && (it["kind"] == "skipped" || it["kind"] == "deleted-early")
+                it["kind"] == "skipped"
+                    || (it["kind"] == "deleted-early" && it["standing"] != "note")
             }
         };
         let explained = sum(incidents.iter().filter(is_counted), "records");
@@ -106,7 +106,9 @@ fn generated_runs_have_one_verdict_and_one_set_of_counts() {
             let command = search.lines().find_map(|line| line.strip_prefix("  tribunal "));
             require(command.is_some_and(|it| ask(&format!("{it} --quiet")).0 == Some(1)), "replay");
         } else {
-            require(search.contains("\nNO VERDICT") != verdict.is_passed(), "an undecided search");
+            // A search also needs one run that tests the recovery.
+            let passes = verdict.is_passed() && !verdict.skips_tail;
+            require(search.contains("\nNO VERDICT") != passes, "an undecided search");
         }
 
         let findings = list(&checked["verdict"]["findings"]);
@@ -152,7 +154,7 @@ fn search_that_runs_out_of_time_has_no_verdict() {
 
 #[test]
 fn long_work_reports_progress_in_a_log() {
-    let load = "name = 'long'\nduration = '5h'\ntopics = [{ name = 't' }]\n\
+    let load = "name = 'long'\nduration = '5h'\ncluster = { brokers = 1 }\ntopics = [{ name = 't' }]\n\
                 producers = [{ id = 'p', topic = 't', load = { rate = 10 } }]";
     let directory = directory_with(load);
     for (command, unit) in [("run", "simulated seconds"), ("explore", "seeds")] {

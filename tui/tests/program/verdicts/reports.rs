@@ -11,7 +11,7 @@ fn output(scenario: &str, arguments: &[&str]) -> String {
 }
 
 fn run(scenario: &str) -> String {
-    output(scenario, &["run", "test.toml"])
+    output(scenario, &["run", "test.toml", "--long", "--budget", "0"])
 }
 
 #[test]
@@ -85,7 +85,7 @@ producers = [{ id = "shop", topic = "orders", send = [{ at = "5s", value = "a pa
 faults = [{ at = "10s", replace-disk = "b1" }]
 "#;
     let text = output(scenario, &["explore", "test.toml", "--seeds", "0..2"]);
-    assert!(text.starts_with("report: 2 seeds, 0 failed, 2 lost acknowledged records"), "{text}");
+    assert!(text.contains("report: 2 seeds, 0 failed, 2 with lost records"), "{text}");
 }
 
 #[test]
@@ -159,8 +159,7 @@ fn run_that_tests_less_than_intended_has_no_verdict() {
         for command in [&["run", "test.toml"][..], &["explore", "test.toml", "--seeds", "0..2"]] {
             let text = output(&format!("{base}{tables}"), command);
             assert!(
-                text.split_once("NO VERDICT: nothing failed, but ")
-                    .is_some_and(|(_, reason)| reason.contains(warning)),
+                text.split_once("NO VERDICT: ").is_some_and(|(_, reason)| reason.contains(warning)),
                 "{tables}: {text}"
             );
         }
@@ -180,8 +179,9 @@ faults = [{{ at = "9s", shutdown = "{broker}", restart-after = "1s" }}]
 "#
         )
     };
-    assert!(run(&scenario("b3")).ends_with(
-        "NO VERDICT: nothing failed, but every fault hit a broker that hosts no replica."
-    ));
+    assert!(
+        run(&scenario("b3"))
+            .ends_with("NO VERDICT: every fault hit a broker that hosts no replica.")
+    );
     assert!(run(&scenario("b2")).ends_with("PASSED: report violated no check."));
 }

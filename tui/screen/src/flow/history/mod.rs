@@ -331,10 +331,9 @@ impl History {
             else {
                 continue;
             };
-            // The unprocessed records can include the unreceived ones, so the two are not added.
-            let unreceived = reader.skipped.iter().map(|skipped| skipped.records).sum();
+
             skipped.0.retain(|(at, _)| *at < step);
-            skipped.set(step, if unreceived > 0 { unreceived } else { reader.never_processed });
+            skipped.set(step, reader.missed_records());
         }
     }
 

@@ -4,8 +4,8 @@ use super::{Excerpt, excerpt, line};
 
 pub const GROUPS: &[Excerpt] = &[
     // Chapter 9
-    excerpt("09-head.txt", "run 09-slow-poll", &[("slow-poll: ", "seed ")]),
-    excerpt("09-report.txt", "run 09-slow-poll", &[("setup: ", "PASSED")]),
+    excerpt("09-head.txt", "run 09-slow-poll", &[line("slow-poll, seed")]),
+    excerpt("09-report.txt", "run 09-slow-poll", &[("Group packers received", "PASSED")]),
     excerpt(
         "09-out.txt",
         "run 09-slow-poll --long",

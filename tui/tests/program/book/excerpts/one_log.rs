@@ -122,12 +122,12 @@ pub const ONE_LOG: &[Excerpt] = &[
     excerpt(
         "03-lost.txt",
         "run 03-commit-crash --set consumer.warehouse.processing.commit=before",
-        &[("Violation: ", "group packers")],
+        &[("Group packers committed", "  Check ")],
     ),
     excerpt(
         "03-twice.txt",
         "run 03-commit-crash --set consumer.office.processing.commit=after",
-        &[("Violation: ", "processed-at-most-once")],
+        &[("Group billers received", "  Check ")],
     ),
     excerpt(
         "03-each.txt",

@@ -73,15 +73,11 @@ pub const QUESTIONS: &[Excerpt] = &[
         "errors-expiring.txt",
         "run book/scenarios/two-groups.toml --set producer.shop.delivery.timeout.ms=4000 --fault \
          'at = \"1.1s\", cut = [\"shop\", \"leader(payments-0)\"], heal = \"never\"'",
-        &[
-            line("is partitioned from"),
-            line("resends \"Bob\""),
-            line("does not know whether \"Bob\""),
-        ],
+        &[line("is partitioned from"), line("does not know")],
     ),
     excerpt(
         "errors-commit.txt",
-        "run 09-slow-poll",
+        "run 09-slow-poll --long",
         &[
             line("exceeds max.poll.interval.ms"),
             line("fails to commit"),

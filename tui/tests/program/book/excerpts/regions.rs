@@ -3,20 +3,24 @@
 use super::{Excerpt, excerpt, line};
 
 pub const REGIONS: &[Excerpt] = &[
-    excerpt("21-costs.txt", "run 21-three-regions", &[("Median latencies", "packer in east")]),
+    excerpt(
+        "21-costs.txt",
+        "run 21-three-regions --long",
+        &[("Median latencies", "packer in east")],
+    ),
     excerpt(
         "21-from-leader.txt",
-        "run 21-three-regions --set replica.selector.class=LeaderSelector",
+        "run 21-three-regions --set replica.selector.class=LeaderSelector --long",
         &[line("packer in east")],
     ),
     excerpt(
         "21-waits.txt",
-        "run 21-three-regions",
+        "run 21-three-regions --long",
         &[("kiosk … sends took", "metadata quorum … no leader")],
     ),
     excerpt(
         "21-two.txt",
-        "run 21-two-regions",
+        "run 21-two-regions --long",
         &[("kiosk … unknown outcome", "metadata quorum … no leader")],
     ),
     excerpt(

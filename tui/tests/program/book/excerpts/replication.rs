@@ -125,8 +125,8 @@ pub const REPLICATION: &[Excerpt] = &[
         ],
     ),
     // Chapter 6
-    excerpt("06-head.txt", "run 06-lost-ack", &[("lost-ack: ", "seed ")]),
-    excerpt("06-report.txt", "run 06-lost-ack", &[("is partitioned from", "AS EXPECTED")]),
+    excerpt("06-head.txt", "run 06-lost-ack", &[("lost-ack, seed", "A leader is")]),
+    excerpt("06-report.txt", "run 06-lost-ack", &[("Data loss", "AS EXPECTED")]),
     excerpt(
         "06-loss.txt",
         "run 06-lost-ack --long",
@@ -154,10 +154,10 @@ pub const REPLICATION: &[Excerpt] = &[
             ("✓ passed … acks-all-durable", "any-ack-durable"),
         ],
     ),
-    excerpt("06-one-left.txt", "run book/scenarios/one-left.toml", &[("sends \"a\"", "  Fix ")]),
+    excerpt("06-one-left.txt", "run book/scenarios/one-left.toml", &[("Data loss", " Fix ")]),
     // Chapter 7
-    excerpt("07-head.txt", "run 07-truncate-hw", &[("truncate-hw: ", "seed ")]),
-    excerpt("07-report.txt", "run 07-truncate-hw", &[("sends \"m2\"", "--set truncation")]),
+    excerpt("07-head.txt", "run 07-truncate-hw", &[line("truncate-hw, seed")]),
+    excerpt("07-report.txt", "run 07-truncate-hw", &[("Data loss", "--set truncation")]),
     excerpt(
         "07-loss.txt",
         "run 07-truncate-hw --long",
@@ -262,7 +262,7 @@ pub const REPLICATION: &[Excerpt] = &[
         ],
     ),
     // Chapter 8b
-    excerpt("08b-report.txt", "run r12a", &[("b2  crashes", "tribunal run r12a --set")]),
+    excerpt("08b-report.txt", "run r12a", &[("Data loss", "tribunal run r12a --set")]),
     excerpt(
         "08b-unclean.txt",
         "run r12a --long",

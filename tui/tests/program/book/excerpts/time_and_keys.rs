@@ -4,8 +4,8 @@ use super::{Excerpt, excerpt, line};
 
 pub const TIME_AND_KEYS: &[Excerpt] = &[
     // Chapter 11
-    excerpt("11-head.txt", "run 11-clock-skew", &[("clock-skew: ", "seed ")]),
-    excerpt("11-trace.txt", "run 11-clock-skew", &[("b1 … clock drift", "PASSED")]),
+    excerpt("11-head.txt", "run 11-clock-skew", &[line("clock-skew, seed")]),
+    excerpt("11-trace.txt", "run 11-clock-skew", &[("1 send of p2", "PASSED")]),
     excerpt(
         "11-accepted.txt",
         "run 11-clock-skew --set topic.metrics.message.timestamp.after.max.ms=9223372036854775807 \
@@ -116,7 +116,7 @@ pub const TIME_AND_KEYS: &[Excerpt] = &[
     excerpt(
         "12-verdict.txt",
         "run 12-late-reader --set topic.beds.delete.retention.ms=2000",
-        &[("Violation: ", "PASSED")],
+        &[line("Violation of "), line("PASSED")],
     ),
     // These two excerpts show an interrupted segment swap: the events, and the files on disk while
     // the broker is down.

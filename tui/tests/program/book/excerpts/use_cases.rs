@@ -38,7 +38,7 @@ pub const USE_CASES: &[Excerpt] = &[
     excerpt(
         "now-28.txt",
         "run book/scenarios/old-defaults.toml",
-        &[("is partitioned from", "--set producer.p1.acks=all")],
+        &[("Data loss", "--set producer.p1.acks=all")],
     ),
     excerpt(
         "now-30.txt",
@@ -75,6 +75,6 @@ pub const USE_CASES: &[Excerpt] = &[
         "outage-one.txt",
         "run book/scenarios/outage.toml --set topic.orders.min.insync.replicas=1 --fault 'at = \
          \"100s\", replace-disk = \"leader(orders-0)\", restart-after = \"10s\"'",
-        &[("sends \"k30\"", "Data loss: 91 acknowledged")],
+        &[("Data loss: 91 acknowledged", "  Cause ")],
     ),
 ];
