@@ -94,6 +94,11 @@ impl<'a> CustomCheckSet<'a> {
     }
 
     pub fn observe(&mut self, event: &Event, checks: &mut Checks) {
+        if self.0.is_empty() { checks.observe(event) } else { self.observe_custom(event, checks) }
+    }
+
+    #[inline(never)]
+    fn observe_custom(&mut self, event: &Event, checks: &mut Checks) {
         for (check, violation) in &mut self.0 {
             checks.enable_records();
             violation.evaluate(event, || check.before(event, checks.state()));
