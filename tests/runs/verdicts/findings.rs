@@ -81,6 +81,15 @@ fn deletion_before_first_read_is_one_finding() {
 }
 
 #[test]
+fn later_deletion_does_not_hide_unprocessed_records() {
+    let jump = "\n[[faults]]\nat = '2020ms'\nclock-jump = { process = 'b2', by = '5min' }";
+    let outcome = run(&parse_valid(&(super::unexpecting("c1").text + jump)));
+    let first = outcome.verdict.findings().first().map(|it| (it.standing, it.harm, it.records));
+    assert!(outcome.counts.segments_deleted > 0);
+    assert_eq!(first, Some((Standing::Fails, Harm::Skipped, 7)));
+}
+
+#[test]
 fn last_line_names_allowed_damage() {
     let conclusion = |name| run(&scenario(name)).verdict.conclusion();
     assert!(
@@ -89,8 +98,8 @@ fn last_line_names_allowed_damage() {
     );
     assert_eq!(
         conclusion("never-commits"),
-        "NO VERDICT: group service left 58 records unread; allowed: 760 reprocessed records, the \
-         violation of healthy"
+        "NO VERDICT: group service left 58 records unread; also allowed: 760 reprocessed records, \
+         the violation of the check healthy"
     );
 }
 

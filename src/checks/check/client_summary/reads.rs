@@ -111,7 +111,10 @@ impl ProcessingProgress {
             committed.min(older).min(self.last_processed).max(self.abandoned.min(committed))
         };
         let unprocessed_count = |offset: &Offset| {
-            ledger.is_readable(*offset)
+            let has_expired = *offset < self.abandoned.min(ledger.highest_start)
+                && !ledger.cleaned.contains(*offset)
+                && !ledger.transactions.is_hidden(*offset);
+            (has_expired || ledger.is_readable(*offset))
                 && !self.processed.contains(*offset)
                 && !gaps.iter().any(|gap| (gap.from..gap.to).contains(offset))
         };

@@ -44,6 +44,9 @@ struct GroupProgress {
     unprocessed: SortedMap<Offset, Option<ProcessId>>,
     /// The offsets that a live consumer polled and then abandoned.
     abandoned: SortedMap<Offset, ProcessId>,
+    /// The readable offsets that a terminated consumer had committed but not processed. Their later
+    /// deletion does not excuse the skip.
+    dropped: Ranges,
     /// The committed offset.
     committed: Option<Offset>,
     /// The highest offset that any member has tried to commit. A position passes transaction
@@ -129,10 +132,9 @@ impl ProcessedAtLeastOnce {
         let skipped = (max_position.0..position.0).map(Offset).find(|offset| is_readable(*offset));
         // Look for a record that was polled by a consumer that has since terminated. A live
         // consumer will still process its polled records.
-        let dropped = progress
-            .unprocessed
-            .range(..position)
-            .find(|(offset, holder)| holder.is_none() && is_readable(**offset));
+        let dropped = progress.unprocessed.range(..position).find(|(offset, holder)| {
+            holder.is_none() && (is_readable(**offset) || progress.dropped.contains(**offset))
+        });
         let abandoned =
             // Records that this consumer abandoned may still be processed after a restart, so they
             // count as skipped only once the group commits past them.
@@ -264,7 +266,7 @@ impl ProcessedAtLeastOnce {
 
     /// Handles the termination of a consumer. The records that the consumer had polled or abandoned
     /// no longer belong to any member.
-    fn end(&mut self, process: ProcessId) {
+    fn end(&mut self, process: ProcessId, shared: Shared<'_>) {
         for progress in self.progress.values_mut().filter(|progress| !progress.abandoned.is_empty())
         {
             let abandoned = std::mem::take(&mut progress.abandoned).into_iter();
@@ -273,9 +275,16 @@ impl ProcessedAtLeastOnce {
             progress.unprocessed.extend(by_process.into_keys().map(|offset| (offset, None)));
             progress.abandoned = by_others;
         }
-        let unprocessed =
-            self.progress.values_mut().flat_map(|progress| progress.unprocessed.values_mut());
-        unprocessed.filter(|holder| **holder == Some(process)).for_each(|holder| *holder = None);
+        for ((_, partition), progress) in &mut self.progress {
+            for (offset, holder) in &mut progress.unprocessed {
+                if holder.take_if(|holder| *holder == process).is_some()
+                    && progress.committed > Some(*offset)
+                    && shared.ledger.is_readable(*partition, *offset)
+                {
+                    progress.dropped.insert(*offset);
+                }
+            }
+        }
     }
 
     /// Discards each group's progress from offset `from` onward, because the partition's committed
@@ -284,6 +293,7 @@ impl ProcessedAtLeastOnce {
         let in_partition = self.progress.iter_mut().filter(|((_, other), _)| *other == partition);
         for (_, progress) in in_partition {
             progress.processed.truncate(from);
+            progress.dropped.truncate(from);
             progress.unprocessed.split_off(&from);
             progress.abandoned.split_off(&from);
             progress.committed = progress.committed.map(|committed| committed.min(from));
@@ -311,7 +321,7 @@ impl Check for ProcessedAtLeastOnce {
         let process = ctx.event.process;
         let fact = match &ctx.event.fact {
             Fact::Client(fact) => fact,
-            Fact::World(fact) if fact.is_end_of_process() => return self.end(process),
+            Fact::World(fact) if fact.is_end_of_process() => return self.end(process, shared),
             _ => return,
         };
         let Some(processing) = shared.guarantees.processing_of(process) else { return };
