@@ -9,6 +9,7 @@ use crate::check::Violation;
 use crate::config::Variants;
 use crate::event::{Fact, LogFact};
 use crate::time::Instant;
+use crate::trial::verdict::Standing;
 
 pub(super) const UPGRADE_COST: &str = "The brokers or the clients need an upgrade.";
 
@@ -119,6 +120,12 @@ const OLD_BEHAVIORS: &[(&str, &[&str], &str)] = &[
         "Before KIP-534, the age of a tombstone depends on the modification time of its segment.",
     ),
     (
+        "retention-by-record-time",
+        &[CheckId::RetentionContract.name()],
+        "Before KIP-33, retention uses the modification time of a segment's file instead of the \
+         timestamps of its records.",
+    ),
+    (
         "cleaner-partial-map",
         &["cleaner-failed"],
         "Before KAFKA-3894, the cleaner fails if a segment does not fit into its offset map.",
@@ -181,6 +188,11 @@ pub(super) fn for_incident(run: &Run<'_>, incident: &Incident) -> Vec<Hypothesis
         .chain(findings.flat_map(|finding| &finding.checks).copied())
         .chain(incident.mechanism.is_none().then(|| incident.kind.name()))
         .collect();
+    // A single older rule can break any check. Among several, a rerun could pick one by chance.
+    let is_old = |name: &str| run.scenario.variants.word(name) != Variants::default().word(name);
+    let is_only_suspect = incident.standing < Standing::Expected
+        && incident.mechanism.is_none()
+        && OLD_BEHAVIORS.iter().filter(|(name, ..)| is_old(name)).count() == 1;
     let mut found = Vec::new();
     for &(name, known_signs, mut text) in OLD_BEHAVIORS {
         let (current, Some(latest)) =
@@ -189,12 +201,21 @@ pub(super) fn for_incident(run: &Run<'_>, incident: &Incident) -> Vec<Hypothesis
             continue;
         };
         if (name, current) == ("truncation", Some("high-watermark")) {
-            text = "Before KIP-101, a follower truncates only to its own high watermark, so it \
-                    keeps a record that the new leader has replaced.";
+            text = if incident.check == Some(CheckId::LogMatching.name()) {
+                "Before KIP-101, a follower truncates only to its own high watermark, so it keeps \
+                 a record that the new leader has replaced."
+            } else {
+                "Before KIP-101, a follower truncates to its own high watermark instead of to the \
+                 offset at which its log diverges from the leader's."
+            };
+        }
+        if (name, current) == ("isr-eligibility", Some("any")) {
+            text = "Before KIP-841 and KIP-903, the controller accepts a broker into the ISR even \
+                    if that broker is fenced or has restarted.";
         }
         if current != Some(latest)
             && !signs.contains(&name)
-            && known_signs.iter().any(|sign| signs.contains(sign))
+            && (is_only_suspect || known_signs.iter().any(|sign| signs.contains(sign)))
         {
             let mechanism =
                 Mechanism::new(name, text, []).with_fix([format!("{name}={latest}")], UPGRADE_COST);

@@ -11,6 +11,7 @@ use crate::check::loss::{Loss, LossCause, MetadataLossHistory};
 use crate::event::{Acks, counted, event_at};
 use crate::sorted::StableSort;
 use crate::time::Duration;
+use crate::trial::verdict::Standing;
 use faults::Disruptions;
 
 /// The time within which similar losses in different partitions are one incident.
@@ -23,17 +24,25 @@ pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
     let mut found = Vec::from_iter(metadata_loss(run));
     if !run.summary.health.losses.is_empty() {
         let disruptions = Disruptions::new(run.events);
+        // The records that fail the run must not share an incident with allowed ones.
+        let failing = || run.findings.iter().take_while(|it| it.standing < Standing::Expected);
+        let (fatal, allowed) = run
+            .summary
+            .health
+            .losses
+            .iter()
+            .partition(|loss| failing().any(|it| it.subject == loss.subject()));
         found.extend(
-            grouped(&run.summary.health.losses)
+            [grouped(fatal), grouped(allowed)]
                 .iter()
+                .flatten()
                 .filter_map(|losses| incident(run, losses, &disruptions)),
         );
     }
     found
 }
 
-fn grouped(losses: &[Loss]) -> Vec<Vec<&Loss>> {
-    let mut losses = Vec::from_iter(losses);
+fn grouped(mut losses: Vec<&Loss>) -> Vec<Vec<&Loss>> {
     losses.stable_sort_by_key(|loss| {
         (loss.takeover.map_or(loss.time, |(_, since)| since), loss.first.offset)
     });

@@ -68,7 +68,9 @@ pub(super) fn incidents(run: &Run<'_>, only: Option<IncidentKind>) -> Vec<Incide
     found.stable_sort_by_key(|it| {
         let deciding = it.findings.first().filter(|_| it.standing < Standing::Allowed);
         (
-            deciding.map_or((usize::MAX, false), |index| (*index, it.mechanism.is_none())),
+            deciding.map_or((usize::MAX, false), |index| {
+                (*index, it.mechanism.is_none() && it.kind != Kind::Violation)
+            }),
             severity(it),
         )
     });
@@ -110,7 +112,11 @@ fn attach_findings(run: &Run<'_>, found: &mut Vec<Incident>) {
         let violation = finding.violation.as_ref();
         let mut is_explained = false;
         for incident in found.iter_mut().filter(|incident| explains(run, incident, finding)) {
-            is_explained = true;
+            // If the cause of a loss is unknown, the violation of a replica's check is more specific.
+            let is_about_client =
+                violation.is_none_or(|it| it.subject.process == finding.subject.process);
+            is_explained |=
+                incident.record.is_none() || incident.mechanism.is_some() || is_about_client;
             if incident.findings.is_empty() {
                 incident.standing = finding.standing;
                 incident.check = violation.map(|violation| violation.check);

@@ -41,7 +41,9 @@ impl Verdict {
             named.extend(self.expected_checks.iter().map(String::as_str));
         }
         for standing in [Standing::Expected, Standing::Allowed] {
-            clauses.extend(tolerated_clause(&tolerated, standing, &named));
+            let also = if leading.is_empty() { "" } else { "also " };
+            let clause = tolerated_clause(&tolerated, standing, &named);
+            clauses.extend(clause.map(|clause| format!("{also}{clause}")));
         }
         let bugs = self.excused().into_iter().filter_map(|(reason, _)| reason.known_bug());
         clauses.extend(bugs.map(|bug| format!("known in Kafka: {}", bug.scenario_name())));
@@ -125,7 +127,7 @@ fn tolerated_clause(findings: &[Finding], standing: Standing, named: &[&str]) ->
     }
     checks.retain(|check| !named.contains(check));
     if !checks.is_empty() {
-        items.push(format!("the violation of {}", join_names(&distinct(checks.into_iter()))));
+        items.push(format!("the violation of {}", check_names(&distinct(checks.into_iter()))));
     }
     (!items.is_empty()).then(|| format!("{}: {}", standing.name(), items.join(", ")))
 }

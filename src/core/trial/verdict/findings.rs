@@ -65,6 +65,8 @@ pub struct Finding {
     pub violation: Option<Violation>,
     /// Whether the lost records were never committed, so that no check of the replicas covers them.
     pub(super) is_uncommitted: bool,
+    /// Whether an unclean election caused the loss. An unexcused violation then shows other damage.
+    pub(super) is_unclean: bool,
 }
 
 impl Finding {
@@ -80,6 +82,7 @@ impl Finding {
             checks,
             violation: None,
             is_uncommitted: false,
+            is_unclean: false,
         }
     }
 
@@ -101,7 +104,9 @@ impl Finding {
             (Harm::Lost | Harm::Diverged, Harm::Lost | Harm::Diverged) if is_about_replicas => {
                 let is_same_event =
                     (self.step, self.subject.partition) == (violation.step, subject.partition);
-                !self.is_uncommitted && (is_same_event || self.subject.agrees_with(subject))
+                !self.is_uncommitted
+                    && (!self.is_unclean || violation.excuse.is_some())
+                    && (is_same_event || self.subject.agrees_with(subject))
             }
             (own, Harm::Lost | Harm::Skipped | Harm::Reprocessed) => {
                 own == harm && self.subject.agrees_with(subject)

@@ -4,6 +4,7 @@
 use super::reason::{LEADERLESS, RECORDS, SKIPPED};
 use super::{FailureKind, FailureReason, Finding, Standing, Verdict};
 use crate::check::client_summary::{ConsumerSummary, ShareGroupSummary, SkipCause, SkippedRecords};
+use crate::check::loss::LossCause;
 use crate::check::{ClientSummary, Harm, Subject};
 use crate::event::{Acks, counted};
 use crate::scenario::{ProcessingGuarantee, Scenario};
@@ -53,6 +54,7 @@ impl Verdict {
             self.damage.push(Finding {
                 step,
                 is_uncommitted,
+                is_unclean: loss.cause == Some(LossCause::UncleanElection),
                 ..Finding::damage(harm, loss.subject(), loss.records)
             });
         }

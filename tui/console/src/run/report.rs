@@ -100,7 +100,9 @@ impl RunReport<'_> {
         {
             page.row(Rank::Useful, Color::Plain, "", &summary.to_string());
         }
-        if let Some(note) = default_note(scenario).filter(|_| embedded(&scenario.name).is_none()) {
+        if let Some(note) = default_note(scenario)
+            .filter(|_| deciding.is_none() && embedded(&scenario.name).is_none())
+        {
             page.row(Rank::Useful, Color::Faint, "", note);
         }
         if lists_checks {

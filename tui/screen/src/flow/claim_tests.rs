@@ -89,7 +89,8 @@ fn claims(model: &Model, event: &Event) -> Option<Vec<(&'static str, bool)>> {
                 return None;
             };
             let log = partition.replica(broker)?;
-            let is_lost = partition.acked.iter().any(|(offset, acked)| {
+            let overwritten = partition.overwritten.iter().map(|(offset, acked)| (*offset, acked));
+            let is_lost = partition.acked.iter().chain(overwritten).any(|(offset, acked)| {
                 log.record(offset).is_none_or(|it| it.digest != acked.digest)
             });
             vec![("does not have", is_lost)]

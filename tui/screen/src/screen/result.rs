@@ -2,9 +2,10 @@
 
 use tribunal_core::check::loss::Suggestion;
 use tribunal_core::check::{CheckResult, Checks, ClientSummary};
-use tribunal_core::event::counted;
+use tribunal_core::event::{Acks, ClientFact, Fact, counted};
 use tribunal_core::ids::Step;
 use tribunal_core::time::Duration;
+use tribunal_core::trace::record_index::RecordIndex;
 use tribunal_core::trial::Outcome;
 
 use super::Recording;
@@ -81,10 +82,11 @@ impl RunResult {
         client_summary: Option<&ClientSummary>,
         duplicates: u64,
     ) -> Self {
-        let (found, record_names) = lost_records(recording);
+        let lost = client_summary.map(ClientSummary::lost_records);
+        let (found, record_names) =
+            if lost == Some(0) { (0, Vec::new()) } else { lost_records(recording) };
         Self {
-            // Without a client summary, count the losses from the logs at the end of the run.
-            lost: client_summary.map_or(found, ClientSummary::lost_records),
+            lost: lost.unwrap_or(found),
             named: record_names,
             violated: recording
                 .violated_checks()
@@ -149,36 +151,24 @@ impl RunResult {
     }
 }
 
-/// Returns the number of acknowledged records that no replica has at the end of the run, and the
-/// names of the first few.
+/// Returns the number of acknowledged records that are lost at the end of the run, and the names of
+/// the first few.
 fn lost_records(recording: &Recording) -> (u64, Vec<String>) {
-    let names = &recording.names;
-    let end = recording.course.view_at(recording.events(), recording.last());
-    let (mut count, mut record_names) = (0, Vec::new());
-    for partition in end.partitions().filter(|partition| !partition.is_deleted) {
-        let last = partition.acked.last().map_or(partition.start(), |(offset, _)| offset.next());
-        let acked = partition.acked.range(partition.start(), last);
-        for (offset, record) in
-            partition.overwritten.iter().map(|(offset, record)| (*offset, record)).chain(acked)
+    let (names, index) = (&recording.names, RecordIndex::from_events(recording.events()));
+    let lost = || index.lost().filter(|(_, record)| record.ack.acks != Acks::None);
+    let named = lost().take(NAMES_MAX).map(|(partition, record)| {
+        let send = index.sends.with_content(partition, record.ack.digest).next();
+        let key = match send
+            .and_then(|send| recording.trace.event(send.sent.step))
+            .map(|event| &event.fact)
         {
-            if partition.replicas_with_record(offset, record.digest).next().is_some()
-                || partition.is_accounted_for(offset, record.digest)
-            {
-                continue;
-            }
-            count += 1;
-            if record_names.len() < NAMES_MAX {
-                let kind = names.keys(partition.partition);
-                let key = record
-                    .key
-                    .as_ref()
-                    .map_or_else(String::new, |key| format!(" ({})", kind.format_key(key, 12)));
-                record_names
-                    .push(format!("{}@{offset}{key}", names.partition(partition.partition)));
-            }
-        }
-    }
-    (count, record_names)
+            Some(Fact::Client(ClientFact::SendInvoked { record, .. })) => record.key.as_ref(),
+            _ => None,
+        };
+        let key = key.map(|key| format!(" ({})", names.keys(partition).format_key(key, 12)));
+        format!("{}@{}{}", names.partition(partition), record.ack.offset, key.unwrap_or_default())
+    });
+    (lost().count() as u64, named.collect())
 }
 
 crate::former_names::aliases!(screen::result);

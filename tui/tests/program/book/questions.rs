@@ -141,10 +141,10 @@ fn faq_commands_print_error_or_fact_that_entry_describes() {
 #[ignore = "slow"]
 fn faq_validation_rejects_entry_with_missing_or_wrong_command() {
     let entry = |command: &str| check("CommitFailedException", &format!("```sh\n{command}\n```\n"));
-    assert_eq!(entry("tribunal run 09-slow-poll"), Ok(()));
+    assert_eq!(entry("tribunal run 09-slow-poll --long"), Ok(()));
     assert!(entry("").is_err_and(|error| error.contains("has no command")));
     // The page names this setting as the fix.
-    let fixed = "run 09-slow-poll --set consumer.c1.max.poll.records=5";
+    let fixed = "run 09-slow-poll --set consumer.c1.max.poll.records=5 --long";
     assert!(
         entry(&format!("tribunal {fixed}")).is_err_and(|error| error.contains("does not show"))
     );
