@@ -33,7 +33,7 @@ pub(super) fn by_partition(index: &RecordIndex, names: &Names) -> BTreeMap<Strin
 }
 
 /// Returns whether a send with `acks=0` has had time to reach a log, but has not.
-pub(super) fn is_never_stored(index: &RecordIndex, send: &TrackedSend, now: Instant) -> bool {
+fn is_never_stored(index: &RecordIndex, send: &TrackedSend, now: Instant) -> bool {
     send.acks == Acks::None
         && now.since(send.sent.at) >= GRACE_PERIOD
         && !index.sends.is_written(send)

@@ -91,7 +91,7 @@ pub struct ProducerSummary {
     pub unknown: BTreeMap<ErrorCode, u64>,
     /// The number of sends that timed out, by the last error that a broker had returned for them.
     pub behind_timeouts: BTreeMap<ErrorCode, u64>,
-    /// The number of records sent with `acks=0` that no leader ever wrote to its log.
+    /// The number of successful sends with `acks=0` that no leader ever wrote to its log.
     pub never_stored: u64,
     /// The number of records sent with `acks=0` that a leader wrote to its log but that were later
     /// lost.
@@ -362,9 +362,10 @@ impl SummaryBuilder {
     pub(super) fn report(&self, state: &SharedState) -> ClientSummary {
         let SharedState { ledger, names, .. } = state;
         let mut losses = losses::explain(&state.index);
+        losses.extend(losses::never_stored(&state.index, self.now));
         let producers =
             self.producers.report(self.now, state, &losses, &self.late_writes, &self.sends);
-        losses.extend(losses::never_stored(&state.index, self.now));
+
         let has_record = |ledger: &&PartitionLedger| {
             ledger.is_deleted
                 || ledger.has_lost_committed

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::super::guarantees::ClientStart;
 use super::late_writes::LateWrites;
-use super::losses::{describe, is_never_stored};
+use super::losses::describe;
 use super::sends::SendTracker;
 use super::{ProducerSummary, Span, UnwritableTopic, keep_longest};
 use crate::check::loss::{Loss, LossCause};
@@ -168,9 +168,12 @@ impl WriteTracker {
         let mut losses: SortedMap<ProcessId, SortedMap<Option<LossCause>, Vec<&Loss>>> =
             SortedMap::new();
         let mut stored_and_lost: SortedMap<ProcessId, u64> = SortedMap::new();
+        let mut never_stored: SortedMap<ProcessId, u64> = SortedMap::new();
         for lost in lost {
             if lost.first.acks == Acks::None {
-                *stored_and_lost.entry(lost.first.producer).or_default() += lost.records;
+                let is_stored = lost.cause != Some(LossCause::NeverStored);
+                let counts = if is_stored { &mut stored_and_lost } else { &mut never_stored };
+                *counts.entry(lost.first.producer).or_default() += lost.records;
                 continue;
             }
             losses
@@ -180,10 +183,7 @@ impl WriteTracker {
                 .or_default()
                 .push(lost);
         }
-        let mut never_stored: SortedMap<ProcessId, u64> = SortedMap::new();
-        for send in index.sends.all().iter().filter(|send| is_never_stored(index, send, now)) {
-            *never_stored.entry(send.producer).or_default() += 1;
-        }
+
         let summarize = |(process, stats): (&ProcessId, &ProducerStats)| {
             let lost = losses.get(process).into_iter().flatten();
             let spans = stats

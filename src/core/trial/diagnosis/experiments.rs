@@ -6,6 +6,7 @@
 use super::run::Run;
 use super::waits::MIN_WAIT;
 use super::{Diagnosis, Incident, IncidentKind, Remedy, Trigger, symptoms};
+use crate::check::Harm;
 use crate::choice::Randomness;
 use crate::scenario::{FaultSpec, Scenario};
 use crate::sorted::SortedMap;
@@ -279,6 +280,8 @@ impl Experiments {
             let may_remain = incident.kind.is_measured_in_time()
                 || incident.kind == IncidentKind::Reprocessed
                 || incident.mechanism.as_ref().is_some_and(|found| found.rule == "delivery-limit");
+            let is_about_loss = incident.kind == IncidentKind::Lost
+                || incident.check.map(Harm::from_check) == Some(Harm::Lost);
             // A change that loses more records or stops the clients is no fix.
             let has_stopped = result
                 .progress
@@ -287,8 +290,7 @@ impl Experiments {
                 .any(|(now, earlier)| *now == 0 && earlier > baseline.missing_records);
             if result.size > (if may_remain { baseline.size / 2 } else { 0 })
                 || has_stopped
-                || (result.missing_records > baseline.missing_records
-                    && incident.kind != IncidentKind::Lost)
+                || (result.missing_records > baseline.missing_records && !is_about_loss)
             {
                 return None;
             }

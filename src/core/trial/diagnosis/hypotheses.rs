@@ -30,8 +30,9 @@ const OLD_BEHAVIORS: &[(&str, &[&str], &str)] = &[
             CheckId::LogMatching.name(),
             "lost",
         ],
-        "Before KIP-320, a leader counts a fetch as an acknowledgment even if the follower has \
-         missed a leader change and its log has diverged.",
+        "Before KIP-320, a fetch has no leader epoch. A follower that has missed a leader change \
+         therefore keeps appending to its diverged log, and the leader counts its fetches as \
+         acknowledgments.",
     ),
     (
         "isr-join-rule",
@@ -239,7 +240,8 @@ pub(super) fn for_violation(run: &Run<'_>, violation: &Violation) -> Option<Hypo
         CheckId::LogMatching => {
             let text = "Compaction removed the first records of a leader epoch. A later leader \
                         therefore reported the wrong end of the previous epoch, and the old \
-                        leader did not truncate its uncommitted record.";
+                        leader did not truncate its uncommitted record. Its log therefore lacks \
+                        the records that were committed at those offsets.";
             let mechanism = Mechanism::new("compacted-epoch", text, [cleanings.next()?.step])
                 .with_fix(
                     run.for_topic(partition, &format!("min.compaction.lag.ms={length}")),

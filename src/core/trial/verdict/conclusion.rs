@@ -119,7 +119,7 @@ fn tolerated_clause(findings: &[Finding], standing: Standing, named: &[&str]) ->
     for similar in findings.chunk_by(|a, b| a.harm == b.harm) {
         match similar.iter().map(|finding| finding.records).sum() {
             0 if similar.first()?.harm == Harm::Reordered => {
-                items.push(counted(similar.len(), "reordering"))
+                items.push(counted(similar.len(), "reordering"));
             }
             0 => checks.extend(similar.iter().filter_map(|it| Some(it.violation.as_ref()?.check))),
             records => items.push(damage_phrase(similar.first()?.harm, records)),

@@ -83,7 +83,7 @@ fn generated_runs_have_one_verdict_and_one_set_of_counts() {
         }
         let before = problems.len();
         let mut require = |holds: bool, name: &str| {
-            problems.extend((!holds).then(|| format!("case {case}: {name}")))
+            problems.extend((!holds).then(|| format!("case {case}: {name}")));
         };
         let (checked_status, checked) = ask("check t.trace --json");
         let checked: Value = serde_json::from_str(&checked).expect("the output is JSON");

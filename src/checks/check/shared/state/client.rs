@@ -60,7 +60,7 @@ impl SharedState {
                 }
             }
             ClientFact::SendMoved { to, send, .. } => {
-                self.sends.move_to_recreated_topic(event, *to, *send)
+                self.sends.move_to_recreated_topic(event, *to, *send);
             }
             ClientFact::PositionSet { partition, .. } => {
                 self.idle_times.end(
