@@ -28,6 +28,9 @@ pub fn step_client(
         trail: CausalContext::NONE,
     };
     let mut out = Outbox::default();
-    machine.step(input, &mut Context::new(moment, &mut SimDisk::default(), choices, &mut out));
+    machine.step(
+        input,
+        &mut crate::with_edition(Context::new(moment, &mut SimDisk::default(), choices, &mut out)),
+    );
     out
 }

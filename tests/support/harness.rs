@@ -41,7 +41,12 @@ impl Harness {
             wall: self.wall_clock,
             trail: CausalContext::NONE,
         };
-        action(&mut Context::new(moment, &mut self.disk, &mut self.choices, &mut self.out))
+        action(&mut crate::with_edition(Context::new(
+            moment,
+            &mut self.disk,
+            &mut self.choices,
+            &mut self.out,
+        )))
     }
 
     /// Runs `action`, kills the process partway through, and discards the emitted events. `effects`

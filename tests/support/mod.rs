@@ -6,6 +6,7 @@
 pub mod client_harness;
 pub mod cluster;
 mod disk;
+mod edition;
 mod files;
 pub mod fixtures;
 pub mod generated;
@@ -23,6 +24,7 @@ mod waiting;
 
 pub use cluster::{Cluster, Envelope, ReceivedResponse};
 pub use disk::{TestDisk, empty_disk};
+pub use edition::{in_current_edition, with_edition};
 pub use files::files_below;
 pub use harness::Harness;
 pub use proptest_config::cases;

@@ -56,7 +56,12 @@ impl<M> Server<M> {
         };
         action(
             &mut self.machine,
-            &mut Context::new(moment, &mut self.disk, &mut self.choices, &mut self.out),
+            &mut crate::with_edition(Context::new(
+                moment,
+                &mut self.disk,
+                &mut self.choices,
+                &mut self.out,
+            )),
         )
     }
 

@@ -430,7 +430,12 @@ fn with_context<T>(
         trail: CausalContext::NONE,
     };
     let (mut choices, mut out) = (Choices::new(1, Randomness::None, &[]), Outbox::default());
-    let result = operation(&mut Context::new(moment, disk, &mut choices, &mut out));
+    let result = operation(&mut tribunal_tests::with_edition(Context::new(
+        moment,
+        disk,
+        &mut choices,
+        &mut out,
+    )));
     (result, out.events.into_iter().map(|(event, _)| event).collect())
 }
 

@@ -13,31 +13,35 @@ use crate::golden::commands::{DurationArg, Process};
 /// The result of a command. An invalid command fails the script with an error message.
 pub type Outcome<T> = Result<T, Box<dyn Error>>;
 
-/// Runs every script in a subdirectory of `tests/machines/golden` with a fresh runner, and lists
-/// all failures.
+/// Runs every script in a subdirectory of `tests/machines/golden` and of `tests/conformance` with a
+/// fresh runner, and lists all failures. `TRIBUNAL_SCRIPTS` selects scripts by a part of their path.
 pub fn run_all<R: goldenscript::Runner>(directory: &str, runner: impl Fn() -> R) {
-    let files = std::fs::read_dir(format!("machines/golden/{directory}"))
-        .expect("the script directory exists");
-    let name = |file: std::io::Result<std::fs::DirEntry>| {
-        file.expect("the directory entry is readable").file_name().to_string_lossy().into_owned()
-    };
-    let mut scripts: Vec<String> = files.map(name).collect();
-    scripts.sort();
-    assert!(!scripts.is_empty(), "no scripts found in {directory}");
+    let [own, drawn] =
+        ["machines/golden", "conformance"].map(|root| scripts(&format!("{root}/{directory}")));
+    assert!(own.len() + drawn.len() > 0, "no scripts found in {directory}");
+    let filter = std::env::var("TRIBUNAL_SCRIPTS").unwrap_or_default();
     // A script panics if its output differs, so catch the panic and run the remaining scripts.
-    let run = |name: &String| {
-        let run =
-            || goldenscript::run(&mut runner(), format!("machines/golden/{directory}/{name}"));
-        catch_unwind(AssertUnwindSafe(run)).map_or_else(
-            |_| Some("another output, see above".to_owned()),
-            |result| Some(result.err()?.to_string()),
-        )
+    let run = |path: &String| {
+        let error = catch_unwind(AssertUnwindSafe(|| goldenscript::run(&mut runner(), path)))
+            .map_or_else(
+                |_| Some("another output, see above".to_owned()),
+                |result| Some(result.err()?.to_string()),
+            );
+        Some(format!("{path}: {}", error?))
     };
-    let failed: Vec<String> = scripts
-        .iter()
-        .filter_map(|name| Some(format!("{directory}/{name}: {}", run(name)?)))
-        .collect();
+    let failures = |paths: &[String]| {
+        Vec::from_iter(paths.iter().filter(|it| it.contains(&filter)).filter_map(run))
+    };
+    let failed = [failures(&own), tribunal_tests::in_current_edition(|| failures(&drawn))].concat();
     assert!(failed.is_empty(), "{}", failed.join("\n"));
+}
+
+fn scripts(directory: &str) -> Vec<String> {
+    let files = std::fs::read_dir(directory).into_iter().flatten();
+    let paths = files.map(|it| it.expect("the directory entry is readable").path());
+    let mut paths = Vec::from_iter(paths.map(|it| it.to_string_lossy().into_owned()));
+    paths.sort();
+    paths
 }
 
 /// Parses a process name, such as `b1` for a broker or `k1` for a controller.
