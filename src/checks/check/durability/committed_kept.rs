@@ -122,8 +122,10 @@ impl CommittedKept {
         offset: Offset,
     ) {
         let name = ctx.names.process(ctx.event.process);
+        let action =
+            if matches!(ctx.event.process, ProcessId::Client(_)) { "read" } else { "committed" };
         let detail = format!(
-            "{name} committed a different record at {}, although a record was already committed \
+            "{name} {action} a different record at {}, although a record was already committed \
              at that offset",
             ctx.names.location(ledger.partition, offset)
         );

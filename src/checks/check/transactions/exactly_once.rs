@@ -57,6 +57,17 @@ impl ExactlyOnce {
         }
     }
 
+    /// Forgets the input records that a partition has lost, because other records will get their
+    /// offsets.
+    fn forget_inputs(&mut self, partition: TopicPartition, from: Offset) {
+        let is_kept = |input: &InputRecord| input.1 != partition || input.2 < from;
+        self.sent.retain(|_, input| is_kept(input));
+        self.stored.retain(|_, input| is_kept(input));
+        self.outputs.retain(|input, _| is_kept(input));
+        self.attempts.retain(|input, _| is_kept(input));
+        self.awaited.retain(is_kept);
+    }
+
     /// Returns whether an input record has an output record that is committed or can still be
     /// committed.
     fn has_output(&self, shared: Shared<'_>, input: &InputRecord) -> bool {
@@ -236,6 +247,9 @@ impl Check for ExactlyOnce {
                 self.evaluate_awaited(ctx, shared);
             }
             ObservedChange::PartitionDeleted { partition } => self.exempt_partition(partition),
+            ObservedChange::CommittedLogTruncated { partition, from, lost: [_, ..], .. } => {
+                self.forget_inputs(partition, from);
+            }
             _ => {}
         }
     }
