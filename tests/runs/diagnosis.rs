@@ -326,3 +326,21 @@ fn consumer_that_joins_after_the_lag_is_not_an_idle_member() {
     let is_counted = |it: &Incident| it.cause().contains("The group has 2 members");
     assert!(diagnosis.incidents.iter().any(is_counted), "{diagnosis}");
 }
+
+#[test]
+fn records_that_get_the_offsets_of_lost_inputs_are_not_processed_twice() {
+    let outcome = run_text(include_str!("../data/diagnosis/reused-input-offsets.toml"), 21083);
+    assert!(outcome.verdict.violations.iter().any(|it| it.check == "acks-all-durable"));
+    let is_duplicate = |it: &tribunal::check::Violation| {
+        it.check == "exactly-once" && it.detail.contains("two output records")
+    };
+    assert!(!outcome.verdict.violations.iter().any(is_duplicate));
+}
+
+#[test]
+fn first_leader_that_never_learns_of_its_partition_has_stale_metadata() {
+    let scenario = parse_valid(include_str!("../data/diagnosis/unaware-first-leader.toml"));
+    let diagnosis = Diagnosis::from_seed(&scenario, 21139);
+    let first = diagnosis.incidents.first().map(rules).unwrap_or_default();
+    assert!(first.contains(&"stale-metadata") && !first.contains(&"replica-lag"), "{diagnosis}");
+}

@@ -437,6 +437,8 @@ impl<'a> Group<'a> {
         };
         let (events, mut busy_until) = (run.index.clients.get(process), Instant::ZERO);
         let mut end = None;
+        // The time, the records and the processing time of a poll, which has one event for each partition.
+        let mut batch = (Instant::ZERO, 0, Duration::ZERO);
         for event in within(events, Period::new(Instant::ZERO, wait.period.to)) {
             if end.is_none_or(|end| event.at > end) {
                 let stop =
@@ -463,13 +465,17 @@ impl<'a> Group<'a> {
                             .saturating_add(overhead),
                     );
                     busy_until = busy_until.max(event.at).plus(length);
+                    if batch.0 != event.at {
+                        batch = (event.at, 0, Duration::ZERO);
+                    }
+                    batch = (event.at, batch.1 + poll.records.len(), batch.2.plus(length));
                     wait.add(until(busy_until), |_| {
                         Mechanism::new(
                             "slow-processing",
                             format!(
                                 "{name} needed {} to process {}.",
-                                seconds(length),
-                                counted(poll.records.len(), "record")
+                                seconds(batch.2),
+                                counted(batch.1, "record")
                             ),
                             [event.step],
                         )

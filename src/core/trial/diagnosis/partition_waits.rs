@@ -86,7 +86,7 @@ pub(super) fn replica(
     broker: ProcessId,
 ) {
     causes::process(run, wait, broker);
-    restarts(run, wait, broker);
+    restarts(run, wait, broker, true);
     offline_log(run, wait, partition, broker);
 }
 
@@ -126,7 +126,7 @@ fn follower(
     });
     causes::process(run, wait, follower);
     let down = Period::new(Instant::ZERO, resumed.map_or(run.end, |it| it.at));
-    wait.depend(down, |wait| restarts(run, wait, follower), |cause| cause);
+    wait.depend(down, |wait| restarts(run, wait, follower, resumed.is_none()), |cause| cause);
     offline_log(run, wait, partition, follower);
     causes::link(run, wait, (follower, leader), &[ApiKey::Fetch]);
     causes::disk(run, wait, follower);
@@ -322,9 +322,15 @@ fn offline(run: &Run<'_>, partition: TopicPartition, change: &Event, period: Per
                 quorum::access(run, wait, leader);
             })
         };
-        why(period).or_else(|| {
-            why(Period::ending(change.at, run.scenario.cluster.config.broker_session_timeout))
-        })
+        let earlier =
+            || why(Period::ending(change.at, run.scenario.cluster.config.broker_session_timeout));
+        match why(period) {
+            // A later failure only prolongs the outage.
+            Some(cause) if cause.steps.iter().all(|step| *step > change.step) => {
+                earlier().or(Some(cause))
+            }
+            cause => cause.or_else(earlier),
+        }
     });
     let replicas = last.map_or(3, |(_, replicas)| replicas);
     if replicas == 1 {
@@ -357,17 +363,22 @@ fn offline(run: &Run<'_>, partition: TopicPartition, change: &Event, period: Per
 }
 
 /// Adds the periods in which the old or the new leader had not yet received the result of an
-/// election.
+/// election, or in which the first leader had not yet learned of the partition.
 fn stale_metadata(run: &Run<'_>, wait: &mut Wait, partition: TopicPartition) {
     let (events, name) = (run.index.replicas.get(partition), run.partition_name(partition));
-    for election in within(events, Period::new(Instant::ZERO, wait.period.to)) {
-        let Fact::Controller(ControllerFact::LeaderElected { from, leader: Some(leader), .. }) =
-            election.fact
-        else {
-            continue;
+    let creation = run.index.metadata.get(partition).first().copied();
+    for election in
+        creation.into_iter().chain(within(events, Period::new(Instant::ZERO, wait.period.to)))
+    {
+        let (from, leader) = match &election.fact {
+            Fact::Controller(ControllerFact::LeaderElected {
+                from, leader: Some(leader), ..
+            }) => (*from, Some(*leader)),
+            Fact::Controller(ControllerFact::PartitionChanged { now, .. }) => (None, now.leader),
+            _ => continue,
         };
         let is_start = wait.period.from < election.at.plus(wait.period.length());
-        for (broker, role) in [(Some(leader), "now"), (from.filter(|_| is_start), "no longer")] {
+        for (broker, role) in [(leader, "now"), (from.filter(|_| is_start), "no longer")] {
             let Some(broker) = broker.map(ProcessId::Broker) else { continue };
             let end = after(events, election.step).find(|event| {
                 matches!(event.fact, Fact::Controller(ControllerFact::LeaderElected { .. }))
@@ -619,7 +630,7 @@ pub(super) fn coordinator(
 }
 
 /// Adds the periods from each stop of a broker until the controller unfenced its next incarnation.
-fn restarts(run: &Run<'_>, wait: &mut Wait, broker: ProcessId) {
+fn restarts(run: &Run<'_>, wait: &mut Wait, broker: ProcessId, needs_registration: bool) {
     let (events, name, whole) = (run.index.processes.get(broker), run.name(broker), wait.period);
     let is_start =
         |event: &&Event| matches!(event.fact, Fact::World(WorldFact::ProcessStarted { .. }));
@@ -656,7 +667,7 @@ fn restarts(run: &Run<'_>, wait: &mut Wait, broker: ProcessId) {
                 format!("{name} restarted, but could not register while its old session lasted.");
             let is_relevant = run.period(stop, end).to.since(whole.from).0 * 4 >= whole.length().0;
             let delay = rejection
-                .filter(|_| is_relevant)
+                .filter(|_| is_relevant && needs_registration)
                 .map(|step| Mechanism::new("duplicate-registration", text, [step]));
             // A registration that had no controller for most of its wait was not held up by its session.
             let asked = rejection.and_then(|step| crate::event::event_at(run.events, step));

@@ -317,7 +317,7 @@ fn owner_blockers(group: &Group<'_>, wait: &mut Wait, partition: TopicPartition,
     if config
         .is_some_and(|config| config.get("isolation.level").as_deref() == Some("read_committed"))
     {
-        transactions::open(run, wait, partition);
+        transactions::open_since(run, wait, partition, period.from);
     }
     let commit = within(run.index.logs.get(partition), period).find(|event| {
         matches!(&event.fact, Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. }))
@@ -563,7 +563,8 @@ fn with_capacity(
         .processes
         .iter()
         .filter_map(|it| Some(run.consumer(*it)?.setup.application.per_record))
-        .min();
+        .max()
+        .filter(|time| *time > Duration::ZERO);
     let faster = time.map(|time| {
         group.for_all(catalog::PROCESS_FASTER.to(format!("{}ms", super::run::fraction(time, 2))))
     });

@@ -258,7 +258,7 @@ pub(super) fn unnoticed_election(
         let old = ProcessId::Broker(old);
         let text = format!(
             "{} kept waiting for the former leader {}, because a client abandons a silent broker \
-             only after request.timeout.ms ({}), a connection timeout or a metadata refresh.",
+             only after request.timeout.ms ({}), another timeout or a metadata refresh.",
             run.name(client),
             run.name(old),
             seconds(timeout)

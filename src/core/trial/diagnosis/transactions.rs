@@ -17,7 +17,7 @@ use crate::event::{
 };
 use crate::ids::{ProcessId, ProducerId, Step, TopicPartition};
 use crate::sorted::{SortedMap, StableSort};
-use crate::time::Duration;
+use crate::time::{Duration, Instant};
 use crate::trial::remedies::catalog;
 
 /// The time after which an open transaction is an incident.
@@ -102,7 +102,20 @@ fn boundaries<'a>(run: &Run<'a>, partition: TopicPartition) -> Vec<(&'a Event, O
 
 /// Adds the periods in which an open transaction kept consumers from reading a partition.
 pub(super) fn open(run: &Run<'_>, wait: &mut Wait, partition: TopicPartition) {
-    for (start, end) in boundaries(run, partition) {
+    open_since(run, wait, partition, run.end);
+}
+
+/// Like [`open`], for a record that was stored by the time `stored`, which no later transaction can
+/// precede.
+pub(super) fn open_since(
+    run: &Run<'_>,
+    wait: &mut Wait,
+    partition: TopicPartition,
+    stored: Instant,
+) {
+    for (start, end) in
+        boundaries(run, partition).into_iter().filter(|(start, _)| start.at <= stored)
+    {
         // Short transactions block no consumer for long, even if they follow each other closely.
         if run.period(start, end).length().0 * 4 < wait.period.length().0 {
             continue;
@@ -236,6 +249,13 @@ fn stayed_open(run: &Run<'_>, start: &Event, end: Option<&Event>) -> Option<Mech
                 });
             }
         }
+        // After the decision, the client no longer needs its coordinator.
+        let text = "The transaction's marker could not be written.";
+        wait.depend(
+            Period::new(ongoing.to, period.to),
+            |wait| partition_waits::leadership(run, wait, partition, &[], &[]),
+            |cause| Mechanism::new("transaction-markers", text, []).and(Some(cause)),
+        );
         coordinator(run, wait, id, client.as_slice());
     });
     Some(cause?.with_steps([start.step]).with_steps(end.map(|end| end.step)))
