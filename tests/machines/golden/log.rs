@@ -1,6 +1,13 @@
 //! Runs golden scripts for one replica's log on one disk. The scripts cover writes, reads,
 //! retention, compaction, and recovery after disk failures.
 
+#[path = "log_batches.rs"]
+mod batches;
+#[path = "log_broker.rs"]
+mod broker;
+#[path = "log_queries.rs"]
+mod queries;
+
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
@@ -12,23 +19,21 @@ use tribunal::event::{DiskFault, FaultIndex, TruncationReason};
 use tribunal::files::{DirectoryPath, FileName, FilePath};
 use tribunal::ids::{
     BrokerId, LeaderEpoch, LogDirectory, Offset, PartitionIndex, ProducerEpoch, ProducerId,
-    ProducerIdentity, Sequence, TopicId, TopicPartition,
+    ProducerIdentity, TopicId, TopicPartition,
 };
 use tribunal::log::{
     CleanerRules, Cleaning, LoadError, LoadState, LogLocation, PartitionLog, Progress,
     RetentionView, TransactionEnd, checkpoint, finish_deletion,
 };
-use tribunal::record::control::ControlRecord;
-use tribunal::record::{
-    BatchBuilder, BatchHeader, Compression, RecordBatch, encode, restamp, stamp_producer,
-};
+use tribunal::record::{RecordBatch, restamp};
 use tribunal::sim::disk::{DiskRule, PowerLossModel, RuleScope};
 use tribunal::time::{Duration, Timestamp};
 
-use crate::golden::log_print::{batch_line, dump, files, segments, since_start, write_facts};
+use self::batches::{corrupt_batch, in_transaction, rewrite_batch};
+use crate::golden::log_print::{segments, since_start, write_facts};
 use crate::golden::scripts::{Outcome, run_all};
 use tribunal_tests::fixtures::CLEANER_RULES;
-use tribunal_tests::{Harness, TestDisk, empty_disk};
+use tribunal_tests::{Harness, TestDisk, empty_disk, in_current_edition};
 
 pub const PARTITION: TopicPartition =
     TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
@@ -56,7 +61,17 @@ pub enum Command {
         packed: Option<String>,
         #[arg(key)]
         spoil: Option<String>,
+        #[arg(key, optional)]
+        offsets: bool,
     },
+    Fill {
+        count: u32,
+        #[arg(key, optional)]
+        epoch: u32,
+        #[arg(key, optional)]
+        step: i64,
+    },
+    Roll,
     Marker {
         producer: String,
         commits: String,
@@ -77,6 +92,12 @@ pub enum Command {
         time: Option<i64>,
         #[arg(key, optional)]
         spoil: bool,
+        #[arg(key)]
+        producer: Option<String>,
+        #[arg(key, optional)]
+        transactional: bool,
+        #[arg(key)]
+        packed: Option<String>,
     },
     StartEpoch(u32),
     Truncate(u64),
@@ -169,6 +190,10 @@ pub enum Command {
     Dump,
     Files,
     Segments,
+    Offsets,
+    Epochs,
+    Producers,
+    Names(String),
 }
 
 /// Specifies which unsynced data survives a power failure.
@@ -200,6 +225,7 @@ pub struct Runner {
     config: TopicConfig,
     log: Option<PartitionLog>,
     shows_writes: bool,
+    is_current_edition: bool,
 }
 
 impl Runner {
@@ -212,6 +238,7 @@ impl Runner {
             config: TopicConfig::of(Profile::Fast),
             log: None,
             shows_writes,
+            is_current_edition: false,
         }
     }
 
@@ -278,41 +305,11 @@ impl Runner {
                     self.location.folder_sync =
                         if value == "off" { Switch::Off } else { Switch::On }
                 }
+                "edition" if value == "current" => self.is_current_edition = true,
                 key => self.config.set(key, value)?,
             }
         }
         Ok(())
-    }
-
-    /// Builds a producer batch from the script's record arguments.
-    fn batch(
-        &self,
-        record_args: &[String],
-        first: Option<i64>,
-        bytes: Option<usize>,
-    ) -> Outcome<Bytes> {
-        let mut builder: Option<BatchBuilder> = None;
-        for (nth, arg) in record_args.iter().enumerate() {
-            let (record, time) = arg
-                .split_once('@')
-                .map_or((arg.as_str(), None), |(record, time)| (record, Some(time)));
-            let time = match (time, first) {
-                (Some("none"), _) => Timestamp::NONE,
-                (Some(ms), _) => run_timestamp(ms.parse()?),
-                (None, Some(first)) => run_timestamp(first + i64::try_from(nth)?),
-                (None, None) => self.harness.wall_clock,
-            };
-            let (key, value) = record.split_once('/').unwrap_or((record, record));
-            let value = bytes
-                .filter(|_| nth == 0)
-                .map_or(value.as_bytes().to_vec(), |bytes| vec![b'v'; bytes]);
-            let (key, value) = (
-                (key != "_").then_some(key.as_bytes()),
-                (value != b"-").then_some(value.as_slice()),
-            );
-            builder.get_or_insert_with(|| BatchBuilder::new(time)).append(time, key, value, &[]);
-        }
-        Ok(builder.ok_or("a batch has records")?.build())
     }
 
     fn read(&mut self, out: &mut String) -> Outcome<Vec<RecordBatch>> {
@@ -459,6 +456,34 @@ impl Runner {
                 self.log()?.set_config(config);
             }
             Command::Clock(ms) => self.harness.wall_clock = run_timestamp(*ms),
+            Command::StartEpoch(epoch) => {
+                self.with_log(out, |log, cx| log.start_epoch(LeaderEpoch(*epoch), cx))?;
+            }
+            Command::Truncate(to) => {
+                let reason = TruncationReason::DivergingEpoch;
+                self.with_log(out, |log, cx| log.truncate_to(Offset(*to), reason, cx))?;
+            }
+            Command::RestartAt(at) => {
+                self.with_log(out, |log, cx| log.restart_at(Offset(*at), cx))?;
+            }
+            Command::DeleteRecords(to) => {
+                self.with_log(out, |log, cx| log.advance_start(Offset(*to), cx))?;
+            }
+            Command::Flush => drop(self.with_log(out, PartitionLog::flush)?),
+            Command::FlushClosed => drop(self.with_log(out, PartitionLog::flush_closed)?),
+            // No batch fits into a segment of this size. `append` restores the configured size.
+            Command::Roll => {
+                let config = TopicConfig { segment_bytes: 0, ..self.config.clone() };
+                self.log()?.set_config(config);
+            }
+            _ => self.append(command, out)?,
+        }
+        Ok(())
+    }
+
+    /// Runs the commands that append batches.
+    fn append(&mut self, command: &Command, out: &mut String) -> Outcome<()> {
+        match command {
             Command::Append {
                 words,
                 epoch,
@@ -468,21 +493,18 @@ impl Runner {
                 transactional,
                 packed,
                 spoil,
+                offsets,
             } => {
                 let batch = self.batch(words, *time, *bytes)?;
                 let batch = rewrite_batch(&batch, producer.as_deref(), packed.as_deref())?;
-                let producer = RecordBatch::decode(batch.clone())?
-                    .header
-                    .producer()
-                    .filter(|_| *transactional);
-                let batch = producer.map_or_else(
-                    || batch.clone(),
-                    |producer| stamp_producer(&batch, producer, true),
-                );
-                let batch = corrupt_batch(batch, spoil.as_deref())?;
+                let batch =
+                    corrupt_batch(in_transaction(batch, *transactional)?, spoil.as_deref())?;
                 let appended = self.with_log(out, |log, cx| {
                     log.append_as_leader(&batch, LeaderEpoch(*epoch), cx)
                 })?;
+                if let Some(appended) = appended.filter(|_| *offsets) {
+                    writeln!(out, "offsets {}..={}", appended.base, appended.last)?;
+                }
                 if let Some(time) = appended.and_then(|appended| appended.log_append_time) {
                     writeln!(out, "log append time {}", since_start(time))?;
                 }
@@ -500,29 +522,37 @@ impl Runner {
                 };
                 self.with_log(out, |log, cx| log.append_marker(end, LeaderEpoch(0), cx))?;
             }
-            Command::Replicate { words, epoch, at, time, spoil } => {
+            Command::Replicate {
+                words,
+                epoch,
+                at,
+                time,
+                spoil,
+                producer,
+                transactional,
+                packed,
+            } => {
                 let at = at.map_or(self.log()?.end_offset(), Offset);
-                let sent = restamp(&self.batch(words, *time, None)?, at, LeaderEpoch(*epoch), None);
+                let batch = self.batch(words, *time, None)?;
+                let batch = rewrite_batch(&batch, producer.as_deref(), packed.as_deref())?;
+                let batch = in_transaction(batch, *transactional)?;
+                let sent = restamp(&batch, at, LeaderEpoch(*epoch), None);
                 let batches = [corrupt_batch(sent, spoil.then_some("value"))?];
                 self.with_log(out, |log, cx| log.append_as_follower(&batches, BrokerId(2), cx))?;
             }
-            Command::StartEpoch(epoch) => {
-                self.with_log(out, |log, cx| log.start_epoch(LeaderEpoch(*epoch), cx))?;
+            Command::Fill { count, epoch, step } => {
+                for _ in 0..*count {
+                    let batch = self.batch(&["x".to_owned()], None, None)?;
+                    self.with_log(out, |log, cx| {
+                        log.append_as_leader(&batch, LeaderEpoch(*epoch), cx)
+                    })?;
+                    self.harness.wall_clock.0 += step;
+                }
             }
-            Command::Truncate(to) => {
-                let reason = TruncationReason::DivergingEpoch;
-                self.with_log(out, |log, cx| log.truncate_to(Offset(*to), reason, cx))?;
-            }
-            Command::RestartAt(at) => {
-                self.with_log(out, |log, cx| log.restart_at(Offset(*at), cx))?;
-            }
-            Command::DeleteRecords(to) => {
-                self.with_log(out, |log, cx| log.advance_start(Offset(*to), cx))?;
-            }
-            Command::Flush => drop(self.with_log(out, PartitionLog::flush)?),
-            Command::FlushClosed => drop(self.with_log(out, PartitionLog::flush_closed)?),
-            _ => self.remove(command, out)?,
+            _ => return self.remove(command, out),
         }
+        let config = self.config.clone();
+        self.log()?.set_config(config);
         Ok(())
     }
 
@@ -645,67 +675,6 @@ impl Runner {
         }
         Ok(())
     }
-
-    /// Runs the read-only commands.
-    fn inspect(&mut self, command: &Command, out: &mut String) -> Outcome<()> {
-        match command {
-            Command::Read { from, end, max_bytes } => {
-                let from = from.map_or(self.log()?.start_offset(), Offset);
-                let (end, max_bytes) =
-                    (Offset(end.unwrap_or(u64::MAX)), max_bytes.unwrap_or(u32::MAX));
-                let read = self.with_log(out, |log, cx| log.read(from, end, max_bytes, cx))?;
-                if read.as_ref().is_some_and(Vec::is_empty) {
-                    writeln!(out, "nothing")?;
-                }
-                for bytes in read.unwrap_or_default() {
-                    match RecordBatch::decode(bytes) {
-                        Ok(batch) => writeln!(out, "{}", batch_line(&batch))?,
-                        Err(reason) => writeln!(out, "damaged: {reason}")?,
-                    }
-                }
-            }
-            Command::Copy(from) => self.copy(*from, out)?,
-            Command::State => {
-                let state: Vec<String> =
-                    self.state()?.iter().map(|(key, value)| format!("{key}/{value}")).collect();
-                writeln!(out, "{}", state.join(" "))?;
-            }
-            Command::Since(ms) => match self
-                .with_log(out, |log, cx| log.offset_for_timestamp(run_timestamp(*ms), cx))?
-                .flatten()
-            {
-                Some((offset, time, epoch)) => {
-                    writeln!(out, "offset {offset}, {}, {epoch}", since_start(time))?;
-                }
-                None => writeln!(out, "none")?,
-            },
-            Command::EndOfEpoch(epoch) => {
-                match self.log()?.end_offset_for_epoch(LeaderEpoch(*epoch)) {
-                    Some((epoch, end)) => writeln!(out, "{epoch} ends at {end}")?,
-                    None => writeln!(out, "unknown")?,
-                }
-            }
-            Command::Stable(high_watermark) => {
-                let log = self.log()?;
-                let stable = log.last_stable_offset(Offset(*high_watermark));
-                let aborted = log.aborted_transactions(log.start_offset(), stable);
-                let aborted: Vec<String> = aborted
-                    .iter()
-                    .map(|(producer, first)| format!("{producer} from {first}"))
-                    .collect();
-                writeln!(out, "stable up to {stable}, aborted [{}]", aborted.join(", "))?;
-            }
-            Command::Show { file } => {
-                let path = self.harness.disk.find(file)?;
-                out.push_str(std::str::from_utf8(&self.harness.disk.content(path).ok_or("gone")?)?);
-            }
-            Command::Dump => dump(&self.harness.disk, out)?,
-            Command::Files => files(&self.harness.disk, out)?,
-            Command::Segments => *out += &segments(&self.harness.disk),
-            _ => unreachable!("every command is handled by one of these functions"),
-        }
-        Ok(())
-    }
 }
 
 fn run_timestamp(ms: i64) -> Timestamp {
@@ -714,52 +683,6 @@ fn run_timestamp(ms: i64) -> Timestamp {
 
 fn switch(is_on: bool) -> Switch {
     if is_on { Switch::On } else { Switch::Off }
-}
-
-/// Adds idempotent producer fields to a batch, or compresses it. `producer` holds the producer ID,
-/// epoch and first sequence number, as in `7`, `7/3` or `7@e1/0`.
-fn rewrite_batch(batch: &Bytes, producer: Option<&str>, codec: Option<&str>) -> Outcome<Bytes> {
-    let compression = match codec {
-        None if producer.is_none() => return Ok(batch.clone()),
-        None => Compression::None,
-        Some("gzip") => Compression::Gzip,
-        Some("zstd") => Compression::Zstd,
-        Some(other) => return Err(format!("packed={other}?").into()),
-    };
-    let RecordBatch { header, records, .. } = RecordBatch::decode(batch.clone())?;
-    let (identity, sequence) =
-        producer.map_or(("", "0"), |text| text.split_once('/').unwrap_or((text, "0")));
-    let (id, epoch) = identity.split_once("@e").unwrap_or((identity, "0"));
-    let (epoch, sequence) = (epoch.parse()?, sequence.parse()?);
-    let header = BatchHeader {
-        producer_id: producer.map(|_| id.parse()).transpose()?.map(ProducerId),
-        producer_epoch: producer.map(|_| ProducerEpoch(epoch)),
-        base_sequence: producer.map(|_| Sequence(sequence)),
-        attributes: header.attributes.with_compression(compression),
-        ..header
-    };
-    Ok(encode(&header, &records))
-}
-
-fn corrupt_batch(batch: Bytes, corruption: Option<&str>) -> Outcome<Bytes> {
-    let mut bytes = batch.to_vec();
-    match corruption {
-        None => return Ok(batch),
-        Some("value") => *bytes.last_mut().ok_or("empty")? ^= 1,
-        Some("magic") => bytes[16] = 1,
-        Some("count") => bytes[60] += 1,
-        Some("cut-short") => bytes.truncate(65),
-        Some("record") => bytes[61] ^= 4, // the length field of the first record
-        Some("control") => {
-            return Ok(ControlRecord::Commit { coordinator_epoch: 0 }.batch(Timestamp::RUN_START));
-        }
-        Some(other) => return Err(format!("spoil={other}?").into()),
-    }
-    if matches!(corruption, Some("count" | "record")) {
-        let crc = crc32c::crc32c(&bytes[21..]);
-        bytes[17..21].copy_from_slice(&crc.to_be_bytes());
-    }
-    Ok(Bytes::from(bytes))
 }
 
 fn clean(
@@ -784,7 +707,11 @@ impl goldenscript::Runner for Runner {
 
     fn run(&mut self, command: &Command, _: &goldenscript::Context) -> Outcome<String> {
         let mut output = String::new();
-        let result = self.write(command, &mut output);
+        let result = if self.is_current_edition {
+            in_current_edition(|| self.write(command, &mut output))
+        } else {
+            self.write(command, &mut output)
+        };
         for faulted in self.harness.disk.take_faulted() {
             let at = faulted.corrupted_at.map_or(String::new(), |at| format!(" at byte {at}"));
             writeln!(output, "disk: {:?} {}{at}", faulted.fault, faulted.file)?;

@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 use bytes::Bytes;
 use tribunal::context::DiskView;
 use tribunal::event::{BatchFacts, CleanedFacts, CleaningReason, Fact, LogFact, RetentionFacts};
-use tribunal::ids::Offset;
+use tribunal::files::DirectoryPath;
+use tribunal::ids::{Offset, TopicPartition};
 use tribunal::log::dump::{SegmentDump, dump_log};
 use tribunal::record::{Compression, RecordBatch};
 use tribunal::sim::disk::SimDisk;
@@ -104,6 +105,22 @@ pub fn segments(disk: &SimDisk) -> String {
         }
     }
     out
+}
+
+/// Lists the file names that contain `part`, without leading zeros. Skips the metadata log.
+pub fn names(disk: &SimDisk, part: &str, out: &mut String) -> std::fmt::Result {
+    let names: Vec<String> = DiskView::folders(disk)
+        .into_iter()
+        .filter(|it| *it != DirectoryPath::Log(it.directory(), TopicPartition::METADATA))
+        .flat_map(|directory| DiskView::files(disk, directory))
+        .map(|name| name.to_string())
+        .filter(|name| name.contains(part))
+        .map(|name| match name.trim_start_matches('0') {
+            short if short.starts_with('.') && short != name => format!("0{short}"),
+            short => short.to_owned(),
+        })
+        .collect();
+    writeln!(out, "files [{}]", names.join(", "))
 }
 
 pub fn dump(disk: &SimDisk, out: &mut String) -> std::fmt::Result {
