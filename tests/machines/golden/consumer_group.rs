@@ -29,6 +29,8 @@ fn consumer_protocol_golden_scripts() {
 
 #[path = "consumer_group_classic.rs"]
 mod classic;
+#[path = "consumer_group_records.rs"]
+mod records;
 
 /// A member's local state.
 #[derive(Clone, Default)]
@@ -49,6 +51,9 @@ struct ScriptRunner {
     member_counter: u32,
     topics: u32,
     last_printed: (i32, GroupState),
+    records_printed: usize,
+    /// The heartbeat interval in the last successful response.
+    interval: Duration,
     output: String,
 }
 
@@ -82,6 +87,13 @@ impl goldenscript::Runner for ScriptRunner {
             "classic_beat" => self.classic_heartbeat(&mut args)?,
             "classic_leave" => self.classic_leave(&mut args)?,
             "classic_group" => self.classic_group(&mut args)?,
+            "load_member" => self.load_member(&mut args)?,
+            "load_target" => self.load_target(&mut args)?,
+            "load_epoch" => self.load_epoch(&mut args)?,
+            "assign" => self.assign(&mut args)?,
+            "records" => self.print_new_records()?,
+            "tombstones" => self.print_records(&self.harness.group.tombstones())?,
+            "interval" => writeln!(self.output, "heartbeat interval {}", self.interval)?,
             other => return Err(format!("no command {other}").into()),
         }
         args.reject_next()?;
@@ -99,6 +111,8 @@ impl ScriptRunner {
             member_counter: 0,
             topics: 0,
             last_printed: (0, GroupState::Empty),
+            records_printed: 0,
+            interval: Duration::ZERO,
             output: String::new(),
         }
     }
@@ -252,6 +266,7 @@ impl ScriptRunner {
         let text = match &response {
             Err(code) => code.name().to_owned(),
             Ok(response) => {
+                self.interval = response.heartbeat_interval;
                 let assigned = response
                     .assignment
                     .as_ref()

@@ -13,12 +13,13 @@ use tribunal::ids::{
     BrokerId, CorrelationId, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicPartition,
 };
 use tribunal::protocol::{
-    ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, CoordinatorType,
-    CreateTopicsRequest, DeleteGroupsRequest, DescribeGroupsRequest, FetchRequest,
-    FindCoordinatorRequest, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
+    ConfigChange, ConfigResource, ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest,
+    CoordinatorType, CreateTopicsRequest, DeleteGroupsRequest, DescribeGroupsRequest,
+    EndTxnRequest, FetchRequest, FindCoordinatorRequest, HeartbeatRequest,
+    IncrementalAlterConfigsRequest, InitProducerIdRequest, JoinGroupRequest, LeaveGroupRequest,
     ListGroupsRequest, MemberEpoch, NamedPartition, NewTopic, OffsetCommitRequest,
     OffsetDeleteRequest, OffsetFetchRequest, OffsetToCommit, Request, Response, Subscription,
-    SyncGroupRequest,
+    SyncGroupRequest, TransactionalProducer, TxnOffsetCommitRequest,
 };
 use tribunal::time::Duration;
 use tribunal_tests::fixtures::{fetch_from, fetch_request};
@@ -37,6 +38,8 @@ pub struct Groups {
     clients: BTreeMap<String, Client>,
     /// The offset up to which the `log` command has printed the offsets topic.
     log_printed_to: Offset,
+    /// Whether the current command prints the settings of classic members.
+    prints_settings: bool,
 }
 
 impl Default for Groups {
@@ -47,14 +50,16 @@ impl Default for Groups {
             group: GroupId::default(),
             clients: BTreeMap::new(),
             log_printed_to: Offset::ZERO,
+            prints_settings: false,
         }
     }
 }
 
 impl Groups {
-    /// Selects the group that a command names.
+    /// Selects the group that a command names, and the level of detail of its output.
     pub fn select_group(&mut self, args: &mut ArgumentConsumer<'_>) {
         self.group = GroupId::new(args.take_key("group").unwrap_or("g1").to_owned());
+        self.prints_settings = args.take_key("member-settings") == Some("true");
     }
 
     /// Clears a member's ID, as if a new process had replaced the member.
@@ -121,7 +126,8 @@ impl Groups {
                 let partitions = Some(partitions).filter(|partitions| !partitions.is_empty());
                 let member = as_member
                     .map(|client| MemberEpoch { member: client.id, epoch: client.generation });
-                OffsetFetchRequest { group, member, partitions, require_stable: false }.into()
+                let require_stable = args.take_key("stable") == Some("true");
+                OffsetFetchRequest { group, member, partitions, require_stable }.into()
             }
             "delete_offsets" => {
                 let partitions = std::iter::once(member_name.to_owned())
@@ -136,6 +142,25 @@ impl Groups {
             }
             "list_groups" => ListGroupsRequest.into(),
             "delete_group" => DeleteGroupsRequest { groups: vec![group] }.into(),
+            "group_config" => {
+                let (key, value) = (member_name.to_owned(), args.next_pos().map(str::to_owned));
+                let change = ConfigChange { resource: ConfigResource::Group(group), key, value };
+                IncrementalAlterConfigsRequest { changes: vec![change] }.into()
+            }
+            "txn_find" => {
+                let groups = vec![Arc::new(member_name.to_owned())];
+                FindCoordinatorRequest { of: CoordinatorType::Transaction, groups }.into()
+            }
+            "txn_init" => {
+                let timeout = self.with_overrides(member_name, args)?.session;
+                let transactional_id = Some(Arc::new(member_name.to_owned()));
+                InitProducerIdRequest { transactional_id, timeout, present: None }.into()
+            }
+            "txn_offsets" => self.commit_in_transaction(member_name, args)?.into(),
+            "txn_end" => {
+                let transaction = self.transaction(member_name)?;
+                EndTxnRequest { transaction, is_commit: true, keeps_epoch: false }.into()
+            }
             name => return Err(format!("no command {name}").into()),
         })
     }
@@ -225,6 +250,30 @@ impl Groups {
             pattern: None,
             assignor: None,
             owned: owned.or(is_joining.then(Vec::new)),
+        })
+    }
+
+    fn transaction(&self, member_name: &str) -> Outcome<TransactionalProducer> {
+        let producer = self.clients.get(member_name).and_then(|client| client.producer);
+        let producer = producer.ok_or("the member has no producer ID: run txn_init first")?;
+        Ok(TransactionalProducer { id: Arc::new(member_name.to_owned()), producer })
+    }
+
+    fn commit_in_transaction(
+        &mut self,
+        member_name: &str,
+        args: &mut ArgumentConsumer<'_>,
+    ) -> Outcome<TxnOffsetCommitRequest> {
+        let OffsetCommitRequest { group, epoch, member, instance, partitions } =
+            self.commit(member_name, args)?;
+        Ok(TxnOffsetCommitRequest {
+            transaction: self.transaction(member_name)?,
+            group,
+            epoch,
+            member,
+            instance,
+            adds_own_partitions: false,
+            partitions,
         })
     }
 
@@ -334,7 +383,7 @@ impl World {
         };
         let batches =
             fetched.partitions.iter().flat_map(|reply| reply.batches.iter().cloned()).collect();
-        let (lines, end) = words::records(batches, from)?;
+        let (lines, end) = words::records(batches, from, self.groups.prints_settings)?;
         self.output.push_str(&lines);
         self.groups.log_printed_to = end;
         Ok(())

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use goldenscript::ArgumentConsumer;
 use tribunal::event::{InstanceId, MemberId};
+use tribunal::ids::ProducerIdentity;
 use tribunal::protocol::Response;
 use tribunal::time::Duration;
 
@@ -20,6 +21,8 @@ pub struct Client {
     pub protocols: Vec<String>,
     pub session: Duration,
     pub rebalance_timeout: Duration,
+    /// The transactional producer that commits offsets for this member.
+    pub producer: Option<ProducerIdentity>,
 }
 
 impl Client {
@@ -32,6 +35,7 @@ impl Client {
             protocols: vec!["range".to_owned()],
             session: Duration::from_millis(1_000),
             rebalance_timeout: Duration::from_millis(2_000),
+            producer: None,
         }
     }
 
@@ -44,6 +48,7 @@ impl Client {
             Response::ConsumerGroupHeartbeat(heartbeat) if heartbeat.error.is_none() => {
                 (self.id, self.generation) = (heartbeat.member.clone(), heartbeat.epoch);
             }
+            Response::InitProducerId(initialized) => self.producer = initialized.result.ok(),
             _ => {}
         }
     }

@@ -123,6 +123,7 @@ pub fn format_response(response: &Response) -> String {
                 .map_or_else(|| format!("epoch {}{assigned}", heartbeat.epoch), format_code)
         }
         Response::OffsetCommit(committed) => format_results(&committed.partitions, "stored"),
+        Response::TxnOffsetCommit(committed) => format_results(&committed.partitions, "pending"),
         Response::OffsetDelete(deleted) => deleted
             .error
             .map_or_else(|| format_results(&deleted.partitions, "forgotten"), format_code),
@@ -201,7 +202,11 @@ fn format_groups(
 }
 
 /// Formats the records at or after `from`, one per line, and returns the text and the next offset.
-pub fn records(batches: Vec<Bytes>, from: Offset) -> Result<(String, Offset), Box<dyn Error>> {
+pub fn records(
+    batches: Vec<Bytes>,
+    from: Offset,
+    has_details: bool,
+) -> Result<(String, Offset), Box<dyn Error>> {
     let (mut lines, mut end) = (String::new(), from);
     for bytes in batches {
         for record in RecordBatch::decode(bytes)?.records {
@@ -218,6 +223,20 @@ pub fn records(batches: Vec<Bytes>, from: Offset) -> Result<(String, Offset), Bo
                 decoded.group(),
                 format_record(&decoded)
             )?;
+            if has_details && let GroupRecord::Classic(_, Some(group)) = &decoded {
+                for member in &group.members {
+                    let protocols: Vec<_> =
+                        member.protocols.iter().map(|(name, _)| name.as_str()).collect();
+                    writeln!(
+                        lines,
+                        "    {}: session timeout {}, rebalance timeout {}, supports {}",
+                        member.member,
+                        member.session_timeout,
+                        member.rebalance_timeout,
+                        protocols.join(" ")
+                    )?;
+                }
+            }
         }
     }
     Ok((lines, end))
