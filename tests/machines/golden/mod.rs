@@ -26,3 +26,6 @@ mod log_print;
 mod raft;
 mod replica;
 mod scripts;
+mod transactions;
+mod transactions_print;
+mod transactions_requests;
