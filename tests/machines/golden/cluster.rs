@@ -12,12 +12,12 @@ use std::fmt::Write as _;
 
 use goldenscript::{Argument, ArgumentConsumer, Command, Context as ScriptContext};
 use tribunal::choice::{Choices, Randomness};
-use tribunal::controller::Controller;
+use tribunal::controller::{Controller, ControllerSetup, Preview};
 use tribunal::ids::{BrokerEpoch, BrokerId, CorrelationId, ProcessId, TopicId, TopicPartition};
 use tribunal::protocol::{NamedPartition, Request, Response};
 use tribunal::replica::Role;
 use tribunal::time::Duration;
-use tribunal_tests::cluster::CLIENT;
+use tribunal_tests::cluster::{CLIENT, Settings};
 use tribunal_tests::{Cluster, ReceivedResponse};
 
 use crate::golden::cluster_print::{format_fact, format_response, matches_filter};
@@ -27,6 +27,9 @@ use crate::golden::controller_requests::{self, ControllerView};
 use crate::golden::groups::Groups;
 use crate::golden::scripts::{Outcome, parse_duration, remaining_args, run_all};
 use crate::golden::{cluster_brokers, cluster_clients, cluster_disks};
+
+#[path = "cluster_producers.rs"]
+mod producers;
 
 /// The state of a running script, including the cluster, the processes that the script stands in
 /// for, and the output printed so far.
@@ -44,6 +47,8 @@ pub struct World {
     request_wait: Duration,
     /// Whether the current request is delivered without letting any time pass afterward.
     skips_wait: bool,
+    /// Whether the script has selected the current scenario edition.
+    has_current_edition: bool,
     watched: BTreeSet<String>,
     responses_printed: usize,
     events_printed: usize,
@@ -85,6 +90,22 @@ impl goldenscript::Runner for World {
     type Command = Command;
 
     fn run(&mut self, command: &Command, script_context: &ScriptContext) -> Outcome<String> {
+        self.has_current_edition |=
+            command.name == "cluster" && command.consume_args().take_key("edition").is_some();
+        if self.has_current_edition {
+            tribunal_tests::in_current_edition(|| self.run_command(command, script_context))
+        } else {
+            self.run_command(command, script_context)
+        }
+    }
+}
+
+impl World {
+    fn run_command(
+        &mut self,
+        command: &Command,
+        script_context: &ScriptContext,
+    ) -> Outcome<String> {
         let Some(mut command) = ClusterCommand::run(command, &mut self.cluster)? else {
             return Ok(self.report());
         };
@@ -114,6 +135,9 @@ impl goldenscript::Runner for World {
             }
             "state" => self.show_replicas(),
             "show" => self.show_image(server.ok_or("of which controller?")?)?,
+            "validate_create" => {
+                self.validate_create(server.ok_or("expected a controller")?, &mut args)?
+            }
             "find" => self.find_coordinator(),
             "log" => self.show_offsets_topic()?,
             "enter" => {
@@ -161,6 +185,7 @@ impl World {
             requests: BTreeMap::new(),
             request_wait: Duration::ZERO,
             skips_wait: false,
+            has_current_edition: false,
             watched: BTreeSet::new(),
             responses_printed: 0,
             events_printed: 0,
@@ -176,6 +201,12 @@ impl World {
                 controllers.parse()?,
                 Choices::new(7, Randomness::Seeded, &[]),
             );
+        }
+        if args.take_key("edition").is_some_and(|edition| edition != "current") {
+            return Err("expected edition=current".into());
+        }
+        if let Some(voter) = args.take_key("voter") {
+            self.cluster.settings.controllers = vec![voter.parse::<Process>()?.0];
         }
         if let Some(latency) = args.take_key("latency") {
             self.cluster.latency = parse_duration(Some(latency))?;
@@ -236,6 +267,9 @@ impl World {
         server: Option<ProcessId>,
         args: &mut ArgumentConsumer<'_>,
     ) -> Outcome<(ProcessId, Request, String)> {
+        if name == "producer" {
+            return Ok((CLIENT, producers::request(self, args)?, String::new()));
+        }
         if name == "fetch_metadata" {
             let (from, request) = cluster_brokers::metadata_fetch(args)?;
             return Ok((from, request, String::new()));
@@ -368,6 +402,20 @@ impl World {
                 .unwrap();
             }
         }
+    }
+
+    /// Prints the result of a validate-only CreateTopics request.
+    fn validate_create(&mut self, me: ProcessId, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
+        let Settings { controllers: voters, config, topic_defaults, variants, .. } =
+            self.cluster.settings.clone();
+        let setup = ControllerSetup { me, voters, config, topic_defaults, variants };
+        let image = self.controller(me).ok_or("expected a running controller")?.image();
+        let preview = Preview { image, setup: &setup };
+        for topic in preview.create_topics(&controller_requests::create(args)?) {
+            let result = topic.result.map_or_else(|code| code.to_string(), |_| "valid".to_owned());
+            writeln!(self.output, "{}: {result}", topic.name)?;
+        }
+        Ok(())
     }
 
     fn show_image(&mut self, process: ProcessId) -> Outcome<()> {

@@ -10,14 +10,15 @@ use tribunal::event::Acks;
 use tribunal::ids::{LeaderEpoch, Offset};
 use tribunal::protocol::{
     DeleteRecordsRequest, DescribeConfigsRequest, DescribeQuorumRequest, FetchPartition,
-    FetchRequest, ListOffsetsPartition, ListOffsetsRequest, MetadataRequest, OffsetSpec, Request,
+    FetchRequest, ListOffsetsPartition, ListOffsetsRequest, MetadataRequest, OffsetSpec,
+    ReplicaState, Request,
 };
 use tribunal::record::BatchBuilder;
 use tribunal::time::{Duration, Timestamp};
 use tribunal_tests::fixtures::{batch_of_one, fetch_from, fetch_request, produce_request};
 
 use crate::golden::cluster::World;
-use crate::golden::controller_requests::resource;
+use crate::golden::controller_requests::{broker, resource};
 use crate::golden::groups::parse_partition;
 use crate::golden::scripts::Outcome;
 
@@ -65,7 +66,13 @@ pub fn request(
                 Duration::from_millis(args.take_key("wait").unwrap_or("50").parse()?),
             );
             let rack = args.take_key("rack").map(|rack| Arc::new(rack.to_owned()));
+            let follower = args.take_key("replica").map(broker).transpose()?;
             FetchRequest {
+                replica: follower.map(|broker| ReplicaState {
+                    broker,
+                    epoch: None,
+                    directory: None,
+                }),
                 min_bytes: args.take_key("min-bytes").unwrap_or("1").parse()?,
                 rack,
                 ..request

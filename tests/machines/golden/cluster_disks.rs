@@ -71,6 +71,14 @@ pub fn run(
                 writeln!(world.output, "{log_dir}")?;
             }
         }
+        "find_file" => {
+            let name = args.next_pos().ok_or("expected a file name")?;
+            for (path, _) in world.cluster.disk(server).list_all() {
+                if path.name.to_string() == name {
+                    writeln!(world.output, "{path}")?;
+                }
+            }
+        }
         "lose_segment" => {
             let target =
                 world.partition(&parse_partition(args.next_pos().ok_or("of which partition?")?));

@@ -16,8 +16,8 @@ use tribunal::protocol::{
     AlterPartitionRequest, BrokerHeartbeatRequest, BrokerRegistrationRequest, ConfigChange,
     ConfigResource, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
     ElectLeadersRequest, ElectionType, IncrementalAlterConfigsRequest, IsrMember, ItemResults,
-    MorePartitions, NamedPartition, NewTopic, Reassignment, Request, Response,
-    UpdateFeaturesRequest,
+    MorePartitions, NamedPartition, NewTopic, QuotaEntity, QuotaName, Reassignment, Request,
+    Response, UpdateFeaturesRequest,
 };
 use tribunal::time::Duration;
 
@@ -161,7 +161,7 @@ fn alter(
     Ok(AlterPartitionRequest { broker: leader, broker_epoch, partitions: vec![item] })
 }
 
-fn create(args: &mut ArgumentConsumer<'_>) -> Outcome<CreateTopicsRequest> {
+pub fn create(args: &mut ArgumentConsumer<'_>) -> Outcome<CreateTopicsRequest> {
     let timeout = parse_timeout(args)?;
     let partitions = args.take_key("partitions").map_or(Ok(1), str::parse)?;
     let replication_factor = args.take_key("replicas").map_or(Ok(1), str::parse)?;
@@ -170,13 +170,15 @@ fn create(args: &mut ArgumentConsumer<'_>) -> Outcome<CreateTopicsRequest> {
     let assignment = lists
         .map(|list| list.split(',').map(broker).collect())
         .collect::<Outcome<Vec<Vec<BrokerId>>>>()?;
+    let unassigned = args.take_key("unassigned");
     let mut config = Vec::new();
     while let Some((key, value)) = args.next_key() {
         config.push((key.to_owned(), value.to_owned()));
     }
     let mut topics = Vec::new();
     while let Some(name) = args.next_pos() {
-        let (assignment, config) = (assignment.clone(), config.clone());
+        let assignment = if unassigned == Some(name) { Vec::new() } else { assignment.clone() };
+        let config = config.clone();
         topics.push(NewTopic {
             name: name.to_owned(),
             partitions,
@@ -242,12 +244,13 @@ fn admin_request(name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Option<
         }
         "set" | "unset" => {
             let resource = resource(args.next_pos().ok_or("whose?")?)?;
+            let repeat = args.take_key("repeat").map_or(Ok(1), str::parse)?;
             let mut changes = Vec::new();
             while let Some((key, value)) = args.next_key() {
                 changes.push(ConfigChange {
                     resource: resource.clone(),
                     key: key.to_owned(),
-                    value: Some(value.to_owned()),
+                    value: Some(value.repeat(repeat)),
                 });
             }
             for key in remaining_args(args) {
@@ -314,9 +317,21 @@ pub fn resource(text: &str) -> Outcome<ConfigResource> {
     Ok(match text.split_once(':') {
         Some(("topic", name)) => ConfigResource::Topic(name.to_owned()),
         Some(("broker", id)) => ConfigResource::Broker(broker(id)?),
+        Some(("quota", names)) => {
+            let (user, client) = names.split_once('/').unwrap_or((names, ""));
+            ConfigResource::Quota(Box::new(QuotaEntity::new(quota_name(user), quota_name(client))))
+        }
         _ if text == "cluster" => ConfigResource::Cluster,
         _ => return Err(format!("whose configuration is {text}?").into()),
     })
+}
+
+fn quota_name(text: &str) -> QuotaName {
+    match text {
+        "" => QuotaName::Absent,
+        "default" => QuotaName::Default,
+        name => QuotaName::Named(name.to_owned()),
+    }
 }
 
 fn parse_partition(name: &str) -> Outcome<NamedPartition> {

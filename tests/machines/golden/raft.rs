@@ -20,6 +20,9 @@ use crate::golden::scripts::{Outcome, parse_duration, parse_process, run_all};
 use tribunal_tests::quorum::{Quorum, RaftServer, deterministic_quorum};
 use tribunal_tests::{Envelope, TestDisk};
 
+#[path = "raft_peers.rs"]
+mod peers;
+
 struct Runner {
     quorum: Quorum,
 }
@@ -224,6 +227,24 @@ impl goldenscript::Runner for Runner {
                     .into_iter()
                     .for_each(|node| self.quorum.with_node(node, RaftServer::write_snapshot));
             }
+            "vote" | "pre_vote" | "begin_epoch" | "fetch" => {
+                peers::send(&mut self.quorum, &command.name, &mut args)?;
+            }
+            "duplicate" => {
+                let (from, to) = link(&mut args)?.ok_or("expected a sender and a recipient")?;
+                let messages = self.take_messages(from, to);
+                self.quorum.in_flight.extend(messages.iter().chain(&messages).cloned());
+            }
+            "stored" => return peers::stored(&mut self.quorum, parse_process(args.next_pos())?),
+            "fetches" => return peers::fetches(&self.quorum, parse_process(args.next_pos())?),
+            "fetch_times" => {
+                return peers::fetch_times(&mut self.quorum, parse_process(args.next_pos())?);
+            }
+            "deadline" => {
+                let node = parse_process(args.next_pos())?;
+                let left = self.quorum.time_to_deadline(node).ok_or("the server has no timer")?;
+                return Ok(format!("{node}: next timer in {} ms", left.as_millis()));
+            }
             "show" => return Ok(self.format_state()),
             other => return Err(format!("unknown command {other}").into()),
         }
@@ -322,6 +343,10 @@ fn format_response(response: &Response) -> String {
                 reply.high_watermark,
                 replicas.join(", ")
             )
+        }
+        Response::Vote(vote) => peers::format_vote(*vote),
+        Response::Fetch(reply) if reply.error.is_none() => {
+            reply.partitions.iter().map(peers::format_fetched).collect()
         }
         other => other.facts().error.map_or_else(|| "done".to_owned(), |code| code.to_string()),
     }
