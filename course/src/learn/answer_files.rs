@@ -87,6 +87,12 @@ pub fn write_starter(directory: &Path, exercise: &Exercise) -> io::Result<bool> 
     if exercise.rust.is_some() {
         rust::add_to_project(directory, exercise)?;
     }
+    if let Some((path, scenario)) = scenario_copy(&directory.join(exercise.file()), exercise)
+        && fs::symlink_metadata(&path).is_err()
+    {
+        fs::create_dir_all(path.parent().unwrap_or(directory))?;
+        fs::write(&path, scenario)?;
+    }
     match File::create_new(directory.join(exercise.file())) {
         Ok(mut file) => file.write_all(text::starter(exercise).as_bytes()).map(|()| true),
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
@@ -101,6 +107,19 @@ pub fn write_starter(directory: &Path, exercise: &Exercise) -> io::Result<bool> 
         }
         Err(error) => Err(error),
     }
+}
+
+/// Returns the path and the text of the student's copy of an exercise's scenario. Returns `None` if
+/// `tribunal watch` needs no copy, or if the task does not show the scenario.
+pub(crate) fn scenario_copy<'a>(
+    answer_file: &Path,
+    exercise: &'a Exercise,
+) -> Option<(PathBuf, &'a str)> {
+    let is_hidden = exercise.is_lab() || exercise.is_on_call();
+    if is_hidden || exercise.pack.path_on_disk(&exercise.story).is_some() {
+        return None;
+    }
+    Some((answer_file.parent()?.join(&exercise.story), exercise.pack.file(&exercise.story)?))
 }
 
 /// Renames the student's file to a backup with the first unused number, such as

@@ -1,8 +1,11 @@
 //! Formats the output of `tribunal learn` as plain text for an 80-column terminal.
 
+use std::path::Path;
+
 use tribunal_console::files::quoted;
 use tribunal_console::text::wrapped;
 
+use super::answer_files::scenario_copy;
 use super::exercise::Exercise;
 use super::grade::{GoalFailure, Report};
 use super::progress::CourseProgress;
@@ -146,10 +149,11 @@ fn watch_command(exercise: &Exercise, file: &str) -> Option<(String, &'static st
     if exercise.is_lab() || exercise.on_call.is_some() {
         return None;
     }
-    let mut command = format!(
-        "watch {}",
-        quoted(&exercise.pack.path_on_disk(&exercise.story).unwrap_or(exercise.story.clone()))
-    );
+    let scenario = match scenario_copy(Path::new(file), exercise) {
+        Some((path, _)) => path.display().to_string(),
+        None => exercise.pack.path_on_disk(&exercise.story).unwrap_or(exercise.story.clone()),
+    };
+    let mut command = format!("watch {}", quoted(&scenario));
     let settings = exercise
         .set
         .iter()

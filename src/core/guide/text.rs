@@ -257,15 +257,13 @@ pub(super) fn rule(
             // A leader keeps its role until leader rebalancing runs, even if a replica earlier in
             // the list is back in sync.
             let reason = if first == Some(&leader) {
-                format!(
-                    "{name} is the first of them in the ISR. A crashed broker leaves the ISR \
-                 only when the controller notices its missing heartbeats"
-                )
+                format!("{name} is the first of them in the ISR")
             } else {
-                format!("{name} remains the leader because it is still eligible")
+                format!("{name} has not been replaced since its election")
             };
             Some(format!(
-                "The replica list of {target} is [{}], and {reason}.",
+                "The replica list of {target} is [{}], and {reason}. A leader that crashes stays \
+                 listed until the controller notices its missing heartbeats.",
                 brokers(&facts.replicas)
             ))
         }

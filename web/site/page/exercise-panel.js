@@ -8,7 +8,14 @@ import { course } from "./storage.js";
 import { drawSymptoms } from "./symptoms.js";
 
 /** @param {string} text */
-const paragraph = (text) => element(text.startsWith(" ") ? "pre" : "p", {}, text);
+const withCode = (text) => text.split(/`([^`]+)`/).map((part, index) => (index % 2 ? element("code", {}, part) : part));
+/** @param {string} text */
+const paragraph = (text) => (text.startsWith(" ") ? element("pre", {}, text) : element("p", {}, ...withCode(text)));
+/**
+ * Labels a text that starts in lowercase, because its first word can be a name that must not be capitalized.
+ * @param {string} text
+ */
+const labeled = (text) => (/^[a-z]/.test(text) ? `Result: ${text.replace(/^([a-z ]+): (?=\d)/, "$1 = ")}` : text);
 /** @param {string} text */
 const sentence = (text) => (/[.!?]$/.test(text) ? text : `${text}.`);
 
@@ -19,7 +26,7 @@ const sentence = (text) => (/[.!?]$/.test(text) ? text : `${text}.`);
  */
 function goalRow(text, isMet, gauge) {
   const [className, mark, ariaLabel] = isMet === undefined ? ["", "○", "not graded"] : isMet ? ["met", "✓", "passed"] : ["missed", "✗", "failed"];
-  const row = element("li", { className }, element("b", { role: "img", ariaLabel }, mark), element("span", {}, text));
+  const row = element("li", { className }, element("b", { role: "img", ariaLabel }, mark), element("span", {}, ...withCode(text)));
   if (!gauge) return row;
   const { subject, value, limit, relation, unit } = gauge;
   const [bar, tick, scale] = [element("i"), element("u"), Math.max(2 * limit, 1.1 * value, 1)];
@@ -187,7 +194,7 @@ export class ExercisePanel {
     update(this.#feedback, [grade?.graded, error, isStored], () => {
       if (error) return this.#explainError(error);
       const verdict = isPassed && element("b", { className: "good" }, isStored ? "Passed." : "The goals are met, but the grade is not saved yet.");
-      return [element("p", {}, verdict || sentence(found), cause && ` ${cause}`, " ", run && this.#showMe(run))];
+      return [element("p", {}, verdict || labeled(sentence(found)), cause && ` ${cause}`, " ", run && this.#showMe(run))];
     });
     const next = isPassed && isStored && !siteUrl ? (this.#page?.next ?? []) : [];
     fill(this.#passed, note && paragraph(note), next.length > 0 && element("div", { className: "buttons" }, ...next.map((it) => link(it, "button"))));

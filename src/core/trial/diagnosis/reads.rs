@@ -495,7 +495,7 @@ fn unprocessed(group: &Group<'_>) -> Cases {
                     "handed records to a worker and polled again, which committed them before they \
                      were processed"
                 } else {
-                    "committed records before it had processed them"
+                    "committed offsets before it had processed their records"
                 };
                 let rule = Mechanism::new(
                     "commit-before-processing",

@@ -263,6 +263,11 @@ impl Field {
         if !choices.is_empty() {
             (self.options, self.descriptions) = choices.into_iter().unzip();
         } else if !control.values.is_empty() {
+            let offset = |value: &String| {
+                value.strip_prefix("{offset=")?.strip_suffix('}').map(|it| format!("Offset {it}"))
+            };
+            self.descriptions =
+                control.values.iter().map(offset).collect::<Option<Vec<_>>>().unwrap_or_default();
             self.options = control.values;
         } else if self.key == "crash" && brokers.contains(&self.value) {
             self.options = brokers.to_vec();
