@@ -25,7 +25,7 @@ function slider({ label, unit }, [min, max, step], set) {
     set(box.value && box.value + unit);
   };
   return {
-    node: element("div", { className: "slider" }, track, box, unit),
+    node: element("div", { className: "slider" }, track, box, element("span", {}, unit)),
     show({ number }) {
       track.value = `${number ?? max}`;
       if (box !== document.activeElement || !box.value) box.value = `${number ?? ""}`;

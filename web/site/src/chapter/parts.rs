@@ -32,6 +32,15 @@ pub(super) fn simplify(figure: &mut Figure, hidden: &[Part]) {
             _ => true,
         });
         let mut partition = None;
+        let highest = panel
+            .rows
+            .iter()
+            .filter_map(|row| match row.content {
+                Content::Records(_, watermark) => watermark,
+                _ => None,
+            })
+            .max();
+        let mut previous_role = None;
         for row in &mut panel.rows {
             row.note.take_if(|_| !shows(Part::Notes) || matches!(row.content, Content::Offsets));
             row.role.take_if(|it| !shows(Part::Roles) && it.tone != Tone::Bad);
@@ -50,9 +59,27 @@ pub(super) fn simplify(figure: &mut Figure, hidden: &[Part]) {
                     {
                         record.key.retain(|it| it != '≠');
                     }
+                    if !shows(Part::FollowerWatermarks) {
+                        *watermark = watermark.and(highest);
+                    }
                     watermark.take_if(|_| !shows(Part::Markers));
                     if let Some(name) = partition.take_if(|_| is_replica) {
-                        (row.name, row.role) = (Some(name), None);
+                        // The log after compaction keeps the name that sets it apart from the one above.
+                        row.role = previous_role.take();
+                        if row.role.is_none() {
+                            row.name = Some(name);
+                        }
+                    }
+                    previous_role.clone_from(&row.role);
+                }
+                Content::Pointer { at, label, .. }
+                    if highest == Some(*at) && label.tone == Tone::Dim =>
+                {
+                    label.tone = Tone::Leader
+                }
+                Content::Marks(marks) if !shows(Part::Skips) => {
+                    for mark in marks {
+                        mark.take_if(|it| it.tone == Tone::Bad);
                     }
                 }
                 Content::Band(_) if !shows(Part::Brokers) => row.role = None,
@@ -76,6 +103,15 @@ pub(super) fn conceal(figure: &mut Figure) {
             }
             _ => {}
         }
+    }
+}
+
+/// Removes the rows of the clients that have no mark yet.
+pub(super) fn remove_blank_rows(figure: &mut Figure) {
+    for panel in &mut figure.panels {
+        panel.rows.retain(
+            |row| !matches!(&row.content, Content::Marks(all) if all.iter().all(Option::is_none)),
+        );
     }
 }
 

@@ -11,7 +11,7 @@ use tribunal_core::trial::{Outcome, Trial};
 use tribunal_screen::flow::diagram::{Diagram, Selection};
 use tribunal_screen::flow::{Flow, FlowInput, FlowOptions, FlowStep, StepKind, align};
 
-use super::parts::{add_rows, conceal, rename, simplify};
+use super::parts::{add_rows, conceal, remove_blank_rows, rename, simplify};
 use super::query::{self, Reading};
 use super::spec::{FigureSpec, VALUE, Variant, first_match};
 use crate::page::PageError;
@@ -215,12 +215,15 @@ impl Side {
         let (events, mut view) = (self.outcome.events(), View::new());
         events.iter().take_while(|it| it.step <= step.shown).for_each(|it| view.apply(it));
         let mut selection = Selection::default();
-        selection.figure = spec.kind();
+        (selection.figure, selection.shows_times) = (spec.kind(), true);
         let mut diagram = self.flow.snapshot(events, &view, step.step).diagram(options, selection);
         if let Some(figure) = &mut diagram.figure {
             simplify(figure, &spec.hide);
-            if spec.conceal && self.steps.first().is_some_and(|it| it.step == step.step) {
-                conceal(figure);
+            if self.steps.first().is_some_and(|it| it.step == step.step) {
+                if spec.conceal {
+                    conceal(figure);
+                }
+                remove_blank_rows(figure);
             }
             add_rows(
                 figure,

@@ -67,6 +67,8 @@ pub(super) enum Part {
     Positions,
     /// The pointers below a log, such as the committed offset, and the high watermark.
     Markers,
+    /// The older high watermarks that the followers know.
+    FollowerWatermarks,
     Brackets,
     /// The colors of the keys.
     Colors,
@@ -74,6 +76,8 @@ pub(super) enum Part {
     Differences,
     /// What the clients have done with each record.
     Marks,
+    /// The marks of the records that a consumer has skipped.
+    Skips,
     /// The remarks after the rows.
     Notes,
     /// The cards of the processes in `refers-to`, and those with a timer.

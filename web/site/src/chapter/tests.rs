@@ -72,3 +72,14 @@ fn invalid_request_gets_an_error() {
         assert!(reply.contains(message), "{reply}");
     }
 }
+
+#[test]
+fn phone_shows_every_record_of_a_short_log() {
+    let toml = declarations(PAGE).remove(0).toml;
+    let request =
+        serde_json::json!({ "site": "figure", "request": { "toml": toml, "width": 340 } });
+    let reply = Page::default().handle_json(&request.to_string());
+    for key in ["Alice", "Erin", "Judy"] {
+        assert!(reply.contains(&format!(">{key}</text>")), "{key} is hidden");
+    }
+}

@@ -33,6 +33,8 @@ pub struct Selection {
     pub arrangement: Option<Arrangement>,
     /// The figure that replaces the step's own, unless `arrangement` selects the whole cluster.
     pub figure: Option<tribunal_core::scenario::FigureKind>,
+    /// Whether a time axis is drawn to scale, and retention shows the age of every record.
+    pub shows_times: bool,
 }
 
 #[derive(Clone, Debug)]

@@ -17,6 +17,7 @@ const RECORD_HEIGHTS: [i64; 4] = [76, 64, 54, TOUCH_TARGET];
 const STACKED_BELOW: i64 = 440;
 /// The height up to which a stacked figure grows, because its page scrolls.
 const STACKED_HEIGHT: i64 = 900;
+const LINES_MAX: usize = 3;
 const NAME: Font = Font::bold(15);
 const LINE: i64 = 22;
 const SPACING: i64 = 8;
@@ -141,58 +142,87 @@ impl<'a> Painter<'a> {
         let width = width + 4 - left;
         let mut y = self.figure_cards(&figure.above, rank, (left, top));
         for panel in figure.panels.iter().filter(|it| it.rows(rank).next().is_some()) {
-            let scale = self.axis(panel, rank, width - names, record);
-            // A pointer is joined to the records that it points at.
-            let (mut pointers, mut records) = (Vec::new(), Vec::new());
-            for row in panel.rows(rank) {
-                y += self.heading_height(row);
-                let area = Area::new(left + names, y, width - names, content_height(row, record));
-                if row.process.is_some() && matches!(row.content, Content::Records(..)) {
-                    let class = match row.name.as_ref().map(|it| it.tone) {
-                        Some(Tone::Bad) if self.is_inline() => "stopped",
-                        Some(Tone::Bad) => "card down",
-                        Some(Tone::Leader) => "named",
-                        _ if self.is_inline() => "unlit",
-                        _ => "cluster",
-                    };
-                    let lane = Area {
-                        x: left - 3,
-                        width: (names + scale.width + 6).min(width + 3),
-                        ..area
-                    };
-                    self.drawing.rect(Layer::Cluster, class, lane.inset(0, 1), 8);
-                }
-                self.row_name(row, left, area);
-                self.row(row, &scale, area);
-                match &row.content {
-                    Content::Pointer { at, label, .. } => {
-                        pointers.push((area.x + scale.position(*at), area.center().1, label.tone));
-                    }
-                    Content::Records(_, None) | Content::Band(_)
-                        if row.process.is_some() || row.partition.is_none() =>
-                    {
-                        records.push(area);
-                    }
-                    _ => {}
-                }
-                y = area.bottom();
+            for scale in self.lines(panel, rank, width - names, record) {
+                let rows = panel.rows(rank).filter(|row| match row.content {
+                    Content::Pointer { at, .. } => scale.contains(at),
+                    Content::Chain(_) => scale.contains(0),
+                    _ => true,
+                });
+                y = self.figure_line(rows, &scale, Area::new(left, y, width, record), names)
+                    + PANEL_GAP;
             }
-            for (x, y, tone) in pointers {
-                let Some(log) = records.iter().rfind(|it| it.y < y).or(records.first()) else {
-                    continue;
-                };
-                // In a stacked figure, a longer line would cross the names.
-                let y = if self.is_stacked() { log.y } else { y };
-                let data = format!("M{x} {}V{}", log.y.min(y), log.bottom().max(y));
-                self.drawing.path(Layer::Link, &format!("rule {}", tone.name()), &data);
-            }
-            y += PANEL_GAP;
         }
         y = self.figure_cards(&figure.below, rank, (left, y));
         let top = if self.is_narrow() { y } else { y.max(room) };
         let bottom = if self.is_inline() { y - SPACING } else { self.strip(figure, rank, top) };
         self.figure_moves(record);
         bottom
+    }
+
+    /// Draws rows that share an axis, and returns their bottom. `first` has the height of a record.
+    fn figure_line(
+        &mut self,
+        rows: impl Iterator<Item = &'a Row>,
+        scale: &Scale,
+        first: Area,
+        names: i64,
+    ) -> i64 {
+        let Area { x: left, mut y, width, height: record } = first;
+        // A pointer is joined to the records that it points at.
+        let (mut pointers, mut records) = (Vec::new(), Vec::new());
+        for row in rows {
+            y += self.heading_height(row);
+            let area = Area::new(left + names, y, width - names, content_height(row, record));
+            if row.process.is_some() && matches!(row.content, Content::Records(..)) {
+                let class = match row.name.as_ref().map(|it| it.tone) {
+                    Some(Tone::Bad) if self.is_inline() => "stopped",
+                    Some(Tone::Bad) => "card down",
+                    Some(Tone::Leader) => "named",
+                    _ if self.is_inline() => "unlit",
+                    _ => "cluster",
+                };
+                let lane =
+                    Area { x: left - 3, width: (names + scale.width + 6).min(width + 3), ..area };
+                self.drawing.rect(Layer::Cluster, class, lane.inset(0, 1), 8);
+            }
+            self.row_name(row, left, area);
+            self.row(row, scale, area);
+            match &row.content {
+                Content::Pointer { at, label, .. } => {
+                    pointers.push((area.x + scale.position(*at), area.center().1, label.tone));
+                }
+                Content::Records(_, None) | Content::Band(_)
+                    if row.process.is_some() || row.partition.is_none() =>
+                {
+                    records.push(area);
+                }
+                _ => {}
+            }
+            y = area.bottom();
+        }
+        for (x, y, tone) in pointers {
+            let Some(log) = records.iter().rfind(|it| it.y < y).or(records.first()) else {
+                continue;
+            };
+            // In a stacked figure, a longer line would cross the names.
+            let y = if self.is_stacked() { log.y } else { y };
+            let data = format!("M{x} {}V{}", log.y.min(y), log.bottom().max(y));
+            self.drawing.path(Layer::Link, &format!("rule {}", tone.name()), &data);
+        }
+        y
+    }
+
+    /// A chapter's text can name any record of a short log, so such a log is wrapped.
+    fn lines(&self, panel: &Panel, rank: usize, room: i64, record: i64) -> Vec<Scale> {
+        let scale = self.axis(panel, rank, room, record);
+        if self.is_inline() && self.is_narrow() && (scale.columns() as u64) < panel.end {
+            let widths = panel.widths(rank, &|text| (SMALL.width(text) + 10).max(TOUCH_TARGET));
+            let lines = panel.lines(room, SPACING, &widths);
+            if (1..=LINES_MAX).contains(&lines.len()) {
+                return lines;
+            }
+        }
+        vec![scale]
     }
 
     fn axis(&self, panel: &Panel, rank: usize, room: i64, record: i64) -> Scale {
@@ -368,7 +398,7 @@ impl<'a> Painter<'a> {
                     }
                     end = own.right() + SPACING;
                 }
-                if let Some(x) = watermark.map(x) {
+                if let Some(x) = watermark.filter(|at| scale.contains(*at)).map(x) {
                     self.drawing.path(
                         Layer::Marker,
                         "rule leader",

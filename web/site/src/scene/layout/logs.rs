@@ -124,7 +124,7 @@ impl<'a> Painter<'a> {
         if has_note {
             self.drawing.text(
                 Pen::center((x, y + 13), SMALL),
-                &class,
+                if class.contains("lost") { "bad" } else { &class },
                 &SMALL.shorten(note, area.width - 2),
             );
         }

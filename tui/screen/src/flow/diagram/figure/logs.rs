@@ -257,6 +257,16 @@ impl Builder<'_> {
                 RecordState::Tombstone => "null".clone_into(&mut record.note),
                 RecordState::Duplicate => "duplicate".clone_into(&mut record.note),
                 _ if record.symbol == Some('≠') => record.key.insert(0, '≠'),
+                _ if self.selection.shows_times && self.focus.is(FigureKind::Retention) => {
+                    let age = self.age(replica, offset.next());
+                    record.color = u8::from(
+                        age.zip(self.retention(source)).is_some_and(|(age, limit)| age > limit),
+                    );
+                    if let Some(Ok(age)) = age.map(u64::try_from) {
+                        record.note = format_tenths(Duration(age.saturating_mul(1_000)))
+                            + if self.options.columns < super::NARROW { "" } else { " old" };
+                    }
+                }
                 _ => {}
             }
         }

@@ -228,6 +228,24 @@ impl Panel {
         self.columns.iter().enumerate().map(needed).collect()
     }
 
+    /// Places the whole log in as many lines as it needs. Returns no line if an offset has no column.
+    #[must_use]
+    pub fn lines(&self, room: i64, spacing: i64, widths: &[i64]) -> Vec<Scale> {
+        let empty = Scale { slots: Vec::new(), width: spacing, end: self.end, spacing };
+        let (mut lines, mut line) = (Vec::new(), empty.clone());
+        for from in 0..self.end {
+            let column = self.columns.iter().position(|it| *it == from);
+            let Some(&width) = column.and_then(|it| widths.get(it)) else { return Vec::new() };
+            if line.width + width > room && !line.slots.is_empty() {
+                lines.push(std::mem::replace(&mut line, empty.clone()));
+            }
+            line.slots.push(Slot { column, from, to: from + 1, x: line.width, width });
+            line.width += width + spacing;
+        }
+        lines.push(line);
+        lines
+    }
+
     /// Places as many of the columns as fit in `room`. `hidden` measures a text such as `+21`.
     pub fn scale(
         &self,
@@ -277,6 +295,13 @@ impl Scale {
         self.slots.iter().filter(|slot| slot.column.is_some()).count()
     }
 
+    /// Returns whether an offset belongs to this line of its log.
+    #[must_use]
+    pub fn contains(&self, at: u64) -> bool {
+        self.slots.first().is_none_or(|it| it.from <= at)
+            && self.slots.last().is_none_or(|it| at < it.to || it.to >= self.end)
+    }
+
     /// Returns the position of the space in front of an offset.
     #[must_use]
     pub fn position(&self, at: u64) -> i64 {
@@ -288,7 +313,7 @@ impl Scale {
             .unwrap_or(0)
         };
         match self.slots.iter().find(|slot| at < slot.to) {
-            Some(slot) if at == slot.from => slot.x - margin,
+            Some(slot) if at <= slot.from => slot.x - margin,
             Some(slot) => slot.x + share(at - slot.from, slot.to - slot.from, slot.width),
             None if self.slots.is_empty() => share(at, self.end, self.width - margin),
             None => self.width - margin,

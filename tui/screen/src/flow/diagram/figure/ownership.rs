@@ -1,8 +1,9 @@
 //! Describes each partition of a group as a lane over time, colored by its owner.
 //!
-//! The axis stretches short periods, because a rebalance would otherwise be too brief to see.
+//! By default, the axis stretches short periods, because a rebalance would otherwise be too brief to
+//! see.
 
-use tribunal_core::event::{Fact, GroupFact, event_at};
+use tribunal_core::event::{Fact, GroupFact, GroupState, event_at};
 use tribunal_core::sorted::{SortedSet, StableSort};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::view::{GroupView, OwnershipPeriod, OwnershipView};
@@ -25,6 +26,15 @@ fn recent(lane: &OwnershipView) -> &[OwnershipPeriod] {
 
 fn owners(lane: &OwnershipView, at: Instant) -> impl Iterator<Item = &OwnershipPeriod> {
     recent(lane).iter().filter(move |it| it.from <= at && it.end.is_none_or(|end| at < end))
+}
+
+/// Labels round times during `total` milliseconds. The time `from` has the position `lead`.
+fn ruler(from: Instant, total: u64, lead: u64) -> Vec<(u64, Label)> {
+    let mut steps = (2..16).flat_map(|power| [1, 2, 5].map(|it| it * 10_u64.pow(power)));
+    let (step, start) =
+        (steps.find(|it| total / it <= 5).unwrap_or(u64::MAX), Duration(from.0).as_millis());
+    let times = (start.div_ceil(step)..=(start + total) / step).map(|it| it * step);
+    times.map(|at| (lead + at - start, dim(format_tenths(Duration::from_millis(at))))).collect()
 }
 
 impl Builder<'_> {
@@ -69,11 +79,19 @@ impl Builder<'_> {
             .chain([from, now])
             .filter(|at| *at >= from)
             .collect();
-        let (mut axis, mut length) = (vec![(from, 0)], 0);
+        let (is_to_scale, total) = (self.selection.shows_times, now.since(from).as_millis());
+        // The first owners need room for their names too.
+        let lead = if is_to_scale { total / PRESENT_DIVISOR } else { 0 };
+        let (mut axis, mut length) = (vec![(from, 0)], lead);
         for (start, end) in times.iter().zip(times.iter().skip(1)) {
             let has_gap = lanes.iter().any(|lane| owners(lane, *start).count() != 1);
-            length +=
-                end.since(*start).as_millis().min(10_000).isqrt() * if has_gap { 3 } else { 1 };
+            length = if is_to_scale {
+                lead + end.since(from).as_millis()
+            } else {
+                length
+                    + end.since(*start).as_millis().min(10_000).isqrt()
+                        * if has_gap { 3 } else { 1 }
+            };
             axis.push((*end, length));
         }
         let end = length + (length / PRESENT_DIVISOR).max(1);
@@ -98,10 +116,37 @@ impl Builder<'_> {
             };
             rows.push(Row { rank: base + rank, ..self.lane(subscriber, lane, &axis, end) });
         }
+        rows.extend(self.idle_members(subscriber, group, (length, end)).filter(|_| is_to_scale));
         let clock = |at: Instant| (position(at), dim(format_tenths(Duration(at.0))));
         let ticks = [from].into_iter().filter(|_| from < now).map(clock).chain([(end, dim("now"))]);
-        rows.push(Row::new(base + BANDS_MAX, Content::Ticks(ticks.collect())).named(dim("time →")));
+        let ticks = if is_to_scale { ruler(from, total, lead) } else { ticks.collect() };
+        rows.push(Row::new(base + BANDS_MAX, Content::Ticks(ticks)).named(dim("time →")));
         Panel::linear(end, rows)
+    }
+
+    /// Returns a row for each running consumer that a stable group has left without a partition.
+    fn idle_members(
+        &self,
+        subscriber: &Subscriber,
+        group: &GroupView,
+        present: (u64, u64),
+    ) -> impl Iterator<Item = Row> {
+        let idle = group
+            .members
+            .iter()
+            .filter(|it| it.target.is_empty() && group.state == Some(GroupState::Stable));
+        idle.filter_map(|it| self.flow.participants.clients.get(&it.member)).take(READERS_MAX).map(
+            move |name| {
+                let name = name.to_string();
+                let color = subscriber
+                    .members
+                    .iter()
+                    .find(|it| self.name(**it) == name)
+                    .and_then(|it| member_color(subscriber, *it));
+                Row::new(1, Content::Band(vec![Span::new(present, plain(name), color)]))
+                    .named(dim("idle"))
+            },
+        )
     }
 
     fn lane(
@@ -125,12 +170,19 @@ impl Builder<'_> {
                 [] if until == *since => (bad("unread"), None),
                 [] => {
                     unread = unread.plus(until.since(*since));
-                    (bad(format!("unread for {time}")).or(time), None)
+                    let mut label = bad(format!("unread for {time}")).or(time);
+                    if self.selection.shows_times && until.since(*since).as_millis() >= 100 {
+                        label = label.or(format_tenths(until.since(*since)));
+                    }
+                    (label, None)
                 }
                 [owner] => (plain(names.concat()), member_color(subscriber, *owner).or(Some(0))),
                 _ => (bad(format!("both {}", names.join(" and "))).or(names.join("+")), None),
             };
-            spans.push(Span::new((*from, to), label, color));
+            // A revocation must be visible even if it is too brief for the scale.
+            let is_brief = self.selection.shows_times && members.is_empty();
+            let from = if is_brief { to.saturating_sub(end / 40).min(*from) } else { *from };
+            spans.push(Span::new((from, to), label, color));
         }
         Row {
             note: (unread > Duration::ZERO).then(|| {

@@ -1,6 +1,6 @@
 //! Describes a producer's side of a log: how it chose a partition, and the batches that it sent.
 
-use tribunal_core::client::partitioner::partition_of_key;
+use tribunal_core::client::partitioner::{murmur2, partition_of_key};
 
 use super::logs::columns;
 use super::{Content, Panel, Row, Span, good, strong};
@@ -48,7 +48,7 @@ impl Builder<'_> {
             let hash = format!("mod {count} = {}", id.partition);
             let chain = vec![
                 strong(format!("key \"{name}\"")).or(&name),
-                Label::new(format!("hash(\"{name}\") {hash}"), Tone::Leader)
+                Label::new(format!("hash {} {hash}", murmur2(key) & 0x7fff_ffff), Tone::Leader)
                     .or(format!("hash {hash}")),
                 strong(self.flow.names.partition(id)).or(format!("#{}", id.partition)),
             ];
