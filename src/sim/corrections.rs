@@ -57,6 +57,7 @@ impl CorrectionSetup {
         let mut corrections = Corrections::default();
         corrections.server = self.server(index);
         corrections.racks = &self.racks;
+        corrections.has_kafka_timing = self.servers.first().is_some_and(|it| it.has_kafka_timing);
         corrections.has_kafka_group_errors = has_kafka_group_errors;
         corrections
     }

@@ -28,6 +28,7 @@ pub fn with_edition(mut context: Context<'_>) -> Context<'_> {
         corrections.server = Some(&SERVER);
         corrections.has_kafka_group_errors = true;
         context.set_corrections(corrections);
+        context.set_edition(3);
     }
     context
 }

@@ -109,7 +109,7 @@ impl Broker {
                 }
             }
             Response::AllocateProducerIds(body) => {
-                self.handle_producer_ids_response(correlation, body);
+                self.handle_producer_ids_response(correlation, body, cx);
             }
             body if self.complete_topic_request(correlation) => drop(body),
             forwarded => self.forwarding.handle_response(&self.core, correlation, forwarded, cx),

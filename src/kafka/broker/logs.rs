@@ -441,6 +441,11 @@ impl Broker {
             self.core.write_checkpoint(CheckpointFile::RecoveryPoints, cx);
             self.core.write_checkpoint(CheckpointFile::Cleaner, cx);
         }
+        // Remove a deleted log from the cleaner checkpoint (`LogManager.asyncDelete`).
+        let is_deleted = |fact: &Fact| matches!(fact, Fact::Log(LogFact::LogDeleted { .. }));
+        if cx.corrections().server.is_some() && cx.has_emitted(is_deleted) {
+            self.core.write_checkpoint(CheckpointFile::Cleaner, cx);
+        }
         self.handle_disk_failures(cx);
     }
 

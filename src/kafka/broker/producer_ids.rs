@@ -16,7 +16,10 @@ use tribunal_model::ids::{CorrelationId, ProducerEpoch, ProducerIdentity};
 use tribunal_model::protocol::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, InitProducerIdResponse,
 };
-use tribunal_model::time::Instant;
+use tribunal_model::time::{Duration, Instant};
+
+/// The time after a failed request during which the broker requests no producer IDs.
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 /// The producer IDs that this broker can assign, and any pending request for more IDs.
 #[derive(Clone, Debug, Default)]
@@ -24,6 +27,10 @@ pub struct ProducerIdSource {
     pub(super) free: ProducerIds,
     /// The correlation ID and timeout of the request for the next block.
     in_flight: Option<(CorrelationId, Instant)>,
+    /// The earliest time for the next request.
+    retry_at: Instant,
+    /// The ID after the most recent block.
+    block_end: u64,
 }
 
 impl Broker {
@@ -48,7 +55,9 @@ impl Broker {
 
     fn request_producer_ids(&mut self, cx: &mut Context<'_>) {
         let now = cx.mono();
-        if self.producer_ids.in_flight.is_some_and(|(_, deadline)| now < deadline) {
+        if now < self.producer_ids.retry_at
+            || self.producer_ids.in_flight.is_some_and(|(_, deadline)| now < deadline)
+        {
             return;
         }
         // If the controller is unknown or the broker is not registered, the next InitProducerId
@@ -69,13 +78,22 @@ impl Broker {
         &mut self,
         correlation: CorrelationId,
         response: AllocateProducerIdsResponse,
+        cx: &Context<'_>,
     ) {
         // Ignore the response to an older request, because `free` may already hold a newer block.
         if self.producer_ids.in_flight.take_if(|(sent, _)| *sent == correlation).is_none() {
             return;
         }
-        if let Ok((first, count)) = response.result {
-            self.producer_ids.free.refill(first, count);
+        let is_corrected = cx.corrections().server.is_some();
+        match response.result {
+            // A block that overlaps an earlier block would give two producers the same ID
+            // (`RPCProducerIdManager.sanityCheckResponse`).
+            Ok((first, count)) if !is_corrected || first.0 >= self.producer_ids.block_end => {
+                self.producer_ids.free.refill(first, count);
+                self.producer_ids.block_end = first.0 + u64::from(count);
+            }
+            _ if is_corrected => self.producer_ids.retry_at = cx.mono().plus(RETRY_BACKOFF),
+            _ => {}
         }
     }
 

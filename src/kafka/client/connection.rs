@@ -355,6 +355,34 @@ impl<W> Connections<W> {
         notify(client, ClientNotice::Disconnected(disconnection), cx);
     }
 
+    /// Returns whether a request in flight has reached its deadline.
+    pub(super) fn has_overdue_request(&self, now: Instant) -> bool {
+        self.peers.iter().filter_map(BrokerConnection::earliest_deadline).any(|at| at <= now)
+    }
+
+    /// Sets each request timer to its connection's earliest deadline. The timer of an established
+    /// connection does not fire before `not_before`.
+    pub(super) fn reset_request_timers(
+        &self,
+        not_before: Option<Instant>,
+        timers: &mut Timers<ClientTimer>,
+        cx: &Context<'_>,
+    ) {
+        if self.peers.iter().all(|peer| peer.in_flight.is_empty()) {
+            return;
+        }
+        timers.update_all(|timer, at, _| {
+            if let ClientTimer::Request(broker) = *timer
+                && let Some(peer) = self.peers.get(usize::from(broker.0))
+                && let Some(deadline) = peer.earliest_deadline()
+            {
+                *at = not_before
+                    .filter(|_| !cx.is_connecting(ProcessId::Broker(broker), self.purpose))
+                    .map_or(deadline, |not_before| deadline.max(not_before));
+            }
+        });
+    }
+
     /// Ends the reconnect backoff for a broker.
     pub(super) fn reconnect(&mut self, broker: BrokerId) {
         self.peer(broker).retry_at = None;

@@ -386,6 +386,7 @@ impl Producer {
     }
 
     fn handle_deadlines(&mut self, cx: &mut Context<'_>) {
+        self.sender.wake_up(cx);
         while let Some((timer, causal_context)) = self.sender.timers().pop_due(cx.mono()) {
             cx.resume(causal_context);
             match timer {

@@ -285,6 +285,11 @@ impl Sender {
     /// Sends all ready batches and refreshes the metadata if necessary. The producer must call this
     /// method at the end of every `step` call.
     pub(super) fn send_ready(&mut self, cx: &mut Context<'_>) {
+        if self.sleeps_in_poll(cx) && self.connections.has_overdue_request(cx.mono()) {
+            // The request timer fires immediately, and that step sends the ready batches.
+            self.wake_up(cx);
+            return;
+        }
         let saved_context = cx.causal_context();
         self.ensure_producer_epoch(cx);
         self.send_transaction_request(cx);
@@ -306,6 +311,29 @@ impl Sender {
             &mut self.timers,
             cx,
         );
+        if self.sleeps_in_poll(cx) {
+            let poll_end = cx.mono().plus(self.setup.config.request_timeout);
+            self.connections.reset_request_timers(Some(poll_end), &mut self.timers, cx);
+        }
+    }
+
+    /// Returns whether the sender detects request timeouts only when it wakes up. Kafka's
+    /// `NetworkClient.poll` sleeps for up to `request.timeout.ms`, regardless of the deadlines of
+    /// the requests in flight.
+    ///
+    /// Kafka differs: a transactional producer, an application's output producer and every producer
+    /// in the `fast` profile detect a timeout on time.
+    fn sleeps_in_poll(&self, cx: &Context<'_>) -> bool {
+        cx.corrections().has_kafka_timing
+            && self.transactions.is_none()
+            && !self.reports_completions()
+    }
+
+    /// Restores the request timers that `send_ready` postponed, so that overdue requests time out.
+    pub(super) fn wake_up(&mut self, cx: &Context<'_>) {
+        if self.sleeps_in_poll(cx) {
+            self.connections.reset_request_timers(None, &mut self.timers, cx);
+        }
     }
 
     /// Handles an expired sender timer.

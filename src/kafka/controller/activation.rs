@@ -111,7 +111,11 @@ impl Controller {
     }
 
     pub(super) fn decision_context(&self) -> DecisionContext<'_> {
-        DecisionContext { image: &self.written, setup: &self.setup }
+        DecisionContext {
+            image: &self.written,
+            setup: &self.setup,
+            has_corrections: self.has_corrections,
+        }
     }
 
     pub(super) fn start(&mut self, cx: &mut Context<'_>) {

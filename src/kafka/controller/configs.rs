@@ -37,6 +37,10 @@ use tribunal_model::protocol::{
 
 const MIN_ISR: &str = "min.insync.replicas";
 
+/// The maximum length of a configuration value, in UTF-16 code units as in Java
+/// (`ConfigurationControlManager.validateAlterConfig`).
+const MAX_VALUE_LENGTH: usize = 32_767;
+
 /// The broker configuration keys that can be changed without a restart. The list contains the keys
 /// from Kafka's `LogCleaner.RECONFIGURABLE_CONFIGS` and `QuotaConfig` that the simulator models.
 const DYNAMIC_KEYS: [&str; 5] = [
@@ -201,13 +205,19 @@ pub(super) fn decide_changes(
 
 fn validate_change(context: &DecisionContext<'_>, change: &ConfigChange) -> Result<(), ErrorCode> {
     let ConfigChange { resource, key, value } = change;
+    let is_too_long = |value: &str| value.encode_utf16().count() > MAX_VALUE_LENGTH;
+    if context.has_corrections && value.as_deref().is_some_and(is_too_long) {
+        return Err(ErrorCode::InvalidConfig);
+    }
     match resource {
         ConfigResource::Topic(name) => {
             context.image.topic_by_name(name).ok_or(ErrorCode::UnknownTopicOrPartition)?;
             validate_topic_key(&mut context.topic_defaults(), key, value.as_deref())
         }
         ConfigResource::Broker(broker) => {
-            context.image.broker(*broker).ok_or(ErrorCode::BrokerIdNotRegistered)?;
+            if !context.is_configurable(*broker) {
+                return Err(ErrorCode::BrokerIdNotRegistered);
+            }
             // The controller computes eligible leader replicas from the cluster-wide value, so a
             // per-broker override would conflict with that computation (KIP-966).
             if key == MIN_ISR && context.variants().elr.is_on() {

@@ -3,6 +3,7 @@
 use super::image::MetadataImage;
 use super::setup::ControllerSetup;
 use tribunal_model::config::{TopicConfig, Variants};
+use tribunal_model::ids::BrokerId;
 
 /// The state that a decision depends on, apart from the request itself.
 #[derive(Clone, Copy)]
@@ -10,6 +11,8 @@ pub(super) struct DecisionContext<'a> {
     /// The latest metadata, including uncommitted changes.
     pub(super) image: &'a MetadataImage,
     pub(super) setup: &'a ControllerSetup,
+    /// Whether the server corrections of edition 3 apply.
+    pub(super) has_corrections: bool,
 }
 
 impl DecisionContext<'_> {
@@ -22,5 +25,26 @@ impl DecisionContext<'_> {
     /// Returns the configuration of a topic that has no overrides.
     pub(super) fn topic_defaults(&self) -> TopicConfig {
         self.image.topic_defaults(&self.setup.topic_defaults, None)
+    }
+
+    /// Returns the topic defaults for elections. A dynamic `unclean.leader.election.enable` on this
+    /// controller's node overrides the cluster-wide value
+    /// (`ConfigurationControlManager.getTopicConfig`).
+    pub(super) fn election_defaults(&self) -> TopicConfig {
+        let mut defaults = self.topic_defaults();
+        if self.has_corrections {
+            let node = BrokerId::from_process(self.setup.me);
+            defaults.unclean_leader_election =
+                self.image.topic_defaults(&self.setup.topic_defaults, node).unclean_leader_election;
+        }
+        defaults
+    }
+
+    /// Returns whether a node can have dynamic configuration. Kafka accepts controllers as well as
+    /// registered brokers (`QuorumController.ConfigResourceExistenceChecker`).
+    pub(super) fn is_configurable(&self, node: BrokerId) -> bool {
+        let process = node.process();
+        let is_controller = process == self.setup.me || self.setup.voters.contains(&process);
+        self.image.broker(node).is_some() || (self.has_corrections && is_controller)
     }
 }

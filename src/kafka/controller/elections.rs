@@ -104,7 +104,7 @@ impl<'a> LeaderElector<'a> {
     pub(super) fn new(context: &DecisionContext<'a>) -> Self {
         Self {
             image: context.image,
-            topic_defaults: context.topic_defaults(),
+            topic_defaults: context.election_defaults(),
             has_elr: context.variants().elr.is_on(),
             variants: context.variants(),
             acceptable: context.image.active(),

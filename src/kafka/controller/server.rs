@@ -53,6 +53,8 @@ pub struct Controller {
     pub(super) tasks: Timers<ControllerTask>,
     pub(super) pending: VecDeque<PendingDecision>,
     pub(super) authorizer: Authorizer,
+    /// Whether the server corrections of edition 3 apply.
+    pub(super) has_corrections: bool,
     /// The records to write after the feature levels when bootstrapping a new cluster (compare
     /// `kafka-storage.sh format --add-scram`).
     pub(crate) bootstrap_records: Arc<Vec<MetadataRecord>>,
@@ -60,6 +62,7 @@ pub struct Controller {
 
 impl Machine for Controller {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
+        self.has_corrections = cx.corrections().server.is_some();
         match input {
             Input::Started => self.start(cx),
             Input::Message(Message::Request { from, reply_to, request }) => {
@@ -156,6 +159,7 @@ impl Controller {
             tasks: Timers::default(),
             pending: VecDeque::new(),
             authorizer: Authorizer::default(),
+            has_corrections: false,
             bootstrap_records: Arc::default(),
         }
     }

@@ -29,7 +29,8 @@ pub struct Preview<'a> {
 
 impl Preview<'_> {
     fn context(&self) -> DecisionContext<'_> {
-        DecisionContext { image: self.image, setup: self.setup }
+        // A preview cannot change a run, so it always follows the current edition.
+        DecisionContext { image: self.image, setup: self.setup, has_corrections: true }
     }
 
     #[must_use]

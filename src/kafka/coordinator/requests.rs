@@ -233,6 +233,13 @@ impl GroupCoordinator {
         }
         match self.shard_mut(shard_id).groups.get_mut(&id).ok_or(ErrorCode::UnknownMemberId)? {
             Group::Classic(group) => {
+                // Only dynamic members are pending, so Kafka fails with an internal error.
+                if ctx.corrections().server.is_some()
+                    && request.instance.is_some()
+                    && group.pending_members().contains(&request.member)
+                {
+                    return Err(ErrorCode::UnknownServerError);
+                }
                 let mut out = ClassicOutcome::default();
                 let joined =
                     group.join(&request, reply_to, &new_member_id, ctx.classic_rules(), &mut out);
@@ -243,6 +250,7 @@ impl GroupCoordinator {
             }
             Group::Share(_) => Err(ErrorCode::InconsistentGroupProtocol),
             Group::Consumer(group) => {
+                group.is_corrected = ctx.corrections().server.is_some();
                 let (decision, response) =
                     group.join(&request, &new_member_id, ctx.environment(&id))?.split();
                 let reply = PendingReply { reply_to, response, request: request.into() };
@@ -300,6 +308,7 @@ impl GroupCoordinator {
             }
             Group::Share(_) => Err(ErrorCode::UnknownMemberId),
             Group::Consumer(group) => {
+                group.is_corrected = ctx.corrections().server.is_some();
                 let environment = ctx.environment(id);
                 let (decision, response) = match request {
                     MemberRequest::Sync(request) => group.sync(request, environment)?.split(),
@@ -324,6 +333,10 @@ impl GroupCoordinator {
         let shard_id = self.shard_of(id, ctx)?;
         let environment = ctx.environment(id);
         let is_joining = request.epoch == JOIN_GROUP_MEMBER_EPOCH;
+        let is_corrected = ctx.corrections().server.is_some();
+        if let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get_mut(id) {
+            group.is_corrected = is_corrected;
+        }
         let decision = match self.shard_mut(shard_id).groups.get(id) {
             Some(Group::Consumer(group)) => group.heartbeat(request, environment)?,
             None if is_joining => ConsumerGroup::new(id.clone()).heartbeat(request, environment)?,
@@ -332,11 +345,12 @@ impl GroupCoordinator {
             Some(Group::Classic(group)) if is_joining && group.state() == GroupState::Empty => {
                 ConsumerGroup::new(id.clone()).heartbeat(request, environment)?
             }
-            Some(Group::Classic(group)) if is_joining => ConsumerGroup::upgrade(
+            Some(Group::Classic(group)) if is_joining => ConsumerGroup::upgrade_with(
                 id,
                 &snapshot_classic_group(group, ctx),
                 request,
                 environment,
+                is_corrected,
             )?,
             None | Some(Group::Classic(_) | Group::Share(_)) => {
                 return Err(ErrorCode::GroupIdNotFound);

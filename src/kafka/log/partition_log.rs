@@ -217,7 +217,7 @@ impl PartitionLog {
         let partition = self.partition();
         let origin =
             if partition == TopicPartition::METADATA { Origin::RaftLeader } else { Origin::Client };
-        let validated = validate(batch, &self.config, origin, cx.wall())?;
+        let validated = validate(batch, &self.config, origin, cx)?;
         let producer_batch = BatchMetadata::from_batch(&validated.header, batch);
         if let Some(duplicate) = producer_batch
             .map_or(Ok(None), |producer_batch| self.producers.check_sequence(&producer_batch))?

@@ -53,6 +53,28 @@ impl PartitionLog {
         }
         Ok(())
     }
+
+    /// Replaces the snapshots beyond the log end offset with a snapshot at that offset. Otherwise,
+    /// recovery could restore a truncated batch's metadata after the log has grown again, and the
+    /// leader would acknowledge a retry of that batch without appending it.
+    ///
+    /// Returns an error if a [`Disk`] operation fails.
+    ///
+    /// Source: `ProducerStateManager.truncateAndReload`, `UnifiedLog.rebuildProducerState`.
+    pub(super) fn truncate_producer_snapshots(
+        &mut self,
+        disk: &mut dyn Disk,
+    ) -> Result<(), StorageError> {
+        let mut stale = snapshots(&disk.list(self.location.partition_dir()));
+        stale.retain(|offset| *offset > self.end_offset());
+        for offset in &stale {
+            disk.delete(self.location.file(FileName::ProducerSnapshot(*offset)))?;
+        }
+        if !stale.is_empty() {
+            self.location.sync_partition_dir(disk)?;
+        }
+        self.write_producer_snapshot(disk)
+    }
 }
 
 /// Returns the producer state from the latest readable snapshot. Deletes any snapshots beyond

@@ -98,6 +98,9 @@ impl PartitionLog {
         self.on_truncated(end);
         // Truncation removes whole batches, even one that contains the log start offset.
         self.start = self.start.min(end);
+        if cx.corrections().server.is_some() {
+            self.truncate_producer_snapshots(cx)?;
+        }
         Ok(())
     }
 

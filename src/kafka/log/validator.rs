@@ -11,6 +11,7 @@
 use bytes::Bytes;
 
 use tribunal_model::config::{TimestampType, TopicConfig};
+use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::record::{BatchHeader, decompress_batch, each_record, verify_body};
 use tribunal_model::time::{Duration, Timestamp};
@@ -36,8 +37,7 @@ pub(super) struct ValidatedBatch {
     pub max_timestamp: Timestamp,
 }
 
-/// Validates one batch against the topic configuration. `now` is the time on the leader's wall
-/// clock.
+/// Validates one batch against the topic configuration and the leader's wall clock.
 ///
 /// Returns one of these errors if the batch is invalid:
 ///
@@ -45,12 +45,13 @@ pub(super) struct ValidatedBatch {
 /// * `CORRUPT_MESSAGE` if the header or the checksum is invalid.
 /// * `INVALID_RECORD` if the records, offsets or attributes are not valid for a client, or if a
 ///   record for a compacted topic has no key.
-/// * `INVALID_TIMESTAMP` if a `CreateTime` timestamp is further from `now` than the topic allows.
+/// * `INVALID_TIMESTAMP` if a `CreateTime` timestamp is further from the clock than the topic
+///   allows. Since edition 3, this error takes precedence over another record's missing key.
 pub(super) fn validate(
     batch: &Bytes,
     config: &TopicConfig,
     origin: Origin,
-    now: Timestamp,
+    cx: &Context<'_>,
 ) -> Result<ValidatedBatch, ErrorCode> {
     let header = BatchHeader::parse(batch).map_err(|_| ErrorCode::CorruptMessage)?;
     if origin == Origin::Client && header.size > config.max_message_bytes {
@@ -70,13 +71,13 @@ pub(super) fn validate(
     if origin == Origin::Client && header.attributes.is_control() {
         return Err(ErrorCode::InvalidRecord);
     }
-    let max_timestamp = check_records(&header, batch, config, origin, now)?;
+    let max_timestamp = check_records(&header, batch, config, origin, cx)?;
     Ok(match config.message_timestamp_type {
         // Every record gets the leader's current time, so that time is also the maximum timestamp.
         TimestampType::LogAppendTime => ValidatedBatch {
             header,
             timestamp_type: TimestampType::LogAppendTime,
-            max_timestamp: now,
+            max_timestamp: cx.wall(),
         },
         TimestampType::CreateTime => {
             ValidatedBatch { header, timestamp_type: TimestampType::CreateTime, max_timestamp }
@@ -90,8 +91,9 @@ fn check_records(
     batch: &Bytes,
     config: &TopicConfig,
     origin: Origin,
-    now: Timestamp,
+    cx: &Context<'_>,
 ) -> Result<Timestamp, ErrorCode> {
+    let now = cx.wall();
     let unpacked = decompress_batch(header, batch).map_err(|_| ErrorCode::CorruptMessage)?;
     let requires_keys = origin == Origin::Client && config.cleanup_policy.compact;
     let checks_timestamps =
@@ -99,14 +101,21 @@ fn check_records(
     let (mut has_valid_timestamps, mut has_keys) = (true, true);
     let mut max_timestamp = Timestamp::NONE;
     let read = each_record(header, &unpacked, |record| {
-        has_valid_timestamps &=
-            !checks_timestamps || is_timestamp_in_range(record.timestamp, now, config);
         // Compaction is based on keys, so the cleaner would remove a record that has no key.
-        has_keys &= !requires_keys || record.key.is_some();
+        // Kafka does not check the timestamp of such a record (`LogValidator.validateRecord`).
+        if requires_keys && record.key.is_none() {
+            has_keys = false;
+        } else if checks_timestamps {
+            has_valid_timestamps &= is_timestamp_in_range(record.timestamp, now, config);
+        }
         max_timestamp = max_timestamp.max(record.timestamp);
         Ok(())
     });
     match read {
+        // One invalid timestamp determines the batch's error (`LogValidator.processRecordErrors`).
+        Ok(()) if !has_valid_timestamps && cx.corrections().server.is_some() => {
+            Err(ErrorCode::InvalidTimestamp)
+        }
         // If every record was read, the batch has no offset gaps: its offsets are increasing, and
         // it has one record per offset.
         Ok(()) if !has_keys => Err(ErrorCode::InvalidRecord),

@@ -153,6 +153,12 @@ impl QuorumMember {
             (request.last_epoch, request.last_offset),
             self.log.last_epoch_and_end(),
         );
+        // A stored vote without a directory ID matches every directory ID of that node
+        // (`unattachedOrProspectiveCanGrantVote`).
+        let node_only = VoterKey { directory: None, ..candidate };
+        let is_repeat =
+            cx.corrections().server.is_some() && self.state.voted_for == Some(node_only);
+        let candidate = if is_repeat { node_only } else { candidate };
         let granted = error.is_none() && self.can_grant_vote(candidate, is_up_to_date, pre_vote);
         if granted && !pre_vote {
             self.vote_for(candidate, cx)?;

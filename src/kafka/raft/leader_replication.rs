@@ -203,7 +203,7 @@ impl QuorumMember {
         };
         // Validate the fetch first, because the fetch offset of a diverged log is not a valid
         // acknowledgment.
-        if let Some(rejection) = self.validate_fetch(item) {
+        if let Some(rejection) = self.validate_fetch(item, cx) {
             cx.reply(reply_to, FetchResponse { error: None, partitions: vec![rejection] }.into());
             return Ok(());
         }
@@ -340,7 +340,7 @@ impl QuorumMember {
 
     /// Rejects a fetch if it has the wrong partition or epoch, if this server is not the leader, or
     /// if the sender's log has diverged.
-    fn validate_fetch(&self, item: &FetchPartition) -> Option<FetchedPartition> {
+    fn validate_fetch(&self, item: &FetchPartition, cx: &Context<'_>) -> Option<FetchedPartition> {
         if item.partition != TopicPartition::METADATA {
             return Some(FetchedPartition::from_error(
                 item.partition,
@@ -351,15 +351,24 @@ impl QuorumMember {
         if let Some(code) = self.check_leadership(item.current_leader_epoch) {
             return Some(FetchedPartition::from_error(item.partition, code, self.leader_hint()));
         }
+        // A replica with an empty log catches up faster from a snapshot than from the records
+        // (`KafkaRaftClient.tryCompleteFetchRequest`).
+        if cx.corrections().server.is_some()
+            && item.fetch_offset == Offset::ZERO
+            && let Some(id) = self.log.newest_snapshot().filter(|id| id.end > Offset::ZERO)
+        {
+            return Some(FetchedPartition { snapshot: Some(id), ..self.empty_response(cx) });
+        }
         match self.log.validate(item.fetch_offset, item.last_fetched_epoch) {
             OffsetValidation::Valid => None,
             // Divergence is not an error. The follower truncates its log to the given offset and
             // fetches again (KIP-595).
-            OffsetValidation::Diverging(diverging) => {
-                Some(FetchedPartition { diverging_epoch: Some(diverging), ..self.empty_response() })
-            }
+            OffsetValidation::Diverging(diverging) => Some(FetchedPartition {
+                diverging_epoch: Some(diverging),
+                ..self.empty_response(cx)
+            }),
             OffsetValidation::Snapshot(id) => {
-                Some(FetchedPartition { snapshot: Some(id), ..self.empty_response() })
+                Some(FetchedPartition { snapshot: Some(id), ..self.empty_response(cx) })
             }
         }
     }
@@ -371,7 +380,7 @@ impl QuorumMember {
         cx: &mut Context<'_>,
     ) -> Result<FetchResponse, StorageError> {
         // A snapshot may have replaced the requested records while the fetch was waiting.
-        if let Some(rejection) = self.validate_fetch(&fetch.item) {
+        if let Some(rejection) = self.validate_fetch(&fetch.item, cx) {
             return Ok(FetchResponse { error: None, partitions: vec![rejection] });
         }
         let batches = if fetch.item.fetch_offset < self.log.end() {
@@ -390,11 +399,11 @@ impl QuorumMember {
         }
         Ok(FetchResponse {
             error: None,
-            partitions: vec![FetchedPartition { batches, ..self.empty_response() }],
+            partitions: vec![FetchedPartition { batches, ..self.empty_response(cx) }],
         })
     }
 
-    fn empty_response(&self) -> FetchedPartition {
+    fn empty_response(&self, cx: &Context<'_>) -> FetchedPartition {
         let high_watermark = match &self.role {
             RoleState::Leader(leader) => leader.high_watermark.unwrap_or_default(),
             RoleState::Unattached(_)
@@ -409,7 +418,7 @@ impl QuorumMember {
             high_watermark,
             log_start_offset: self.log.start(),
             diverging_epoch: None,
-            current_leader: None,
+            current_leader: self.leader_hint().filter(|_| cx.corrections().server.is_some()),
             snapshot: None,
             preferred_read_replica: None,
             batches: Vec::new(),

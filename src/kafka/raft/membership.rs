@@ -161,7 +161,7 @@ impl QuorumMember {
     /// Handles an UpdateRaftVoter request, in which a voter reports its previously unknown
     /// directory ID. The request can fail with FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
     /// NOT_LEADER_OR_FOLLOWER or VOTER_NOT_FOUND, or with REQUEST_TIMED_OUT if another change is in
-    /// progress.
+    /// progress. Since edition 3, a request without a directory ID fails with INVALID_REQUEST.
     pub(super) fn handle_update_voter(
         &mut self,
         reply_to: ReplyTo,
@@ -170,8 +170,10 @@ impl QuorumMember {
     ) -> Result<(), StorageError> {
         let voters = &self.log.voters().voters;
         let existing = voters.get(request.voter.voter).filter(|key| refers_to(request.voter, *key));
+        let is_invalid = cx.corrections().server.is_some() && request.voter.directory.is_none();
         let rejection = self
             .check_leadership(Some(request.current_leader_epoch))
+            .or(is_invalid.then_some(ErrorCode::InvalidRequest))
             .or_else(|| self.check_voter_change());
         let error = rejection.or(existing.is_none().then_some(ErrorCode::VoterNotFound));
         let is_unknown_directory = existing

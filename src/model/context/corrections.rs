@@ -17,6 +17,8 @@ pub struct Corrections<'a> {
     /// Whether group coordinators select their errors as Kafka does. A run with external clients
     /// does so in every edition.
     pub has_kafka_group_errors: bool,
+    /// Whether clients wait as long as Kafka's do, which they do not in the `fast` profile.
+    pub has_kafka_timing: bool,
 }
 
 impl<'a> Context<'a> {

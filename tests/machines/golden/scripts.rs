@@ -128,3 +128,19 @@ fn readme_documents_every_command() {
     }
     assert!(missing.is_empty(), "commands missing from the README: {missing:?}");
 }
+
+#[test]
+fn every_test_that_was_drawn_from_kafka_has_a_script() {
+    let all = Vec::from_iter(scripts("conformance").iter().flat_map(|it| scripts(it)));
+    for subject in ["replication", "groups", "logs", "transactions"] {
+        let draws = std::fs::read_to_string(format!("conformance/{subject}.tsv"))
+            .expect("the draws are listed");
+        let taken = draws
+            .lines()
+            .filter_map(|line| line.split_once('\t'))
+            .filter(|(_, result)| !result.starts_with("skipped"));
+        let written = taken
+            .filter(|(test, _)| all.iter().any(|path| path.ends_with(&format!("{test}.script"))));
+        assert_eq!(written.count(), 75, "{subject}");
+    }
+}

@@ -330,7 +330,8 @@ impl MetadataRecord {
                 (record.leader.broker(), record.replicas.as_deref().unwrap_or_default())
             }
             Self::Config(ConfigRecord { resource: ConfigResource::Broker(broker), .. }) => {
-                (Some(*broker), &[])
+                // The resource can also be a controller's node.
+                (Some(*broker).filter(|node| node.0 <= BrokerId::CONTROLLERS), &[])
             }
             Self::Config(_) | Self::Acl(..) | Self::Credential(_) => (None, &[]),
             Self::ProducerIds(record) => (Some(record.broker), &[]),

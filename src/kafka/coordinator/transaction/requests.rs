@@ -260,7 +260,13 @@ impl TransactionCoordinator {
                 ctx.reply(reply_to, EndTxnResponse { result: Ok(producer) }.into());
                 Ok(())
             }
-            EndDecision::Prepare(next) => {
+            EndDecision::Prepare(mut next) => {
+                // An empty transaction starts when it is aborted
+                // (`TransactionMetadata.prepareAbortOrCommit`).
+                let is_empty = txn.facts.state != TransactionState::Ongoing;
+                if is_empty && ctx.corrections().server.is_some() {
+                    next.facts.started = Some(now);
+                }
                 self.state_for_update(shard, id)?;
                 let response = EndTxnResponse { result: Ok(next.next_producer()) }.into();
                 let reply = PendingReply { reply_to, response, request: request.clone().into() };

@@ -5,7 +5,7 @@
 //!
 //! A classic member advances toward its target assignment only by rejoining. The coordinator
 //! triggers a rejoin by responding to a heartbeat with REBALANCE_IN_PROGRESS. A member must rejoin
-//! if its epoch is behind the group epoch, if it must revoke partitions, or if the partitions that
+//! if its epoch is behind `rejoin_epoch`, if it must revoke partitions, or if the partitions that
 //! it is waiting for have been released.
 //!
 //! Invariant: a classic member's generation equals its member epoch.
@@ -154,10 +154,12 @@ impl ConsumerGroup {
             return Err(ErrorCode::IllegalGeneration);
         }
         let timeout = member.metadata.rebalance_timeout;
-        // A member that is behind the group epoch must rejoin. A member in the Unrevoked state is
+        // A member that is behind `rejoin_epoch` must rejoin. A member in the Unrevoked state is
         // exempt, because it has already rejoined and needs the SyncGroup response to learn which
         // partitions to revoke (`throwIfRebalanceInProgress`).
-        if self.epoch() > member.current.epoch && member.current.state != MemberState::Unrevoked {
+        if self.rejoin_epoch() > member.current.epoch
+            && member.current.state != MemberState::Unrevoked
+        {
             let error = Some(ErrorCode::RebalanceInProgress);
             let mut decision = Decision::from_response(SyncGroupResponse {
                 error,
@@ -198,8 +200,8 @@ impl ConsumerGroup {
             MemberState::Unrevoked => true,
             MemberState::Unreleased => self.is_target_free(&request.member, member),
         };
-        let error =
-            (current.epoch < self.epoch() || can_advance).then_some(ErrorCode::RebalanceInProgress);
+        let error = (current.epoch < self.rejoin_epoch() || can_advance)
+            .then_some(ErrorCode::RebalanceInProgress);
         let mut decision = Decision::from_response(HeartbeatResponse { error });
         decision.timers.push(TimerUpdate::Session(request.member.clone(), classic.session_timeout));
         // Start the join timer, because a member that keeps sending heartbeats without rejoining
@@ -210,6 +212,19 @@ impl ConsumerGroup {
                 .push(TimerUpdate::Join(request.member.clone(), member.metadata.rebalance_timeout));
         }
         Ok(decision)
+    }
+
+    /// Returns the epoch that classic members must reach by rejoining. Since edition 3, this is the
+    /// target epoch, so that no member rejoins while the next assignment is delayed.
+    ///
+    /// Kafka differs: Kafka always uses the target epoch. The simulator uses the group epoch if all
+    /// members are classic, because only a rejoin can then trigger the next assignment.
+    fn rejoin_epoch(&self) -> i32 {
+        if self.is_corrected && !self.members.values().all(Member::is_classic) {
+            self.target_epoch
+        } else {
+            self.epoch()
+        }
     }
 
     /// Returns whether all partitions that the member is waiting for have been released by their

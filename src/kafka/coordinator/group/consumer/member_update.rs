@@ -13,7 +13,7 @@
 //! Source: Kafka's `GroupMetadataManager` and `TargetAssignmentBuilder`.
 
 use std::sync::Arc;
-use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
 
 use super::member::{
     CurrentAssignment, JOIN_GROUP_MEMBER_EPOCH, Member, MemberMetadata, MemberState,
@@ -197,7 +197,11 @@ impl<'a> UpdateDraft<'a> {
         let preferred = members.values().map(|metadata| metadata.assignor.as_deref());
         let assignor =
             Assignor::most_preferred(&self.environment.config.group_consumer_assignors, preferred);
-        let assignment = assignor.assign(&assignment_spec);
+        let assignment = if self.group.is_corrected && assignor == Assignor::Range {
+            assign_consecutive_ranges(&assignment_spec, &members)
+        } else {
+            assignor.assign(&assignment_spec)
+        };
         let mut member_target = Arc::default();
         let mut assigned = Vec::with_capacity(assignment.len());
         for (member, target) in assignment_spec.members.into_iter().zip(assignment) {
@@ -289,6 +293,26 @@ impl<'a> UpdateDraft<'a> {
     fn is_held(&self, partition: TopicPartition) -> bool {
         self.group.holder(partition).is_some()
     }
+}
+
+/// Assigns consecutive ranges regardless of the previous assignment, as Kafka's `RangeAssignor`
+/// does. Static members get the first ranges, in the order of their instance IDs. The result is in
+/// the order of `spec.members`.
+fn assign_consecutive_ranges(
+    spec: &AssignmentSpec,
+    metadata: &SortedMap<&MemberId, &MemberMetadata>,
+) -> Vec<Vec<TopicPartition>> {
+    let mut order: Vec<_> = spec.members.iter().zip(metadata.values()).collect();
+    order.stable_sort_by_key(|(_, metadata)| {
+        (metadata.instance.is_none(), metadata.instance.clone())
+    });
+    let members =
+        order.into_iter().map(|(member, _)| MemberSpec { owned: Vec::new(), ..member.clone() });
+    let ordered = AssignmentSpec { members: members.collect(), topics: spec.topics.clone() };
+    let ranges = Assignor::Range.assign(&ordered);
+    let by_id: SortedMap<MemberId, Vec<TopicPartition>> =
+        ordered.members.into_iter().map(|member| member.member).zip(ranges).collect();
+    by_id.into_values().collect()
 }
 
 fn revocation_timer(

@@ -52,6 +52,17 @@ impl ConsumerGroup {
         request: &ConsumerGroupHeartbeatRequest,
         environment: Environment<'_>,
     ) -> Result<HeartbeatDecision, ErrorCode> {
+        Self::upgrade_with(id, classic, request, environment, false)
+    }
+
+    /// Like [`Self::upgrade`], but selects whether the corrections of edition 3 apply.
+    pub(in crate::coordinator) fn upgrade_with(
+        id: &GroupId,
+        classic: &ClassicHandover,
+        request: &ConsumerGroupHeartbeatRequest,
+        environment: Environment<'_>,
+        is_corrected: bool,
+    ) -> Result<HeartbeatDecision, ErrorCode> {
         let is_allowed = match environment.config.group_consumer_migration {
             MigrationPolicy::Upgrade | MigrationPolicy::Bidirectional => true,
             MigrationPolicy::Disabled | MigrationPolicy::Downgrade => false,
@@ -63,6 +74,7 @@ impl ConsumerGroup {
             return Err(ErrorCode::GroupIdNotFound);
         }
         let mut group = Self::new(id.clone());
+        group.is_corrected = is_corrected;
         // Build the group by applying its records, so that a coordinator that replays the log
         // arrives at the same state.
         let mut records = upgrade_records(classic);
@@ -202,7 +214,11 @@ pub(super) fn maybe_downgrade<A>(
     decision
         .facts
         .push(GroupFact::GroupProtocolChanged { group: group.id.clone(), to: GroupKind::Classic });
-    decision.downgrade = Some(handover(&left, cause));
+    let mut classic = handover(&left, cause);
+    // The members' assignments are outdated if the group epoch is ahead of the target that existed
+    // before this request (`classicGroupJoinToConsumerGroup`).
+    classic.rebalances |= group.is_corrected && left.epoch() > group.target_epoch;
+    decision.downgrade = Some(classic);
 }
 
 fn handover(group: &ConsumerGroup, cause: DowngradeCause) -> ClassicHandover {

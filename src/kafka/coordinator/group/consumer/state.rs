@@ -39,6 +39,9 @@ pub struct ConsumerGroup {
     pub(in crate::coordinator) assigned_at: Option<Instant>,
     /// The partitions that each member most recently reported to this coordinator, in sorted order.
     reported: SortedMap<MemberId, Vec<TopicPartition>>,
+    /// Whether the corrections of edition 3 apply. The flag is not persisted, so the coordinator
+    /// sets it before each request from a member.
+    pub(in crate::coordinator) is_corrected: bool,
 }
 
 impl ConsumerGroup {
@@ -57,6 +60,7 @@ impl ConsumerGroup {
             metadata_version: None,
             assigned_at: None,
             reported: SortedMap::new(),
+            is_corrected: false,
         }
     }
 
