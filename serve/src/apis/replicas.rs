@@ -2,7 +2,7 @@
 //! ListPartitionReassignments, DescribeQuorum and UpdateFeatures.
 
 use tribunal_core::error::ErrorCode;
-use tribunal_core::ids::{BrokerId, BrokerSet, PartitionIndex, ProcessId};
+use tribunal_core::ids::{BrokerId, BrokerSet, PartitionIndex, ProcessId, TopicPartition};
 use tribunal_core::protocol::{
     AlterPartitionReassignmentsRequest as AlterQuery,
     AlterPartitionReassignmentsResponse as AlterReply, DescribeQuorumRequest as QuorumQuery,
@@ -98,6 +98,18 @@ pub(super) fn elect_leaders(request: ElectLeadersRequest, call: &ClientCall<'_>)
     )
 }
 
+/// Returns Kafka's message for a reassignment that changes the replication factor (KIP-860).
+///
+/// Kafka differs: Kafka's controller makes this check, after it has validated the replicas.
+fn factor_change(item: &Reassignment, call: &ClientCall<'_>) -> Option<String> {
+    let image = call.cluster.image;
+    let topic = image.topic_by_name(&item.partition.topic)?.id;
+    let state = image.partition(TopicPartition { topic, partition: item.partition.partition })?;
+    let old = state.replicas.iter().filter(|it| !state.removing.contains(**it)).count();
+    let new = item.replicas.as_ref()?.len();
+    (old != new).then(|| format!("The replication factor is changed from {old} to {new}"))
+}
+
 pub(super) fn alter_reassignments(
     request: AlterPartitionReassignmentsRequest,
     call: &ClientCall<'_>,
@@ -111,18 +123,27 @@ pub(super) fn alter_reassignments(
             }),
         })
     });
-    let partitions: Vec<Reassignment> = partitions.collect();
-    let names: Vec<NamedPartition> = partitions.iter().map(|item| item.partition.clone()).collect();
+    let (mut names, mut accepted) = (Vec::new(), Vec::new());
+    for item in partitions {
+        let rejection =
+            factor_change(&item, call).filter(|_| !request.allow_replication_factor_change);
+        names.push((item.partition.clone(), rejection.clone()));
+        accepted.extend(rejection.is_none().then_some(item));
+    }
     CallPlan::forward(
-        AlterQuery { partitions, timeout: FORWARDING_TIMEOUT },
+        AlterQuery { partitions: accepted, timeout: FORWARDING_TIMEOUT },
         move |sim_response: AlterReply, _| {
             let mut items = sim_response.0.items.iter();
-            let responses = names.into_iter().map(|partition| {
-                let error = items.next().map_or(sim_response.0.error, |(_, error)| *error);
+            let responses = names.into_iter().map(|(partition, rejection)| {
+                let error_message = rejection.filter(|_| sim_response.0.error.is_none());
+                let error = match error_message {
+                    Some(_) => Some(ErrorCode::InvalidReplicationFactor),
+                    None => items.next().map_or(sim_response.0.error, |(_, error)| *error),
+                };
                 let response = ReassignablePartitionResponse {
                     partition_index: partition.partition.to_wire(),
                     error_code: error_to_wire(error),
-                    error_message: None,
+                    error_message,
                     ..Default::default()
                 };
                 (partition.topic, response)

@@ -281,3 +281,29 @@ fn returns_authorized_operations_on_request() {
         );
     }
 }
+
+#[test]
+fn reassignment_changes_the_replication_factor_only_if_that_is_allowed() {
+    use tribunal_wire::messages::alter_partition_reassignments::*;
+    let cluster = Cluster::start();
+    cluster.create_topic("orders", 1);
+    let reassign = |replicas: &[i32], allow_replication_factor_change| {
+        let partitions =
+            vec![ReassignablePartition { replicas: Some(replicas.to_vec()), ..Default::default() }];
+        let topics =
+            vec![ReassignableTopic { name: "orders".to_owned(), partitions, ..Default::default() }];
+        let request = AlterPartitionReassignmentsRequest {
+            topics,
+            allow_replication_factor_change,
+            ..Default::default()
+        };
+        let response: AlterPartitionReassignmentsResponse =
+            cluster.connect(2).send(45, 1, &request);
+        let result = &response.responses[0].partitions[0];
+        (result.error_code, result.error_message.clone())
+    };
+    let message = "The replication factor is changed from 3 to 2".to_owned();
+    assert_eq!(reassign(&[1, 2], false), (38, Some(message)));
+    assert_eq!(reassign(&[3, 2, 1], false), (0, None));
+    assert_eq!(reassign(&[1, 2], true), (0, None));
+}
