@@ -115,3 +115,13 @@ fn accepted_values_take_effect() {
     );
     assert!(with(BASE, "topic.t.message.timestamp.difference.max.ms=1000").is_err());
 }
+
+#[test]
+fn six_requests_in_flight_need_idempotence_to_be_disabled_explicitly() {
+    let text = "name = 'n'\nedition = 3\nduration = '1s'\ntopics = [{ name = 't' }]\n\
+                cluster = { brokers = 1 }\nproducers = [{ id = 'p', topic = 't' }]";
+    let six = "producer.p.acks=1 producer.p.max.in.flight.requests.per.connection=6";
+    assert!(with(text, six).is_err_and(|error| error.to_string().contains("at most 5")));
+    assert!(with(text, &format!("{six} producer.p.enable.idempotence=false")).is_ok());
+    assert!(with(&text.replace("edition = 3", "edition = 2"), six).is_ok());
+}

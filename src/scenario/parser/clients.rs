@@ -250,6 +250,13 @@ impl<'a> ClientParser<'_, 'a> {
         if is_lenient && config.enable_idempotence && !configured.has("acks") {
             config.acks = Acks::All;
         }
+        // The Java client checks the requests in flight even if `acks` or `retries` then disables
+        // idempotence.
+        if self.edition >= 3 && !is_lenient {
+            ProducerConfig { acks: Acks::All, retries: 1, ..config.clone() }
+                .resolve_idempotence(configured.has("enable.idempotence"), false)
+                .map_err(|error| configured.reject(table, &error))?;
+        }
         config
             .resolve_idempotence(configured.has("enable.idempotence"), is_lenient)
             .map_err(|error| configured.reject(table, &error))?;
