@@ -37,6 +37,7 @@ const FIRST: &[&str] = &[
     "commit-log",
     "rolling-restart",
     "rack-outage",
+    "safe-settings",
     "calm",
     "storm",
     "storm-plain",

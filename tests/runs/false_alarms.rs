@@ -199,3 +199,15 @@ fn unclean_election_explains_loss_of_the_more_recent_record() {
         .expect("the setting is valid");
     assert_eq!(status(&tribunal::run(&diverging, 0), "strong-isr"), Status::Violated);
 }
+
+#[test]
+fn recommended_search_passes_until_the_producer_uses_acks_1() {
+    let safe =
+        tribunal_tests::parse_valid(include_str!("../../scenarios/chaos/safe-settings.toml"));
+    let weak = safe
+        .with_settings(&[("producer.shop.acks".to_owned(), "1".to_owned())])
+        .expect("the setting is valid");
+    let fails = |scenario, seed| !tribunal::run(scenario, seed).verdict.failures.is_empty();
+    let seed = (0..20).find(|seed| fails(&weak, *seed)).expect("a run loses records");
+    assert!(!fails(&safe, seed));
+}

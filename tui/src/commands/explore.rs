@@ -17,7 +17,7 @@ use tribunal_core::{ChaosKind, FaultModel, Scenario};
 /// it.
 #[derive(Args, Debug)]
 pub(crate) struct Explore {
-    /// A scenario file, or the name of a built-in scenario such as storm.
+    /// A scenario file, or the name of a built-in scenario such as safe-settings.
     scenario: String,
     /// The seeds to run, from A up to but not including B. Defaults to 0..100, or to as many seeds
     /// as fit in the limit set by `--time`.

@@ -36,7 +36,7 @@ const COMMANDS: [(&str, &str, &str, &str); 24] = [
     (
         "explore",
         "Run a scenario with many seeds and list the distinct failures",
-        "storm --seeds 0..100",
+        "safe-settings --seeds 0..100 --set producer.shop.acks=1",
         "seeds set exhaustive until-failure shrink",
     ),
     (

@@ -28,7 +28,7 @@ use tribunal_core::trial::{self, Trial};
 /// failure, and print the result as a scenario.
 #[derive(Args, Debug)]
 pub(crate) struct Shrink {
-    /// A scenario file, or the name of a built-in scenario such as storm.
+    /// A scenario file, or the name of a built-in scenario such as safe-settings.
     scenario: String,
     /// The seed of the failing run. Defaults to the scenario's seed.
     #[arg(long, value_parser = seed)]
