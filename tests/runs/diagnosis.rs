@@ -344,3 +344,19 @@ fn first_leader_that_never_learns_of_its_partition_has_stale_metadata() {
     let first = diagnosis.incidents.first().map(rules).unwrap_or_default();
     assert!(first.contains(&"stale-metadata") && !first.contains(&"replica-lag"), "{diagnosis}");
 }
+
+#[test]
+fn blocker_that_did_not_delay_the_request_is_no_cause() {
+    for (name, cause, bystander) in [
+        ("transaction-after-record", "to process", "open transaction"),
+        ("unregistered-follower", "waited for b3", "could not register"),
+        ("marker-without-leader", "marker", "did not know"),
+        ("second-crash", "3.364s", "4.188s"),
+    ] {
+        let path = root().join(format!("tests/data/diagnosis/{name}.toml"));
+        let scenario = parse_valid(&std::fs::read_to_string(path).expect("the scenario exists"));
+        let diagnosis = Diagnosis::from_seed(&scenario, scenario.seed);
+        let text = diagnosis.incidents.first().expect("the run has an incident").cause();
+        assert!(text.contains(cause) && !text.contains(bystander), "{name}: {text}");
+    }
+}

@@ -473,7 +473,8 @@ impl<'a> Group<'a> {
                         Mechanism::new(
                             "slow-processing",
                             format!(
-                                "{name} needed {} to process {}.",
+                                "{name} {} {} to process {}.",
+                                if end < Some(busy_until) { "would have needed" } else { "needed" },
                                 seconds(batch.2),
                                 counted(batch.1, "record")
                             ),

@@ -580,8 +580,8 @@ fn with_capacity(
         .with_advice("Choose keys that spread the records over all partitions.")
     } else if let Some(rule) = range_imbalance(group).filter(|_| members > partitions.len()) {
         rule
-    } else if members
-        > run.index.reads.iter().filter(|(id, _)| !group.reads(*id).is_empty()).count()
+    } else if time.is_none_or(|time| time < period.length())
+        && members > run.index.reads.iter().filter(|(id, _)| !group.reads(*id).is_empty()).count()
     {
         Mechanism::new(
             "idle-members",

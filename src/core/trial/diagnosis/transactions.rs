@@ -41,6 +41,10 @@ fn state(event: &Event) -> Option<&TransactionFacts> {
 /// writing markers.
 pub(super) fn coordinator(run: &Run<'_>, wait: &mut Wait, id: &str, clients: &[ProcessId]) {
     partition_waits::coordinator(run, wait, (TRANSACTIONS_TOPIC, id), clients, APIS);
+    markers(run, wait, id);
+}
+
+fn markers(run: &Run<'_>, wait: &mut Wait, id: &str) {
     let is_prepared = |event: &Event| state(event).map(|now| now.state.is_prepared());
     for (start, end) in periods(
         run.index.transactions.get(id),
@@ -249,14 +253,14 @@ fn stayed_open(run: &Run<'_>, start: &Event, end: Option<&Event>) -> Option<Mech
                 });
             }
         }
-        // After the decision, the client no longer needs its coordinator.
-        let text = "The transaction's marker could not be written.";
+        // A former coordinator is irrelevant to a transaction whose outcome its successor has loaded.
+        let takeover = within(events, period).find(|it| matches!(&it.fact, Fact::Transaction(TransactionFact::TransactionLoaded { now, .. }) if now.state.is_prepared()));
         wait.depend(
-            Period::new(ongoing.to, period.to),
-            |wait| partition_waits::leadership(run, wait, partition, &[], &[]),
-            |cause| Mechanism::new("transaction-markers", text, []).and(Some(cause)),
+            run.period(start, takeover),
+            |wait| coordinator(run, wait, id, client.as_slice()),
+            |cause| cause,
         );
-        coordinator(run, wait, id, client.as_slice());
+        markers(run, wait, id);
     });
     Some(cause?.with_steps([start.step]).with_steps(end.map(|end| end.step)))
 }
