@@ -87,3 +87,17 @@ fn retry_stored_after_later_batch_is_reported_as_known_kafka_bug() {
         (Status::NotPromised, Some(KnownKafkaBug::AnyFirstSequence))
     );
 }
+
+/// Kafka 4.3.0 has the same two results.
+#[test]
+fn paused_broker_alone_causes_a_duplicate_unless_no_batch_expires() {
+    let paused = without_expectations_omitting("found/resent-in-new-epoch", |line| {
+        line.contains("pause = \"shop\"")
+    });
+    for (timeout, duplicates) in [("8000", 1), ("120000", 0)] {
+        let setting = ("producer.shop.delivery.timeout.ms".to_owned(), timeout.to_owned());
+        let scenario = paused.with_settings(&[setting]).expect("the setting is valid");
+        let violations = Trial::new(&scenario).run(1).verdict.violations;
+        assert_eq!(violations.iter().filter(|it| it.check == "no-duplicates").count(), duplicates);
+    }
+}

@@ -67,6 +67,9 @@ pub enum KnownKafkaBug {
     /// A group coordinator that had been replaced returned an outdated committed offset, so an
     /// application with exactly-once processing wrote a second output for the same input.
     StaleOffset,
+    /// A request timed out after the delivery timeout of its batch, so the producer started a new
+    /// epoch and resent later batches that the leader had already received (KAFKA-14397).
+    ResentInNewEpoch,
 }
 
 impl KnownKafkaBug {
@@ -89,6 +92,7 @@ impl KnownKafkaBug {
         Self::LateShareInitialization,
         Self::LateIsrChange,
         Self::StaleOffset,
+        Self::ResentInNewEpoch,
     ];
 
     /// Returns the name of the scenario that demonstrates the bug, in the form that `tribunal run`
@@ -113,6 +117,7 @@ impl KnownKafkaBug {
             Self::LateShareInitialization => "found/late-share-initialization",
             Self::LateIsrChange => "found/late-isr-change",
             Self::StaleOffset => "found/stale-offset",
+            Self::ResentInNewEpoch => "found/resent-in-new-epoch",
         }
     }
 
@@ -121,6 +126,10 @@ impl KnownKafkaBug {
             Self::HalfAssigned => {
                 "a static member rejoined during a rebalance, which left a partition without an \
                  owner"
+            }
+            Self::ResentInNewEpoch => {
+                "a batch timed out, so the producer resent later batches in a new epoch, in which \
+                 the leader could not recognize them"
             }
             Self::RemovedLeader => {
                 "the quorum leader resigned while it was being removed from the voters, and no new \

@@ -12,10 +12,12 @@ use super::coordinator_commits::CoordinatorCommits;
 use super::counts::Counts;
 use super::excuse::ExcuseRule;
 use super::finding::{CheckContext, Finding};
+use super::group::exposed_state::ExposedGroupState;
 use super::group::fetched_offset::FetchedOffset;
 use super::group::no_stale_commit::NoStaleCommit;
 use super::group::one_owner_per_partition::OneOwnerPerPartition;
 use super::group::processed::{ProcessedAtLeastOnce, ProcessedAtMostOnce};
+use super::group::valid_assignment::ValidAssignment;
 use super::guarantees::Guarantees;
 use super::share::completes::ShareCompletes;
 use super::share::no_redelivery::ShareNoRedelivery;
@@ -33,6 +35,7 @@ use super::transactions::progress::{StableOffsetAdvances, TransactionsComplete};
 use super::transactions::read_committed::ReadCommitted;
 use super::{CheckInfo, CheckReport, Harm};
 use crate::check::clients::healthy::Healthy;
+use crate::check::clients::late_responses::LateResponses;
 use crate::check::clients::latest_offset::LatestOffset;
 use crate::check::clients::no_duplicates::NoDuplicates;
 use crate::check::clients::no_foreign_values::NoForeignValues;
@@ -290,4 +293,7 @@ checks! {
     converges: Converges => Stalled [Stall NoEligibleLeader],
     transaction_boundaries: TransactionBoundaries => Inconsistent [SharedEpoch],
     coordinator_commits: CoordinatorCommits => Inconsistent [],
+    group_state: ExposedGroupState => Inconsistent [],
+    valid_assignment: ValidAssignment => Inconsistent [TwoOwners],
+    late_responses: LateResponses => Inconsistent [],
 }

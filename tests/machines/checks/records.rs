@@ -59,6 +59,9 @@ const TESTED_ELSEWHERE: &[&str] = &[
     "healthy",
     "transaction-boundaries",
     "coordinator-commits",
+    "group-state",
+    "valid-assignment",
+    "late-responses",
 ];
 
 #[test]

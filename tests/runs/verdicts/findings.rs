@@ -21,7 +21,19 @@ fn diagnosis_begins_with_failure_among_allowed_damage() {
         ("storm", 0x13a9, IncidentKind::Reordered),
         ("squall", 7_101_009, IncidentKind::Duplicated),
     ] {
-        let diagnosis = Diagnosis::from_seed(&scenario(name), seed);
+        // Without the evidence of a delayed request or a timeout, one violation has no excuse.
+        let mut trace =
+            tribunal::run(&scenario(name), seed).trace.expect("the run keeps its trace");
+        for event in &mut trace.events {
+            match event.fact.name() {
+                "RecordsAppended" if kind == IncidentKind::Reordered => {
+                    event.trail.origin = event.step
+                }
+                "SendUnknown" => event.at.0 -= 1,
+                _ => {}
+            }
+        }
+        let diagnosis = Diagnosis::from_trace(&scenario(name), &trace);
         let first = diagnosis.leading().expect("an incident explains the failure");
         assert_eq!((first.kind, &*first.subject, first.standing), (kind, "p1", Standing::Fails));
         let is_allowed =

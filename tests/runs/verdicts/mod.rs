@@ -2,6 +2,7 @@
 
 mod conclusions;
 mod findings;
+mod group_violations;
 mod near_misses;
 mod new_violations;
 mod unrelated_changes;

@@ -77,7 +77,10 @@ fn remove_precondition(bug: KnownKafkaBug, event: &mut Event) -> bool {
             Arc::make_mut(change).resource = "other".to_owned();
         }
         // No batch expired, so the producer had no reason to reuse a sequence number.
-        (Bug::ReusedSequence, Fact::Client(ClientFact::SendUnknown { .. })) => return false,
+        (
+            Bug::ReusedSequence | Bug::ResentInNewEpoch,
+            Fact::Client(ClientFact::SendUnknown { .. }),
+        ) => return false,
         // The request belongs to the current rebalance.
         (Bug::LateJoin, Fact::Network(NetworkFact::MessageSent { message, .. }))
             if message.api == ApiKey::JoinGroup =>
@@ -349,4 +352,47 @@ fn second_share_reset_fails_without_a_new_leader() {
             true
         },
     );
+}
+
+/// Makes each request arrive as soon as it is sent.
+fn without_delay(event: &mut Event) -> bool {
+    if let Fact::Log(LogFact::RecordsAppended { .. }) = event.fact {
+        event.trail.origin = event.step;
+    }
+    true
+}
+
+#[test]
+fn reordering_without_a_retry_fails_unless_its_request_was_delayed() {
+    let mut scenario = parse_valid(&text_of("storm"));
+    scenario.seed = 0x13a9;
+    assert_near_miss_fails(&scenario, ExcuseReason::DelayedRequest, without_delay);
+}
+
+#[test]
+fn record_in_the_next_transaction_fails_unless_its_request_was_delayed() {
+    for rules in ["kip-98", "verification"] {
+        let scenario = parse_valid(&text_of("t2-late-write"))
+            .with_settings(&[("transactions".to_owned(), rules.to_owned())])
+            .expect("the variant exists");
+        assert_near_miss_fails(&scenario, ExcuseReason::SharedEpoch, without_delay);
+    }
+}
+
+#[test]
+fn lower_end_offset_fails_unless_its_own_request_went_to_a_former_leader() {
+    let mut scenario = parse_valid(&text_of("readers"));
+    scenario.seed = 31_000_044;
+    let outcome = run(&scenario);
+    assert!(failed_checks(&outcome).is_empty(), "{}", outcome.verdict);
+    let after = violations_after(scenario.checks(), &outcome, |event| {
+        if let Fact::Network(NetworkFact::MessageSent { to, message }) = &mut event.fact
+            && message.api == ApiKey::ListOffsets
+            && !message.is_response
+        {
+            *to = tribunal::ids::ProcessId::Broker(tribunal::ids::BrokerId(1));
+        }
+        true
+    });
+    assert!(after.iter().any(|it| it.check == "latest-offset" && it.excuse.is_none()));
 }

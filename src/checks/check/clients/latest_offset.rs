@@ -32,6 +32,8 @@ pub(in crate::check) struct LatestOffset {
     read_committed: BTreeSet<ProcessId>,
     /// The step of each client's latest ListOffsets request, and the broker that responded.
     requests: SortedMap<ProcessId, (Step, Option<ProcessId>)>,
+    /// The recipient of each request, because a consumer can query several brokers at once.
+    recipients: SortedMap<Step, ProcessId>,
     leaders: SortedMap<TopicPartition, (LeaderEpoch, ProcessId)>,
     finding: Finding,
 }
@@ -39,7 +41,11 @@ pub(in crate::check) struct LatestOffset {
 impl LatestOffset {
     fn evaluate_end(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, end: Offset) {
         let consumer = ctx.event.process;
-        let Some((requested_at, responder)) = self.requests.get(&consumer).copied() else { return };
+        let origin = ctx.event.trail.origin;
+        let own = self.recipients.get(&origin).map(|broker| (origin, Some(*broker)));
+        let Some((requested_at, responder)) = own.or(self.requests.get(&consumer).copied()) else {
+            return;
+        };
         let leader = self.leaders.get(&partition).map(|(_, leader)| *leader);
         if leader.is_none() || responder != leader {
             return;
@@ -124,7 +130,8 @@ impl Check for LatestOffset {
                     *responder = Some(ctx.event.process);
                 }
             }
-            Fact::Network(_) => {
+            Fact::Network(NetworkFact::MessageSent { to, .. }) => {
+                self.recipients.insert(ctx.event.step, *to);
                 self.requests.insert(ctx.event.process, (ctx.event.step, None));
             }
             Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. }) => {

@@ -1,6 +1,7 @@
 //! Checks that producers and consumers see each record once, in order and without gaps.
 
 pub(super) mod healthy;
+pub(super) mod late_responses;
 pub(super) mod latest_offset;
 pub(super) mod no_duplicates;
 pub(super) mod no_foreign_values;

@@ -2,6 +2,7 @@
 //! records were resent.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_model::time::Instant;
 
 use crate::check::shared::digests::{DigestTable, ResendCause, SendCounts};
 use crate::check::shared::ledger::{CommitAdvance, Ledger, PartitionLedger};
@@ -22,8 +23,9 @@ pub(in crate::check) struct ClientSends {
     /// The sends that were queued before their topic was deleted and were then redirected to the
     /// recreated topic.
     moved: SortedMap<(ProcessId, SendId), EventTime>,
-    /// The producer and partition of each send that was abandoned with an unknown outcome.
-    abandoned: SortedSet<(ProcessId, TopicPartition)>,
+    /// The producer and partition of each send that was abandoned with an unknown outcome, and
+    /// the time of the latest one.
+    abandoned: SortedMap<(ProcessId, TopicPartition), Instant>,
     /// The producer and partition of each idempotent batch that was rejected as out of order and
     /// then retried.
     out_of_order: SortedSet<(ProcessId, TopicPartition)>,
@@ -277,7 +279,7 @@ impl ClientSends {
         partition: TopicPartition,
     ) {
         let key = (event.process, partition);
-        self.abandoned.insert(key);
+        self.abandoned.insert(key, event.at);
         if self.out_of_order.contains(&key) {
             self.resend_pending(index, key, ResendCause::AfterOutOfOrder, event.step);
         }
@@ -304,8 +306,18 @@ impl ClientSends {
         for oldest in index.oldest_pending().filter(|send| send.producer == event.process) {
             let key = (oldest.producer, oldest.partition);
             let acknowledged = self.acknowledged.get(&key).map_or(&[][..], Vec::as_slice);
-            if let Some(first) = acknowledged.first()
-                && oldest.id < first.send
+            // Only a leader without the producer's earlier records accepts a later batch first.
+            let (earlier, later) =
+                acknowledged.split_at(acknowledged.partition_point(|it| it.send < oldest.id));
+            let is_forgotten = |acked: &AcknowledgedSend| {
+                ledger.partition(key.1).is_some_and(|log| {
+                    log.newest_leader
+                        .and_then(|(leader, _)| log.replica(leader))
+                        .is_some_and(|replica| acked.offset < replica.start)
+                })
+            };
+            if let Some(first) = later.first()
+                && earlier.last().is_none_or(is_forgotten)
                 && self.out_of_order.contains(&key)
             {
                 self.resent_after_later.insert(key, (first.send, event.step));
@@ -314,6 +326,8 @@ impl ClientSends {
             let from = acknowledged.last().map_or(Offset::ZERO, |acked| acked.offset.next());
             if ledger.partition(key.1).is_some_and(|it| is_overtaken(index, oldest, it, from)) {
                 self.resend_pending(index, key, ResendCause::AfterOutOfOrder, event.step);
+            } else if self.abandoned.get(&key) == Some(&event.at) {
+                self.resend_pending(index, key, ResendCause::AfterTimeout, event.step);
             }
         }
     }
@@ -340,7 +354,7 @@ impl ClientSends {
         records: u32,
     ) {
         self.out_of_order.insert((event.process, partition));
-        if self.abandoned.contains(&(event.process, partition)) {
+        if self.abandoned.contains_key(&(event.process, partition)) {
             self.resend_batch(index, event, partition, (first, records), ResendCause::AfterExpiry);
         }
     }

@@ -143,7 +143,10 @@ impl DataLossEvidence {
         let excuse = shutdowns
             .and_then(|shutdowns| Excuse::citing(ExcuseReason::UncleanShutdowns, &shutdowns));
         let is_unclean = now.leader.is_some()
-            && state.retention_state.allows_unclean_election(ledger.partition.topic);
+            && (state.retention_state.allows_unclean_election(ledger.partition.topic)
+                || state
+                    .retention_state
+                    .node_allows_unclean_election(event.process, ledger.partition.topic));
         if let Some(excuse) =
             excuse
                 .or(Excuse::citing(ExcuseReason::UncleanElection, &[event.step])

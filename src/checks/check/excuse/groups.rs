@@ -258,8 +258,10 @@ impl GroupEvidence {
             .into_iter()
             .filter_map(|owner| case.state.groups.consumer(owner));
         owners.find_map(|owner| self.owner_of_deleted(case, &owner.member)).or_else(|| {
-            let response =
-                self.joined_late.get(&other).filter(|_| case.detection.kind.0 == "two-owners")?;
+            let response = self
+                .joined_late
+                .get(&other)
+                .filter(|_| matches!(case.detection.kind.0, "two-owners" | "ignored-claim"))?;
             Excuse::citing(KnownKafkaBug::LateJoin, &[*response])
         })
     }

@@ -28,7 +28,7 @@ pub use reason::{Excuse, ExcuseReason};
 
 use super::list::{CheckId, Shared};
 use super::violation::{Detection, Particulars, Subject};
-use tribunal_model::event::{ClientFact, Event, Fact, NetworkFact, ReplicaFact};
+use tribunal_model::event::{ClientFact, Event, Fact, LogFact, NetworkFact, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, ProcessId, TopicPartition};
 
 /// The events that can justify an excuse.
@@ -56,12 +56,16 @@ impl Evidence {
                 fact,
                 NetworkFact::MessageDelayed { .. } | NetworkFact::ConnectionOpened { .. }
             ),
-            Fact::Log(_) | Fact::Raft(_) | Fact::Share(_) | Fact::Fault(_) => false,
+            Fact::Log(fact) => matches!(fact, LogFact::RecordsAppended { .. }),
+            Fact::Raft(_) | Fact::Share(_) | Fact::Fault(_) => false,
             Fact::Controller(_) | Fact::Group(_) | Fact::Transaction(_) | Fact::World(_) => true,
         }
     }
 
     pub(super) fn observe(&mut self, event: &Event, state: Shared<'_>) {
+        if let Fact::Log(_) = event.fact {
+            return self.producers.observe(event, state);
+        }
         self.data_loss.observe(event, state);
         self.groups.observe(event, state);
         self.producers.observe(event, state);
@@ -159,6 +163,7 @@ pub(super) fn classify(
             (Rule::Duplicate, ..) => producers::duplicate(case),
             (Rule::Reordering, _, Particulars::Reordered(sends)) => {
                 producers::reordering(case, *sends)
+                    .or_else(|| producers.delayed_request(case, *sends))
             }
             (Rule::OvertakenFirstBatch, "wrong-first-sequence", _) => {
                 producers.overtaken_first_batch(case)

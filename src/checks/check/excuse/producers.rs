@@ -9,10 +9,12 @@ use crate::check::shared::digests::{Resend, ResendCause};
 use tribunal_model::config::TransactionRules;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
-    ApiKey, ControllerFact, Event, Fact, LogFact, ReplicaFact, TransactionFact, TransactionalId,
+    ApiKey, ControllerFact, Event, Fact, LogFact, NetworkFact, ReplicaFact, TransactionFact,
+    TransactionalId,
 };
-use tribunal_model::ids::{LeaderEpoch, Step, TopicPartition};
+use tribunal_model::ids::{Digest, LeaderEpoch, Offset, Step, TopicPartition};
 use tribunal_model::sorted::SortedMap;
+use tribunal_trace::record_index::StoredRecord;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ProducerEvidence {
@@ -24,11 +26,22 @@ pub(super) struct ProducerEvidence {
     fenced_by_former: SortedMap<TransactionalId, Step>,
     /// Whether `transaction.version` has been below 2.
     has_old_version: bool,
+    /// The step of each append to a leader's log and of each verification that can precede one, with
+    /// the step of the request that caused it.
+    requests: Vec<(Step, Step)>,
 }
 
 impl ProducerEvidence {
     pub(super) fn observe(&mut self, event: &Event, state: Shared<'_>) {
         match &event.fact {
+            Fact::Network(NetworkFact::MessageSent { message, .. })
+                if message.api == ApiKey::AddPartitionsToTxn && !message.is_response =>
+            {
+                self.requests.push((event.step, event.trail.origin));
+            }
+            Fact::Log(LogFact::RecordsAppended { .. }) => {
+                self.requests.push((event.step, event.trail.origin))
+            }
             Fact::Controller(ControllerFact::PartitionChanged { partition, now })
                 if now.epoch > LeaderEpoch::ZERO =>
             {
@@ -84,19 +97,62 @@ impl ProducerEvidence {
         )
     }
 
-    /// Excuses a late record that joined the next transaction. The evidence is the end of the
-    /// transaction that the record belongs to.
+    /// Returns the latest append of a record at an offset, and the step at which its request was sent.
+    fn append(
+        &self,
+        case: Case<'_>,
+        offset: Offset,
+        digest: Option<Digest>,
+    ) -> Option<(StoredRecord, Digest, Step)> {
+        let appends = case.state.index.partition(case.subject.partition?)?.appends_at(offset);
+        let (stored, digest) = appends
+            .filter(|(_, own)| digest.is_none_or(|it| it == *own))
+            .max_by_key(|(it, _)| (it.epoch, it.written))?;
+        let origin = |step: &Step| {
+            let index = self.requests.binary_search_by_key(step, |(own, _)| *own).ok()?;
+            Some(self.requests.get(index)?.1).filter(|origin| origin < step)
+        };
+        Some((stored, digest, std::iter::successors(origin(&stored.written), origin).last()?))
+    }
+
+    /// Excuses a record whose request was still on its way to one broker when the producer sent a later
+    /// record to another. The first broker then became the leader again.
+    pub(super) fn delayed_request(&self, case: Case<'_>, sends: Reordering) -> Option<Excuse> {
+        let [first, second] =
+            [sends.first, sends.second].map(|it| self.append(case, it.offset, Some(it.digest)));
+        let ((late, _, request), (early, _, later_request)) = first.zip(second)?;
+        let is_overtaken =
+            request < later_request && late.server != early.server && early.epoch < late.epoch;
+        let is_unprotected = !case.state.guarantees.preserves_order(case.subject.process?);
+        Excuse::citing(ExcuseReason::DelayedRequest, &[request, early.written, late.written])
+            .filter(|_| is_overtaken && is_unprotected)
+    }
+
+    /// Excuses a record that joined the next transaction, if its request arrived after the producer had
+    /// stopped waiting for it.
     pub(super) fn shared_epoch(&self, case: Case<'_>) -> Option<Excuse> {
         let is_shared = self.has_old_version
             || case.state.guarantees.variants.transactions != TransactionRules::Version2;
-        Excuse::citing(ExcuseReason::SharedEpoch, &[case.detection.earlier_step?])
-            .filter(|_| is_shared)
+        let position = case.subject.position().filter(|_| is_shared)?;
+        let (stored, digest, request) = self.append(case, position.offset, None)?;
+        let mut ends = case
+            .state
+            .index
+            .sends
+            .with_content(position.partition, digest)
+            .filter_map(|it| it.ended);
+        let ended = ends.find(|it| (request..stored.written).contains(&it.step))?;
+        Excuse::citing(
+            ExcuseReason::SharedEpoch,
+            &[request, ended.step, case.detection.earlier_step?],
+        )
     }
 }
 
 fn resent(resend: Resend) -> Option<Excuse> {
     let reason = match resend.cause {
         ResendCause::WithoutIdempotence => ExcuseReason::Retry,
+        ResendCause::AfterTimeout => KnownKafkaBug::ResentInNewEpoch.into(),
         ResendCause::AfterExpiry => ExcuseReason::NewProducerEpoch,
         ResendCause::FirstCopyRemoved => ExcuseReason::RemovedProducerState,
         ResendCause::AfterOutOfOrder => KnownKafkaBug::StoredTwice.into(),
@@ -132,7 +188,10 @@ pub(super) fn reordering(case: Case<'_>, reordering: Reordering) -> Option<Excus
     let can_reorder = |resend: &Resend| match resend.cause {
         ResendCause::WithoutIdempotence => !case.state.guarantees.preserves_order(producer),
         ResendCause::AfterOutOfOrder => true,
-        ResendCause::AfterExpiry | ResendCause::FirstCopyRemoved | ResendCause::Renumbered => false,
+        ResendCause::AfterExpiry
+        | ResendCause::AfterTimeout
+        | ResendCause::FirstCopyRemoved
+        | ResendCause::Renumbered => false,
     };
     // Only a resend of the earlier record can place it after the later record.
     let content = case.state.index.sends.content(partition, reordering.first.digest)?;

@@ -70,6 +70,7 @@ reasons! {
     RepeatedReset "repeated-offset-reset" "share.auto.offset.reset applies again until the group has acknowledged a record",
     ActiveFault "active-fault" "a fault still affects a link that is needed for the recovery",
     DeniedAccess "denied-access" "authentication or authorization failed for a process that is needed for the recovery",
+    DelayedRequest "delayed-request" "a request of a producer without idempotence was delayed while another broker was the leader",
 }
 
 impl ExcuseReason {

@@ -11,6 +11,7 @@
 //!   the same time.
 //! * [`no_stale_commit`] checks that only a partition's current owner commits offsets for that
 //!   partition.
+//! * [`exposed_state`] and [`valid_assignment`] check the coordinator's decisions.
 //! * [`processed`] checks at-least-once and at-most-once processing.
 //! * [`convergence`] checks that groups converge, and [`assignment_stability`] checks that they
 //!   then remain stable.
@@ -21,18 +22,20 @@
 
 pub(super) mod assignment_stability;
 pub(super) mod convergence;
+pub(super) mod exposed_state;
 pub(super) mod fetched_offset;
 pub(super) mod idle_time;
 pub(super) mod no_stale_commit;
 pub(super) mod one_owner_per_partition;
 pub(super) mod ownership;
 pub(super) mod processed;
+pub(super) mod valid_assignment;
 
 use std::sync::Arc;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use tribunal_model::event::{
-    Event, GroupFact, GroupId, GroupKind, GroupState, MemberId, offsets_partition,
+    Event, GroupFact, GroupId, GroupKind, GroupState, LeaveReason, MemberId, offsets_partition,
 };
 use tribunal_model::ids::{LeaderEpoch, PartitionIndex, ProcessId, Step, TopicPartition};
 use tribunal_trace::Names;
@@ -74,6 +77,9 @@ pub(super) struct ObservedGroup {
     departures: SortedMap<MemberId, Step>,
     /// The step at which a coordinator loaded the group or changed its protocol.
     rebuilt_at: Step,
+    /// Whether the events have reported every member's target. They do not after a load, a change of
+    /// the protocol or the replacement of a static member.
+    are_targets_known: bool,
     /// The step of the coordinator's latest decision about the group, including changes of state.
     pub(super) decided_at: Step,
 }
@@ -108,6 +114,7 @@ impl ObservedGroup {
             owner_changes: SortedMap::new(),
             departures: SortedMap::new(),
             rebuilt_at: Step(0),
+            are_targets_known: false,
             decided_at: Step(0),
         }
     }
@@ -189,11 +196,12 @@ impl ObservedGroup {
             }
         }
         match fact {
-            GroupFact::MemberLeft { member, .. } => {
+            GroupFact::MemberLeft { member, why, .. } => {
+                self.are_targets_known &= *why != LeaveReason::Replaced;
                 self.departures.insert(member.clone(), event.step);
             }
             GroupFact::GroupLoaded { .. } | GroupFact::GroupProtocolChanged { .. } => {
-                self.rebuilt_at = event.step;
+                (self.rebuilt_at, self.are_targets_known) = (event.step, false);
             }
             _ => {}
         }
@@ -207,6 +215,7 @@ impl ObservedGroup {
             // stay the same.
             GroupFact::AssignmentDecided { assignment, .. } => {
                 (self.assignment_epoch, self.is_assignment_loaded) = (assignment.epoch, false);
+                self.are_targets_known = true;
                 self.index_target_owners(|_| true);
             }
             GroupFact::GroupLoaded { members: assignment, kind, .. } => {

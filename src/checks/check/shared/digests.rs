@@ -34,6 +34,8 @@ pub(in crate::check) enum ResendCause {
     FirstCopyRemoved,
     /// The producer started a new epoch after an earlier batch had expired (KIP-360).
     AfterExpiry,
+    /// The producer started a new epoch as soon as the request of an earlier batch had failed.
+    AfterTimeout,
     /// A transactional producer gave the record the sequence number of a batch that had expired.
     Renumbered,
     /// The producer started a new epoch after a broker had rejected a batch as out of order.

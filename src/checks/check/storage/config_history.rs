@@ -13,7 +13,7 @@ use tribunal_model::sorted::SortedMap;
 
 use tribunal_model::config::{Lookup, Owner, TopicConfig};
 use tribunal_model::event::{ConfigFacts, TopicFacts};
-use tribunal_model::ids::{Offset, ProcessId, TopicId};
+use tribunal_model::ids::{BrokerId, Offset, ProcessId, TopicId};
 
 /// The resource name for cluster-wide broker settings.
 const CLUSTER: &str = "cluster";
@@ -146,6 +146,13 @@ impl ConfigHistories {
         versions.iter().skip(last_applied.unwrap_or_default()).map(|version| &version.config)
     }
 
+    /// Returns the configurations with the dynamic defaults of a server's node.
+    pub(super) fn on_node(&self, server: ProcessId) -> &Self {
+        BrokerId::from_process(server)
+            .and_then(|id| self.brokers.get(&id.to_string()))
+            .unwrap_or(self)
+    }
+
     /// Returns whether any broker compacts the topic.
     pub(super) fn is_compacted_anywhere(&self, topic: TopicId) -> bool {
         self.brokers
@@ -215,11 +222,7 @@ mod tests {
         });
         let visible = |histories: &ConfigHistories, applied| {
             histories
-                .possible_versions(
-                    ProcessId::Broker(tribunal_model::ids::BrokerId(1)),
-                    id,
-                    Offset(applied),
-                )
+                .possible_versions(ProcessId::Broker(BrokerId(1)), id, Offset(applied))
                 .map(|config| config.retention_ms.as_millis())
                 .collect::<Vec<_>>()
         };

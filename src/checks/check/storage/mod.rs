@@ -23,7 +23,7 @@ use config_history::ConfigHistories;
 use key_chains::KeyChains;
 use tribunal_model::config::TimestampType;
 use tribunal_model::event::{ConfigFacts, Event, TopicFacts, WorldFact};
-use tribunal_model::ids::{Offset, TopicId, TopicPartition};
+use tribunal_model::ids::{Offset, ProcessId, TopicId, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 /// The state that the storage checks share.
@@ -79,6 +79,15 @@ impl RetentionState {
 
     pub(super) fn allows_unclean_election(&self, topic: TopicId) -> bool {
         self.configs.current(topic).is_some_and(|config| config.unclean_leader_election)
+    }
+
+    /// Like [`Self::allows_unclean_election`], with the dynamic defaults of a controller's own node.
+    pub(super) fn node_allows_unclean_election(
+        &self,
+        controller: ProcessId,
+        topic: TopicId,
+    ) -> bool {
+        self.configs.on_node(controller).current(topic).is_some_and(|it| it.unclean_leader_election)
     }
 
     /// Returns whether a topic has ever had compaction enabled.

@@ -4,6 +4,11 @@ use super::{Excerpt, excerpt, line};
 
 pub const KAFKA_BUGS: &[Excerpt] = &[
     excerpt(
+        "found-resent-in-new-epoch.txt",
+        "dump found/resent-in-new-epoch --at 20s --log orders-0@b1",
+        &[line("| offset: 2 "), line("| offset: 3 ")],
+    ),
+    excerpt(
         "found-unanswered.txt",
         "run found/unanswered-markers --all",
         &[

@@ -1,0 +1,163 @@
+//! `late-responses`: a response has no effect once the state that requested it has gone.
+//!
+//! A consumer must not get a position or records for a partition that it has revoked, and a fetched
+//! committed offset must not replace a position that the consumer already has. A replica that has
+//! become the leader must not append what it fetched as a follower.
+//!
+//! The check is not exercised if no group member fetched a position and no follower appended records.
+
+use crate::check::finding::{CheckContext, Finding};
+use crate::check::list::{Check, RunEnd, Shared};
+use crate::check::{CheckInfo, ViolationKind};
+use tribunal_model::event::{ClientFact, Fact, LogFact, PositionReason, ReplicaFact};
+use tribunal_model::ids::{ProcessId, Step, TopicPartition};
+use tribunal_model::sorted::SortedMap;
+
+/// The relation of a process to a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    Assigned,
+    Positioned,
+    Revoked,
+    Leading,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::check) struct LateResponses {
+    /// The state of each group member and leader, with the step at which it began.
+    states: SortedMap<(ProcessId, TopicPartition), (State, Step)>,
+    finding: Finding,
+}
+
+impl LateResponses {
+    fn enter(&mut self, ctx: CheckContext<'_>, partitions: &[TopicPartition], state: State) {
+        for partition in partitions {
+            self.states.insert((ctx.event.process, *partition), (state, ctx.event.step));
+        }
+    }
+
+    /// Reports the `action` of a process that is in one of the `forbidden` states. Returns its state.
+    fn evaluate(
+        &mut self,
+        ctx: CheckContext<'_>,
+        shared: Shared<'_>,
+        partition: TopicPartition,
+        (action, forbidden): (&str, &[State]),
+    ) -> Option<State> {
+        let (state, since) = *self.states.get(&(ctx.event.process, partition))?;
+        // A consumer identifies a recreated topic by name, so its events can use either topic ID.
+        let is_ambiguous = || {
+            shared.deleted_namesakes(partition).next().is_some()
+                || shared.ledger.partition(partition).is_some_and(|it| it.is_deleted)
+        };
+        if forbidden.contains(&state) && !is_ambiguous() {
+            let (kind, reason) = match state {
+                State::Leading => ("append-as-leader", "it had become the leader"),
+                State::Revoked => ("revoked-partition", "it no longer owned the partition"),
+                _ => ("replaced-position", "it already had a position"),
+            };
+            let detail = format!(
+                "{} {action} {}, although {reason}",
+                ctx.names.process(ctx.event.process),
+                ctx.names.partition(partition)
+            );
+            self.finding.report(
+                ctx,
+                ctx.detection(ViolationKind(kind), None, detail)
+                    .in_partition(partition)
+                    .after(since),
+            );
+        }
+        Some(state)
+    }
+
+    fn observe_consumer(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, fact: &ClientFact) {
+        // Only a subscription determines the partitions. A service can also assign them itself.
+        let is_member =
+            shared.groups.consumer(ctx.event.process).is_some_and(|it| !it.topics.is_empty());
+        if !is_member || !shared.guarantees.processing.contains_key(&ctx.event.process) {
+            return;
+        }
+        match fact {
+            ClientFact::PartitionsAssigned { partitions, .. } => {
+                self.enter(ctx, partitions, State::Assigned)
+            }
+            ClientFact::PartitionsRevoked { partitions, .. }
+            | ClientFact::PartitionsLost { partitions, .. } => {
+                self.enter(ctx, partitions, State::Revoked);
+            }
+            ClientFact::PollReturned { poll } => {
+                self.evaluate(ctx, shared, poll.partition, ("read from", &[State::Revoked]));
+            }
+            ClientFact::PositionSet { partition, why, .. } => {
+                self.finding.count_case();
+                // An application rewinds to the committed offset after it aborts a transaction.
+                let is_transactional = || {
+                    shared.groups.consumer(ctx.event.process).is_some_and(|it| {
+                        shared.guarantees.exactly_once.contains(it.group.as_str())
+                    })
+                };
+                let rule: (_, &[_]) = if *why == PositionReason::Committed && !is_transactional() {
+                    ("moved to the committed offset of", &[State::Revoked, State::Positioned])
+                } else {
+                    ("set its position in", &[State::Revoked])
+                };
+                if self.evaluate(ctx, shared, *partition, rule) == Some(State::Assigned) {
+                    self.enter(ctx, &[*partition], State::Positioned);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Check for LateResponses {
+    const INFO: CheckInfo = CheckInfo {
+        name: "late-responses",
+        sentence: "A response has no effect after the assignment or the role that requested it has ended.",
+        needs: "positions of group members and replicated batches",
+        unexercised: "no group member fetched a position, and no follower appended records",
+        advisory: false,
+    };
+
+    fn observes(fact: &Fact) -> bool {
+        match fact {
+            Fact::World(fact) => fact.is_end_of_process(),
+            Fact::Replica(fact) => matches!(
+                fact,
+                ReplicaFact::BecameLeader { .. } | ReplicaFact::BecameFollower { .. }
+            ),
+            _ => matches!(fact, Fact::Client(_) | Fact::Log(LogFact::RecordsReplicated { .. })),
+        }
+    }
+
+    fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
+        let process = ctx.event.process;
+        match &ctx.event.fact {
+            Fact::Client(fact) => self.observe_consumer(ctx, shared, fact),
+            Fact::Replica(ReplicaFact::BecameLeader { partition, .. }) => {
+                self.enter(ctx, &[*partition], State::Leading)
+            }
+            Fact::Replica(ReplicaFact::BecameFollower { partition, .. }) => {
+                _ = self.states.remove(&(process, *partition))
+            }
+            Fact::Log(LogFact::RecordsReplicated { partition, .. })
+                if *partition != TopicPartition::METADATA =>
+            {
+                self.finding.count_case();
+                self.evaluate(
+                    ctx,
+                    shared,
+                    *partition,
+                    ("appended fetched records to", &[State::Leading]),
+                );
+            }
+            Fact::World(_) => self.states.retain(|(owner, _), _| *owner != process),
+            _ => {}
+        }
+    }
+
+    fn finish(self, _end: &RunEnd<'_>) -> Finding {
+        self.finding
+    }
+}

@@ -1,0 +1,111 @@
+//! Tests the checks of groups and of late responses by planting errors in the events of a correct
+//! run.
+
+use std::sync::Arc;
+
+use tribunal::event::{ClientFact, Fact, GroupFact, GroupState, ReplicaFact};
+use tribunal_tests::parse_valid;
+
+use super::{run, violations_after};
+
+const CLASSIC: &str = "'partition.assignment.strategy' = 'range'";
+const COOPERATIVE: &str = "'partition.assignment.strategy' = 'cooperative-sticky'";
+const CONSUMER: &str = "'group.protocol' = 'consumer'";
+
+/// Runs a group that gains a member and changes its coordinator. `edit` returns false to omit an
+/// event.
+#[track_caller]
+fn assert_detects(config: &str, kind: &str, mut edit: impl FnMut(&mut Fact) -> bool) {
+    let scenario = parse_valid(&format!(
+        "name = 'group'
+        edition = 3
+        profile = 'fast'
+        duration = '12s'
+        cluster = {{ brokers = 3, config = {{ 'offsets.topic.num.partitions' = 1, 'offsets.topic.replication.factor' = 3 }} }}
+        topics = [{{ name = 't', partitions = 3, replication-factor = 3 }}]
+        producers = [{{ id = 'p', topic = 't', load = {{ from = '2s', until = '9s', rate = 10, keys = 9 }} }}]
+        consumers = [
+            {{ id = 'c1', group = 'g', topics = ['t'], start = '500ms', processing = {{ commit = 'after' }}, config = {{ {config} }} }},
+            {{ id = 'c2', group = 'g', topics = ['t'], start = '3s', config = {{ {config} }} }},
+        ]
+        faults = [{{ at = '6s', shutdown = 'coordinator(g)', restart-after = '1s' }}]"
+    ));
+    let outcome = run(&scenario);
+    assert_eq!(outcome.verdict.violations, []);
+    let found = violations_after(scenario.checks(), &outcome, |event| edit(&mut event.fact));
+    assert!(found.iter().any(|it| it.kind.0 == kind && it.excuse.is_none()), "{found:?}");
+}
+
+#[test]
+fn group_is_not_stable_before_its_members_have_reconciled() {
+    assert_detects(CONSUMER, "wrong-state", |fact| {
+        if let Fact::Group(GroupFact::GroupStateChanged {
+            state: state @ GroupState::Reconciling,
+            ..
+        }) = fact
+        {
+            *state = GroupState::Stable;
+        }
+        true
+    });
+}
+
+#[test]
+fn new_coordinator_has_the_epoch_that_the_members_received() {
+    assert_detects(CLASSIC, "forgotten-epoch", |fact| {
+        if let Fact::Group(GroupFact::GroupLoaded { members, .. }) = fact {
+            Arc::make_mut(members).epoch -= 1;
+        }
+        true
+    });
+}
+
+#[test]
+fn assignor_resolves_conflicting_claims() {
+    for (config, kind, keeps) in
+        [(CLASSIC, "assigned-twice", true), (COOPERATIVE, "ignored-claim", false)]
+    {
+        assert_detects(config, kind, |fact| {
+            if let Fact::Group(GroupFact::AssignmentDecided { assignment, .. }) = fact
+                && let [(_, first), (_, second)] = Arc::make_mut(assignment).members.as_mut_slice()
+            {
+                second.clone_from(first);
+                first.retain(|_| keeps);
+            }
+            true
+        });
+    }
+}
+
+#[test]
+fn member_receives_only_a_released_partition() {
+    assert_detects(
+        CONSUMER,
+        "not-released",
+        |fact| !matches!(fact, Fact::Group(GroupFact::MemberReconciled { owned, .. }) if owned.len() == 2),
+    );
+}
+
+#[test]
+fn response_has_no_effect_after_its_assignment_has_ended() {
+    assert_detects(CLASSIC, "revoked-partition", |fact| {
+        !matches!(fact, Fact::Client(ClientFact::PartitionsAssigned { epoch: 2, .. }))
+    });
+    assert_detects(CLASSIC, "replaced-position", |fact| {
+        !matches!(
+            fact,
+            Fact::Client(
+                ClientFact::PartitionsAssigned { epoch: 2, .. }
+                    | ClientFact::PartitionsRevoked { .. }
+            )
+        )
+    });
+}
+
+#[test]
+fn leader_appends_no_fetched_records() {
+    assert_detects(CLASSIC, "append-as-leader", |fact| match fact {
+        Fact::World(fact) => !fact.is_end_of_process(),
+        _ => !matches!(fact, Fact::Replica(ReplicaFact::BecameFollower { .. })),
+    });
+}
