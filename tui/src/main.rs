@@ -7,11 +7,7 @@ mod commands;
 
 use std::process::ExitCode;
 
-/// A fast allocator. Every event in a run allocates memory, and most allocations are small and
-/// short-lived.
-#[cfg(unix)]
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+use tribunal_allocator as _;
 
 fn main() -> ExitCode {
     commands::run()
