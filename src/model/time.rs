@@ -151,66 +151,132 @@ impl CausalContext {
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct Timers<K> {
+    /// Up to [`UNSORTED_TIMERS_MAX`] timers. The two indexes contain only the other timers.
+    unsorted: Vec<(Instant, K, CausalContext)>,
+    earliest: Option<Instant>,
     by_key: SortedMap<K, (Instant, CausalContext)>,
     by_time: SortedSet<(Instant, K)>,
 }
 
+/// Most state machines have so few timers that a linear search is faster than updating indexes.
+const UNSORTED_TIMERS_MAX: usize = 12;
+
 impl<K> Default for Timers<K> {
     fn default() -> Self {
-        Self { by_key: SortedMap::new(), by_time: SortedSet::new() }
+        Self {
+            unsorted: Vec::new(),
+            earliest: None,
+            by_key: SortedMap::new(),
+            by_time: SortedSet::new(),
+        }
     }
 }
 
 impl<K: Ord + Clone> Timers<K> {
     /// Sets or replaces the deadline for `key`.
     pub fn set(&mut self, key: K, at: Instant, causal_context: CausalContext) {
-        match self.by_key.insert(key.clone(), (at, causal_context)) {
-            Some((before, _)) if before == at => return,
-            Some((before, _)) => {
+        let has_room = self.unsorted.len() < UNSORTED_TIMERS_MAX;
+        let before = match self.unsorted.iter_mut().find(|(_, other, _)| *other == key) {
+            Some(timer) => Some(std::mem::replace(timer, (at, key, causal_context)).0),
+            None if has_room && self.by_key.is_empty() => {
+                self.unsorted.push((at, key, causal_context));
+                None
+            }
+            None => self.set_indexed(key, at, causal_context),
+        };
+        if self.earliest.is_none_or(|earliest| at <= earliest) {
+            self.earliest = Some(at);
+        } else if before == self.earliest {
+            self.update_earliest();
+        }
+    }
+
+    /// Stores a timer in the indexes and returns its previous deadline.
+    #[inline(never)]
+    fn set_indexed(&mut self, key: K, at: Instant, cause: CausalContext) -> Option<Instant> {
+        let before = self.by_key.insert(key.clone(), (at, cause)).map(|(before, _)| before);
+        if before != Some(at) {
+            if let Some(before) = before {
                 self.by_time.remove(&(before, key.clone()));
             }
-            None => {}
+            self.by_time.insert((at, key));
         }
-        self.by_time.insert((at, key));
+        before
+    }
+
+    #[inline(never)]
+    fn remove_indexed(&mut self, key: K) -> Option<(Instant, CausalContext)> {
+        let (at, causal_context) = self.by_key.remove(&key)?;
+        self.by_time.remove(&(at, key));
+        Some((at, causal_context))
+    }
+
+    fn remove(&mut self, key: K) -> Option<CausalContext> {
+        let (at, causal_context) =
+            match self.unsorted.iter().position(|(_, other, _)| *other == key) {
+                Some(index) => {
+                    let (at, _, causal_context) = self.unsorted.swap_remove(index);
+                    (at, causal_context)
+                }
+                None if self.by_key.is_empty() => return None,
+                None => self.remove_indexed(key)?,
+            };
+        if self.earliest == Some(at) {
+            self.update_earliest();
+        }
+        Some(causal_context)
+    }
+
+    fn update_earliest(&mut self) {
+        let indexed = self.by_time.first().map(|&(at, _)| at);
+        let unsorted = self.unsorted.iter().map(|(at, ..)| *at).min();
+        self.earliest = unsorted.map(|at| at.min(indexed.unwrap_or(at))).or(indexed);
     }
 
     /// Cancels the deadline for `key`, if there is one.
     pub fn cancel(&mut self, key: K) {
-        if let Some((at, _)) = self.by_key.remove(&key) {
-            self.by_time.remove(&(at, key));
-        }
+        self.remove(key);
     }
 
     /// Returns the deadline for `key`, if there is one.
     #[must_use]
     pub fn due(&self, key: &K) -> Option<Instant> {
-        self.by_key.get(key).map(|(at, _)| *at)
+        let unsorted = self.unsorted.iter().find(|(_, other, _)| other == key);
+        unsorted.map(|(at, ..)| *at).or_else(|| self.by_key.get(key).map(|(at, _)| *at))
     }
 
     /// Returns the earliest deadline.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.by_time.first().map(|(at, _)| *at)
+        self.earliest
     }
 
-    /// Lets `update` change each deadline.
+    /// Lets `update` change each deadline, in key order.
     #[doc(hidden)]
     pub fn update_all(&mut self, mut update: impl FnMut(&K, &mut Instant, CausalContext)) {
-        self.by_time = SortedSet::new();
-        for (key, (at, causal_context)) in self.by_key.iter_mut() {
-            update(key, at, *causal_context);
-            self.by_time.insert((*at, key.clone()));
+        for (at, key, causal_context) in self.unsorted.drain(..) {
+            self.by_key.insert(key, (at, causal_context));
+        }
+        let timers = std::mem::take(&mut self.by_key);
+        self.by_time.clear();
+        self.earliest = None;
+        for (key, (mut at, causal_context)) in timers {
+            update(&key, &mut at, causal_context);
+            self.set(key, at, causal_context);
         }
     }
 
     /// Removes and returns the earliest timer if its deadline is at or before `now`.
     pub fn pop_due(&mut self, now: Instant) -> Option<(K, CausalContext)> {
-        if self.by_time.first().is_none_or(|(at, _)| *at > now) {
-            return None;
+        let earliest = self.earliest.filter(|at| *at <= now)?;
+        let mut first = self.by_time.first().filter(|(at, _)| *at == earliest).map(|(_, key)| key);
+        for (at, key, _) in &self.unsorted {
+            if *at == earliest && first.is_none_or(|first| key < first) {
+                first = Some(key);
+            }
         }
-        let (_, key) = self.by_time.pop_first()?;
-        let (_, causal_context) =
-            self.by_key.remove(&key).expect("both indexes contain the same keys");
+        let key = first.expect("the earliest deadline belongs to a timer").clone();
+        let causal_context = self.remove(key.clone()).expect("both indexes contain the same keys");
         Some((key, causal_context))
     }
 }

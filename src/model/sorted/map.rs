@@ -16,6 +16,10 @@ use super::iter::{IntoIter, Iter, IterMut};
 /// entries is cheap, and a map with a million entries still has only about ten thousand chunks.
 pub(super) const CHUNK_CAPACITY: usize = 128;
 
+/// The size of the largest map in which testing each key for equality is faster than a binary
+/// search.
+const LINEAR_SEARCH_MAX: usize = 16;
+
 /// A map that is sorted by key.
 #[derive(Clone)]
 pub struct SortedMap<K, V> {
@@ -113,6 +117,10 @@ impl<K, V> SortedMap<K, V> {
         self.drop_empty_chunks();
     }
 
+    fn is_small(&self) -> bool {
+        self.first.len() <= LINEAR_SEARCH_MAX && self.rest.is_empty()
+    }
+
     fn drop_empty_chunks(&mut self) {
         self.rest.retain(|chunk| !chunk.is_empty());
         if self.first.is_empty() && !self.rest.is_empty() {
@@ -138,13 +146,14 @@ impl<K, V> SortedMap<K, V> {
     fn remove_at(&mut self, position: ChunkIndex) -> (K, V) {
         let chunk = self.chunk_mut(position.chunk);
         let entry = chunk.remove(position.index);
-        if chunk.is_empty() {
+        if chunk.is_empty() && !self.rest.is_empty() {
             self.drop_empty_chunks();
         }
         entry
     }
 
     /// Inserts an entry at the given position, which must be correct for the entry's key.
+    #[inline(never)]
     fn insert_at(&mut self, mut position: ChunkIndex, entry: (K, V)) -> &mut V {
         let is_last = position.chunk == self.rest.len();
         let chunk = self.chunk_mut(position.chunk);
@@ -178,8 +187,22 @@ impl<K: Ord, V> SortedMap<K, V> {
             .partition_point(|chunk| chunk.first().is_some_and(|(first, _)| first.borrow() <= key))
     }
 
+    /// Returns the position of the key, if the map contains it.
+    #[inline]
+    fn position_of<Q: Ord + ?Sized>(&self, key: &Q) -> Option<ChunkIndex>
+    where
+        K: Borrow<Q>,
+    {
+        if !self.is_small() {
+            return self.find(key).ok();
+        }
+        let index = self.first.iter().position(|(other, _)| other.borrow() == key)?;
+        Some(ChunkIndex { chunk: 0, index })
+    }
+
     /// Returns `Ok` with the position of the key, or `Err` with the position at which the key would
     /// be inserted.
+    #[inline(never)]
     fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Result<ChunkIndex, ChunkIndex>
     where
         K: Borrow<Q>,
@@ -196,14 +219,8 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        // Most lookups use this method, so it avoids the extra work that `find` does.
-        let chunk = if self.rest.is_empty() {
-            self.first.as_slice()
-        } else {
-            self.chunk(self.chunk_of(key))
-        };
-        let index = search(chunk, key).ok()?;
-        chunk.get(index).map(|(_, value)| value)
+        let position = self.position_of(key)?;
+        self.chunk(position.chunk).get(position.index).map(|(_, value)| value)
     }
 
     #[must_use]
@@ -211,7 +228,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let position = self.find(key).ok()?;
+        let position = self.position_of(key)?;
         self.chunk(position.chunk).get(position.index).map(|(key, value)| (key, value))
     }
 
@@ -219,7 +236,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let position = self.find(key).ok()?;
+        let position = self.position_of(key)?;
         self.chunk_mut(position.chunk).get_mut(position.index).map(|(_, value)| value)
     }
 
@@ -228,7 +245,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.find(key).is_ok()
+        self.position_of(key).is_some()
     }
 
     /// Inserts an entry and returns the key's previous value, if any.
@@ -249,12 +266,13 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let position = self.find(key).ok()?;
+        let position = self.position_of(key)?;
         Some(self.remove_at(position).1)
     }
 
     pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
-        let position = self.find(&key);
+        let occupied = if self.is_small() { self.position_of(&key) } else { None };
+        let position = occupied.map_or_else(|| self.find(&key), Ok);
         Entry { map: self, key, position }
     }
 
@@ -339,6 +357,7 @@ pub struct Entry<'a, K, V> {
 }
 
 impl<'a, K, V> Entry<'a, K, V> {
+    #[inline]
     pub fn or_insert_with(self, value: impl FnOnce() -> V) -> &'a mut V {
         match self.position {
             Ok(position) => &mut self.map.chunk_mut(position.chunk)[position.index].1,

@@ -6,7 +6,7 @@
 //! account for half of the project's generated code and half of its build time.
 //!
 //! Entries are stored in sorted chunks of at most [`map::CHUNK_CAPACITY`] entries. A lookup is a
-//! binary search, and an insertion shifts part of one chunk.
+//! binary search unless the map is very small, and an insertion shifts part of one chunk.
 
 mod iter;
 mod map;
