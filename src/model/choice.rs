@@ -118,6 +118,7 @@ pub struct Subject {
 impl Subject {
     /// Returns the subject of a choice that concerns a single process.
     #[must_use]
+    #[inline]
     pub fn for_process(process: ProcessId) -> Self {
         Self { who: Self::number(process), ..Self::default() }
     }
@@ -126,6 +127,7 @@ impl Subject {
     /// direction. The `detail` parameter (for example, an API key) distinguishes between choices on
     /// the same link.
     #[must_use]
+    #[inline]
     pub fn link(from: ProcessId, to: ProcessId, detail: u64) -> Self {
         Self { who: Self::number(from), whom: Self::number(to), what: detail }
     }
@@ -146,13 +148,9 @@ impl Subject {
 
     /// Encodes a process id as a stable number.
     #[must_use]
+    #[inline]
     pub fn number(process: ProcessId) -> u32 {
-        match process {
-            ProcessId::World => 0,
-            ProcessId::Broker(id) => 0x1_0000 + u32::from(id.0),
-            ProcessId::Controller(id) => 0x2_0000 + u32::from(id),
-            ProcessId::Client(id) => 0x3_0000 + u32::from(id),
-        }
+        process.packed()
     }
 }
 
@@ -203,19 +201,75 @@ pub struct Pin {
     pub answer: u64,
 }
 
-/// The occurrence counters for the choices of one process, indexed by [`counter_key`].
-type Counters = SortedMap<u128, Counter>;
+/// The number of [`Counters`] tables. All choices of one process are in the same table.
+const COUNTER_TABLES: usize = 61;
 
-/// Packs a choice's kind and subject into a single per-process integer key, which is faster to
-/// compare than the separate fields.
-fn counter_key(kind: ChoiceKind, subject: Subject) -> u128 {
-    u128::from(kind as u16) << 96 | u128::from(subject.whom) << 64 | u128::from(subject.what)
+/// A hash table of occurrence counters, with linear probing.
+#[derive(Clone, Debug, Default)]
+struct Counters {
+    /// Indexes into `counters`, or `usize::MAX` for a free bucket. The length is a power of two,
+    /// and at least half of the buckets are free.
+    buckets: Vec<usize>,
+    counters: Vec<Counter>,
+}
+
+impl Counters {
+    /// Returns `Ok` with the index of a counter, or `Err` with the free bucket for that counter.
+    #[inline]
+    fn find(&self, kind: ChoiceKind, subject: Subject) -> Result<usize, usize> {
+        let link = u64::from(subject.who) << 32 | u64::from(subject.whom) << 12;
+        let hash =
+            (link ^ subject.what.rotate_left(5) ^ kind as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let mut bucket = usize::try_from(hash >> 40).unwrap_or(0);
+        loop {
+            bucket &= self.buckets.len().wrapping_sub(1);
+            let index = *self.buckets.get(bucket).ok_or(bucket)?;
+            let counter = self.counters.get(index).ok_or(bucket)?;
+            if counter.subject == subject && counter.kind == kind {
+                return Ok(index);
+            }
+            bucket += 1;
+        }
+    }
+
+    fn get_or_insert(&mut self, kind: ChoiceKind, subject: Subject) -> &mut Counter {
+        let index = self.find(kind, subject).unwrap_or_else(|_| self.insert(kind, subject));
+        self.counters.get_mut(index).expect("the counter was just found or inserted")
+    }
+
+    /// Adds a counter and returns its index.
+    #[cold]
+    fn insert(&mut self, kind: ChoiceKind, subject: Subject) -> usize {
+        let (new, stream) = (self.counters.len(), stream_of(kind, subject));
+        self.counters.push(Counter {
+            kind,
+            subject,
+            stream,
+            next: 0,
+            cached: [0; 4],
+            cached_block: 0,
+        });
+        let is_full = self.buckets.len() < 2 * self.counters.len();
+        if is_full {
+            self.buckets = vec![usize::MAX; (4 * self.counters.len()).next_power_of_two()];
+        }
+        for (index, counter) in self.counters.iter().enumerate().skip(if is_full { 0 } else { new })
+        {
+            let free = self.find(counter.kind, counter.subject).err();
+            *free.and_then(|free| self.buckets.get_mut(free)).expect("each counter is unique") =
+                index;
+        }
+        new
+    }
 }
 
 /// The occurrence count of a choice, plus cached random values. The generator produces four values
 /// at a time.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 struct Counter {
+    kind: ChoiceKind,
+    subject: Subject,
+    stream: u64,
     next: u32,
     /// The random values for four consecutive occurrences, starting at a multiple of four.
     cached: [u64; 4],
@@ -224,11 +278,11 @@ struct Counter {
 }
 
 impl Counter {
-    fn generate(&mut self, key: [u8; 32], kind: ChoiceKind, subject: Subject, nth: u32) -> u64 {
+    fn generate(&mut self, key: &[u8; 32], nth: u32) -> u64 {
         let cached_block = nth / 4 + 1;
         if self.cached_block != cached_block {
             (self.cached, self.cached_block) =
-                (generate_block(key, kind, subject, nth - nth % 4), cached_block);
+                (generate_block(key, self.stream, nth - nth % 4), cached_block);
         }
         self.cached
             .get(nth as usize % 4)
@@ -243,7 +297,7 @@ impl Counter {
 pub struct Choices {
     key: [u8; 32],
     randomness: Randomness,
-    counters: SortedMap<u32, Arc<Counters>>,
+    counters: Vec<Option<Arc<Counters>>>,
     pins: Arc<SortedMap<(ChoiceKind, Subject, u32), u64>>,
     used_pins: SortedSet<(ChoiceKind, Subject, u32)>,
     /// The choices that took a non-default value, or `None` if choices are not being recorded.
@@ -260,7 +314,7 @@ impl Choices {
         Self {
             key,
             randomness,
-            counters: SortedMap::new(),
+            counters: vec![None; COUNTER_TABLES],
             pins: Arc::new(pins),
             used_pins: SortedSet::new(),
             recorded: None,
@@ -271,15 +325,14 @@ impl Choices {
     pub fn reseed(&mut self, seed: u64) {
         self.key[..8].copy_from_slice(&seed.to_le_bytes());
         self.randomness = Randomness::Seeded;
-        for process_counters in self.counters.values_mut() {
+        for table in self.counters.iter_mut().flatten() {
             // Discard the cached values, which came from the old seed.
-            Arc::make_mut(process_counters)
-                .values_mut()
-                .for_each(|counter| counter.cached_block = 0);
+            Arc::make_mut(table).counters.iter_mut().for_each(|counter| counter.cached_block = 0);
         }
     }
 
     /// Returns the value of a named random choice and increments its occurrence count.
+    #[inline]
     pub fn choose(
         &mut self,
         kind: ChoiceKind,
@@ -297,10 +350,12 @@ impl Choices {
         subject: Subject,
         distribution: Distribution,
     ) -> (u64, u32) {
-        // Each process's counters are behind an `Arc`, so cloning the simulation copies only
-        // pointers.
-        let process_counters = Arc::make_mut(self.counters.entry(subject.who).or_default());
-        let counter = process_counters.entry(counter_key(kind, subject)).or_default();
+        // Each table is behind an `Arc`, so cloning the simulation copies only pointers.
+        let table = self
+            .counters
+            .get_mut(subject.who as usize % COUNTER_TABLES)
+            .expect("a remainder is smaller than the divisor");
+        let counter = Arc::make_mut(table.get_or_insert_default()).get_or_insert(kind, subject);
         let nth = counter.next;
         counter.next += 1;
         if !self.pins.is_empty()
@@ -313,9 +368,7 @@ impl Choices {
         }
         let value = match self.randomness {
             Randomness::None => distribution.default_value(),
-            Randomness::Seeded => {
-                distribution.sample(|| counter.generate(self.key, kind, subject, nth))
-            }
+            Randomness::Seeded => distribution.sample(|| counter.generate(&self.key, nth)),
         };
         self.record(Pin { kind, subject, nth, answer: value }, distribution);
         (value, nth)
@@ -334,11 +387,25 @@ impl Choices {
         nth: u32,
         distribution: Distribution,
     ) -> u64 {
+        // Most messages are on links without faults.
+        if matches!(distribution, Distribution::Chance { ppm: 0 }) && self.pins.is_empty() {
+            return 0;
+        }
+        self.sample_nth(kind, subject, nth, distribution)
+    }
+
+    fn sample_nth(
+        &mut self,
+        kind: ChoiceKind,
+        subject: Subject,
+        nth: u32,
+        distribution: Distribution,
+    ) -> u64 {
         let value = match (self.pinned(kind, subject, nth), self.randomness) {
             (Some(value), _) => distribution.clamp_value(value),
             (None, Randomness::None) => distribution.default_value(),
             (None, Randomness::Seeded) => {
-                distribution.sample(|| generate_block(self.key, kind, subject, nth)[0])
+                distribution.sample(|| generate_block(&self.key, stream_of(kind, subject), nth)[0])
             }
         };
         self.record(Pin { kind, subject, nth, answer: value }, distribution);
@@ -370,12 +437,20 @@ impl Choices {
     /// occurs only when a scenario pins the choice.
     #[inline]
     pub fn pinned(&mut self, kind: ChoiceKind, subject: Subject, nth: u32) -> Option<u64> {
-        if self.pins.is_empty() {
-            return None;
-        }
+        if self.pins.is_empty() { None } else { self.use_pin(kind, subject, nth) }
+    }
+
+    fn use_pin(&mut self, kind: ChoiceKind, subject: Subject, nth: u32) -> Option<u64> {
         let value = self.pins.get(&(kind, subject, nth)).copied()?;
         self.used_pins.insert((kind, subject, nth));
         Some(value)
+    }
+
+    /// Returns whether any choice is pinned.
+    #[must_use]
+    #[inline]
+    pub fn has_pins(&self) -> bool {
+        !self.pins.is_empty()
     }
 
     /// Returns the pinned choices that never occurred.
@@ -393,16 +468,21 @@ impl Choices {
     }
 }
 
-/// Generates the random values for four consecutive occurrences of a choice, starting with
-/// occurrence `nth`. Each occurrence uses one block of the choice's ChaCha8 stream.
-fn generate_block(key: [u8; 32], kind: ChoiceKind, subject: Subject, nth: u32) -> [u64; 4] {
+/// Returns the number of a choice's ChaCha8 stream.
+fn stream_of(kind: ChoiceKind, subject: Subject) -> u64 {
     let mut name = [0; 18];
     name[..2].copy_from_slice(&(kind as u16).to_le_bytes());
     name[2..6].copy_from_slice(&subject.who.to_le_bytes());
     name[6..10].copy_from_slice(&subject.whom.to_le_bytes());
     name[10..].copy_from_slice(&subject.what.to_le_bytes());
-    let mut stream = ChaCha8Rng::from_seed(key);
-    stream.set_stream(xxh64(&name, 0));
+    xxh64(&name, 0)
+}
+
+/// Generates the random values for four consecutive occurrences of a choice, starting with
+/// occurrence `nth`. Each occurrence uses one block of the choice's ChaCha8 stream.
+fn generate_block(key: &[u8; 32], stream_number: u64, nth: u32) -> [u64; 4] {
+    let mut stream = ChaCha8Rng::from_seed(*key);
+    stream.set_stream(stream_number);
     stream.set_word_pos(u128::from(nth) * 16);
     let mut blocks = [0; 4 * 64];
     stream.fill_bytes(&mut blocks);

@@ -203,6 +203,7 @@ pub struct TopicPartition {
 /// Orders by topic and then by partition. Every log event requires a partition lookup, so both
 /// fields are packed into one integer for a faster comparison.
 impl Ord for TopicPartition {
+    #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         let number = |partition: &Self| {
             u64::from(partition.topic.0) << 32 | u64::from(partition.partition.0)
@@ -212,6 +213,7 @@ impl Ord for TopicPartition {
 }
 
 impl PartialOrd for TopicPartition {
+    #[inline]
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
@@ -292,7 +294,7 @@ impl Sequence {
 
 /// Identifies a simulated process. Brokers display as `b1` and controllers as `k1`. Client names
 /// are listed in the first event of the run ([`crate::event::RunFacts`]).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ProcessId {
     /// The simulator itself, which includes fault injection, the network and the checks.
     World,
@@ -302,6 +304,42 @@ pub enum ProcessId {
     Controller(u16),
     /// The client at this position in the scenario file, counting from 1.
     Client(u16),
+}
+
+impl ProcessId {
+    /// Encodes the ID as a number. The numbers identify random streams and must never change.
+    #[inline]
+    pub(crate) fn packed(self) -> u32 {
+        // Two separate matches need no jump table.
+        let variant = match self {
+            Self::World => 0,
+            Self::Broker(_) => 1,
+            Self::Controller(_) => 2,
+            Self::Client(_) => 3,
+        };
+        let number = match self {
+            Self::World => 0,
+            Self::Broker(BrokerId(number)) | Self::Controller(number) | Self::Client(number) => {
+                number
+            }
+        };
+        variant << 16 | u32::from(number)
+    }
+}
+
+/// Orders by variant and then by number. Both are packed into one integer for a faster comparison.
+impl Ord for ProcessId {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.packed().cmp(&other.packed())
+    }
+}
+
+impl PartialOrd for ProcessId {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 impl fmt::Display for ProcessId {
