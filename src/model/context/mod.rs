@@ -8,6 +8,7 @@
 //! Only `sim/disk` implements [`Disk`] with actual storage. The context's [`Disk`] implementation
 //! only counts the calls and forwards them to the simulated disk.
 
+mod batch_cache;
 mod clock;
 mod corrections;
 mod idle;
@@ -32,6 +33,7 @@ use crate::time::{CausalContext, Duration, Instant, Timestamp};
 
 #[doc(hidden)]
 pub use self::{
+    batch_cache::BatchCache,
     clock::{ClockJump, ClockJumps, JumpDetector},
     idle::{IdleSkip, LastActivity},
 };
@@ -166,6 +168,7 @@ pub struct Context<'a> {
     throttle_time: Duration,
     edition: u32,
     clock_jumps: ClockJumps,
+    batch_cache: Option<&'a mut BatchCache>,
 }
 
 impl<'a> Context<'a> {
@@ -190,6 +193,7 @@ impl<'a> Context<'a> {
             edition: 1,
 
             clock_jumps: ClockJumps::default(),
+            batch_cache: None,
         }
     }
 
@@ -291,12 +295,14 @@ impl<'a> Context<'a> {
 
     /// Sends the response to a request.
     #[track_caller]
+    #[inline]
     pub fn reply(&mut self, reply_to: ReplyTo, response: Response) {
         self.reply_with_cause(reply_to, response, self.step_info.trail.cause, Location::caller());
     }
 
     /// Sends the response to a delayed request, and records the event `released_by` as its cause.
     #[track_caller]
+    #[inline]
     pub fn reply_released(&mut self, reply_to: ReplyTo, response: Response, released_by: Step) {
         self.reply_with_cause(reply_to, response, released_by, Location::caller());
     }
@@ -467,6 +473,13 @@ impl Context<'_> {
     /// caller handled the error (Kafka's `LogDirFailureChannel`).
     pub fn take_disk_failures(&mut self) -> Vec<(LogDirectory, StorageError)> {
         std::mem::take(&mut self.disk_failures)
+    }
+
+    /// Returns whether [`Self::take_disk_failures`] would return any errors.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn has_disk_failures(&self) -> bool {
+        !self.disk_failures.is_empty()
     }
 
     /// Returns whether a matching event has been emitted while handling the current input.

@@ -66,6 +66,7 @@ macro_rules! facts {
                 match self { $(Self::$name { .. } => stringify!($name)),* }
             }
 
+            #[inline(always)]
             pub(super) fn tag(&self) -> u16 {
                 match self { $(Self::$name { .. } => $tag),* }
             }

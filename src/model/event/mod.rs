@@ -188,6 +188,7 @@ macro_rules! categories {
 
             /// Returns the event's fixed numeric tag.
             #[must_use]
+            #[inline(always)]
             pub fn tag(&self) -> u16 {
                 match self { $(Self::$subject(fact) => fact.tag()),* }
             }

@@ -7,6 +7,7 @@ use crate::ids::Digest;
 /// Returns a hash of the key and value. The hash distinguishes null from empty, and `("ab", "c")`
 /// from `("a", "bc")`.
 #[must_use]
+#[inline]
 pub fn digest(key: Option<&[u8]>, value: Option<&[u8]>) -> Digest {
     Digest(mix(mix(0, key), value))
 }

@@ -213,6 +213,7 @@ impl Attributes {
         Self(if is_control { Self::CONTROL } else { 0 })
     }
 
+    #[inline]
     fn parse(bits: u16) -> Result<Self, StorageError> {
         if bits & Self::COMPRESSION > 4 {
             return Err(corrupt("unknown compression"));
@@ -310,6 +311,7 @@ pub enum Compression {
     Zstd,
 }
 
+#[cold]
 pub(super) fn corrupt(reason: &str) -> StorageError {
     StorageError::Corrupt { what: "batch", why: reason.to_owned() }
 }

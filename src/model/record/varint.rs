@@ -32,12 +32,14 @@ pub(super) fn put_unsigned(mut value: u64, out: &mut Vec<u8>) {
 
 /// Decodes a signed 32-bit integer and advances `input`. Returns [`StorageError::Truncated`] if the
 /// input ends early, or [`StorageError::Corrupt`] if the value exceeds 32 bits.
+#[inline(always)]
 pub(super) fn take_varint(input: &mut &[u8]) -> Result<i32, StorageError> {
     i32::try_from(take_varlong(input)?).map_err(|_| too_long())
 }
 
 /// Decodes a signed 64-bit integer and advances `input`. Returns [`StorageError::Truncated`] if the
 /// input ends early, or [`StorageError::Corrupt`] if the value exceeds 64 bits.
+#[inline(always)]
 pub(super) fn take_varlong(input: &mut &[u8]) -> Result<i64, StorageError> {
     let encoded = take_unsigned(input)?;
     Ok((encoded >> 1).cast_signed() ^ -((encoded & 1).cast_signed()))
@@ -45,7 +47,20 @@ pub(super) fn take_varlong(input: &mut &[u8]) -> Result<i64, StorageError> {
 
 /// Decodes an unsigned integer and advances `input`. Returns [`StorageError::Truncated`] if the
 /// input ends early, or [`StorageError::Corrupt`] if the value exceeds 64 bits.
+#[inline(always)]
 pub(super) fn take_unsigned(input: &mut &[u8]) -> Result<u64, StorageError> {
+    // Most lengths and deltas fit in one or two bytes.
+    let (value, rest) = match *input {
+        [low @ ..0x80, rest @ ..] => (u64::from(*low), rest),
+        [low, high @ ..0x80, rest @ ..] => (u64::from(low & 0x7f) | u64::from(*high) << 7, rest),
+        mut rest => (take_any_length(&mut rest)?, rest),
+    };
+    *input = rest;
+    Ok(value)
+}
+
+#[inline(never)]
+fn take_any_length(input: &mut &[u8]) -> Result<u64, StorageError> {
     let mut value = 0;
     for shift in (0..64).step_by(7) {
         let (byte, rest) = input.split_first().ok_or(StorageError::Truncated("varint"))?;
@@ -76,6 +91,7 @@ fn low_seven_bits(value: u64) -> u8 {
     u8::try_from(value & 0x7f).expect("seven bits fit in a byte")
 }
 
+#[cold]
 fn too_long() -> StorageError {
     StorageError::Corrupt { what: "varint", why: "the value is too large for its type".to_owned() }
 }

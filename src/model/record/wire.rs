@@ -112,9 +112,12 @@ fn take_header<'a>(input: &mut &'a [u8]) -> Result<(&'a [u8], Option<&'a [u8]>),
 }
 
 /// Reads a length-prefixed byte string and advances `input`. A negative length means null.
+#[inline(always)]
 fn take_sized<'a>(input: &mut &'a [u8]) -> Result<Option<&'a [u8]>, StorageError> {
     let Ok(count) = usize::try_from(take_varint(input)?) else { return Ok(None) };
-    let (head, tail) = input.split_at_checked(count).ok_or(StorageError::Truncated("record"))?;
+    let Some((head, tail)) = input.split_at_checked(count) else {
+        return Err(StorageError::Truncated("record"));
+    };
     *input = tail;
     Ok(Some(head))
 }
