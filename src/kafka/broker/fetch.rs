@@ -134,14 +134,13 @@ impl Broker {
             }
             // Read before recording the follower's progress, so that the response carries the high
             // watermark from before this fetch, as in `Partition.fetchRecords`.
-            let read_result = self.read_partition(item, request, budget, cx);
-            let read_result = if updates_follower {
-                read_result.and_then(|read_result| {
-                    self.record_follower_fetch(item, request, read_result, cx)
-                })
-            } else {
-                read_result
-            };
+            let mut read_result = self.read_partition(item, request, budget, cx);
+            if updates_follower
+                && let Ok(found) = &read_result
+                && let Err(code) = self.record_follower_fetch(item, request, found, cx)
+            {
+                read_result = Err(code);
+            }
             let partition_data = match read_result {
                 Ok(read_result) => {
                     let size = read_result
@@ -250,12 +249,12 @@ impl Broker {
         &mut self,
         item: &FetchPartition,
         request: &FetchRequest,
-        read_result: ReadResult,
+        read_result: &ReadResult,
         cx: &mut Context<'_>,
-    ) -> Result<ReadResult, ErrorCode> {
+    ) -> Result<(), ErrorCode> {
         let Some(fetching_replica) = request.replica.filter(|_| read_result.diverging.is_none())
         else {
-            return Ok(read_result);
+            return Ok(());
         };
         let replica =
             self.core.partitions.get_mut(item.partition).expect("the replica was just read");
@@ -269,7 +268,7 @@ impl Broker {
         if let Some(hw_advanced) = progress.high_watermark {
             self.complete_after_commit(item.partition, hw_advanced, cx);
         }
-        Ok(read_result)
+        Ok(())
     }
 }
 

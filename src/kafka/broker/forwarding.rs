@@ -42,7 +42,7 @@ impl Forwarding {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         let retry = self.retry.map(|(at, _)| at);
-        self.pending.iter().map(|item| item.deadline).chain(retry).min()
+        super::earlier(self.pending.iter().map(|item| item.deadline).min(), retry)
     }
 
     /// Returns the next correlation ID for the connection to the controller.

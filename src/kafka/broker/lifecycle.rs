@@ -153,8 +153,8 @@ impl Lifecycle {
             NextRequest::Send(at, _) => Some(at),
             NextRequest::Await { deadline, .. } => Some(deadline),
         };
-        let deadlines = [self.shutdown_deadline, self.registration_deadline];
-        next.into_iter().chain(deadlines.into_iter().flatten().map(|(at, _)| at)).min()
+        let shutdown = self.shutdown_deadline.map(|(at, _)| at);
+        super::earlier(super::earlier(next, shutdown), self.registration_deadline.map(|(at, _)| at))
     }
 
     /// Starts the registration after the logs have been loaded.

@@ -446,7 +446,9 @@ impl Broker {
         if cx.corrections().server.is_some() && cx.has_emitted(is_deleted) {
             self.core.write_checkpoint(CheckpointFile::Cleaner, cx);
         }
-        self.handle_disk_failures(cx);
+        if cx.has_disk_failures() {
+            self.handle_disk_failures(cx);
+        }
     }
 
     fn handle_disk_failures(&mut self, cx: &mut Context<'_>) {

@@ -54,7 +54,7 @@ impl MarkerChannels {
             .by_leader
             .values()
             .filter_map(|channel| channel.in_flight.as_ref().map(|(deadline, _)| *deadline));
-        timeouts.chain(self.wake_up.map(|(at, _)| at)).min()
+        super::earlier(timeouts.min(), self.wake_up.map(|(at, _)| at))
     }
 
     pub(super) fn add(&mut self, leader: BrokerId, marker: MarkerToSend, cx: &Context<'_>) {

@@ -329,6 +329,15 @@ impl Broker {
     }
 }
 
+/// Returns the earlier of two optional deadlines.
+#[inline]
+fn earlier(first: Option<Instant>, second: Option<Instant>) -> Option<Instant> {
+    match (first, second) {
+        (Some(first), Some(second)) => Some(first.min(second)),
+        _ => first.or(second),
+    }
+}
+
 impl Machine for Broker {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
         if let Some(jump) = self.jumps.detect(cx) {

@@ -44,12 +44,8 @@ pub struct Transactions {
 impl Transactions {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
-        let deadlines = [
-            self.coordinator.next_deadline(),
-            self.markers.next_deadline(),
-            self.peers.next_deadline(),
-        ];
-        deadlines.into_iter().flatten().min()
+        let requests = super::earlier(self.markers.next_deadline(), self.peers.next_deadline());
+        super::earlier(self.coordinator.next_deadline(), requests)
     }
 }
 

@@ -50,8 +50,9 @@ pub(super) fn request(
     setup: &ConsumerSetup,
     now: Instant,
 ) -> (Vec<RequestedPartition>, FetchRequest) {
-    let mut requested = Vec::new();
-    let mut partitions = Vec::new();
+    let capacity = assigned.len().min(4);
+    let mut requested = Vec::with_capacity(capacity);
+    let mut partitions = Vec::with_capacity(capacity);
     let config = &setup.config;
     let sends_epoch = setup.variants.position_validation == Switch::On;
     for (number, assigned) in assigned.range(first..).chain(assigned.range(..first)) {

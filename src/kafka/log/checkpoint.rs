@@ -13,6 +13,8 @@
 //! Kafka differs: Kafka's checkpoints identify a topic by name, whereas these files use the numeric
 //! topic ID.
 
+use std::fmt::{self, Write};
+
 use bytes::Bytes;
 
 use super::epochs::EpochEntry;
@@ -32,10 +34,10 @@ pub fn write(
     directory_sync: Switch,
     disk: &mut dyn Disk,
 ) -> Result<(), StorageError> {
-    let line = |(topic_partition, offset): &(TopicPartition, Offset)| {
-        format!("{} {} {}", topic_partition.topic.0, topic_partition.partition.0, offset.0)
+    let line = |text: &mut String, (topic_partition, offset): &(TopicPartition, Offset)| {
+        writeln!(text, "{} {} {}", topic_partition.topic.0, topic_partition.partition.0, offset.0)
     };
-    replace_lines(file, entries.iter().map(line), directory_sync, disk)
+    replace_lines(file, entries, line, directory_sync, disk)
 }
 
 /// Reads a checkpoint that stores one offset per partition. Returns an empty list if the file does
@@ -69,7 +71,8 @@ pub(super) fn write_epochs(
 ) -> Result<(), StorageError> {
     replace_lines(
         file,
-        epochs.iter().map(|entry| format!("{} {}", entry.epoch.0, entry.start.0)),
+        epochs,
+        |text, entry| writeln!(text, "{} {}", entry.epoch.0, entry.start.0),
         directory_sync,
         disk,
     )
@@ -95,17 +98,17 @@ pub(super) fn parse_epochs(bytes: &[u8]) -> Result<Vec<EpochEntry>, StorageError
     entries(bytes, entry)
 }
 
-fn replace_lines(
+fn replace_lines<T>(
     file: FilePath,
-    lines: impl ExactSizeIterator<Item = String>,
+    entries: &[T],
+    write_line: impl Fn(&mut String, &T) -> fmt::Result,
     directory_sync: Switch,
     disk: &mut dyn Disk,
 ) -> Result<(), StorageError> {
-    let mut text = format!("{VERSION}\n{}\n", lines.len());
-    for line in lines {
-        text.push_str(&line);
-        text.push('\n');
-    }
+    let mut text = String::with_capacity(16 * (entries.len() + 1));
+    writeln!(text, "{VERSION}\n{}", entries.len())
+        .and_then(|()| entries.iter().try_for_each(|entry| write_line(&mut text, entry)))
+        .expect("writing to a string cannot fail");
     replace(file, Bytes::from(text), directory_sync, disk)
 }
 

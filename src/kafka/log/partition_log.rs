@@ -30,7 +30,7 @@ use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::LogFact;
 use tribunal_model::files::FileName;
 use tribunal_model::ids::{BrokerId, LeaderEpoch, LogDirectory, Offset, TopicPartition};
-use tribunal_model::record::{BatchHeader, Stamp, facts_of, stamp, verify};
+use tribunal_model::record::{BatchHeader, Stamp, stamp, verify};
 use tribunal_model::time::{Instant, Timestamp};
 
 /// The log of one partition replica. Clones of a log share its closed segments. Clones also share
@@ -233,7 +233,7 @@ impl PartitionLog {
             batch,
             Stamp { base_offset: base, leader_epoch: epoch, timestamp_type, max_timestamp },
         );
-        let facts = Arc::new(facts_of(&header, &bytes).map_err(|_| ErrorCode::InvalidRecord)?);
+        let facts = cx.batch_facts(&header, &bytes).map_err(|_| ErrorCode::InvalidRecord)?;
 
         // Ignore the producer epoch here. The producer may have an open transaction that its
         // coordinator does not know about. Such a hanging transaction stays open and includes the
@@ -331,7 +331,7 @@ impl PartitionLog {
             if header.base_offset < self.end_offset() {
                 return Err(ErrorCode::OffsetOutOfRange);
             }
-            let batch = Arc::new(facts_of(&header, bytes).map_err(|_| ErrorCode::CorruptMessage)?);
+            let batch = cx.batch_facts(&header, bytes).map_err(|_| ErrorCode::CorruptMessage)?;
             // Offsets may be missing because the leader's log has been compacted.
             if header.base_offset > self.end_offset() {
                 self.mark_sparse(cx).map_err(storage_error)?;

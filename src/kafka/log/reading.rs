@@ -64,6 +64,10 @@ impl PartitionLog {
                 if is_different_batch(batch, &bytes) {
                     return if is_first { Err(ErrorCode::CorruptMessage) } else { Ok(found) };
                 }
+                if is_first {
+                    // Allocating the list directly is faster than growing an empty list.
+                    found = Vec::with_capacity(4);
+                }
                 found.push(bytes);
             }
         }
@@ -160,6 +164,13 @@ impl PartitionLog {
 /// Returns `false` if the header cannot be parsed, because the receiver detects that kind of
 /// corruption.
 pub(super) fn is_different_batch(stored: &StoredBatch, bytes: &[u8]) -> bool {
+    // A header starts with the base offset, the length and the leader epoch. Parse the rest only if
+    // the offset or the epoch is unexpected.
+    if bytes.starts_with(&stored.base.0.to_be_bytes())
+        && bytes.get(12..16) == Some(&stored.epoch.0.to_be_bytes())
+    {
+        return false;
+    }
     let found = BatchHeader::parse(bytes);
     found.is_ok_and(|header| {
         (header.base_offset, header.leader_epoch) != (stored.base, Some(stored.epoch))

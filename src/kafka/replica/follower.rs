@@ -83,10 +83,12 @@ impl Partition {
     /// that resets its log to that offset receives the whole batch, so its log must start at the
     /// batch's first record (`Partition.appendRecordsToFollowerOrFutureReplica`).
     fn straddling_batch_base(&self, batch: &Bytes) -> Option<Offset> {
+        let end = self.log.end_offset();
+        if self.log.start_offset() != end {
+            return None;
+        }
         let header = BatchHeader::parse(batch).ok()?;
-        let (start, end) = (self.log.start_offset(), self.log.end_offset());
-        (start == end && header.base_offset < end && header.last_offset() >= end)
-            .then_some(header.base_offset)
+        (header.base_offset < end && header.last_offset() >= end).then_some(header.base_offset)
     }
 
     /// Returns whether the batch's leader epoch is newer than any epoch known to this replica. With

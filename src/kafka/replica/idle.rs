@@ -66,6 +66,10 @@ impl ReplicaSummary {
         item: &FetchPartition,
         fetched_at: Option<Instant>,
     ) -> Option<ReplicaOffsets> {
+        // Do not compute a summary that the processing of this fetch would discard.
+        if self.offsets.is_none() && item.fetch_offset != replica.log.end_offset() {
+            return None;
+        }
         let offsets = self.offsets(replica);
         let sent = (
             item.current_leader_epoch,

@@ -46,6 +46,7 @@ impl StoredReplica {
 impl Partitions {
     /// Returns this broker's replica of `partition`, if there is one.
     #[must_use]
+    #[inline]
     pub fn get(&self, partition: TopicPartition) -> Option<&Partition> {
         let stored =
             self.topics.get(&partition.topic)?.by_index.get(index_of(partition))?.as_ref()?;
@@ -58,6 +59,7 @@ impl Partitions {
 
     /// Returns the offsets that a follower needs to build a Fetch request and to recognize a
     /// response that changes nothing.
+    #[inline(always)]
     pub(crate) fn offsets(&mut self, partition: TopicPartition) -> Option<ReplicaOffsets> {
         self.stored(partition).map(|stored| stored.summary.offsets(&stored.replica))
     }
@@ -138,6 +140,7 @@ impl Partitions {
         self.topics.is_empty()
     }
 
+    #[inline]
     fn stored(&mut self, partition: TopicPartition) -> Option<&mut StoredReplica> {
         self.topics.get_mut(&partition.topic)?.by_index.get_mut(index_of(partition))?.as_deref_mut()
     }

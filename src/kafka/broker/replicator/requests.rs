@@ -102,10 +102,12 @@ impl Broker {
         // before it reaches the last partitions. `AbstractFetcherThread` likewise moves served
         // partitions to the end.
         ready.stable_sort_by_key(|followed| followed.last_served);
-        let requested = ready
-            .into_iter()
-            .filter_map(|followed| partition_request(followed, &mut self.core.partitions))
-            .collect::<Vec<_>>();
+        let mut requested = Vec::with_capacity(ready.len());
+        for followed in ready {
+            if let Some(item) = partition_request(followed, &mut self.core.partitions) {
+                requested.push(item);
+            }
+        }
         let request = self.replication_request(kind, &requested);
         self.replicator.correlation += 1;
         let correlation = CorrelationId(self.replicator.correlation);
@@ -147,7 +149,11 @@ impl Broker {
 
     fn fetch_request(&mut self, requested: &[PartitionRequest]) -> FetchRequest {
         let mut partitions = Vec::with_capacity(requested.len());
-        partitions.extend(requested.iter().filter_map(|item| self.fetch_partition(item)));
+        for item in requested {
+            if let Some(partition) = self.fetch_partition(item) {
+                partitions.push(partition);
+            }
+        }
         let config = &self.core.setup.config;
         FetchRequest {
             // The broker epoch lets the leader detect fetches from a previous incarnation of this
