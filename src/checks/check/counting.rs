@@ -10,7 +10,7 @@ use tribunal_model::event::{
 use tribunal_model::ids::{Incarnation, Offset};
 
 impl Counts {
-    #[inline]
+    #[inline(always)]
     pub fn observe(&mut self, event: &Event) {
         match &event.fact {
             Fact::Network(fact) => self.count_network(fact),
@@ -60,6 +60,7 @@ impl Counts {
         }
     }
 
+    #[inline(always)]
     fn count_network(&mut self, fact: &NetworkFact) {
         match fact {
             NetworkFact::MessageSent { .. } => self.messages += 1,

@@ -207,6 +207,7 @@ macro_rules! checks {
             }
 
             /// Notifies every check of a change.
+            #[inline(always)]
             pub(super) fn on_change(
                 &mut self,
                 event: &Event,

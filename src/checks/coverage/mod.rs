@@ -37,7 +37,6 @@ pub struct Coverage {
 
 impl Coverage {
     /// Processes an event. Events must be passed in step order.
-    #[inline]
     pub fn observe(&mut self, event: &Event) {
         // `MessageSent` and `MessageDelivered` events make up two thirds of a trace. These events
         // trigger no coverage point and change no tracked state.

@@ -27,6 +27,7 @@ pub(super) struct LateWrites {
 }
 
 impl LateWrites {
+    #[inline(always)]
     pub(super) fn observe(&mut self, event: &Event, fact: &NetworkFact) {
         match fact {
             NetworkFact::ConnectionClosed { connection, .. }

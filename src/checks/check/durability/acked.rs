@@ -79,6 +79,7 @@ impl<const ANY_ACK: bool> AckedRecords<ANY_ACK> {
 
     /// Handles every state change except acknowledgments. `acks-all-durable` and `any-ack-durable`
     /// handle those themselves, because each check tracks a different set of acknowledgments.
+    #[inline(always)]
     pub(in crate::check) fn on_change(
         &mut self,
         ctx: CheckContext<'_>,

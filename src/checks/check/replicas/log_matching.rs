@@ -25,6 +25,7 @@ pub(in crate::check) struct LogMatching(Finding);
 
 impl LogMatching {
     /// Checks an append to a log or the recovery of a log.
+    #[inline(always)]
     pub(in crate::check) fn evaluate_change(
         &mut self,
         ctx: CheckContext<'_>,

@@ -223,7 +223,8 @@ impl Liveness {
     pub(in crate::check) fn end_stall(&mut self, process: ProcessId, now: Instant) -> bool {
         // An event at the instant when the stall began comes from the same `step` call, so it does
         // not end the stall.
-        let has_resumed = self.stalled.get(&process).is_some_and(|at| *at < now);
+        let has_resumed =
+            !self.stalled.is_empty() && self.stalled.get(&process).is_some_and(|at| *at < now);
         has_resumed && self.stalled.remove(&process).is_some()
     }
 

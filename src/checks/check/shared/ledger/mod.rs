@@ -49,12 +49,17 @@ impl Ledger {
         partition: TopicPartition,
     ) -> &mut PartitionLedger {
         if self.last_changed().is_none_or(|last| last.partition != partition) {
-            self.last = *self.indexes.entry(partition).or_insert_with(|| {
-                self.partitions.push(PartitionLedger::new(partition));
-                self.partitions.len() - 1
-            });
+            self.select(partition);
         }
         self.partitions.get_mut(self.last).expect("every stored index should refer to a partition")
+    }
+
+    #[inline(never)]
+    fn select(&mut self, partition: TopicPartition) {
+        self.last = *self.indexes.entry(partition).or_insert_with(|| {
+            self.partitions.push(PartitionLedger::new(partition));
+            self.partitions.len() - 1
+        });
     }
 
     pub(in crate::check) fn partition(
@@ -62,7 +67,12 @@ impl Ledger {
         partition: TopicPartition,
     ) -> Option<&PartitionLedger> {
         let last = self.last_changed().filter(|last| last.partition == partition);
-        last.or_else(|| self.partitions.get(*self.indexes.get(&partition)?))
+        last.or_else(|| self.find(partition))
+    }
+
+    #[inline(never)]
+    fn find(&self, partition: TopicPartition) -> Option<&PartitionLedger> {
+        self.partitions.get(*self.indexes.get(&partition)?)
     }
 
     fn last_changed(&self) -> Option<&PartitionLedger> {

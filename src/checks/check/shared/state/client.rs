@@ -42,7 +42,8 @@ impl SharedState {
                 let acked = AcknowledgedSend { send: *send, offset, digest };
                 let ledger = self.ledger.partition_mut(partition);
                 let order = self.sends.acknowledge(index, producer, ledger, acked);
-                checks.notify(self, ObservedChange::Acknowledged { partition, record, order });
+                checks
+                    .notify_inline(self, ObservedChange::Acknowledged { partition, record, order });
             }
             ClientFact::SendUnknown { partition, .. } => {
                 self.sends.abandon_send(index, event, *partition);
@@ -73,7 +74,7 @@ impl SharedState {
             }
             ClientFact::PollReturned { poll } => {
                 let foreign = self.sends.read(index, poll);
-                checks.notify(self, ObservedChange::Read { foreign });
+                checks.notify_inline(self, ObservedChange::Read { foreign });
                 self.commit_polled(checks, poll);
             }
             ClientFact::AdminAnswered { .. } => self.quiet_period.expect_assignments(),

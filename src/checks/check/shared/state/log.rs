@@ -109,10 +109,10 @@ impl SharedState {
         batch: &BatchFacts,
     ) {
         self.detect_recreated_log(checks, partition, batch.base);
-        checks.notify(self, ObservedChange::Appending { partition });
+        checks.notify_inline(self, ObservedChange::Appending { partition });
         let append_result =
             self.ledger.partition_mut(partition).append(checks.event.process, batch);
-        checks.notify(
+        checks.notify_inline(
             self,
             ObservedChange::Appended { partition, batch, append_result: &append_result },
         );

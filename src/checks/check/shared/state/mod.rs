@@ -89,7 +89,15 @@ pub(in crate::check) struct Listeners<'a> {
 }
 
 impl Listeners<'_> {
+    #[inline(never)]
     fn notify(&mut self, state: &SharedState, change: ObservedChange<'_>) {
+        self.notify_inline(state, change);
+    }
+
+    /// Like [`Self::notify`], but for frequent changes. The kind of change is known at the call
+    /// site, so the compiler removes the checks that ignore that kind.
+    #[inline(always)]
+    fn notify_inline(&mut self, state: &SharedState, change: ObservedChange<'_>) {
         self.checks.on_change(self.event, state, change);
     }
 }
@@ -232,7 +240,10 @@ impl SharedState {
         // (KIP-595).
         if let Some(ledger) = self.ledger.partition(partition).filter(|ledger| ledger.is_data()) {
             let comparison = IsrComparison::from_ledger(ledger);
-            checks.notify(self, ObservedChange::IsrCompared { partition, comparison: &comparison });
+            checks.notify_inline(
+                self,
+                ObservedChange::IsrCompared { partition, comparison: &comparison },
+            );
         }
     }
 
@@ -253,7 +264,7 @@ impl SharedState {
         if has_advanced {
             self.retention_state.commit(ledger, &commit);
         }
-        checks.notify(
+        checks.notify_inline(
             self,
             ObservedChange::Committed {
                 partition,

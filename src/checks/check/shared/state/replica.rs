@@ -24,8 +24,10 @@ impl SharedState {
             }
             ReplicaFact::HighWatermarkAdvanced { partition, new, epoch, .. } => {
                 self.ledger.partition_mut(*partition);
-                checks
-                    .notify(self, ObservedChange::HighWatermarkAdvancing { partition: *partition });
+                checks.notify_inline(
+                    self,
+                    ObservedChange::HighWatermarkAdvancing { partition: *partition },
+                );
                 self.ledger.partition_mut(*partition).advance_high_watermark(
                     event.process,
                     *epoch,
