@@ -56,8 +56,22 @@ fn statement_end(text: &str) -> usize {
             _ => {}
         }
         position += ch.len_utf8();
+        position += plain_length(text, position);
     }
     text.len()
+}
+
+/// Returns the number of bytes from `start` to the next character that can begin or end a string, a
+/// comment, a list, a table or a line. Skipping those bytes is much faster than decoding them.
+fn plain_length(text: &str, start: usize) -> usize {
+    let bytes = text.as_bytes().get(start..).unwrap_or_default();
+    let mut rest = bytes;
+    while let [byte, after @ ..] = rest
+        && !matches!(byte, b'"' | b'\'' | b'\\' | b'#' | b'[' | b']' | b'{' | b'}' | b'\n')
+    {
+        rest = after;
+    }
+    bytes.len() - rest.len()
 }
 
 /// Returns the first component of a statement's key. For example, the result is `guide` for
@@ -89,7 +103,7 @@ fn without_comments(text: &str) -> String {
                 output.truncate(output.trim_end_matches([' ', '\t', '\n']).len());
                 "\n"
             }
-            _ => rest.get(..ch.len_utf8()).unwrap_or_default(),
+            _ => rest.get(..ch.len_utf8() + plain_length(rest, ch.len_utf8())).unwrap_or_default(),
         };
         if !(part == "\n" && output.is_empty()) {
             output.push_str(part);
@@ -123,6 +137,7 @@ fn string_literal(text: &str, quote: char) -> &str {
         let is_escape = quote == '"' && rest.starts_with('\\');
         position +=
             rest.chars().take(if is_escape { 2 } else { 1 }).map(char::len_utf8).sum::<usize>();
+        position += plain_length(text, position);
     }
     text
 }

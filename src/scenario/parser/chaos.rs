@@ -119,8 +119,9 @@ pub(crate) fn chaos(root: &ValidatedTable<'_>, scope: &NamesInScope) -> ParseRes
     let mut kinds = Vec::new();
     for token in item.items()? {
         let kind = ChaosKind::from_word(token.raw_text());
-        let suggestion = nearest(token.raw_text(), CHAOS_KINDS.iter().copied()).unwrap_or_default();
         kinds.push(kind.ok_or_else(|| {
+            let suggestion =
+                nearest(token.raw_text(), CHAOS_KINDS.iter().copied()).unwrap_or_default();
             token.error(format!(
                 "unknown fault kind `{}` (did you mean `{suggestion}`?)",
                 token.raw_text()
