@@ -191,10 +191,13 @@ impl SimDisk {
 
     /// Returns the fault that makes this call fail, if any. A stall only adds latency and does not
     /// fail the call.
+    #[inline]
     fn injected_fault(&mut self, call: DiskCall, file: FilePath) -> Option<CallFault> {
-        if self.faults.is_empty() {
-            return None;
-        }
+        if self.faults.is_empty() { None } else { self.apply_rules(call, file) }
+    }
+
+    #[cold]
+    fn apply_rules(&mut self, call: DiskCall, file: FilePath) -> Option<CallFault> {
         let call_fault = self.faults.fire(call, file)?;
         if call_fault.fault == DiskFault::Stalled {
             self.calls.stalled = Duration(self.calls.stalled.0.saturating_add(call_fault.stall.0));

@@ -32,7 +32,19 @@ impl DirectoryChange {
 }
 
 impl DirectoryEntries {
+    #[inline]
     pub(super) fn index_of(&self, name: FileName) -> Result<usize, usize> {
+        // Most calls access a log with one segment, which sorts before all other files.
+        match (self.files.first(), name) {
+            (Some((FileName::Segment(first), _)), FileName::Segment(base)) if *first == base => {
+                Ok(0)
+            }
+            _ => self.search(name),
+        }
+    }
+
+    #[inline(never)]
+    fn search(&self, name: FileName) -> Result<usize, usize> {
         self.files.binary_search_by_key(&name, |(name, _)| *name)
     }
 

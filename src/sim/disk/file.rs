@@ -21,6 +21,8 @@ use tribunal_model::time::Timestamp;
 
 /// The size in bytes at which a block is full and a new block is started.
 const BLOCK_BYTES: u64 = 64 * 1024;
+/// The number of chunks at the end of a file that a read tries first.
+const RECENT_CHUNKS: usize = 3;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct DiskFile {
@@ -87,16 +89,16 @@ impl DiskFile {
         if count == 0 {
             return Some(Bytes::new());
         }
-        // Followers and consumers usually read the most recent data, so try the last chunk before
+        // Followers and consumers usually read the most recent data, so try the last chunks before
         // searching.
-        if let Some((start, last)) = self
-            .blocks
-            .last()
-            .and_then(|block| block.chunks.last())
-            .filter(|(start, _)| *start <= position)
+        let recent = self.blocks.last()?.chunks.iter().rev();
+        if let Some((start, chunk)) =
+            recent.take(RECENT_CHUNKS).find(|(start, _)| *start <= position)
         {
-            let skip = usize::try_from(position - start).ok()?;
-            return Some(last.slice(skip..skip + usize::try_from(count).ok()?));
+            let range = to_index(position - start)..to_index(position - start + count);
+            if range.end <= chunk.len() {
+                return Some(chunk.slice(range));
+            }
         }
         let mut parts = self.chunks_from(position);
         let (start, first) = parts.next()?;
@@ -276,12 +278,11 @@ impl DiskFile {
     fn chunks_from(&self, position: u64) -> impl Iterator<Item = (u64, &Bytes)> {
         let block =
             self.blocks.partition_point(|block| block.start() <= position).saturating_sub(1);
-        let chunks = self.blocks.iter().skip(block).flat_map(|block| block.chunks.iter());
-        let skipped = self
-            .blocks
-            .get(block)
-            .map_or(0, |block| block.chunks.partition_point(|(start, _)| *start <= position));
-        chunks.skip(skipped.saturating_sub(1)).map(|(start, chunk)| (*start, chunk))
+        let mut blocks = self.blocks.get(block..).unwrap_or_default().iter();
+        let first = blocks.next().map_or(&[][..], |block| &block.chunks);
+        let skipped = first.partition_point(|(start, _)| *start <= position).saturating_sub(1);
+        let chunks = first.get(skipped..).unwrap_or_default().iter();
+        chunks.chain(blocks.flat_map(|block| &block.chunks)).map(|(start, chunk)| (*start, chunk))
     }
 }
 
