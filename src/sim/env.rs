@@ -63,7 +63,13 @@ impl SimEnv {
         causal_context: CausalContext,
         fact: impl Into<Fact>,
     ) -> Step {
-        self.events.emit(self.now, process, causal_context, fact.into())
+        self.emit_fact(process, causal_context, fact.into())
+    }
+
+    #[track_caller]
+    #[inline(never)]
+    fn emit_fact(&mut self, process: ProcessId, causal_context: CausalContext, fact: Fact) -> Step {
+        self.events.emit(self.now, process, causal_context, fact)
     }
 
     pub fn schedule_fault(&mut self, at: Instant, task: FaultTask) {

@@ -5,8 +5,8 @@ use std::panic::Location;
 
 use super::idle::Activity;
 use super::world::LocatedEvent;
-use tribunal_model::context::{Effect, Outbox};
-use tribunal_model::event::{Event, Fact, Purpose};
+use tribunal_model::context::Effect;
+use tribunal_model::event::{Event, Fact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::time::{CausalContext, Instant};
 
@@ -16,7 +16,6 @@ pub(super) struct EventLog {
     next_step: Step,
     /// A pool of empty buffers from earlier state machine steps, which lets most steps avoid
     /// allocating.
-    spare_events: Vec<LocatedEvent>,
     spare_effects: Vec<Vec<Effect>>,
     /// The recent activity, which is tracked only if the run skips idle time.
     pub(super) activity: Option<Activity>,
@@ -24,13 +23,7 @@ pub(super) struct EventLog {
 
 impl EventLog {
     pub(super) fn new() -> Self {
-        Self {
-            events: Vec::new(),
-            next_step: Step(0),
-            spare_events: Vec::new(),
-            spare_effects: Vec::new(),
-            activity: None,
-        }
+        Self { events: Vec::new(), next_step: Step(0), spare_effects: Vec::new(), activity: None }
     }
 
     /// Returns the step number that the next event will receive.
@@ -39,6 +32,7 @@ impl EventLog {
     }
 
     #[track_caller]
+    #[inline(always)]
     pub(super) fn emit(
         &mut self,
         at: Instant,
@@ -48,45 +42,27 @@ impl EventLog {
     ) -> Step {
         let step = self.next_step;
         let event = Event { step, at, process, trail: causal_context, fact };
-        if let Some(activity) = &mut self.activity {
-            activity.observe(&event);
-        }
         self.events.push((event, Location::caller()));
+        if let (Some(activity), Some((event, _))) = (&mut self.activity, self.events.last()) {
+            activity.observe(event);
+        }
         self.next_step = step.next();
         step
     }
 
-    /// Returns an empty outbox for the next [`Turn`](super::world::Turn). The outbox assigns step
-    /// numbers starting after the last event that was emitted.
-    #[inline]
-    pub(super) fn outbox(
-        &mut self,
-        last_effect: Option<u32>,
-        connecting: Vec<(ProcessId, Purpose)>,
-    ) -> Outbox {
-        let (events, effects) =
-            (std::mem::take(&mut self.spare_events), self.spare_effects.pop().unwrap_or_default());
-        Outbox {
-            events,
-            effects,
-            next_step: self.next_step,
-            effect_count: 0,
-            last_effect,
-            is_dead: false,
-            connecting,
-            peer: None,
-        }
+    /// Returns an empty buffer for effects.
+    pub(super) fn spare_effects(&mut self) -> Vec<Effect> {
+        self.spare_effects.pop().unwrap_or_default()
     }
 
     /// Appends the events that a process emitted while handling one input. `next_step` is the step
     /// number that follows the last of those events.
-    pub(super) fn append(&mut self, mut events: Vec<LocatedEvent>, next_step: Step) {
+    pub(super) fn append(&mut self, events: &mut Vec<LocatedEvent>, next_step: Step) {
         self.next_step = next_step;
         if let Some(activity) = &mut self.activity {
             events.iter().for_each(|(event, _)| activity.observe(event));
         }
-        self.events.append(&mut events);
-        self.spare_events = events;
+        self.events.append(events);
     }
 
     /// Saves an empty buffer for later reuse.

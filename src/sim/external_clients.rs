@@ -8,11 +8,10 @@
 //! Invariant: the requests on a connection reach the server in the order in which they were sent,
 //! or not at all.
 
-use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
 use super::env::SimEnv;
-use super::transport::{InFlightMessage, Transport};
+use super::transport::{BoxedMessage, Transport};
 use tribunal_model::context::{Message, ServiceReply};
 use tribunal_model::event::ConnectionNumber;
 use tribunal_model::ids::ProcessId;
@@ -65,7 +64,7 @@ impl ExternalClients {
     /// do so.
     pub(super) fn receive(
         &mut self,
-        in_flight: Arc<InFlightMessage>,
+        in_flight: BoxedMessage,
         transport: &mut Transport,
         env: &mut SimEnv,
     ) {

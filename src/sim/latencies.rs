@@ -46,7 +46,7 @@ impl Latencies {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn between(&self, from: ProcessIndex, to: ProcessIndex) -> Distribution {
         match (self.racks.get(from, to).unwrap_or(self.default), self.regions.get(from, to)) {
             (Distribution::Range { low, high, quiet }, Some(extra)) => {

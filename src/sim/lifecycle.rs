@@ -15,7 +15,7 @@ use super::env::SimEnv;
 use super::process::{PendingInput, Process, Slot, more_severe};
 use super::queue::Timer;
 use super::startup::InitialLogs;
-use super::transport::{InFlightMessage, UndeliveredMessages};
+use super::transport::{BoxedMessage, UndeliveredMessages};
 use tribunal_model::choice::{ChoiceKind, Choices, Distribution, Subject};
 use tribunal_model::context::ClockJumps;
 use tribunal_model::context::Effect;
@@ -125,6 +125,12 @@ impl Slot {
         crash
     }
 
+    /// Returns whether the process can handle a new input now. A new input must not overtake inputs
+    /// that are already queued.
+    pub fn accepts_input(&self) -> bool {
+        self.is_up && self.is_ready() && self.inbox.is_empty()
+    }
+
     /// Queues an input that the process handles after all faults scheduled for this instant.
     pub fn deliver_after_faults(&mut self, input: PendingInput, env: &mut SimEnv) {
         self.inbox.push_back(input);
@@ -133,10 +139,11 @@ impl Slot {
 
     /// Queues requests that were waiting for a response, behind the inputs that the server has
     /// already read.
-    pub fn queue_requests(&mut self, requests: Vec<Arc<InFlightMessage>>) {
-        requests
-            .into_iter()
-            .for_each(|message| self.inbox.push_back(PendingInput::Message(message)));
+    #[inline(always)]
+    pub fn queue_requests(&mut self, requests: Vec<BoxedMessage>) {
+        if !requests.is_empty() {
+            self.inbox.extend(requests.into_iter().map(PendingInput::Message));
+        }
     }
 
     /// Wakes the process if it is idle and has queued inputs. For example, a response that is sent
@@ -177,6 +184,7 @@ impl Slot {
     }
 
     /// Sets the timer for the state machine's next deadline, but no earlier than `earliest`.
+    #[inline(always)]
     pub fn set_deadline_timer(&self, earliest: Instant, env: &mut SimEnv) {
         // If a deadline is already queued in the inbox, no timer is needed, because the deadline is
         // rechecked when it is dequeued (see `begin_turn`).
@@ -184,7 +192,7 @@ impl Slot {
             return;
         }
         match self.deadline {
-            Some(deadline) => env.queue.set(
+            Some(deadline) => env.queue.set_inline(
                 self.index,
                 Timer::Deadline,
                 self.clock.true_time(deadline).max(earliest),
@@ -268,10 +276,6 @@ impl Slot {
         initial_logs: &mut InitialLogs,
         env: &mut SimEnv,
     ) -> (Duration, bool) {
-        // Most turns do not use the disk, so avoid the atomic operation in `make_mut`.
-        if !self.disk.was_called() {
-            return (Duration::ZERO, false);
-        }
         let calls = Arc::make_mut(&mut self.disk).take_calls();
         if initial_logs.take_untimed() {
             return (calls.stalled, calls.stalled > Duration::ZERO);

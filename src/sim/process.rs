@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use super::clock::Clock;
 use super::disk::SimDisk;
-use super::transport::InFlightMessage;
+use super::transport::BoxedMessage;
 use tribunal_kafka::client::admin::{Admin, AdminSetup};
 use tribunal_kafka::client::consumer::{Consumer, ConsumerSetup};
 use tribunal_kafka::client::producer::{Producer, ProducerSetup};
@@ -241,7 +241,7 @@ pub(super) struct PendingCrash {
 pub(super) enum PendingInput {
     /// The first input of an incarnation, with the step number of its `ProcessStarted` event.
     Started(Step),
-    Message(Arc<InFlightMessage>),
+    Message(BoxedMessage),
     Deadline,
     Command(Command),
     /// A controlled shutdown request, with the step number of its `ShutdownRequested` event.

@@ -21,7 +21,7 @@ use tribunal_model::sorted::{SortedSet, StableSort};
 
 use super::faults::FaultTask;
 use super::process::ProcessIndex;
-use super::transport::InFlightMessage;
+use super::transport::{BoxedMessage, InFlightMessage};
 use tribunal_model::choice::{ChoiceKind, Choices, Distribution, Subject};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::time::{Duration, Instant};
@@ -45,14 +45,14 @@ const TIMERS: [Timer; 3] = [Timer::TurnEnd, Timer::Deadline, Timer::Script];
 pub(super) enum DueEntry {
     Fault(FaultTask),
     Timer(ProcessIndex, Timer),
-    Message(Arc<InFlightMessage>),
+    Message(BoxedMessage),
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct EventQueue {
     names: Arc<[ProcessId]>,
     faults: BinaryHeap<Reverse<QueueEntry<FaultTask>>>,
-    messages: BinaryHeap<Reverse<QueueEntry<Arc<InFlightMessage>>>>,
+    messages: BinaryHeap<Reverse<QueueEntry<BoxedMessage>>>,
     timers: TimerTree,
     /// The tiebreaker of each timer, or [`UNASSIGNED`] if none has been chosen.
     tiebreakers: Vec<u64>,
@@ -119,7 +119,8 @@ impl<T> PartialOrd for QueueEntry<T> {
 
 impl<T> Ord for QueueEntry<T> {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        self.key().cmp(&other.key())
+        // Compare the times first, because they nearly always differ.
+        if self.at == other.at { self.key().cmp(&other.key()) } else { self.at.cmp(&other.at) }
     }
 }
 
@@ -132,11 +133,15 @@ const NEVER: Instant = Instant(u64::MAX);
 #[derive(Clone, Debug)]
 struct TimerTree {
     earliest: Vec<Instant>,
+    /// The index and time of a timer that is strictly earlier than all timers in the tree, and
+    /// whose leaf is not set. Most turns end before anything else is due, so their timers never
+    /// enter the tree.
+    front: Option<(usize, Instant)>,
 }
 
 impl TimerTree {
     fn new(count: usize) -> Self {
-        Self { earliest: vec![NEVER; 2 * count.next_power_of_two()] }
+        Self { earliest: vec![NEVER; 2 * count.next_power_of_two()], front: None }
     }
 
     fn at(&self, number: usize) -> Instant {
@@ -148,19 +153,40 @@ impl TimerTree {
     }
 
     fn time(&self, index: usize) -> Instant {
-        self.at(self.width() + index)
+        match self.front {
+            Some((front, at)) if front == index => at,
+            _ => self.at(self.width() + index),
+        }
     }
 
     /// Returns the earliest expiry time of any timer.
     fn first(&self) -> Instant {
-        self.at(1)
+        self.front.map_or_else(|| self.at(1), |(_, at)| at)
     }
 
     /// Sets a timer and returns its previous time.
+    #[inline(always)]
     fn set(&mut self, index: usize, at: Instant) -> Instant {
+        let leaf = self.at(self.width() + index);
+        let mut before = leaf;
+        match self.front.take_if(|(front, front_at)| *front == index || at <= *front_at) {
+            Some((front, front_at)) if front == index => before = front_at,
+            Some((front, front_at)) => self.set_leaf(front, front_at),
+            None => {}
+        }
+        if leaf == NEVER && self.front.is_none() && at < self.at(1) {
+            self.front = Some((index, at));
+        } else if leaf != at {
+            self.set_leaf(index, at);
+        }
+        before
+    }
+
+    #[inline(never)]
+    fn set_leaf(&mut self, index: usize, at: Instant) {
         let mut number = self.width() + index;
-        let Some(entry) = self.earliest.get_mut(number) else { return NEVER };
-        let before = std::mem::replace(entry, at);
+        let Some(entry) = self.earliest.get_mut(number) else { return };
+        *entry = at;
         // Keep the running minimum in a local variable while walking up the tree, so that only the
         // sibling node has to be read at each level.
         let mut earliest = at;
@@ -173,11 +199,13 @@ impl TimerTree {
                 _ => break,
             }
         }
-        before
     }
 
     /// Returns the earliest timer and whether any other timer is due at the same time.
     fn first_timer(&self) -> (usize, bool) {
+        if let Some((index, _)) = self.front {
+            return (index, false);
+        }
         let (pairs, _) = self.earliest.as_chunks::<2>();
         let (mut number, mut is_tied) = (1, false);
         // `pairs[n]` holds the two children of node `n`, and leaves have no entry. Descend into the
@@ -189,7 +217,8 @@ impl TimerTree {
         (number - self.width(), is_tied)
     }
 
-    /// Returns all timers that are due at the earliest time, in index order.
+    /// Returns all timers that are due at the earliest time, in index order. The timers must
+    /// be tied, which means that all of them are in the tree.
     fn first_timers(&self) -> Vec<usize> {
         let (first, mut stack, mut timers) = (self.first(), vec![1], Vec::new());
         while let Some(number) = stack.pop() {
@@ -248,7 +277,7 @@ impl EventQueue {
     }
 
     /// Schedules a message to arrive at time `at`.
-    pub(super) fn push_message(&mut self, at: Instant, message: Arc<InFlightMessage>) {
+    pub(super) fn push_message(&mut self, at: Instant, message: BoxedMessage) {
         let (process, source, sequence) =
             (message.to.number(), message.from.number(), message.sequence);
         self.messages.push(Reverse(QueueEntry {
@@ -265,15 +294,21 @@ impl EventQueue {
     pub(super) fn take_messages(
         &mut self,
         predicate: impl Fn(&InFlightMessage) -> bool,
-    ) -> Vec<Arc<InFlightMessage>> {
+    ) -> Vec<BoxedMessage> {
         let mut taken = Vec::new();
         self.messages.retain(|Reverse(entry)| {
             let is_taken = predicate(&entry.payload);
-            taken.extend(is_taken.then(|| Arc::clone(&entry.payload)));
+            taken.extend(is_taken.then(|| entry.payload.clone()));
             !is_taken
         });
         taken.stable_sort_by_key(|message| message.sequence);
         taken
+    }
+
+    /// Like [`Self::set`], but inlined for the timers that every turn sets.
+    #[inline(always)]
+    pub(super) fn set_inline(&mut self, process: ProcessIndex, timer: Timer, at: Instant) {
+        self.set_timer(Self::timer_index(process, timer), at);
     }
 
     /// Sets or reschedules a timer.
@@ -281,14 +316,21 @@ impl EventQueue {
         self.set_timer(Self::timer_index(process, timer), at);
     }
 
-    #[inline]
+    #[inline(always)]
     fn set_timer(&mut self, index: usize, at: Instant) {
         let Some(tiebreaker) = self.tiebreakers.get_mut(index) else { return };
         let tiebreaker = std::mem::replace(tiebreaker, UNASSIGNED);
         let before = self.timers.set(index, at);
         // `break_timer_tie` searches only the `tied` cache, so the cache must contain exactly the
         // timers that are due at `tied.at`.
-        if (before == self.tied.at || at == self.tied.at) && self.tied.count() > 0 {
+        if before == self.tied.at || at == self.tied.at {
+            self.update_tied(index, tiebreaker, before, at);
+        }
+    }
+
+    #[inline(never)]
+    fn update_tied(&mut self, index: usize, tiebreaker: u64, before: Instant, at: Instant) {
+        if self.tied.count() > 0 {
             if before == self.tied.at {
                 self.tied.remove(index, tiebreaker);
             }
@@ -339,6 +381,21 @@ impl EventQueue {
         self.messages = entries.into();
     }
 
+    /// Like [`Self::pop`], but much faster. Returns `None` unless the next entry is the end of a
+    /// turn and no other entry is due at the same instant.
+    #[inline]
+    pub(super) fn pop_turn_end(&mut self, end: Instant) -> Option<(Instant, ProcessIndex)> {
+        let (index, at) = self.timers.front?;
+        let process = ProcessIndex::new(index / TIMERS.len());
+        let is_next = at <= end
+            && at != self.tied.at
+            && index == Self::timer_index(process, Timer::TurnEnd)
+            && self.faults.peek().is_none_or(|Reverse(entry)| entry.at > at)
+            && self.messages.peek().is_none_or(|Reverse(entry)| entry.at > at);
+        // The tiebreaker needs no reset, because setting the timer again resets it.
+        self.timers.front.take_if(|_| is_next).map(|_| (at, process))
+    }
+
     /// Removes and returns the next entry, unless that entry is due after `end`.
     pub(super) fn pop(
         &mut self,
@@ -374,6 +431,7 @@ impl EventQueue {
 
     /// Picks the first of several timers that are due at the same instant. A timer gets its
     /// tiebreaker the first time it ties with another timer.
+    #[inline(never)]
     fn break_timer_tie(&mut self, choices: &mut Choices) -> usize {
         let at = self.timers.first();
         if self.tied.at != at || self.tied.count() == 0 {
@@ -405,7 +463,7 @@ impl EventQueue {
         first.or_else(|| self.tied.unassigned.first().copied()).unwrap_or(0)
     }
 
-    fn pop_message(&mut self, at: Instant, choices: &mut Choices) -> Option<Arc<InFlightMessage>> {
+    fn pop_message(&mut self, at: Instant, choices: &mut Choices) -> Option<BoxedMessage> {
         let Reverse(first) = self.messages.pop()?;
         let is_alone = self.messages.peek().is_none_or(|Reverse(second)| second.at != at);
         // Entries without a tiebreaker sort first. If the first queue entry has a tiebreaker, then
@@ -413,6 +471,18 @@ impl EventQueue {
         if is_alone || first.tiebreaker != UNASSIGNED {
             return Some(first.payload);
         }
+        self.break_message_tie(first, choices)
+    }
+
+    /// Assigns tiebreakers to the messages that are due together with `first`, and returns the
+    /// message that is delivered first.
+    #[inline(never)]
+    fn break_message_tie(
+        &mut self,
+        first: QueueEntry<BoxedMessage>,
+        choices: &mut Choices,
+    ) -> Option<BoxedMessage> {
+        let at = first.at;
         // The heap returns entries in key order, so the random choices do not depend on the heap's
         // internal layout.
         let mut unassigned = vec![first];

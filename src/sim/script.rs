@@ -5,6 +5,7 @@
 //! producer p1. Random choices determine each record's key, send time and timestamp, and whether
 //! the record is a tombstone.
 
+use std::fmt::Write;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -192,7 +193,10 @@ impl Script {
             }
         };
         let width = usize::try_from(load.value_bytes).unwrap_or(usize::MAX);
-        let mut value = format!("{}-{:06}", self.plan.name, self.generated).into_bytes();
+        let mut value = String::with_capacity(width);
+        write!(value, "{}-{:06}", self.plan.name, self.generated)
+            .expect("writing to a string cannot fail");
+        let mut value = value.into_bytes();
         // Never truncate the unique prefix, because no two records may have the same value.
         value.resize(width.max(value.len()), b'.');
         let value = Bytes::from(value);

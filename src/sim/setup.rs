@@ -149,6 +149,7 @@ impl Setup {
         self.find_index(process).unwrap_or_else(|| panic!("no such process: {process}"))
     }
 
+    #[inline(always)]
     pub(super) fn find_index(&self, process: ProcessId) -> Option<ProcessIndex> {
         let position = match process {
             ProcessId::Broker(id) => self.broker_indexes.get(usize::from(id.0)).copied().flatten(),

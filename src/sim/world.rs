@@ -44,7 +44,7 @@ use super::startup::{POLL_INTERVAL, Startup};
 use super::transport::Transport;
 use tribunal_model::choice::{Choices, Pin};
 use tribunal_model::context::{
-    Command, Context, Effect, Input, Machine, Message, Outbox, StepInfo,
+    BatchCache, Command, Context, Effect, Input, Machine, Message, Outbox, StepInfo,
 };
 use tribunal_model::event::{Event, FaultIndex, WorldFact};
 use tribunal_model::ids::{BrokerId, ProcessId};
@@ -79,6 +79,7 @@ pub struct World {
     has_kafka_group_errors: bool,
     process_changes: Vec<ProcessChange>,
     turns: u64,
+    spare_turn: SpareTurn,
     is_over: bool,
     failed_assertion: Option<Arc<String>>,
 }
@@ -95,11 +96,27 @@ pub enum ProcessChange {
 
 /// A unit of work in which one process's state machine handles one input.
 #[derive(Debug)]
-pub struct Turn {
+pub struct Turn(Box<TurnState>);
+
+/// The state of the previous [`Turn`], whose memory, buffers and cache the next turn reuses. A
+/// clone is empty.
+#[derive(Debug)]
+struct SpareTurn(Option<Box<TurnState>>);
+
+impl Clone for SpareTurn {
+    fn clone(&self) -> Self {
+        Self(None)
+    }
+}
+
+/// The contents of a [`Turn`], which are boxed because they are too large to copy on every call.
+#[derive(Debug)]
+struct TurnState {
     index: ProcessIndex,
     step_info: StepInfo,
     input: Option<Input>,
     out: Outbox,
+    batch_cache: BatchCache,
     deadline: Option<Instant>,
     heartbeat: Option<Instant>,
     is_for_heartbeat: bool,
@@ -109,23 +126,43 @@ pub struct Turn {
     failed_assertion: Option<String>,
 }
 
+impl TurnState {
+    /// Creates the state of a turn that has no input yet.
+    #[cold]
+    fn new(index: ProcessIndex, step_info: StepInfo) -> Box<Self> {
+        Box::new(Self {
+            index,
+            step_info,
+            input: None,
+            out: Outbox::default(),
+            batch_cache: BatchCache::default(),
+            deadline: None,
+            heartbeat: None,
+            is_for_heartbeat: false,
+            is_for_skip: false,
+            throttle: Duration::ZERO,
+            failed_assertion: None,
+        })
+    }
+}
+
 impl Turn {
     /// Returns the index of the process that handles the input.
     #[must_use]
     pub fn process_index(&self) -> ProcessIndex {
-        self.index
+        self.0.index
     }
 
     /// Returns the ID of the process that handles the input.
     #[must_use]
     pub fn process(&self) -> ProcessId {
-        self.step_info.process
+        self.0.step_info.process
     }
 
     /// Returns the response that is being handled, or `None` if the input is not a response.
     #[must_use]
     pub fn response(&self) -> Option<&Response> {
-        match &self.input {
+        match &self.0.input {
             Some(Input::Message(Message::Response { response, .. })) => Some(response),
             _ => None,
         }
@@ -159,6 +196,7 @@ impl World {
             has_kafka_group_errors: scenario.edition >= 3,
             process_changes: Vec::new(),
             turns: 0,
+            spare_turn: SpareTurn(None),
             is_over: false,
             failed_assertion: None,
         };
@@ -226,13 +264,19 @@ impl World {
             if let ControlFlow::Break(turn) = self.skip_idle_time(end) {
                 return turn;
             }
+            if let Some((at, index)) = self.env.queue.pop_turn_end(end) {
+                self.advance_to(at);
+                match self.take_next_input(index) {
+                    None => continue,
+                    turn => return turn,
+                }
+            }
             let Some((at, due)) = self.env.queue.pop(end, &mut self.env.choices) else {
                 // `end` may be in the past, and simulated time never goes backward.
                 self.env.now = self.env.now.max(end);
                 return None;
             };
-            assert!(at >= self.env.now, "simulated time must not go backward");
-            self.env.now = at;
+            self.advance_to(at);
             let turn = match due {
                 DueEntry::Fault(task) => {
                     self.run_fault_task(task);
@@ -250,32 +294,39 @@ impl World {
         None
     }
 
+    fn advance_to(&mut self, at: Instant) {
+        assert!(at >= self.env.now, "simulated time must not go backward");
+        self.env.now = at;
+    }
+
     /// Runs the process's state machine on the input in `turn`. The simulation must own its state
     /// machines (see `owns_processes`).
     pub fn step(&mut self, turn: &mut Turn) {
         // Move the state machine out of its `Slot`, because the step also needs to borrow the rest
         // of the simulation. `make_mut` copies the state machine only if a clone of the simulation
         // shares it.
-        let mut process = self.slots[turn.index]
+        let mut process = self.slots[turn.0.index]
             .process
             .take()
             .expect("the simulation owns this running process");
         self.step_with(Arc::make_mut(&mut process), turn);
-        self.slots[turn.index].process = Some(process);
+        self.slots[turn.0.index].process = Some(process);
     }
 
     /// Like [`World::step`], but runs a state machine that the host owns.
     pub fn step_with(&mut self, process: &mut Process, turn: &mut Turn) {
+        let turn = &mut *turn.0;
         if turn.is_for_skip {
             return self.step_skip(process, turn.index);
         }
-        let Some(input) = turn.input.take() else { return };
+        let Some(input) = &turn.input else { return };
         let clock_jumps = self.slots[turn.index].clock_jumps;
         let disk = Arc::make_mut(&mut self.slots[turn.index].disk);
         let mut context = Context::new(turn.step_info, disk, &mut self.env.choices, &mut turn.out);
         context.set_edition(self.env.setup.edition);
         context.set_clock_jumps(clock_jumps);
-        match &input {
+        context.set_batch_cache(&mut turn.batch_cache);
+        match input {
             Input::Message(Message::Request {
                 from: client @ ProcessId::Client(_),
                 reply_to,
@@ -292,6 +343,7 @@ impl World {
             self.env.setup.corrections.for_process(turn.index, self.has_kafka_group_errors),
         );
         let outcome = catch_assertion(|| {
+            let Some(input) = turn.input.take() else { return };
             process.step(input, &mut context);
             // Read the deadlines inside the closure that catches panics, because a failed assertion
             // leaves the state machine in an undefined state.
@@ -303,24 +355,34 @@ impl World {
 
     /// Stores the events that a process emitted during a [`Turn`], and applies the resulting
     /// effects.
-    pub fn end(&mut self, mut turn: Turn) {
-        self.end_in_place(&mut turn);
+    pub fn end(&mut self, turn: Turn) {
+        let Turn(mut state) = turn;
+        if !state.is_for_skip {
+            self.apply_turn(&mut state);
+            self.spare_turn.0 = Some(state);
+        }
     }
 
-    /// Like [`World::end`], but borrows the [`Turn`] to avoid copying a large value.
-    pub(super) fn end_in_place(&mut self, turn: &mut Turn) {
-        if turn.is_for_skip {
-            return;
-        }
-        let Turn { index, step_info, deadline, heartbeat, is_for_heartbeat, .. } = *turn;
-        let (out, failed_assertion) = (std::mem::take(&mut turn.out), turn.failed_assertion.take());
+    /// Applies the results of a turn, and leaves the turn without events and effects.
+    fn apply_turn(&mut self, turn: &mut TurnState) {
+        let TurnState {
+            index,
+            ref step_info,
+            deadline,
+            heartbeat,
+            is_for_heartbeat,
+            ref mut out,
+            ..
+        } = *turn;
         self.turns += 1;
-        out.events.iter().for_each(|(event, _)| self.observe(index, event));
-        self.env.events.append(out.events, out.next_step);
+        for (event, _) in &out.events {
+            self.observe(index, event);
+        }
+        self.env.events.append(&mut out.events, out.next_step);
         // If the process crashes while handling an input, all later effects are discarded, but the
         // state machine still finishes its step. Ignore any failed assertion in that case, because
         // the assertion describes a state that never existed.
-        if let Some(message) = failed_assertion.filter(|_| !out.is_dead) {
+        if let Some(message) = turn.failed_assertion.take().filter(|_| !out.is_dead) {
             let message = Arc::new(message);
             self.env.emit(
                 step_info.process,
@@ -328,33 +390,38 @@ impl World {
                 WorldFact::AssertionFailed { message: Arc::clone(&message) },
             );
             self.failed_assertion = Some(message);
+            out.effects.clear();
             return self.finish();
         }
-        self.slots[index].report_disk_faults(step_info.trail, &mut self.env);
+        if self.slots[index].disk.has_faulted() {
+            self.slots[index].report_disk_faults(step_info.trail, &mut self.env);
+        }
         if is_for_heartbeat {
             // The process is still blocked on its disk, so it stays busy. Apply only the effects of
             // the heartbeat.
-            self.apply_effects(index, out.effects);
+            self.apply_effects(index, std::mem::take(&mut out.effects));
             self.slots[index].deadline = deadline;
             self.slots[index].set_heartbeat_timer(heartbeat, &mut self.env);
             return;
         }
         // Collect the disk calls even if the process is about to terminate, so that they do not
         // slow down the next incarnation.
-        let (latency, is_stalled) =
-            self.slots[index].disk_latency(&mut self.startup.initial_logs, &mut self.env);
-        let error = out.effects.iter().find_map(|effect| {
-            if let Effect::Halt { why: reason } = effect { Some(reason.clone()) } else { None }
-        });
+        let (latency, is_stalled) = if self.slots[index].disk.was_called() {
+            self.slots[index].disk_latency(&mut self.startup.initial_logs, &mut self.env)
+        } else {
+            (Duration::ZERO, false)
+        };
         // If a crash is pending, crash the process now, even if it has performed fewer effects
         // (such as message sends) than were planned before the crash.
         let crash = self.slots[index].pending_crash;
         if crash.is_some()
-            || error.is_some()
-            || out.effects.iter().any(|effect| matches!(effect, Effect::Exit))
+            || out.effects.iter().any(|effect| matches!(effect, Effect::Halt { .. } | Effect::Exit))
         {
+            let error = out.effects.iter().find_map(|effect| {
+                if let Effect::Halt { why: reason } = effect { Some(reason.clone()) } else { None }
+            });
             // The effects that the process produced before terminating still take place.
-            self.apply_effects(index, out.effects);
+            self.apply_effects(index, std::mem::take(&mut out.effects));
             match crash {
                 Some(crash) => self.crash(index, crash.kind, Some(crash.fault), step_info.trail),
                 None => self.exit(index, error, step_info.trail),
@@ -365,8 +432,12 @@ impl World {
         let slot = &mut self.slots[index];
         slot.is_busy = true;
         slot.deadline = deadline;
-        slot.pending_effects = out.effects;
-        self.env.queue.set(index, Timer::TurnEnd, end);
+        assert!(slot.pending_effects.is_empty(), "a free process has no pending effects");
+        if !out.effects.is_empty() {
+            slot.pending_effects =
+                std::mem::replace(&mut out.effects, self.env.events.spare_effects());
+        }
+        self.env.queue.set_inline(index, Timer::TurnEnd, end);
         // A busy process handles no inputs, so an expired deadline does not fire until the process
         // is free.
         slot.set_deadline_timer(end, &mut self.env);
@@ -433,6 +504,7 @@ impl World {
         }
     }
 
+    #[inline(never)]
     fn run_script(&mut self, index: ProcessIndex) -> Option<Turn> {
         if self.startup.must_wait(
             index,

@@ -50,9 +50,6 @@ impl Slot {
 
     /// Emits an event for each unreported disk call that a fault has affected.
     pub fn report_disk_faults(&mut self, causal_context: CausalContext, env: &mut SimEnv) {
-        if !self.disk.has_faulted() {
-            return;
-        }
         for faulted in Arc::make_mut(&mut self.disk).take_faulted() {
             env.emit(
                 self.id,

@@ -15,14 +15,36 @@ use tribunal_scenario::MessageSpec;
 pub(crate) struct LinkFault {
     pub fault: FaultIndex,
     /// The sending processes.
-    pub from: SortedSet<ProcessIndex>,
+    pub from: ProcessSet,
     /// The receiving processes.
-    pub to: SortedSet<ProcessIndex>,
+    pub to: ProcessSet,
     /// Whether the fault also applies in the reverse direction.
     pub is_bidirectional: bool,
     /// The type of message that the fault applies to, or `None` for all messages.
     pub filter: Option<MessageSpec>,
     pub effect: LinkEffect,
+}
+
+/// A set of processes, stored as one flag per process index.
+#[derive(Clone, Debug)]
+pub(crate) struct ProcessSet(Vec<bool>);
+
+impl ProcessSet {
+    fn contains(&self, index: ProcessIndex) -> bool {
+        self.0.get(index.as_usize()) == Some(&true)
+    }
+
+    fn iter(&self) -> impl Iterator<Item = ProcessIndex> {
+        (0..self.0.len()).map(ProcessIndex::new).filter(|index| self.contains(*index))
+    }
+}
+
+impl FromIterator<ProcessIndex> for ProcessSet {
+    fn from_iter<T: IntoIterator<Item = ProcessIndex>>(indexes: T) -> Self {
+        let members: SortedSet<usize> = indexes.into_iter().map(ProcessIndex::as_usize).collect();
+        let end = members.last().map_or(0, |last| last + 1);
+        Self((0..end).map(|index| members.contains(&index)).collect())
+    }
 }
 
 /// The effect of a link fault on messages.
@@ -62,16 +84,16 @@ pub(crate) struct MessageFaults {
 
 impl LinkFault {
     pub(crate) fn applies_to(&self, from: ProcessIndex, to: ProcessIndex) -> bool {
-        let matches_direction = self.from.contains(&from) && self.to.contains(&to);
+        let matches_direction = self.from.contains(from) && self.to.contains(to);
         matches_direction
-            || (self.is_bidirectional && self.from.contains(&to) && self.to.contains(&from))
+            || (self.is_bidirectional && self.from.contains(to) && self.to.contains(from))
     }
 
     /// Returns the links that the fault cuts, as a sorted set of (sender, receiver) pairs.
     pub(crate) fn blocked_links(&self) -> SortedSet<(ProcessIndex, ProcessIndex)> {
         let senders = self.from.iter().filter(|_| self.effect == LinkEffect::Partition);
         let pairs = senders
-            .flat_map(|from| self.to.iter().map(|to| (*from, *to)))
+            .flat_map(|from| self.to.iter().map(move |to| (from, to)))
             .filter(|(from, to)| from != to);
         pairs
             .flat_map(|(from, to)| [Some((from, to)), self.is_bidirectional.then_some((to, from))])
@@ -83,6 +105,11 @@ impl LinkFault {
 impl LinkFaults {
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// Returns whether any fault applies to either direction between two processes.
+    pub(crate) fn affects(&self, a: ProcessIndex, other: ProcessIndex) -> bool {
+        self.0.iter().any(|fault| fault.applies_to(a, other) || fault.applies_to(other, a))
     }
 
     pub(crate) fn begin(&mut self, link_fault: LinkFault) {

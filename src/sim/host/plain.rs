@@ -16,9 +16,8 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, observe: Observer<'
 /// Lets the next process handle one input. The simulation must own its state machines. Returns
 /// `false` if the run is over.
 pub(super) fn run_turn(world: &mut World) -> bool {
-    let mut next = world.begin();
-    let Some(turn) = &mut next else { return false };
-    world.step(turn);
-    world.end_in_place(turn);
+    let Some(mut turn) = world.begin() else { return false };
+    world.step(&mut turn);
+    world.end(turn);
     true
 }

@@ -62,13 +62,14 @@ impl Session {
     pub fn run_until(&mut self, at: Instant, observe: &mut dyn FnMut(&Event) -> bool) -> bool {
         let mut is_stopped = false;
         loop {
-            let mut next = self.world.begin_by(at);
-            if let Some(turn) = &mut next {
-                self.world.step(turn);
-                self.world.end_in_place(turn);
+            let next = self.world.begin_by(at);
+            let is_last = next.is_none();
+            if let Some(mut turn) = next {
+                self.world.step(&mut turn);
+                self.world.end(turn);
             }
             self.world.drain(&mut |event, _| is_stopped |= observe(event));
-            if is_stopped || next.is_none() {
+            if is_stopped || is_last {
                 return is_stopped;
             }
         }

@@ -13,9 +13,8 @@
 //! The SYN retransmission intervals were measured on Linux 6.18.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
-use super::network::{Connection, InFlightMessage};
+use super::network::{BoxedMessage, Connection};
 use super::{BlockReason, Inbound, Transport};
 use crate::env::SimEnv;
 use crate::faults::FaultTask;
@@ -55,7 +54,7 @@ pub(super) struct ConnectionAttempt {
     deadline: Instant,
     block_reason: BlockReason,
     /// The requests that are waiting for the connection, in send order.
-    queued: VecDeque<Arc<InFlightMessage>>,
+    queued: VecDeque<BoxedMessage>,
 }
 
 impl ConnectionAttempt {
@@ -105,24 +104,36 @@ impl Transport {
         &self,
         client: ProcessIndex,
         slots: &Slots,
-    ) -> Vec<(ProcessId, Purpose)> {
-        if self.attempts.is_empty() {
-            return Vec::new();
+        out: &mut Vec<(ProcessId, Purpose)>,
+    ) {
+        out.clear();
+        if !self.attempts.is_empty() {
+            self.add_attempts(client, slots, out);
         }
-        let connections = self.attempts.keys().filter_map(|number| self.network.get(*number));
-        let client_connections = connections.filter(|connection| connection.client == client);
-        client_connections
-            .map(|connection| (slots[connection.server].id, connection.purpose))
-            .collect()
+    }
+
+    #[inline(never)]
+    fn add_attempts(
+        &self,
+        client: ProcessIndex,
+        slots: &Slots,
+        out: &mut Vec<(ProcessId, Purpose)>,
+    ) {
+        for number in self.attempts.keys() {
+            if let Some(connection) = self.network.get(*number).filter(|conn| conn.client == client)
+            {
+                out.push((slots[connection.server].id, connection.purpose));
+            }
+        }
     }
 
     /// Holds a request until its connection is established. Returns the request if the connection
     /// is already established.
     pub(super) fn wait_for_connection(
         &mut self,
-        message: Arc<InFlightMessage>,
+        message: BoxedMessage,
         env: &mut SimEnv,
-    ) -> Option<Arc<InFlightMessage>> {
+    ) -> Option<BoxedMessage> {
         if self.attempts.is_empty() {
             return Some(message);
         }

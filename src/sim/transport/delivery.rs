@@ -9,7 +9,7 @@
 
 use std::sync::Arc;
 
-use super::network::{Body, Connection, InFlightMessage, OpenReason};
+use super::network::{Body, BoxedMessage, Connection, InFlightMessage, OpenReason};
 use super::retransmission::Direction;
 use super::{Admission, Inbound, Transport, UndeliveredMessages};
 use crate::env::SimEnv;
@@ -92,7 +92,7 @@ impl InFlightMessage {
             connection: self.connection,
         };
         CausalContext {
-            cause: env.emit(env.id(self.to), self.causal_context(), fact),
+            cause: env.events.emit(env.now, env.id(self.to), self.causal_context(), fact.into()),
             origin: self.origin,
         }
     }
@@ -127,7 +127,7 @@ impl Transport {
         mut outgoing: Outgoing,
         slots: &Slots,
         env: &mut SimEnv,
-    ) -> Vec<Arc<InFlightMessage>> {
+    ) -> Vec<BoxedMessage> {
         if self.response_faults.is_active() {
             let Some(unaffected) = self.apply_response_faults(from, outgoing, env) else {
                 return Vec::new();
@@ -150,20 +150,18 @@ impl Transport {
                 });
                 let (body, sequence) =
                     (Body::Request(correlation, request), self.network.next_sequence());
-                self.transmit(
-                    InFlightMessage {
-                        sent,
-                        origin,
-                        from,
-                        to,
-                        connection,
-                        purpose,
-                        body,
-                        sequence,
-                        throttle: Duration::ZERO,
-                    },
-                    env,
-                );
+                let message = self.network.boxed(InFlightMessage {
+                    sent,
+                    origin,
+                    from,
+                    to,
+                    connection,
+                    purpose,
+                    body,
+                    sequence,
+                    throttle: Duration::ZERO,
+                });
+                self.transmit(message, env);
                 Vec::new()
             }
             Payload::Response {
@@ -176,7 +174,7 @@ impl Transport {
                     .network
                     .get_mut(connection)
                     .map_or(Duration::ZERO, Connection::take_throttle);
-                let message = InFlightMessage {
+                let message = self.network.boxed(InFlightMessage {
                     sent,
                     origin,
                     from,
@@ -186,7 +184,7 @@ impl Transport {
                     body,
                     sequence,
                     throttle,
-                };
+                });
                 // The client may have closed the connection after sending the request, for example
                 // on a timeout.
                 if self.is_open(connection) {
@@ -248,7 +246,7 @@ impl Transport {
         );
         let (body, sequence) = (Body::Request(correlation, request), self.network.next_sequence());
         self.transmit(
-            InFlightMessage {
+            Box::new(InFlightMessage {
                 sent,
                 origin: sent,
                 from,
@@ -258,7 +256,7 @@ impl Transport {
                 body,
                 sequence,
                 throttle: Duration::ZERO,
-            },
+            }),
             env,
         );
     }
@@ -403,12 +401,12 @@ impl Transport {
             self.network.get(number).filter(|conn| conn.is_open && !conn.is_reset_suppressed)
         {
             let reset = self.network.reset(connection, cause, reason);
-            self.transmit(reset, env);
+            self.transmit(Box::new(reset), env);
         }
     }
 
     /// Puts a message on the network and applies any link faults.
-    fn transmit(&mut self, message: InFlightMessage, env: &mut SimEnv) {
+    fn transmit(&mut self, message: BoxedMessage, env: &mut SimEnv) {
         // Choose the latency first, even if the message will be lost. Choosing the latency assigns
         // the message a sequence number on its link. The random choices for loss, delay and
         // duplication reuse that number. As a result, a fault does not change the random choices
@@ -418,9 +416,28 @@ impl Transport {
         let (latency, nth) =
             env.choices.choose_counted(ChoiceKind::Latency, subject, latency_range);
         self.record_traffic(&message, env);
-        // Wrap the message in an `Arc`, because it is large and would otherwise be copied on every
-        // call.
-        let Some(message) = self.wait_for_connection(Arc::new(message), env) else { return };
+        let Some(message) = self.wait_for_connection(message, env) else { return };
+        // Without a link fault or a pinned choice, nothing can lose, delay or duplicate a message.
+        if self.may_drop_connections
+            || env.choices.has_pins()
+            || self.links.affects(message.from, message.to)
+            || self.is_blocked(&message)
+        {
+            self.transmit_with_faults(message, subject, (latency, nth), env);
+        } else {
+            self.schedule(message, Duration(latency), env);
+        }
+    }
+
+    /// Applies link faults and pinned choices to the `nth` message with this subject.
+    #[inline(never)]
+    fn transmit_with_faults(
+        &mut self,
+        message: BoxedMessage,
+        subject: Subject,
+        (latency, nth): (u64, u32),
+        env: &mut SimEnv,
+    ) {
         let blocked = self.blocking_fault(&message);
         let faults = self.links.for_message(message.from, message.to, message.body.kind());
         // Evaluate the random choice for message loss even if no fault is active, because a pinned
@@ -479,6 +496,7 @@ impl Transport {
         let is_duplicated = message.body.is_request()
             && env.choices.choose_nth(ChoiceKind::Duplicate, subject, nth, duplicate_chance) == 1;
         if is_duplicated {
+            let latency_range = env.setup.latencies.between(message.from, message.to);
             let duplicate_delay = env.choices.choose_nth(
                 ChoiceKind::Latency,
                 subject.with_detail(subject.what + DUPLICATE_SUBJECT),
@@ -518,7 +536,7 @@ impl Transport {
     /// arrival time.
     pub(super) fn schedule(
         &mut self,
-        message: Arc<InFlightMessage>,
+        message: BoxedMessage,
         travel_time: Duration,
         env: &mut SimEnv,
     ) -> Instant {
@@ -564,7 +582,7 @@ impl Transport {
         env.add_impact(fault, |impact| impact.duplicated += 1);
         let sequence = self.network.next_sequence();
         self.schedule(
-            Arc::new(InFlightMessage { connection, sequence, ..message.clone() }),
+            Box::new(InFlightMessage { connection, sequence, ..message.clone() }),
             travel_time,
             env,
         );
@@ -574,7 +592,7 @@ impl Transport {
     /// it now.
     pub fn arrive(
         &mut self,
-        message: Arc<InFlightMessage>,
+        message: BoxedMessage,
         slots: &Slots,
         env: &mut SimEnv,
     ) -> Option<Inbound> {
@@ -626,10 +644,10 @@ impl Transport {
 
     /// Called when a server takes a request from its inbox. The handshake and the response faults
     /// decide whether the request reaches the server's state machine.
-    #[inline]
+    #[inline(always)]
     pub fn read_request(
         &mut self,
-        message: Arc<InFlightMessage>,
+        message: BoxedMessage,
         slots: &Slots,
         env: &mut SimEnv,
     ) -> Admission {
@@ -644,9 +662,8 @@ impl Transport {
             // instead.
             return Admission::Rejected(rejection);
         }
-        let InFlightMessage { sent, from, connection, purpose, body, .. } =
-            Arc::unwrap_or_clone(message);
-        let Body::Request(correlation, request) = body else {
+        let InFlightMessage { sent, from, connection, purpose, .. } = *message;
+        let Body::Request(correlation, request) = self.network.take_body(message) else {
             unreachable!("responses and resets go to `read_response`")
         };
         let reply_to =
@@ -664,10 +681,10 @@ impl Transport {
     /// Called when a client takes a response or a reset from its inbox. Returns the message and the
     /// events that caused it, or `None` if the client closed the connection while the message was
     /// waiting.
-    #[inline]
+    #[inline(always)]
     pub fn read_response(
         &mut self,
-        in_flight: Arc<InFlightMessage>,
+        in_flight: BoxedMessage,
         env: &mut SimEnv,
     ) -> Option<(Message, CausalContext)> {
         let InFlightMessage { origin, to, connection, purpose, .. } = *in_flight;
@@ -699,7 +716,7 @@ impl Transport {
             return Some((message, CausalContext { cause: closed, origin: Step::NONE }));
         }
         let causal_context = in_flight.report_delivery(env);
-        let Body::Response(correlation, response) = Arc::unwrap_or_clone(in_flight).body else {
+        let Body::Response(correlation, response) = self.network.take_body(in_flight) else {
             unreachable!("requests go to `read_request`")
         };
         Some((Message::Response { from, purpose, correlation, response }, causal_context))

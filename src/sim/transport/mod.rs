@@ -30,7 +30,7 @@ use tribunal_model::sorted::SortedMap;
 
 use self::handshakes::Handshakes;
 pub(super) use self::handshakes::bootstrap_records;
-pub(super) use self::network::InFlightMessage;
+pub(super) use self::network::{BoxedMessage, InFlightMessage};
 pub(super) use self::retransmission::Direction;
 use super::env::SimEnv;
 use super::faults::links::{LinkEffect, LinkFault, LinkFaults};
@@ -77,13 +77,13 @@ type BlockReason = (DropReason, Option<FaultIndex>);
 
 /// A message that has reached its receiver, which has not read it yet.
 pub(super) enum Inbound {
-    Process(Arc<InFlightMessage>),
+    Process(BoxedMessage),
     /// A response or a reset for an external client.
-    External(Arc<InFlightMessage>),
+    External(BoxedMessage),
 }
 
 /// The messages that a terminated process has not sent, and those that it has not read.
-pub(super) type UndeliveredMessages = (Vec<Outgoing>, Vec<Arc<InFlightMessage>>);
+pub(super) type UndeliveredMessages = (Vec<Outgoing>, Vec<BoxedMessage>);
 
 /// The result of reading a request from a connection.
 #[allow(
@@ -106,7 +106,7 @@ pub(super) struct Rejection {
     /// The group members that the broker must remove before it reads any other request.
     pub removed: Vec<(GroupId, MemberId)>,
     /// The requests that were waiting for the response.
-    pub readable: Vec<Arc<InFlightMessage>>,
+    pub readable: Vec<BoxedMessage>,
 }
 
 impl Transport {

@@ -10,8 +10,6 @@
 //! Invariant: a client has at most one open connection per server and purpose. Connection numbers
 //! are never reused.
 
-use std::sync::Arc;
-
 use super::Inbound;
 use super::retransmission::Direction;
 use crate::process::{Instance, ProcessIndex};
@@ -19,6 +17,9 @@ use tribunal_model::event::{CloseReason, ConnectionNumber, FaultIndex, Purpose};
 use tribunal_model::ids::{CorrelationId, Incarnation, Step};
 use tribunal_model::protocol::{Request, Response};
 use tribunal_model::time::{CausalContext, Duration, Instant};
+
+/// The maximum number of delivered messages that are kept for reuse.
+const SPARE_MESSAGES_MAX: usize = 8;
 
 /// A message in flight.
 #[derive(Clone, Debug)]
@@ -38,6 +39,9 @@ pub struct InFlightMessage {
     /// The throttle time that a response reports (KIP-219).
     pub throttle: Duration,
 }
+
+/// A message on the heap. A message is large and would otherwise be copied on every call.
+pub type BoxedMessage = Box<InFlightMessage>;
 
 impl InFlightMessage {
     /// Returns the connection and direction in which this message travels.
@@ -122,7 +126,7 @@ impl Connection {
     }
 
     /// Addresses a response or a reset to this connection's client.
-    pub(super) fn to_client(self, message: Arc<InFlightMessage>) -> Inbound {
+    pub(super) fn to_client(self, message: BoxedMessage) -> Inbound {
         if self.is_external { Inbound::External(message) } else { Inbound::Process(message) }
     }
 
@@ -163,7 +167,9 @@ pub(super) struct Network {
     sent_count: u64,
     /// The requests that are waiting for the response to an earlier request on their connection, in
     /// arrival order.
-    waiting: Vec<Arc<InFlightMessage>>,
+    waiting: Vec<BoxedMessage>,
+    /// Delivered messages, whose memory new messages reuse.
+    spare: Vec<BoxedMessage>,
 }
 
 impl Network {
@@ -323,6 +329,7 @@ impl Network {
     }
 
     /// Notes that a message on this connection is no longer in flight.
+    #[inline]
     pub(super) fn record_arrival(&mut self, number: ConnectionNumber) {
         if let Some(connection) = self.get_mut(number) {
             connection.in_flight -= 1;
@@ -332,7 +339,8 @@ impl Network {
 
     /// Accepts an arriving request. Returns `None` if the request must wait until the server
     /// responds to the previous request.
-    pub(super) fn admit(&mut self, message: Arc<InFlightMessage>) -> Option<Arc<InFlightMessage>> {
+    #[inline]
+    pub(super) fn admit(&mut self, message: BoxedMessage) -> Option<BoxedMessage> {
         let Some(connection) = self.get_mut(message.connection) else { return Some(message) };
         if connection.is_serving || connection.muted_until.is_some() {
             self.waiting.push(message);
@@ -344,7 +352,20 @@ impl Network {
 
     /// Returns the queued requests that become readable once the server has sent a response.
     /// Requests are returned up to and including the first one that expects a response.
-    pub(super) fn next_requests(&mut self, number: ConnectionNumber) -> Vec<Arc<InFlightMessage>> {
+    #[inline]
+    pub(super) fn next_requests(&mut self, number: ConnectionNumber) -> Vec<BoxedMessage> {
+        // Usually no request is waiting.
+        if self.waiting.is_empty()
+            && let Some(connection) = self.get_mut(number).filter(|connection| connection.is_open)
+        {
+            connection.is_serving = false;
+            return Vec::new();
+        }
+        self.take_readable(number)
+    }
+
+    #[inline(never)]
+    fn take_readable(&mut self, number: ConnectionNumber) -> Vec<BoxedMessage> {
         let mut next = Vec::new();
         if let Some(connection) =
             self.get_mut(number).filter(|connection| connection.muted_until.is_some())
@@ -374,7 +395,7 @@ impl Network {
         &mut self,
         number: ConnectionNumber,
         now: Instant,
-    ) -> Option<Arc<InFlightMessage>> {
+    ) -> Option<BoxedMessage> {
         let connection =
             self.get_mut(number).filter(|connection| connection.muted_until == Some(now))?;
         connection.muted_until = None;
@@ -397,8 +418,8 @@ impl Network {
         &mut self,
         server: ProcessIndex,
         number: Option<ConnectionNumber>,
-    ) -> Vec<Arc<InFlightMessage>> {
-        let is_unread = |message: &Arc<InFlightMessage>| {
+    ) -> Vec<BoxedMessage> {
+        let is_unread = |message: &BoxedMessage| {
             message.to == server && number.is_none_or(|number| number == message.connection)
         };
         let (unread, rest) = std::mem::take(&mut self.waiting).into_iter().partition(is_unread);
@@ -441,6 +462,24 @@ impl Network {
         }
     }
 
+    /// Moves a message to the heap.
+    #[inline(always)]
+    pub(super) fn boxed(&mut self, message: InFlightMessage) -> BoxedMessage {
+        let Some(mut spare) = self.spare.pop() else { return Box::new(message) };
+        *spare = message;
+        spare
+    }
+
+    /// Returns the body of a delivered message, and keeps the message's memory for reuse.
+    #[inline(always)]
+    pub(super) fn take_body(&mut self, mut message: BoxedMessage) -> Body {
+        let body = std::mem::replace(&mut message.body, Body::Reset(CloseReason::Reset));
+        if self.spare.len() < SPARE_MESSAGES_MAX {
+            self.spare.push(message);
+        }
+        body
+    }
+
     /// Returns the next [`InFlightMessage::sequence`] number.
     pub(super) fn next_sequence(&mut self) -> u64 {
         self.sent_count += 1;
@@ -448,12 +487,18 @@ impl Network {
     }
 
     /// Removes a connection if it is closed and has no remaining work.
+    #[inline]
     fn prune(&mut self, number: ConnectionNumber) {
         // Requests that the client sent before closing the connection are still processed in order.
         let is_finished =
             |connection: &&mut Connection| !connection.is_open && connection.is_idle();
         let Some(connection) = self.get_mut(number).filter(is_finished) else { return };
         connection.is_finished = true;
+        self.count_finished();
+    }
+
+    #[cold]
+    fn count_finished(&mut self) {
         self.finished_count += 1;
         if self.finished_count * 2 > self.connections.len() {
             self.connections.retain(|connection| !connection.is_finished);

@@ -22,9 +22,8 @@
 //! unless all earlier messages in the same direction of its connection have been delivered.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
-use super::network::{Body, Connection, InFlightMessage};
+use super::network::{Body, BoxedMessage, Connection, InFlightMessage};
 use super::{BlockReason, Inbound, Transport};
 use crate::env::SimEnv;
 use crate::faults::FaultTask;
@@ -81,7 +80,7 @@ pub(super) struct Recovery {
     unaffected_until: Instant,
     block_reason: BlockReason,
     /// The blocked messages, in send order.
-    blocked: VecDeque<Arc<InFlightMessage>>,
+    blocked: VecDeque<BoxedMessage>,
 }
 
 impl Recovery {
@@ -97,7 +96,7 @@ impl Recovery {
 
     /// Queues a message behind the lost message, because TCP delivers in order (head-of-line
     /// blocking).
-    fn block(&mut self, message: Arc<InFlightMessage>) {
+    fn block(&mut self, message: BoxedMessage) {
         // Insert in sequence order, because messages that were in flight during the loss reach this
         // queue later than newer messages.
         let index = self.blocked.partition_point(|other| other.sequence < message.sequence);
@@ -129,6 +128,7 @@ impl InFlightMessage {
 
 impl Transport {
     /// Returns whether a message sent now must wait behind a lost message.
+    #[inline]
     pub(super) fn is_blocked(&self, message: &InFlightMessage) -> bool {
         !self.retransmissions.is_empty()
             && self.retransmissions.get(&message.stream()).is_some_and(Recovery::is_blocking)
@@ -149,7 +149,7 @@ impl Transport {
     /// `unaffected_until` were sent after the lost message.
     pub(super) fn mark_lost(
         &mut self,
-        message: Arc<InFlightMessage>,
+        message: BoxedMessage,
         block_reason: BlockReason,
         unaffected_until: Instant,
         env: &mut SimEnv,
@@ -193,7 +193,7 @@ impl Transport {
     /// gap, and the sender retransmits the lost message without waiting for a timeout (RACK).
     pub(super) fn queue_behind_loss(
         &mut self,
-        message: Arc<InFlightMessage>,
+        message: BoxedMessage,
         reveals_loss: bool,
         env: &mut SimEnv,
     ) {
@@ -318,7 +318,7 @@ impl Transport {
     /// Returns the reset that notifies a client that its own operating system has terminated a
     /// connection.
     pub(super) fn time_out(&mut self, connection: Connection, reason: CloseReason) -> Inbound {
-        connection.to_client(Arc::new(self.network.reset(connection, Step::NONE, reason)))
+        connection.to_client(Box::new(self.network.reset(connection, Step::NONE, reason)))
     }
 
     /// Drops any blocked messages in one direction of a connection.
@@ -336,7 +336,7 @@ impl Transport {
 
     pub(super) fn drop_blocked(
         &mut self,
-        blocked: VecDeque<Arc<InFlightMessage>>,
+        blocked: VecDeque<BoxedMessage>,
         (reason, fault): BlockReason,
         env: &mut SimEnv,
     ) {

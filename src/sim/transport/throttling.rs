@@ -6,10 +6,8 @@
 //!
 //! Invariant: a muted connection is not removed, and its requests wait in order.
 
-use std::sync::Arc;
-
 use super::Transport;
-use super::network::InFlightMessage;
+use super::network::BoxedMessage;
 use crate::env::SimEnv;
 use crate::faults::FaultTask;
 use tribunal_model::event::ConnectionNumber;
@@ -37,11 +35,7 @@ impl Transport {
     }
 
     /// Ends the throttle time of a connection. Returns the request that the server may now read.
-    pub fn unmute(
-        &mut self,
-        number: ConnectionNumber,
-        env: &mut SimEnv,
-    ) -> Option<Arc<InFlightMessage>> {
+    pub fn unmute(&mut self, number: ConnectionNumber, env: &mut SimEnv) -> Option<BoxedMessage> {
         let next = self.network.unmute(number, env.now)?;
         // No response will release the request after this one. Wait briefly instead, because this
         // request may be throttled too.

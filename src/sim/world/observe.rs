@@ -13,10 +13,18 @@ use tribunal_model::event::{
 use tribunal_model::ids::{ProcessId, TopicPartition};
 
 impl World {
+    #[inline(always)]
     pub(super) fn observe(&mut self, index: ProcessIndex, event: &Event) {
         if self.env.setup.chaos_plan.watches_events {
             self.chaos.observe(&self.slots[index], event, &mut self.env);
         }
+        if !matches!(event.fact, Fact::Network(_)) {
+            self.observe_fact(index, event);
+        }
+    }
+
+    #[inline(never)]
+    fn observe_fact(&mut self, index: ProcessIndex, event: &Event) {
         match &event.fact {
             Fact::Controller(fact) => self.observe_controller(fact),
             Fact::Raft(fact) => self.observe_quorum(index, fact),

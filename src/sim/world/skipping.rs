@@ -5,10 +5,10 @@
 
 use std::ops::ControlFlow::{self, Break, Continue};
 
-use super::{Turn, World};
+use super::{Turn, TurnState, World};
 use crate::idle::Probe;
 use crate::process::{Process, ProcessIndex, Slot};
-use tribunal_model::context::{IdleSkip, Machine, Outbox, StepInfo};
+use tribunal_model::context::{IdleSkip, Machine, StepInfo};
 use tribunal_model::event::WorldFact;
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::time::{CausalContext, Duration, Instant};
@@ -59,6 +59,7 @@ impl World {
         Continue(())
     }
 
+    #[inline(never)]
     fn try_skip(&mut self, end: Instant) {
         let (now, first_step) = (self.env.now, self.env.events.next_step());
         let Some(activity) = &mut self.env.events.activity else { return };
@@ -91,6 +92,7 @@ impl World {
         }
     }
 
+    #[inline(never)]
     fn continue_skip(&mut self, end: Instant) -> ControlFlow<Option<Turn>> {
         let Some(skip) = &mut self.skip else { return Continue(()) };
         if let Some(index) = skip.remaining.pop() {
@@ -135,6 +137,7 @@ impl World {
     }
 
     /// Probes or resumes a process.
+    #[inline(never)]
     pub(super) fn step_skip(&mut self, process: &mut Process, index: ProcessIndex) {
         let (Some(skip), Some(activity)) = (&mut self.skip, &mut self.env.events.activity) else {
             return;
@@ -169,18 +172,9 @@ impl World {
             wall: clock.wall(at),
             trail: CausalContext::NONE,
         };
-        Turn {
-            index,
-            step_info,
-            input: None,
-            out: Outbox::default(),
-            deadline: None,
-            heartbeat: None,
-            is_for_heartbeat: false,
-            is_for_skip: true,
-            throttle: Duration::ZERO,
-            failed_assertion: None,
-        }
+        let mut state = TurnState::new(index, step_info);
+        state.is_for_skip = true;
+        Turn(state)
     }
 }
 

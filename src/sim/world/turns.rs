@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use super::{ProcessChange, Turn, World};
+use super::{ProcessChange, Turn, TurnState, World};
 use crate::faults::FaultTask;
 use crate::process::{PendingInput, ProcessIndex, more_severe};
-use crate::transport::{Admission, InFlightMessage, Inbound, Rejection};
+use crate::transport::{Admission, BoxedMessage, Inbound, Rejection};
 use tribunal_kafka::broker::REGISTRATION_TIMED_OUT;
 use tribunal_kafka::client::application::PROCESSING_FAILED;
 use tribunal_model::context::{Command, Effect, Input, StepInfo};
@@ -129,6 +129,7 @@ impl World {
 
     /// Applies the effects of the input that a process has just handled. If another input is
     /// waiting, returns the [`Turn`] for that input.
+    #[inline(always)]
     pub(super) fn take_next_input(&mut self, index: ProcessIndex) -> Option<Turn> {
         let slot = &mut self.slots[index];
         // A paused process must not send its pending messages, because SIGSTOP also stops the
@@ -137,12 +138,14 @@ impl World {
             return None;
         }
         slot.is_busy = false;
-        let effects = std::mem::take(&mut slot.pending_effects);
         if slot.heartbeat.take().is_some() {
             // The deadline timer was being used for heartbeats, so restore the normal deadline.
             slot.set_deadline_timer(self.env.now, &mut self.env);
         }
-        self.apply_effects(index, effects);
+        if !slot.pending_effects.is_empty() {
+            let effects = std::mem::take(&mut slot.pending_effects);
+            self.apply_effects(index, effects);
+        }
         while let Some(input) = self.slots[index].inbox.pop_front() {
             let turn = self.begin_turn(index, input);
             if turn.is_some() {
@@ -156,7 +159,9 @@ impl World {
     /// input.
     pub(super) fn apply_effects(&mut self, from: ProcessIndex, mut effects: Vec<Effect>) {
         let Self { transport, slots, env, external, .. } = self;
-        for effect in effects.drain(..) {
+        // Most turns have one effect, so reversing and popping is cheaper than draining.
+        effects.reverse();
+        while let Some(effect) = effects.pop() {
             match effect {
                 Effect::Send(outgoing) => {
                     let readable = transport.send(from, outgoing, slots, env);
@@ -187,7 +192,7 @@ impl World {
 
     /// Handles a message's arrival at its destination. If the receiver is idle, returns the
     /// [`Turn`] in which it processes the message.
-    pub(super) fn arrive(&mut self, in_flight: Arc<InFlightMessage>) -> Option<Turn> {
+    pub(super) fn arrive(&mut self, in_flight: BoxedMessage) -> Option<Turn> {
         let to = in_flight.to;
         // A stalled disk does not stop a broker from handling heartbeat responses, because Kafka
         // handles them on a separate thread.
@@ -197,6 +202,9 @@ impl World {
                 let (message, causal_context) =
                     self.transport.read_response(in_flight, &mut self.env)?;
                 Some(self.new_turn(to, Input::Heartbeat(Some(message)), causal_context))
+            }
+            Inbound::Process(in_flight) if self.slots[to].accepts_input() => {
+                self.begin_message(to, in_flight)
             }
             Inbound::Process(in_flight) => self.deliver(to, PendingInput::Message(in_flight)),
             Inbound::External(in_flight) => {
@@ -216,6 +224,7 @@ impl World {
 
     /// Delivers an input to a process. A free process handles the input immediately, and any other
     /// process queues it in its inbox.
+    #[inline(always)]
     pub(super) fn deliver(&mut self, index: ProcessIndex, input: PendingInput) -> Option<Turn> {
         let slot = &mut self.slots[index];
         // Only commands can reach a process that is down, because its messages are dropped and its
@@ -223,8 +232,7 @@ impl World {
         if !slot.is_up {
             return None;
         }
-        // A new input must not overtake inputs that are already queued.
-        if slot.is_ready() && slot.inbox.is_empty() {
+        if slot.accepts_input() {
             return self.begin_turn(index, input);
         }
         slot.inbox.push_back(input);
@@ -234,24 +242,11 @@ impl World {
     /// Creates the [`Turn`] that handles an input, unless the input became obsolete while it was
     /// queued.
     fn begin_turn(&mut self, index: ProcessIndex, input: PendingInput) -> Option<Turn> {
-        if let PendingInput::Message(in_flight) = &input {
-            self.slots[index].last_sender = Some(in_flight.from);
-        }
         let (input, causal_context) = match input {
             PendingInput::Started(started) => {
                 (Input::Started, CausalContext { cause: started, ..CausalContext::NONE })
             }
-            PendingInput::Message(in_flight) if in_flight.body.is_request() => {
-                return self.begin_request(index, in_flight);
-            }
-            PendingInput::Message(in_flight) => {
-                let throttle = in_flight.throttle;
-                let (message, causal_context) =
-                    self.transport.read_response(in_flight, &mut self.env)?;
-                let mut turn = self.new_turn(index, Input::Message(message), causal_context);
-                turn.throttle = throttle;
-                return Some(turn);
-            }
+            PendingInput::Message(in_flight) => return self.begin_message(index, in_flight),
             PendingInput::Command(command) => (Input::Command(command), CausalContext::NONE),
             PendingInput::ShutDown(request) => (
                 Input::Command(Command::ShutDown),
@@ -275,17 +270,25 @@ impl World {
         Some(self.new_turn(index, input, causal_context))
     }
 
+    fn begin_message(&mut self, index: ProcessIndex, in_flight: BoxedMessage) -> Option<Turn> {
+        self.slots[index].last_sender = Some(in_flight.from);
+        if in_flight.body.is_request() {
+            return self.begin_request(index, in_flight);
+        }
+        let throttle = in_flight.throttle;
+        let (message, causal_context) = self.transport.read_response(in_flight, &mut self.env)?;
+        let mut turn = self.new_turn(index, Input::Message(message), causal_context);
+        turn.0.throttle = throttle;
+        Some(turn)
+    }
+
     /// Creates the [`Turn`] that handles a request, unless authentication fails or a response fault
     /// rejects the request.
-    fn begin_request(
-        &mut self,
-        index: ProcessIndex,
-        in_flight: Arc<InFlightMessage>,
-    ) -> Option<Turn> {
+    fn begin_request(&mut self, index: ProcessIndex, in_flight: BoxedMessage) -> Option<Turn> {
         match self.transport.read_request(in_flight, &self.slots, &mut self.env) {
             Admission::Accepted(message, causal_context, peer) => {
                 let mut turn = self.new_turn(index, Input::Message(message), causal_context);
-                turn.out.peer = peer;
+                turn.0.out.peer = peer;
                 return Some(turn);
             }
             Admission::Unauthenticated => {}
@@ -308,6 +311,14 @@ impl World {
         input: Input,
         causal_context: CausalContext,
     ) -> Turn {
+        let mut turn = self.reset_turn(index, causal_context);
+        turn.is_for_heartbeat = matches!(input, Input::Heartbeat(_));
+        turn.input = Some(input);
+        Turn(turn)
+    }
+
+    /// Prepares the state of the previous turn for a new input.
+    fn reset_turn(&mut self, index: ProcessIndex, causal_context: CausalContext) -> Box<TurnState> {
         let (slot, now) = (&self.slots[index], self.env.now);
         let (mono, wall) = (slot.clock.mono(now), slot.clock.wall(now));
         let step_info = StepInfo {
@@ -320,20 +331,13 @@ impl World {
         };
         let last_effect = slot.pending_crash.map(|crash| crash.last_effect);
         self.env.add_impact(slot.clock_fault, |impact| impact.readings_skewed += 1);
-        let connecting = self.transport.pending_connections(index, &self.slots);
-        let (out, is_for_heartbeat) =
-            (self.env.events.outbox(last_effect, connecting), matches!(input, Input::Heartbeat(_)));
-        Turn {
-            index,
-            step_info,
-            input: Some(input),
-            out,
-            deadline: None,
-            heartbeat: None,
-            is_for_heartbeat,
-            is_for_skip: false,
-            throttle: Duration::ZERO,
-            failed_assertion: None,
-        }
+        let mut turn = self.spare_turn.0.take().unwrap_or_else(|| TurnState::new(index, step_info));
+        (turn.index, turn.step_info) = (index, step_info);
+        (turn.deadline, turn.heartbeat, turn.throttle) = (None, None, Duration::ZERO);
+        let out = &mut turn.out;
+        (out.next_step, out.last_effect) = (self.env.events.next_step(), last_effect);
+        (out.effect_count, out.is_dead, out.peer) = (0, false, None);
+        self.transport.pending_connections(index, &self.slots, &mut out.connecting);
+        turn
     }
 }
