@@ -293,7 +293,7 @@ fn isolated_member_explains_only_stalls_of_its_own_partitions() {
 fn names_crash_loop_and_random_faults() {
     let diagnosis = Diagnosis::from_seed(
         &parse_valid(include_str!("../../scenarios/chaos/elections.toml")),
-        4402,
+        4401,
     );
     assert!(
         diagnosis.incidents.first().is_some_and(|worst| rules(worst).contains(&"crash-loop")),

@@ -211,3 +211,10 @@ fn recommended_search_passes_until_the_producer_uses_acks_1() {
     let seed = (0..20).find(|seed| fails(&weak, *seed)).expect("a run loses records");
     assert!(!fails(&safe, seed));
 }
+
+#[test]
+fn follower_that_loses_its_disk_twice_still_counts_for_a_retried_batch() {
+    let scenario = parse_valid(include_str!("../../scenarios/chaos/squall.toml"));
+    let verdict = tribunal::run(&scenario, 0x01d9_0722).verdict;
+    assert!(verdict.failures.is_empty(), "{verdict}");
+}

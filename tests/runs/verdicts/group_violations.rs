@@ -25,7 +25,7 @@ fn assert_detects(config: &str, kind: &str, mut edit: impl FnMut(&mut Fact) -> b
         topics = [{{ name = 't', partitions = 3, replication-factor = 3 }}]
         producers = [{{ id = 'p', topic = 't', load = {{ from = '2s', until = '9s', rate = 10, keys = 9 }} }}]
         consumers = [
-            {{ id = 'c1', group = 'g', topics = ['t'], start = '500ms', processing = {{ commit = 'after' }}, config = {{ {config} }} }},
+            {{ id = 'c1', group = 'g', topics = ['t'], start = '500ms', config = {{ {config} }} }},
             {{ id = 'c2', group = 'g', topics = ['t'], start = '3s', config = {{ {config} }} }},
         ]
         faults = [{{ at = '6s', shutdown = 'coordinator(g)', restart-after = '1s' }}]"

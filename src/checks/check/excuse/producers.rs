@@ -40,7 +40,7 @@ impl ProducerEvidence {
                 self.requests.push((event.step, event.trail.origin));
             }
             Fact::Log(LogFact::RecordsAppended { .. }) => {
-                self.requests.push((event.step, event.trail.origin))
+                self.requests.push((event.step, event.trail.origin));
             }
             Fact::Controller(ControllerFact::PartitionChanged { partition, now })
                 if now.epoch > LeaderEpoch::ZERO =>

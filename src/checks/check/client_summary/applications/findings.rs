@@ -96,7 +96,7 @@ impl Findings {
                 !counts.is_empty(),
                 ("scattered", "records with the same key were written to several partitions"),
             ),
-            (!unread.is_empty(), ("unread", "records were left unread")),
+            (!unread.is_empty(), ("unread", "records were left unread or uncommitted")),
             (!open.is_empty(), ("open", "a transaction was left open")),
         ];
         kinds.into_iter().filter(|(is_found, _)| *is_found).map(|(_, problem)| problem).collect()

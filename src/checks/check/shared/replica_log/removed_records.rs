@@ -81,7 +81,10 @@ impl RemovedRecords {
 
     /// Saves the current log before the disk loses data.
     pub(super) fn save_before_loss(&mut self, matched_end: Offset, tail: VecDeque<ComparedRecord>) {
-        self.before_loss = Some((matched_end, tail));
+        // After a second loss in a row, the leader can still rely on what preceded the first.
+        if !tail.is_empty() || matched_end > self.matched_end_before_loss() {
+            self.before_loss = Some((matched_end, tail));
+        }
     }
 
     pub(super) fn matched_end_before_loss(&self) -> Offset {

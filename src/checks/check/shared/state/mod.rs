@@ -175,8 +175,11 @@ impl SharedState {
         match &event.fact {
             Fact::Network(NetworkFact::MessageSent { to, message }) => {
                 self.disruptions.last_message = Some((event.step, *to));
-                if matches!(message.api, ApiKey::JoinGroup | ApiKey::OffsetFetch) {
-                    self.apply_group_message(event, message);
+                if matches!(
+                    message.api,
+                    ApiKey::JoinGroup | ApiKey::OffsetFetch | ApiKey::AddPartitionsToTxn
+                ) {
+                    self.apply_coordinator_message(event, message);
                 }
             }
             Fact::Network(NetworkFact::MessageDelivered { .. }) => {}
@@ -184,7 +187,7 @@ impl SharedState {
         }
     }
 
-    fn apply_group_message(&mut self, event: &Event, message: &MessageFacts) {
+    fn apply_coordinator_message(&mut self, event: &Event, message: &MessageFacts) {
         if message.api == ApiKey::JoinGroup && !message.is_response {
             self.ownership
                 .start_joining(event, self.tolerances.rebalance.get(&event.process).copied());
