@@ -6,7 +6,8 @@ use super::traffic::{Append, Group, Traffic};
 use super::{Incident, IncidentKind, Mechanism, explain_each, incident};
 use crate::check::client_summary::SkipCause;
 use crate::event::{
-    ApiKey, ClientFact, Event, Fact, GroupFact, GroupState, LeaveReason, NetworkFact, counted,
+    ApiKey, ClientFact, Event, Fact, GroupFact, GroupState, LeaveReason, LogFact, NetworkFact,
+    counted,
 };
 use crate::trial::remedies::{Target, catalog};
 
@@ -111,7 +112,29 @@ pub(super) fn unfinished(
                       before the application exits.";
         return Some(Mechanism::new("never-committed", text, [fetch.step]).with_advice(advice));
     }
-    stopped_early(group, record)
+    one_short(traffic, group, record, fetch).or_else(|| stopped_early(group, record))
+}
+
+/// Matches a group that fetched a partition's last record and then committed that record's offset.
+fn one_short(
+    traffic: &Traffic<'_>,
+    group: &Group<'_>,
+    record: &Append<'_>,
+    fetch: &Event,
+) -> Option<Mechanism> {
+    let (offset, commit) = group.commits.get(&record.partition)?.last()?;
+    let events = traffic.run.index.logs.get(record.partition);
+    let last =
+        events.iter().rfind(|it| matches!(it.fact, Fact::Log(LogFact::RecordsAppended { .. })))?;
+    let is_last = last.step == record.event.step && record.offset == record.batch.last;
+    let text = format!(
+        "The group committed offset {offset}, which is that of the last record, but a commit covers \
+         only the records before its offset."
+    );
+    (is_last && *offset == record.offset && fetch.step < commit.step).then(|| {
+        Mechanism::new("never-committed", text, [fetch.step, commit.step])
+            .with_advice("After processing a record, commit its offset plus one.")
+    })
 }
 
 fn skip(traffic: &Traffic<'_>, group: &Group<'_>, record: &Append<'_>) -> Option<Mechanism> {

@@ -562,6 +562,13 @@ impl Builder<'_> {
             let is_data =
                 record.as_ref().is_some_and(|it| it.state.is_filled()) || *offset < log.start;
             match track?.times_consumed(*offset, record.as_ref().and_then(|it| it.digest), step) {
+                0 if track?
+                    .delivered
+                    .at(step)
+                    .is_some_and(|(from, to)| (from..to).contains(&offset)) =>
+                {
+                    None
+                }
                 0 => (is_data && offset < track?.floor.at(step)?).then(|| bad("!")),
                 1 => Some(Label::new("✓", Tone::Good)),
                 times => Some(bad(format!("{}×", times.min(9)))),

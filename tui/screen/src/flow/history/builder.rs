@@ -398,6 +398,10 @@ impl HistoryBuilder<'_> {
         let unread = offset.0.saturating_sub(
             next.max(delivered).max(track.floor.last().copied().unwrap_or_default()).0,
         );
+        let first = next.max(track.floor.last().copied().unwrap_or_default());
+        if first < delivered {
+            track.delivered.set(step, (first, delivered));
+        }
         track.floor.set(step, offset);
         // A consumer never receives markers, aborted records or compacted records, so such a gap
         // need not be a skip.

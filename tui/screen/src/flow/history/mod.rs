@@ -145,6 +145,8 @@ pub(super) struct ConsumerProgress {
     /// The latest offset to which the position was set explicitly. An unconsumed record below it
     /// has been skipped.
     pub floor: TimeSeries<Offset>,
+    /// The offsets that the application was still processing at a reset, which are not skipped.
+    pub delivered: TimeSeries<(Offset, Offset)>,
 
     /// The steps at which each offset was consumed. The digest is unknown for external consumers.
     consumed: SortedMap<Offset, Vec<(Step, Option<Digest>)>>,

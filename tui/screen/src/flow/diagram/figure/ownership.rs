@@ -116,7 +116,8 @@ impl Builder<'_> {
             };
             rows.push(Row { rank: base + rank, ..self.lane(subscriber, lane, &axis, end) });
         }
-        rows.extend(self.idle_members(subscriber, group, (length, end)).filter(|_| is_to_scale));
+        let settled = times.iter().rfind(|at| **at < now).map_or(0, |at| position(*at));
+        rows.extend(self.idle_members(subscriber, group, (settled, end)).filter(|_| is_to_scale));
         let clock = |at: Instant| (position(at), dim(format_tenths(Duration(at.0))));
         let ticks = [from].into_iter().filter(|_| from < now).map(clock).chain([(end, dim("now"))]);
         let ticks = if is_to_scale { ruler(from, total, lead) } else { ticks.collect() };
