@@ -30,7 +30,7 @@ use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::LogFact;
 use tribunal_model::files::FileName;
 use tribunal_model::ids::{BrokerId, LeaderEpoch, LogDirectory, Offset, TopicPartition};
-use tribunal_model::record::{BatchHeader, Stamp, stamp, verify};
+use tribunal_model::record::{BatchHeader, Stamp, stamp};
 use tribunal_model::time::{Instant, Timestamp};
 
 /// The log of one partition replica. Clones of a log share its closed segments. Clones also share
@@ -322,7 +322,7 @@ impl PartitionLog {
         cx: &mut Context<'_>,
     ) -> Result<(), ErrorCode> {
         for bytes in batches {
-            let header = verify(bytes).map_err(|_| ErrorCode::CorruptMessage)?;
+            let header = cx.verify_batch(bytes).map_err(|_| ErrorCode::CorruptMessage)?;
             // Without leader epochs, the follower could not compare the end of its log with the
             // leader's log (KIP-101).
             if header.leader_epoch.is_none() {

@@ -70,7 +70,7 @@ struct ReadMode {
 
 /// The result of reading at a position where a batch should start.
 enum NextBatch {
-    Batch(BatchHeader, BatchFacts, Option<BatchMetadata>),
+    Batch(BatchHeader, Arc<BatchFacts>, Option<BatchMetadata>),
     /// A valid batch with an unexpected base offset.
     UnexpectedOffset(Offset),
     /// The batch is missing, incomplete or corrupt.
@@ -185,7 +185,7 @@ impl Scan {
             )? {
                 NextBatch::Batch(header, facts, producer_batch) => {
                     segment.add(&header, producer_batch, self.interval_bytes);
-                    self.batches.push(Arc::new(facts));
+                    self.batches.push(facts);
                 }
                 NextBatch::UnexpectedOffset(first) => {
                     return Err(misnamed_segment_error(&segment, first));
@@ -266,7 +266,9 @@ fn next_batch(
         return Ok(NextBatch::Invalid(StorageError::Truncated("batch")));
     }
     let bytes = cx.read(segment.file(), at, u64::from(header.size))?;
-    let corruption = verify_body(&header, &bytes).err();
+    // A disk fault can make the two reads return different headers.
+    let is_intact = cx.verify_batch(&bytes).is_ok_and(|verified| verified == header);
+    let corruption = if is_intact { None } else { verify_body(&header, &bytes).err() };
     let is_next =
         header.base_offset == segment.end() || is_sparse && header.base_offset > segment.end();
     if !is_next || header.leader_epoch.is_none() {
@@ -297,13 +299,19 @@ fn next_batch(
         }
         Some(_) => Ok(NextBatch::Batch(
             header,
-            describe_corrupt_batch(&header, &bytes, is_sparse),
+            Arc::new(describe_corrupt_batch(&header, &bytes, is_sparse)),
             producer_batch,
         )),
-        None => match facts_of(&header, &bytes) {
-            Ok(facts) => Ok(NextBatch::Batch(header, facts, producer_batch)),
-            Err(reason) => Ok(NextBatch::Invalid(reason)),
-        },
+        None => {
+            let facts = if is_intact {
+                cx.batch_facts(&header, &bytes)
+            } else {
+                facts_of(&header, &bytes).map(Arc::new)
+            };
+            Ok(facts.map_or_else(NextBatch::Invalid, |facts| {
+                NextBatch::Batch(header, facts, producer_batch)
+            }))
+        }
     }
 }
 

@@ -10,7 +10,7 @@ use crate::log::PartitionLog;
 use tribunal_model::context::Context;
 use tribunal_model::error::StorageError;
 use tribunal_model::ids::Offset;
-use tribunal_model::record::RecordBatch;
+use tribunal_model::record::{decompress_batch, each_record};
 
 /// The maximum number of bytes per read.
 const READ_BYTES: u32 = 1 << 20;
@@ -31,17 +31,17 @@ pub(super) fn metadata_records(
             log.read(next, end, READ_BYTES, cx).map_err(|code| to_storage_error(log, code))?;
         let before = next;
         for bytes in batches {
-            let batch = RecordBatch::decode(bytes)?;
-            next = next.max(batch.header.last_offset().next());
-            // The quorum's control records occupy offsets but contain no cluster metadata.
-            if batch.header.attributes.is_control() {
-                continue;
-            }
-            let in_range = batch
-                .records
-                .into_iter()
-                .filter(|record| record.offset >= from && record.offset < end);
-            read.extend(in_range.map(|record| (record.offset, record.value.unwrap_or_default())));
+            let header = cx.verify_batch(&bytes)?;
+            let decompressed = decompress_batch(&header, &bytes)?;
+            each_record(&header, &decompressed, |record| {
+                // The quorum's control records occupy offsets but contain no cluster metadata.
+                if !header.attributes.is_control() && (from..end).contains(&record.offset) {
+                    let value = record.value.map(|value| decompressed.slice_ref(value));
+                    read.push((record.offset, value.unwrap_or_default()));
+                }
+                Ok(())
+            })?;
+            next = next.max(header.last_offset().next());
         }
         // The read made no progress, so records below the log end offset are missing.
         if next == before {
