@@ -6,6 +6,8 @@
 pub mod choice;
 pub mod config;
 pub mod context;
+#[doc(hidden)]
+pub mod decimal;
 pub mod error;
 pub mod event;
 pub mod files;

@@ -5,13 +5,13 @@
 //! producer p1. Random choices determine each record's key, send time and timestamp, and whether
 //! the record is a tombstone.
 
-use std::fmt::Write;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use tribunal_model::choice::{ChoiceKind, Choices, Distribution, Subject};
 use tribunal_model::context::{Command, ConsumerCommand, NewRecord};
+use tribunal_model::decimal::push_decimal;
 use tribunal_model::ids::ProcessId;
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::{Duration, Instant, Timestamp};
@@ -193,10 +193,10 @@ impl Script {
             }
         };
         let width = usize::try_from(load.value_bytes).unwrap_or(usize::MAX);
-        let mut value = String::with_capacity(width);
-        write!(value, "{}-{:06}", self.plan.name, self.generated)
-            .expect("writing to a string cannot fail");
-        let mut value = value.into_bytes();
+        let mut value = Vec::with_capacity(width);
+        value.extend_from_slice(self.plan.name.as_bytes());
+        value.push(b'-');
+        push_decimal(&mut value, self.generated.into(), 6);
         // Never truncate the unique prefix, because no two records may have the same value.
         value.resize(width.max(value.len()), b'.');
         let value = Bytes::from(value);

@@ -13,13 +13,12 @@
 //! Kafka differs: Kafka's checkpoints identify a topic by name, whereas these files use the numeric
 //! topic ID.
 
-use std::fmt::{self, Write};
-
 use bytes::Bytes;
 
 use super::epochs::EpochEntry;
 use tribunal_model::config::Switch;
 use tribunal_model::context::Disk;
+use tribunal_model::decimal::push_decimal;
 use tribunal_model::error::StorageError;
 use tribunal_model::files::FilePath;
 use tribunal_model::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
@@ -34,8 +33,8 @@ pub fn write(
     directory_sync: Switch,
     disk: &mut dyn Disk,
 ) -> Result<(), StorageError> {
-    let line = |text: &mut String, (topic_partition, offset): &(TopicPartition, Offset)| {
-        writeln!(text, "{} {} {}", topic_partition.topic.0, topic_partition.partition.0, offset.0)
+    let line = |(topic_partition, offset): &(TopicPartition, Offset)| {
+        [topic_partition.topic.0.into(), topic_partition.partition.0.into(), offset.0]
     };
     replace_lines(file, entries, line, directory_sync, disk)
 }
@@ -69,13 +68,7 @@ pub(super) fn write_epochs(
     directory_sync: Switch,
     disk: &mut dyn Disk,
 ) -> Result<(), StorageError> {
-    replace_lines(
-        file,
-        epochs,
-        |text, entry| writeln!(text, "{} {}", entry.epoch.0, entry.start.0),
-        directory_sync,
-        disk,
-    )
+    replace_lines(file, epochs, |entry| [entry.epoch.0.into(), entry.start.0], directory_sync, disk)
 }
 
 /// Reads a log's leader epoch checkpoint. Returns an empty list if the file does not exist.
@@ -98,17 +91,24 @@ pub(super) fn parse_epochs(bytes: &[u8]) -> Result<Vec<EpochEntry>, StorageError
     entries(bytes, entry)
 }
 
-fn replace_lines<T>(
+fn replace_lines<T, const N: usize>(
     file: FilePath,
     entries: &[T],
-    write_line: impl Fn(&mut String, &T) -> fmt::Result,
+    fields: impl Fn(&T) -> [u64; N],
     directory_sync: Switch,
     disk: &mut dyn Disk,
 ) -> Result<(), StorageError> {
-    let mut text = String::with_capacity(16 * (entries.len() + 1));
-    writeln!(text, "{VERSION}\n{}", entries.len())
-        .and_then(|()| entries.iter().try_for_each(|entry| write_line(&mut text, entry)))
-        .expect("writing to a string cannot fail");
+    let mut text = Vec::with_capacity(16 * (entries.len() + 1));
+    text.extend_from_slice(VERSION.as_bytes());
+    text.push(b'\n');
+    push_decimal(&mut text, entries.len() as u64, 1);
+    for entry in entries {
+        for (index, field) in fields(entry).into_iter().enumerate() {
+            text.push(if index == 0 { b'\n' } else { b' ' });
+            push_decimal(&mut text, field, 1);
+        }
+    }
+    text.push(b'\n');
     replace(file, Bytes::from(text), directory_sync, disk)
 }
 
