@@ -43,7 +43,9 @@ impl BatchBuilder {
     }
 
     fn with_attributes(first_timestamp: Timestamp, attributes: Attributes) -> Self {
-        let bytes = vec![0; HEADER_BYTES];
+        // Leave room for a small record, so that the first append does not have to reallocate.
+        let mut bytes = Vec::with_capacity(4 * HEADER_BYTES);
+        bytes.resize(HEADER_BYTES, 0);
         Self {
             bytes,
             attributes,

@@ -14,6 +14,7 @@ pub fn digest(key: Option<&[u8]>, value: Option<&[u8]>) -> Digest {
 
 /// Mixes one field into the running hash. The xxh64 algorithm includes the input length in the
 /// hash.
+#[inline]
 fn mix(seed: u64, part: Option<&[u8]>) -> u64 {
     match part {
         Some(bytes) => xxh64(bytes, seed),

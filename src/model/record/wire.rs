@@ -70,6 +70,7 @@ pub fn each_record<'a>(
     Ok(())
 }
 
+#[inline(always)]
 fn take_record<'a>(
     header: &BatchHeader,
     input: &mut &'a [u8],
