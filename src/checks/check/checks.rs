@@ -152,20 +152,28 @@ impl Checks {
     /// Evaluates an event. If the event concerns a record, `sender` is the connection that the
     /// record was sent on.
     pub(super) fn observe_from(&mut self, event: &Event, sender: ConnectionNumber) {
-        // `MessageSent` and `MessageDelivered` make up two thirds of all events. This separate,
-        // inlined call to `evaluate` lets the compiler generate a much smaller version of the
-        // function for those two events.
-        if let Fact::Network(
-            fact @ (NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. }),
-        ) = &event.fact
+        match &event.fact {
+            Fact::Network(NetworkFact::MessageSent { .. }) => self.observe_message::<true>(event),
+            Fact::Network(NetworkFact::MessageDelivered { .. }) => {
+                self.observe_message::<false>(event);
+            }
+            _ => self.observe_other(event, sender),
+        }
+    }
+
+    /// `MessageSent` and `MessageDelivered` make up two thirds of all events. Testing the kind of
+    /// event again lets the compiler generate a much smaller version of `evaluate` for each of them.
+    #[inline(never)]
+    fn observe_message<const IS_SENT: bool>(&mut self, event: &Event) {
+        let Fact::Network(fact) = &event.fact else { return };
+        if let (true, NetworkFact::MessageSent { .. })
+        | (false, NetworkFact::MessageDelivered { .. }) = (IS_SENT, fact)
         {
             self.evaluate(event);
             if let Some(client_summary) = &mut self.client_summary {
                 client_summary.observe_message(event, fact);
             }
-            return;
         }
-        self.observe_other(event, sender);
     }
 
     #[inline(never)]

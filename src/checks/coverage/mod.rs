@@ -46,6 +46,12 @@ impl Coverage {
         {
             return;
         }
+        self.observe_other(event);
+    }
+
+    /// This method is not inlined, so that the early return in `observe` needs no stack frame.
+    #[inline(never)]
+    fn observe_other(&mut self, event: &Event) {
         self.reached.observe(event, &self.before);
         self.before.apply(event);
     }

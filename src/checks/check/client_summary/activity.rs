@@ -99,7 +99,7 @@ impl Activity {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn observe_message(&mut self, event: &Event, fact: &NetworkFact) {
         if let NetworkFact::MessageSent { message, .. } = fact
             && message.api == ApiKey::Metadata

@@ -289,7 +289,7 @@ impl SummaryBuilder {
 
     /// Processes a `MessageSent` or `MessageDelivered` event. These events do not change any log,
     /// so this method is called instead of `observe`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn observe_message(
         &mut self,
         event: &Event,

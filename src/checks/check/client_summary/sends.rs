@@ -101,7 +101,7 @@ impl SendTracker {
     /// Processes the requests with which an application ends a transaction. The failed sends of
     /// that transaction are never retried. If the application sends their content again, it is
     /// repeating the aborted work, possibly in another order.
-    #[inline]
+    #[inline(always)]
     pub(super) fn observe_message(&mut self, process: ProcessId, fact: &NetworkFact) {
         let (Some(history), NetworkFact::MessageSent { message, .. }) = (&mut self.history, fact)
         else {

@@ -80,7 +80,7 @@ impl LateResponses {
         }
         match fact {
             ClientFact::PartitionsAssigned { partitions, .. } => {
-                self.enter(ctx, partitions, State::Assigned)
+                self.enter(ctx, partitions, State::Assigned);
             }
             ClientFact::PartitionsRevoked { partitions, .. }
             | ClientFact::PartitionsLost { partitions, .. } => {
@@ -127,7 +127,15 @@ impl Check for LateResponses {
                 fact,
                 ReplicaFact::BecameLeader { .. } | ReplicaFact::BecameFollower { .. }
             ),
-            _ => matches!(fact, Fact::Client(_) | Fact::Log(LogFact::RecordsReplicated { .. })),
+            Fact::Client(fact) => matches!(
+                fact,
+                ClientFact::PartitionsAssigned { .. }
+                    | ClientFact::PartitionsRevoked { .. }
+                    | ClientFact::PartitionsLost { .. }
+                    | ClientFact::PollReturned { .. }
+                    | ClientFact::PositionSet { .. }
+            ),
+            _ => matches!(fact, Fact::Log(LogFact::RecordsReplicated { .. })),
         }
     }
 
@@ -136,10 +144,10 @@ impl Check for LateResponses {
         match &ctx.event.fact {
             Fact::Client(fact) => self.observe_consumer(ctx, shared, fact),
             Fact::Replica(ReplicaFact::BecameLeader { partition, .. }) => {
-                self.enter(ctx, &[*partition], State::Leading)
+                self.enter(ctx, &[*partition], State::Leading);
             }
             Fact::Replica(ReplicaFact::BecameFollower { partition, .. }) => {
-                _ = self.states.remove(&(process, *partition))
+                _ = self.states.remove(&(process, *partition));
             }
             Fact::Log(LogFact::RecordsReplicated { partition, .. })
                 if *partition != TopicPartition::METADATA =>
