@@ -41,6 +41,13 @@ impl ReplicaOffsets {
     }
 }
 
+/// Returns whether this fetch and the follower's previous fetch are at the leader's log end offset.
+fn is_repeated_at_end(replica: &Partition, from: ReplicaState, offset: Offset) -> bool {
+    let Role::Leader(leader) = &replica.role else { return false };
+    leader.followers.iter().any(|it| it.broker == from.broker && it.end == Some(offset))
+        && offset == replica.log.end_offset()
+}
+
 /// The cached summary of a replica, which is computed when it is first needed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReplicaSummary {
@@ -67,7 +74,7 @@ impl ReplicaSummary {
         fetched_at: Option<Instant>,
     ) -> Option<ReplicaOffsets> {
         // Do not compute a summary that the processing of this fetch would discard.
-        if self.offsets.is_none() && item.fetch_offset != replica.log.end_offset() {
+        if self.offsets.is_none() && !is_repeated_at_end(replica, from, item.fetch_offset) {
             return None;
         }
         let offsets = self.offsets(replica);
