@@ -59,6 +59,9 @@ impl EventLog {
     /// number that follows the last of those events.
     pub(super) fn append(&mut self, events: &mut Vec<LocatedEvent>, next_step: Step) {
         self.next_step = next_step;
+        if events.is_empty() {
+            return;
+        }
         if let Some(activity) = &mut self.activity {
             events.iter().for_each(|(event, _)| activity.observe(event));
         }

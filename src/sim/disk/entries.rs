@@ -3,8 +3,11 @@
 //! Invariant: undoing the unsynced operations in reverse order restores the directory to its state
 //! at the last sync.
 
+use std::cmp::Ordering;
+
 use super::file::DiskFile;
 use tribunal_model::files::FileName;
+use tribunal_model::ids::Offset;
 
 /// A directory's files, sorted by name, and its unsynced operations.
 #[derive(Clone, Debug, Default)]
@@ -39,8 +42,17 @@ impl DirectoryEntries {
             (Some((FileName::Segment(first), _)), FileName::Segment(base)) if *first == base => {
                 Ok(0)
             }
+            (_, FileName::Segment(base)) => self.search_segment(base),
             _ => self.search(name),
         }
+    }
+
+    /// Like `search`, but compares only base offsets, because segments sort before all other files.
+    fn search_segment(&self, base: Offset) -> Result<usize, usize> {
+        self.files.binary_search_by(|(name, _)| match name {
+            FileName::Segment(other) => other.cmp(&base),
+            _ => Ordering::Greater,
+        })
     }
 
     #[inline(never)]

@@ -85,6 +85,7 @@ impl InFlightMessage {
 
     /// Emits the event for the delivery of this message, and returns the causes of the receiver's
     /// next events.
+    #[inline(always)]
     fn report_delivery(&self, env: &mut SimEnv) -> CausalContext {
         let fact = NetworkFact::MessageDelivered {
             sent: self.sent,
@@ -534,6 +535,7 @@ impl Transport {
 
     /// Schedules a message to arrive after all earlier messages on its connection, and returns the
     /// arrival time.
+    #[inline(always)]
     pub(super) fn schedule(
         &mut self,
         message: BoxedMessage,

@@ -318,6 +318,7 @@ impl World {
     }
 
     /// Prepares the state of the previous turn for a new input.
+    #[inline(always)]
     fn reset_turn(&mut self, index: ProcessIndex, causal_context: CausalContext) -> Box<TurnState> {
         let (slot, now) = (&self.slots[index], self.env.now);
         let (mono, wall) = (slot.clock.mono(now), slot.clock.wall(now));
