@@ -214,7 +214,15 @@ fn recommended_search_passes_until_the_producer_uses_acks_1() {
 
 #[test]
 fn follower_that_loses_its_disk_twice_still_counts_for_a_retried_batch() {
-    let scenario = parse_valid(include_str!("../../scenarios/chaos/squall.toml"));
+    let scenario = tribunal_tests::parse_valid(include_str!("../../scenarios/chaos/squall.toml"));
     let verdict = tribunal::run(&scenario, 0x01d9_0722).verdict;
+    assert!(verdict.failures.is_empty(), "{verdict}");
+}
+
+#[test]
+fn aborted_offset_commit_that_a_follower_never_fetches_leaves_no_stale_key() {
+    let scenario =
+        tribunal_tests::parse_valid(include_str!("../../scenarios/chaos/transactions.toml"));
+    let verdict = tribunal::run(&scenario, 0x01d9_0792).verdict;
     assert!(verdict.failures.is_empty(), "{verdict}");
 }

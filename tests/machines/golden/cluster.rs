@@ -136,7 +136,7 @@ impl World {
             "state" => self.show_replicas(),
             "show" => self.show_image(server.ok_or("of which controller?")?)?,
             "validate_create" => {
-                self.validate_create(server.ok_or("expected a controller")?, &mut args)?
+                self.validate_create(server.ok_or("expected a controller")?, &mut args)?;
             }
             "find" => self.find_coordinator(),
             "log" => self.show_offsets_topic()?,

@@ -19,6 +19,7 @@ pub fn run_all<R: goldenscript::Runner>(directory: &str, runner: impl Fn() -> R)
     let [own, drawn] =
         ["machines/golden", "conformance"].map(|root| scripts(&format!("{root}/{directory}")));
     assert!(own.len() + drawn.len() > 0, "no scripts found in {directory}");
+    #[allow(clippy::disallowed_methods, reason = "the variable only selects the scripts")]
     let filter = std::env::var("TRIBUNAL_SCRIPTS").unwrap_or_default();
     // A script panics if its output differs, so catch the panic and run the remaining scripts.
     let run = |path: &String| {

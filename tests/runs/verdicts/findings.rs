@@ -27,7 +27,7 @@ fn diagnosis_begins_with_failure_among_allowed_damage() {
         for event in &mut trace.events {
             match event.fact.name() {
                 "RecordsAppended" if kind == IncidentKind::Reordered => {
-                    event.trail.origin = event.step
+                    event.trail.origin = event.step;
                 }
                 "SendUnknown" => event.at.0 -= 1,
                 _ => {}

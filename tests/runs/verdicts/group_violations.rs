@@ -32,7 +32,14 @@ fn assert_detects(config: &str, kind: &str, mut edit: impl FnMut(&mut Fact) -> b
     ));
     let outcome = run(&scenario);
     assert_eq!(outcome.verdict.violations, []);
-    let found = violations_after(scenario.checks(), &outcome, |event| edit(&mut event.fact));
+    let found = violations_after(scenario.checks(), &outcome, |event| {
+        if kind == "replaced-position"
+            && matches!(event.fact, Fact::Client(ClientFact::PositionSet { .. }))
+        {
+            event.trail.origin.0 = 0;
+        }
+        edit(&mut event.fact)
+    });
     assert!(found.iter().any(|it| it.kind.0 == kind && it.excuse.is_none()), "{found:?}");
 }
 

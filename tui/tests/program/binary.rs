@@ -108,7 +108,7 @@ fn saving_exercise_grades_it_and_enter_opens_failing_run() {
     terminal.wait_for("the run at its step", |screen| {
         // The starter changes no value, so there is only one outcome.
         screen.contains("A lost acknowledged record")
-            && screen.matches("✗ lost").count() == 1
+            && screen.matches("✗ 1 acknowledged record lost").count() == 1
             && screen.contains("acknowledged but is lost")
     });
     terminal.press("q");

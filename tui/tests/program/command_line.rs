@@ -888,6 +888,8 @@ fn merges_sharded_results() {
 #[test]
 fn killed_search_resumes() {
     let file = scratch("resume").join("runs.jsonl");
+    // A file from another revision would be rejected.
+    _ = std::fs::remove_file(&file);
     let path = file.to_string_lossy().into_owned();
     let search = || tribunal(&["explore", "06-lost-ack", "--seeds", "0..4", "--results", &path]);
     assert_eq!(status(&search()), 0);

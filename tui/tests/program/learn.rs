@@ -198,6 +198,15 @@ fn salts_yield_many_tasks_that_can_all_be_solved() {
         assert!(!exercise.task.contains('@'), "{}", exercise.task);
         tasks.entry(exercise.id).or_default().insert(exercise.task);
     }
+    // These answers are positions in a log of a few records, or one of a few retransmissions.
+    for (id, variants) in [
+        ("01-start-offset", 4),
+        ("05-hold-back", 4),
+        ("05-short-stall", 3),
+        ("07-where-to-truncate", 3),
+    ] {
+        assert!(tasks.remove(id).is_some_and(|it| it.len() >= min_tasks.min(variants)), "{id}");
+    }
     assert!(tasks.len() >= 7 && tasks.values().all(|tasks| tasks.len() >= min_tasks), "{tasks:?}");
     // Grading these exercises takes a minute, so only `.ci/full` does it.
     exercises_for("bob").filter(|_| is_thorough()).for_each(|exercise| check_answers(&exercise));

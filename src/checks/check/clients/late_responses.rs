@@ -1,7 +1,7 @@
 //! `late-responses`: a response has no effect once the state that requested it has gone.
 //!
 //! A consumer must not get a position or records for a partition that it has revoked, and a fetched
-//! committed offset must not replace a position that the consumer already has. A replica that has
+//! committed offset must not replace a position from after its request. A replica that has
 //! become the leader must not append what it fetched as a follower.
 //!
 //! The check is not exercised if no group member fetched a position and no follower appended records.
@@ -91,13 +91,12 @@ impl LateResponses {
             }
             ClientFact::PositionSet { partition, why, .. } => {
                 self.finding.count_case();
-                // An application rewinds to the committed offset after it aborts a transaction.
-                let is_transactional = || {
-                    shared.groups.consumer(ctx.event.process).is_some_and(|it| {
-                        shared.guarantees.exactly_once.contains(it.group.as_str())
-                    })
-                };
-                let rule: (_, &[_]) = if *why == PositionReason::Committed && !is_transactional() {
+                // An application can request the committed offset again, as after an abort.
+                let since =
+                    self.states.get(&(ctx.event.process, *partition)).map(|(_, since)| *since);
+                let is_late =
+                    ctx.event.trail.origin.to_option().is_some_and(|sent| Some(sent) < since);
+                let rule: (_, &[_]) = if *why == PositionReason::Committed && is_late {
                     ("moved to the committed offset of", &[State::Revoked, State::Positioned])
                 } else {
                     ("set its position in", &[State::Revoked])

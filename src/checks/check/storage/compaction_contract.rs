@@ -162,13 +162,9 @@ impl CompactionContract {
             return;
         };
         if is_tracked {
-            self.stale.entry(key).or_default().write(
-                ledger,
-                replica,
-                chains,
-                batch,
-                &append_result.filled,
-            );
+            let mut missing = append_result.filled.clone();
+            missing.retain(|offset| !is_aborted(shared, ledger, *offset));
+            self.stale.entry(key).or_default().write(ledger, replica, chains, batch, &missing);
         }
     }
 

@@ -75,7 +75,7 @@ pub(super) fn simplify(figure: &mut Figure, hidden: &[Part]) {
                 Content::Pointer { at, label, .. }
                     if highest == Some(*at) && label.tone == Tone::Dim =>
                 {
-                    label.tone = Tone::Leader
+                    label.tone = Tone::Leader;
                 }
                 Content::Marks(marks) if !shows(Part::Skips) => {
                     for mark in marks {
