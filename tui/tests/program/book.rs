@@ -241,14 +241,17 @@ fn every_command_shown_is_accepted() {
     for (command, page) in sample(commands) {
         // `picture` is not a scenario.
         let command = command.replace("open picture", "open");
+        // `DIR` is a placeholder, and only `open` has this option.
+        let has_pack = command.starts_with("open --pack");
         let command = command.replace("open play", "play");
         // `open` would wait for a browser, and `watch` takes the same options.
         let command = command
             .strip_prefix("open ")
+            .filter(|_| !has_pack)
             .map_or(command.clone(), |options| format!("watch {options}"));
         let command = command.replace("book --open", "book");
         // These commands would wait for clients or for a browser.
-        let command = if command.starts_with("serve") || command == "open" {
+        let command = if command.starts_with("serve") || command == "open" || has_pack {
             format!("{command} --help")
         } else {
             command
