@@ -166,10 +166,11 @@ export default {
     await until(inView("nav [aria-current=page]"));
     assert.equal(await run("scrollY"), 0, "only the sidebar scrolls");
     await read("13-transactions.html");
+    const marked = "[...document.querySelectorAll('#outline [aria-current]')].map((link) => link.hash).join()";
+    assert.equal(await run(marked), "", "a hidden section is not marked");
+    await read("property-tests.html");
     const sections = await run("[...document.querySelectorAll('main h2, main h3')].map((heading) => heading.id)");
     assert.ok(sections.length > 5);
-    const marked = "[...document.querySelectorAll('#outline [aria-current]')].map((link) => link.hash).join()";
-    assert.equal(await run(marked), "");
     for (const id of [...sections, sections[0]]) {
       await run(`document.getElementById("${id}").scrollIntoView()`);
       await until(`${marked} === "#${id}" && ${inView("#outline [aria-current]")}`);
@@ -187,15 +188,16 @@ export default {
         assert.equal(await run("document.getElementById('chapters').checkVisibility()"), false);
         assert.ok(await run("document.documentElement.scrollWidth <= innerWidth"), "the page does not scroll sideways");
         await tap(".menu button");
-        await tap('#outline a[href="#predict-first"]');
+        await tap('#outline a[href="#a-power-failure"]');
         // Without scripts, the sidebar stays open until the reader taps next to it.
         for (const type of isDisabled ? ["mousePressed", "mouseReleased"] : []) {
           await browser.call("Input.dispatchMouseEvent", { type, x: 350, y: 800, button: "left", clickCount: 1 });
         }
-        await until(`!document.getElementById("chapters").checkVisibility() && ${inView("#predict-first")}`);
+        await until(`!document.getElementById("chapters").checkVisibility() && ${inView("#a-power-failure")}`);
         const answer = "#predict-first ~ details:not(.rest)";
         const visible = () => run(`["${answer} li", "#the-trace + p"].map((part) => document.querySelector(part).checkVisibility())`);
         assert.deepEqual(await visible(), [false, true], "only the answer is hidden");
+        await run(`document.querySelector("${answer}").scrollIntoView({ block: "center", behavior: "instant" })`);
         await tap(`${answer} summary`);
         assert.deepEqual(await visible(), [true, true]);
       }

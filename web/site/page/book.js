@@ -69,11 +69,12 @@ function followReader(sidebar) {
   };
   const revealPage = () => [links.at(-1), page, marked].filter(Boolean).forEach(reveal);
   const mark = () => {
-    const tops = headings.map((heading) => heading.getBoundingClientRect().top);
+    // A section after an unanswered question is hidden, and has no position.
+    const tops = headings.map((heading) => heading.getClientRects()[0]?.top ?? NaN);
     // The last headings may never reach the top of the window. At the end of the page, mark the linked heading or the last one.
     const isAtEnd = scrollY > 0 && scrollY + innerHeight >= document.documentElement.scrollHeight - 1;
     const linked = links.findIndex((link, index) => link.hash === location.hash && tops[index] >= 0);
-    const next = isAtEnd ? links.at(linked) : links[tops.findLastIndex((top) => top <= margin)];
+    const next = isAtEnd ? links[linked < 0 ? tops.findLastIndex(Number.isFinite) : linked] : links[tops.findLastIndex((top) => top <= margin)];
     if (next === marked) return;
     marked?.removeAttribute("aria-current");
     marked = next;
