@@ -120,7 +120,7 @@ fn saving_exercise_grades_it_and_enter_opens_failing_run() {
     let answer =
         "set = { \"producer.p1.acks\" = \"all\", \"topic.orders.min.insync.replicas\" = 2 }";
     std::fs::write(&file, answer).expect("the file is writable");
-    terminal.wait_for("the note after passing", |screen| screen.contains("Next: 07-where"));
+    terminal.wait_for("the note after passing", |screen| screen.contains("Next: 01-start"));
     terminal.press("\u{3}");
     terminal.wait_for_exit();
 }
