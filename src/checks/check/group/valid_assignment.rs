@@ -5,7 +5,7 @@
 //! partition from the owner in the previous generation in a single rebalance (KIP-429). Under
 //! KIP-848, a member may receive a partition only after its previous owner has released it.
 //!
-//! These mistakes are violations even if the next rebalance corrects them before two consumers
+//! These errors are violations even if the next rebalance corrects them before two consumers
 //! process the partition. The check is not exercised if no group received an assignment.
 
 use crate::check::finding::{CheckContext, Finding};
