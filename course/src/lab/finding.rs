@@ -1,5 +1,4 @@
 //! Explains a failed goal of an application lab from the one run that `tribunal test` has recorded.
-//! The test's own report also describes the run before shrinking, which can affect other records.
 
 use tribunal_console::source::scenario_from_trace;
 use tribunal_core::event::keys::one_line;

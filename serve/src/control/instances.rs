@@ -52,6 +52,7 @@ impl ClusterControl {
             )));
         }
         check_count(count)?;
+        let skipped = options.first_instance.min(INSTANCES_MAX - count);
         let application = {
             let mut supervisor = self.monitor.shared.supervisor.borrow_mut();
             if supervisor
@@ -65,14 +66,15 @@ impl ClusterControl {
             supervisor.add_application(options).map_err(rejected)?
         };
         // A fault can start an instance that the scenario names but the test does not start.
-        let is_spare =
-            |other: &&str| instance_number(&name, other).is_some_and(|number| number > count);
+        let is_spare = |other: &&str| {
+            instance_number(&name, other).is_some_and(|number| number > skipped + count)
+        };
         let spare: Vec<String> =
             live.application_names().filter(is_spare).map(str::to_owned).collect();
         spare
             .iter()
             .try_for_each(|spare| self.register_instance(live, application, spare, false))?;
-        self.scale(live, application, count)?;
+        self.select_instances(live, application, skipped..skipped + count)?;
         Ok(application)
     }
 
@@ -84,11 +86,20 @@ impl ClusterControl {
         count: usize,
     ) -> Result<(), ControlError> {
         check_count(count)?;
+        self.select_instances(live, application, 0..count)
+    }
+
+    fn select_instances(
+        &mut self,
+        live: &mut Live,
+        application: usize,
+        indexes: std::ops::Range<usize>,
+    ) -> Result<(), ControlError> {
         let prefix =
             self.monitor.shared.supervisor.borrow().application_name(application).to_owned();
         for number in 1..=INSTANCES_MAX {
             let name = format!("{prefix}{number}");
-            if number <= count {
+            if indexes.contains(&(number - 1)) {
                 self.register_instance(live, application, &name, true)?;
             } else {
                 self.monitor.shared.supervisor.borrow_mut().stop(&name);

@@ -214,7 +214,7 @@ impl ClusterControl {
 
     /// Returns the partition of a topic with the given index, or all of its partitions. The result
     /// is never empty.
-    pub(super) fn find_partitions(
+    pub(crate) fn find_partitions(
         &self,
         live: &Live,
         topic: &str,

@@ -59,6 +59,8 @@ pub(crate) struct PendingOutages {
     pub active_since: Option<Instant>,
     /// Whether an application has sent a Fetch request.
     pub has_reader: bool,
+    /// The topics from which an application has fetched records, or tried to in a share group.
+    pub read_topics: SortedSet<String>,
     /// The longest session timeout with which a client has joined a group.
     pub session_timeout: Option<Duration>,
     /// The time of each client's last AddOffsetsToTxn request, unless a later request has continued
@@ -116,6 +118,10 @@ impl PendingOutages {
                 self.session_timeout = self.session_timeout.max(Some(join.session_timeout));
             }
             _ => {}
+        }
+        if let Request::ShareFetch(fetch) = request {
+            self.read_topics
+                .extend(fetch.partitions.iter().map(|it| cluster.name(it.partition.topic)));
         }
         match request.api() {
             ApiKey::AddOffsetsToTxn => _ = self.unsent_offsets.insert(sender.process, now),
@@ -187,6 +193,10 @@ impl PendingOutages {
         else {
             return false;
         };
+        for topic in with_records.clone().filter_map(|fetched| image.topic(fetched.partition.topic))
+        {
+            self.read_topics.insert(topic.name.clone());
+        }
         let waits_for_fetch = |pending: &&mut PendingOutage| {
             pending.hit.is_none()
                 && matches!(

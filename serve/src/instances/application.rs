@@ -43,6 +43,14 @@ pub struct ApplicationOptions {
     pub has_private_files: bool,
     /// Whether the output is also printed to standard error.
     pub prints_output: bool,
+    /// Whether an error after SIGTERM is accepted.
+    pub(crate) accepts_any_stop: bool,
+    /// The number of instances that are skipped when the application starts.
+    pub(crate) first_instance: usize,
+    /// The command that resets the application's state before it starts, or an empty list.
+    pub(crate) preparation: Vec<String>,
+    /// The command that examines the application's state, or an empty list.
+    pub(crate) verification: Vec<String>,
 }
 
 /// An application and its files, which are removed when this value is dropped.
@@ -57,10 +65,37 @@ impl Application {
         let application =
             Self { options, root: tempfile::Builder::new().prefix("tribunal-").tempdir()? };
         std::fs::create_dir(application.file("state"))?;
+        application.prepare()?;
         if application.has_private_working_directory() {
             link_entries(&std::env::current_dir()?, &application.file("work"))?;
         }
         Ok(application)
+    }
+
+    /// Resets the state, and makes sure that it does not already satisfy the verification.
+    fn prepare(&self) -> io::Result<()> {
+        let ApplicationOptions { preparation, verification, .. } = &self.options;
+        if let Some(problem) = self.run_command(preparation) {
+            return Err(io::Error::other(format!("the --before command {problem}")));
+        }
+        if verification.is_empty() {
+            return Ok(());
+        }
+        let files = || -> io::Result<Vec<PathBuf>> {
+            std::fs::read_dir(self.file("state"))?.map(|entry| Ok(entry?.path())).collect()
+        };
+        let prepared = files()?;
+        if self.run_command(verification).is_none() {
+            return Err(io::Error::other(
+                "the --verify command succeeds before the application has run, so it proves \
+                 nothing; make it fail if results are missing, and reset the state with --before",
+            ));
+        }
+        // Opening a SQLite database creates its file.
+        let mut created = files()?.into_iter().filter(|file| !prepared.contains(file));
+        created.try_for_each(|file| {
+            std::fs::remove_file(&file).or_else(|_| std::fs::remove_dir_all(file))
+        })
     }
 
     /// Returns the path of a file in the application's temporary directory.
@@ -102,9 +137,14 @@ impl Application {
         Ok(command)
     }
 
-    /// Runs a command that examines the application's state. If it fails, returns a clause that
+    /// Runs a command on the application's state, in real time. If it fails, returns a clause that
     /// ends with its last line of output.
-    pub fn verify(&self, words: &[String]) -> io::Result<Option<String>> {
+    pub fn run_command(&self, words: &[String]) -> Option<String> {
+        words.first()?;
+        self.execute(words).unwrap_or_else(|error| Some(format!("cannot be started: {error}")))
+    }
+
+    fn execute(&self, words: &[String]) -> io::Result<Option<String>> {
         let (mut output, start) = (tempfile::tempfile()?, Instant::now());
         let mut command = Command::new(words.first().map_or("", String::as_str));
         command.args(words.iter().skip(1)).env("TRIBUNAL_STATE_DIR", self.file("state"));

@@ -23,7 +23,7 @@ pub(crate) const GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// The delay before a failed instance is started again. The delay grows with each failure, up to
 /// [`RESTART_DELAY_MAX`].
 const RESTART_DELAY: Duration = Duration::from_secs(1);
-const RESTART_DELAY_MAX: Duration = Duration::from_secs(10);
+pub(crate) const RESTART_DELAY_MAX: Duration = Duration::from_secs(10);
 /// The longest time for which the requests of an instance that has exited are still read.
 const DRAIN_TIME: Duration = Duration::from_millis(200);
 /// The maximum number of an instance's lines that the trace stores.
@@ -412,7 +412,9 @@ impl Instance {
         if !is_clean {
             self.read_output(true, context);
             self.failures += 1;
-            let is_accepted = context.application.options.restarts_on_failure;
+            let options = &context.application.options;
+            let is_accepted =
+                options.restarts_on_failure || (is_stopping && options.accepts_any_stop);
             if (is_accepted || context.application.options.continues_after_failure) && !is_stopping
             {
                 self.restart_at = Some(

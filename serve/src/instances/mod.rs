@@ -24,7 +24,7 @@ use instance::{Change, Context};
 pub use application::ApplicationOptions;
 pub(crate) use application::{RUN_TOKEN_VARIABLE, prepend_variable};
 pub use instance::InstanceDescription;
-pub(crate) use instance::{GRACE_PERIOD, Instance};
+pub(crate) use instance::{GRACE_PERIOD, Instance, RESTART_DELAY_MAX};
 #[doc(hidden)]
 pub use process_group::ProcessGroup;
 
@@ -89,13 +89,10 @@ impl Supervisor {
         self.applications.iter().position(|application| application.options.name == name)
     }
 
-    /// Runs a command in the environment of the first application's instances, in real time.
-    /// Returns a clause if the command fails.
-    pub fn verify(&self, command: &[String]) -> Option<String> {
-        let application = self.applications.first().filter(|_| !command.is_empty())?;
-        application
-            .verify(command)
-            .unwrap_or_else(|error| Some(format!("cannot be started: {error}")))
+    /// Verifies the state of the first application. Returns a clause if that fails.
+    pub fn verify(&self) -> Option<String> {
+        let application = self.applications.first()?;
+        application.run_command(&application.options.verification)
     }
 
     pub fn application_name(&self, application: usize) -> &str {

@@ -6,6 +6,7 @@
 //! [`settle`] and [`TestPlan::judge`]. The caller owns each cluster's session, because the
 //! program's shell also operates on it.
 
+mod baseline;
 mod expected;
 mod pair;
 mod process;
@@ -103,11 +104,23 @@ struct RunFacts {
     failure: Option<FailureReason>,
     /// Whether the test has outages of which none hit the application.
     has_missed_outages: bool,
-    /// The report's rows that replace the row about the command's exit.
-    rows: Option<Vec<(&'static str, String)>>,
+    supervision: Option<Supervision>,
     diagnoses: bool,
     /// Every fault of a run that its seed repeats.
     trigger: Option<Vec<String>>,
+}
+
+/// What a run adds to its report if Tribunal starts the instances.
+struct Supervision {
+    /// The rows that replace the row about the command's exit.
+    rows: Vec<(&'static str, String)>,
+    /// An option that would accept the failure.
+    option: Option<String>,
+    /// Whether the report omits the totals and the problems that the test accepts.
+    is_brief: bool,
+    amendments: supervised::Amendments,
+    /// The advice for output that does not match the test's options, if the run had no faults.
+    mismatch: Option<String>,
 }
 
 /// The input records of an `--each` whose input topic is in the other cluster.
@@ -265,15 +278,14 @@ impl TestPlan {
         self.evaluate(
             under,
             cluster,
-            expected,
-            across,
+            (expected.0, &self.requirements(expected.1, across)),
             RunFacts {
                 seed,
                 end,
                 elapsed,
                 failure,
                 has_missed_outages: false,
-                rows: None,
+                supervision: None,
                 diagnoses: !is_interrupted,
                 trigger: None,
             },
@@ -284,10 +296,19 @@ impl TestPlan {
         &self,
         under: &mut TestCluster,
         (live, control): (&mut Live, &ClusterControl),
-        (scenario, requested): (Option<&Scenario>, &[ExpectedValues]),
-        across: Vec<InputElsewhere>,
-        RunFacts { seed, end, elapsed, failure, has_missed_outages, rows, diagnoses, trigger }: RunFacts,
+        (scenario, requirements): (Option<&Scenario>, &Requirements),
+        facts: RunFacts,
     ) -> ClusterVerdict {
+        let RunFacts {
+            seed,
+            end,
+            elapsed,
+            failure,
+            has_missed_outages,
+            mut supervision,
+            diagnoses,
+            trigger,
+        } = facts;
         let (mut responses, notes) =
             (std::mem::take(&mut under.responses), under.wake_handle.take_diagnostics());
         let effects = live.fault_effects();
@@ -296,9 +317,12 @@ impl TestPlan {
                 .get(usize::from(response.fault.0))
                 .map_or(0, |fault| fault.effect.responses());
         }
-        let mut verdict = control.verdict(live, &self.requirements(requested, across));
+        let mut verdict = control.verdict(live, requirements);
         let observations = control.observations().borrow();
         failure.into_iter().for_each(|failure| verdict.fail_first(failure));
+        supervision
+            .iter_mut()
+            .for_each(|it| std::mem::take(&mut it.amendments).apply(&mut verdict));
         if has_missed_outages
             && verdict.failures.is_empty()
             && !self.allow.contains(&Allowance::Unused)
@@ -327,6 +351,21 @@ impl TestPlan {
         let needs_diagnosis = diagnoses && !verdict.is_passed();
         let mut diagnosis =
             if needs_diagnosis { diagnose(live, &mut verdict) } else { Diagnosis::default() };
+        // The remaining checks assume the settings of simulated clients, and decide no verdict here.
+        diagnosis.incidents.retain(|incident| incident.kind != IncidentKind::Violation);
+        if let Some(advice) = supervision
+            .as_ref()
+            .and_then(|it| it.mismatch.as_ref())
+            .filter(|_| !self.each.is_empty())
+        {
+            let is_mismatch =
+                |kind| matches!(kind, IncidentKind::MissingOutput | IncidentKind::UnexpectedOutput);
+            diagnosis
+                .incidents
+                .iter_mut()
+                .filter(|it| is_mismatch(it.kind))
+                .for_each(|it| it.blame_expectation(advice));
+        }
         // Most outages cause a delay, which is beside the point if the test failed for another
         // reason.
         let is_delay = |kind| {
@@ -346,7 +385,7 @@ impl TestPlan {
                 .incidents
                 .iter()
                 .any(|incident| !is_delay(incident.kind) && incident.kind != IncidentKind::Unread);
-        if rows.is_some() && has_other_cause && !has_failure(FailureKind::TooSlow) {
+        if supervision.is_some() && has_other_cause && !has_failure(FailureKind::TooSlow) {
             diagnosis.incidents.retain(|incident| !is_delay(incident.kind));
         }
         if let Some(faults) = trigger {
@@ -357,6 +396,13 @@ impl TestPlan {
             };
             diagnosis.incidents.iter_mut().for_each(|incident| incident.trigger = trigger.clone());
         }
+        // The comparison with a baseline knows only records, so the diagnosis supplies the step.
+        let step = diagnosis.incidents.first().and_then(|incident| incident.steps().pop());
+        verdict
+            .failures
+            .iter_mut()
+            .filter(|it| it.check == "baseline")
+            .for_each(|it| it.step = step);
         let report = report::TestReport {
             verdict: &verdict,
             diagnosis,
@@ -366,7 +412,7 @@ impl TestPlan {
             rejections: observations.refusals.counts(),
             end,
             elapsed,
-            first_rows: rows,
+            supervision,
         };
         ClusterVerdict { rows: report.rows(), json: report.json(seed), verdict }
     }

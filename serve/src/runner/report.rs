@@ -11,6 +11,7 @@ use tribunal_core::event::keys::one_line;
 use tribunal_core::trial::diagnosis::Diagnosis;
 use tribunal_core::trial::verdict::{Allowance, FailureKind, FailureReason, Requirement, Verdict};
 
+use super::Supervision;
 use super::process::ApplicationExit;
 use super::response_faults::InjectedResponseFault;
 use crate::application::Findings;
@@ -30,8 +31,7 @@ pub(super) struct TestReport<'a> {
     pub(super) rejections: BTreeMap<String, u64>,
     pub(super) end: ApplicationExit,
     pub(super) elapsed: Duration,
-    /// The rows that replace the row about the command's exit.
-    pub(super) first_rows: Option<Vec<(&'static str, String)>>,
+    pub(super) supervision: Option<Supervision>,
 }
 
 impl TestReport<'_> {
@@ -67,7 +67,9 @@ impl TestReport<'_> {
             .chain(["\n".to_owned()])
             .collect();
         let mut row = |name: &str, label: &str| {
-            let _ = writeln!(text, "  {name:<10} {}", one_line(label));
+            if self.shows_row(name) {
+                let _ = writeln!(text, "  {name:<10} {}", one_line(label));
+            }
         };
         let end = match &self.end {
             ApplicationExit::Exited(Some(status)) => format!("exited with status {status}"),
@@ -75,8 +77,8 @@ impl TestReport<'_> {
             ApplicationExit::TimedOut => "exceeded --timeout and was killed".to_owned(),
             ApplicationExit::Interrupted => "was interrupted".to_owned(),
         };
-        match &self.first_rows {
-            Some(rows) => rows.iter().for_each(|(name, text)| row(name, text)),
+        match &self.supervision {
+            Some(Supervision { rows, .. }) => rows.iter().for_each(|(name, text)| row(name, text)),
             None => row("command", &format!("{end} after {:.1} s", self.elapsed.as_secs_f64())),
         }
         if *stored > 0 {
@@ -175,7 +177,37 @@ impl TestReport<'_> {
         if !options.is_empty() {
             row("options", &format!("if this behavior is intended, pass {}", options.join(" ")));
         }
-        text + &self.diagnosis.paragraphs()
+        text + &self.finding()
+    }
+
+    fn is_brief(&self) -> bool {
+        self.supervision.as_ref().is_some_and(|supervision| supervision.is_brief)
+    }
+
+    fn shows_row(&self, name: &str) -> bool {
+        let is_allowed =
+            |problem: &FailureReason| problem.allowance().is_some_and(|it| it.name() == name);
+        let is_detail = matches!(name, "written" | "read" | "cluster" | "errors" | "not tested")
+            || (name == "outage" && self.finding().contains("The outage "));
+        !(self.is_brief() && (is_detail || self.verdict.allowed.iter().any(is_allowed)))
+    }
+
+    /// Returns the incident that explains the verdict. The JSON has all incidents.
+    fn finding(&self) -> String {
+        if self.supervision.is_none() {
+            return self.diagnosis.paragraphs();
+        }
+        // The records that a stuck or failing process leaves behind say nothing about the cause.
+        let is_about_records =
+            |it: &FailureReason| !matches!(it.check, "client-library" | "crash-loop" | "input");
+        let is_explained = self.verdict.failures.first().is_some_and(is_about_records)
+            || self
+                .verdict
+                .possible_allowances()
+                .iter()
+                .any(|it| matches!(it, Allowance::Lost | Allowance::Skipped));
+        let incident = self.diagnosis.incidents.first().filter(|_| is_explained);
+        incident.map(|incident| format!("\n{incident}\n")).unwrap_or_default()
     }
 
     /// Returns the command-line options that would allow the failures.
@@ -184,14 +216,20 @@ impl TestReport<'_> {
             .verdict
             .possible_allowances()
             .iter()
+            .filter(|kind| {
+                !(self.is_brief() && matches!(kind, Allowance::Idle | Allowance::Reprocessed))
+            })
             .map(|kind| format!("--allow {}", kind.name()))
             .collect();
         let has_exited = |failure: &FailureReason| {
-            failure.kind == FailureKind::ApplicationFailed && !failure.subject.is_empty()
+            failure.check == "command"
+                && failure.kind == FailureKind::ApplicationFailed
+                && !failure.subject.is_empty()
         };
         options.extend(
             self.verdict.failures.iter().any(has_exited).then(|| "--restart-on-failure".to_owned()),
         );
+        options.extend(self.supervision.iter().filter_map(|it| it.option.clone()));
         options
     }
 

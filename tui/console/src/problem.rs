@@ -78,6 +78,11 @@ impl Problem {
         let _ = writeln!(anstream::stderr(), "{}", self.report());
     }
 
+    /// Returns what [`Problem::print`] prints, without color.
+    pub fn plain_text(&self) -> String {
+        anstream::adapter::strip_str(&self.report()).to_string()
+    }
+
     fn report(&self) -> String {
         let (message, help) = match self {
             Self::Scenario { message, help, .. } | Self::Other { message, help } => {

@@ -43,7 +43,7 @@ const COMMANDS: [(&str, &str, &str, &str); 24] = [
         "test",
         "Run your application under faults and check its records",
         "",
-        "simulated-time input each outages seeds verify",
+        "simulated-time baseline input before verify junit",
     ),
     (
         "audit",
@@ -128,13 +128,16 @@ const COMMANDS: [(&str, &str, &str, &str); 24] = [
 ];
 
 /// The headings under which the long help lists the other options.
-const HEADINGS: [(&str, &str); 9] = [
+const HEADINGS: [(&str, &str); 10] = [
     (
         "The run",
-        "seed set fault choose randomness fingerprint backend rules response-fault inject duration",
+        "seed set fault choose randomness fingerprint backend rules response-fault outages inject duration",
     ),
     ("The report", "json quiet checks long steps all coverage budget no-fixes doom"),
-    ("The verdict", "strict allow count expect within fail-on accept max-stall ww-deps timeout"),
+    (
+        "The verdict",
+        "guarantee ignore each strict allow count expect within fail-on accept max-stall ww-deps timeout",
+    ),
     ("Files", "trace metrics history results session markdown save html page"),
     (
         "The display",
@@ -142,14 +145,15 @@ const HEADINGS: [(&str, &str); 9] = [
     ),
     (
         "The search",
-        "jobs shard time until-failure find fault-kinds repeat runs skip replay duplicates waited script-only",
+        "seeds jobs shard time until-failure find fault-kinds repeat runs skip replay duplicates waited script-only",
     ),
     ("The cluster", "kafka var topic config first-broker-id fixture"),
     (
         "Connections",
         "port listen advertise tls mtls passwords user control public no-browser allow-connection",
     ),
-    ("Processes", "instances restart-on-failure input-time no-prompt exit-with-parent"),
+    ("Processes", "instances restart-on-failure no-prompt exit-with-parent"),
+    ("The input", "input-records input-command input-time input-after-join"),
 ];
 
 fn line(name: &str, summary: &str) -> String {

@@ -6,7 +6,7 @@ use tribunal_core::live::{ClusterDefinition, Live};
 use tribunal_core::scenario::{Document, FaultAction, Role, Scenario, ScenarioError, Target};
 use tribunal_core::time::{Duration, Timestamp};
 
-use super::{Run, SupervisedTest};
+use super::{Purpose, Run, SupervisedTest};
 use crate::application::MonitoredHost;
 use crate::control::{
     ClusterControl, DEFAULT_APPLICATION, TopicOptions, create_internal_topics, create_topic,
@@ -21,13 +21,16 @@ const SIMULATED_PORT: u16 = 9092;
 /// The wall-clock time at which every run in simulated time starts. A session whose clocks are not
 /// offset from [`Timestamp::RUN_START`] would not count as one with external clients.
 const SIMULATED_START: Timestamp = Timestamp(Timestamp::RUN_START.0 + 86_400_000);
+/// The time by which the clocks of the second baseline are ahead, so that every timestamp differs.
+const BASELINE_SHIFT_MS: i64 = 677_321;
 /// The number of partitions of a topic that the options name but nothing defines.
 const DEFAULT_PARTITIONS: u32 = 3;
 
 impl SupervisedTest {
     /// Returns the scenario with the cluster options applied. Without a scenario, the cluster has
     /// the settings that make `acks=all` durable.
-    fn cluster_scenario(&self, scenario: Option<&Scenario>) -> Result<Scenario, ScenarioError> {
+    fn cluster_scenario(&self, run: &Run<'_>) -> Result<Scenario, ScenarioError> {
+        let scenario = run.scenario;
         let mut document = match scenario {
             Some(scenario) => scenario.document_with_settings()?,
             None => {
@@ -39,6 +42,11 @@ impl SupervisedTest {
                 document
             }
         };
+        if run.is_fault_free {
+            for table in ["faults", "chaos"] {
+                document.remove(table);
+            }
+        }
         if self.is_simulated {
             // In real time, the clients and the machine add their own latency.
             document.set_default("network", Document::from_entry("latency", vec!["200us", "2ms"]));
@@ -71,7 +79,7 @@ impl SupervisedTest {
         &self,
         run: &Run<'_>,
     ) -> Result<(Scenario, TestCluster, Live, ClusterControl, OpenCluster), SetupError> {
-        let scenario = self.cluster_scenario(run.scenario)?;
+        let scenario = self.cluster_scenario(run)?;
         let is_instance = |name: &str| instance_number(DEFAULT_APPLICATION, name).is_some();
         if !self.is_simulated && changes_client_clock(&scenario) {
             return Err(SetupError::with_help(
@@ -79,7 +87,9 @@ impl SupervisedTest {
                 "add --simulated-time",
             ));
         }
-        let start = if self.is_simulated { SIMULATED_START } else { crate::now() };
+        let shift = if self.purpose == Purpose::FastBaseline { BASELINE_SHIFT_MS } else { 0 };
+        let start =
+            if self.is_simulated { Timestamp(SIMULATED_START.0 + shift) } else { crate::now() };
         let (cluster, _) =
             ClusterDefinition::served_with_instances(Some(&scenario), start, &is_instance)?;
         let (cluster, directory) = self.plan.user.apply(cluster, Some(&scenario))?;
@@ -127,7 +137,8 @@ impl SupervisedTest {
         })?;
         let mut control =
             ClusterControl::new(monitor, Some(scenario.clone()), "KAFKA_BOOTSTRAP_SERVERS");
-        let injected = response_faults::inject(&mut live, &self.plan.response_faults)?;
+        let faults = if run.is_fault_free { &[][..] } else { &self.plan.response_faults };
+        let injected = response_faults::inject(&mut live, faults)?;
         injected
             .iter()
             .for_each(|response| control.name_fault(usize::from(response.fault.0), &response.text));
@@ -142,15 +153,18 @@ impl SupervisedTest {
         ))
     }
 
-    /// Creates the topics of `--topic`, and those that `--input` and `--each` name unless they
-    /// exist.
+    /// Creates the topics of `--topic`, and those that other options name unless they exist.
     fn create_topics(&self, scenario: &Scenario, live: &mut Live) -> Result<(), SetupError> {
         let mut topics = self.topics.clone();
         let named = self
             .inputs
             .iter()
             .map(|input| &input.topic)
-            .chain(self.plan.each.iter().flat_map(|each| [&each.from, &each.to]));
+            .chain(self.plan.each.iter().flat_map(|each| [&each.from, &each.to]))
+            .chain(
+                self.plan.count.iter().filter(|count| count.records > 0).map(|count| &count.topic),
+            )
+            .chain(self.expected_values.iter().map(|values| &values.topic));
         for name in named {
             if scenario
                 .topics

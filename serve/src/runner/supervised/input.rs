@@ -5,19 +5,23 @@
 //! test shows whether the application has recovered.
 
 use std::collections::VecDeque;
-use std::path::Path;
+use std::io::Read as _;
 
-use tribunal_core::encoding::read_text;
+use tribunal_core::encoding::decode;
 use tribunal_core::live::Live;
 use tribunal_core::time::{Duration, Instant};
 use xxhash_rust::xxh64::xxh64;
 
+use super::{Purpose, SupervisedTest, record_file};
 use crate::SetupError;
 use crate::control::{ClusterControl, ControlError, InputRecord};
 
 const RECORDS_MAX: usize = 100_000;
 const FILE_MAX: u64 = 64 << 20;
 const BURST_MAX: u64 = 5;
+/// The time between two records of the first baseline, and the longest time for all of them.
+const SLOW_INTERVAL: Duration = Duration::from_millis(300);
+const SLOW_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The records for one topic, such as `orders=100` or `orders=orders.txt`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,43 +46,70 @@ impl TopicInput {
     /// Parses `TOPIC=COUNT` or `TOPIC=FILE`. Each line of a file is a value, or a key and a value
     /// separated by a tab.
     pub fn read(text: &str) -> Result<Self, SetupError> {
-        let invalid = |reason: &str| {
-            SetupError::with_help(
-                format!("--input {text}: {reason}"),
-                "use TOPIC=RECORDS or TOPIC=FILE, as in orders=100 or orders=orders.txt",
-            )
-        };
-        let too_many = || invalid(&format!("an input can have at most {RECORDS_MAX} records"));
-        let parts =
-            text.split_once('=').filter(|(topic, source)| !topic.is_empty() && !source.is_empty());
-        let (topic, source) = parts.ok_or_else(|| invalid("a topic and a source are required"))?;
+        let help = "use TOPIC=RECORDS or TOPIC=FILE, as in orders=100 or orders=orders.txt";
+        let invalid = |reason| SetupError::with_help(format!("--input {text}: {reason}"), help);
+        let (topic, source) = split(text).map_err(invalid)?;
         if source.bytes().all(|byte| byte.is_ascii_digit()) {
-            return source
-                .parse()
-                .ok()
-                .filter(|count| *count <= RECORDS_MAX)
+            let count = source.parse().ok().filter(|count| *count <= RECORDS_MAX);
+            return count
                 .map(|count| Self::generated(topic, count))
-                .ok_or_else(too_many);
+                .ok_or_else(|| invalid(too_many()));
+        }
+        let record = |line: &str| {
+            Ok(match line.split_once('\t') {
+                Some((key, value)) => InputRecord::new(Some(key.as_bytes()), value.as_bytes()),
+                None => InputRecord::new(None, line.as_bytes()),
+            })
+        };
+        Self::from_file((topic, source), record).map_err(invalid)
+    }
+
+    /// Parses `TOPIC=FILE`. Each line of the file is a JSON object that describes a record.
+    pub fn read_records(text: &str) -> Result<Self, SetupError> {
+        let help = r#"each line must look like {"key": "a", "value": "b", "headers": {"c": "d"}}"#;
+        let input = split(text).and_then(|parts| Self::from_file(parts, record_file::parse));
+        input.map_err(|reason| {
+            SetupError::with_help(format!("--input-records {text}: {reason}"), help)
+        })
+    }
+
+    fn from_file(
+        (topic, file): (&str, &str),
+        parse: fn(&str) -> Result<InputRecord, String>,
+    ) -> Result<Self, String> {
+        let (mut bytes, mut records) = (Vec::new(), Vec::new());
+        let size = std::fs::File::open(file)
+            .and_then(|file| decode(file)?.take(FILE_MAX + 1).read_to_end(&mut bytes));
+        if size.map_err(|error| error.to_string())? as u64 > FILE_MAX {
+            return Err(format!("the file is larger than {} MiB", FILE_MAX >> 20));
         }
         let lines =
-            std::fs::File::open(Path::new(source)).and_then(|file| read_text(file, FILE_MAX));
-        let lines = lines.map_err(|error| invalid(&error.to_string()))?;
-        let record = |line: &str| match line.split_once('\t') {
-            Some((key, value)) => InputRecord::new(Some(key.as_bytes()), value.as_bytes()),
-            None => InputRecord::new(None, line.as_bytes()),
-        };
-        let records: Vec<InputRecord> = lines
-            .lines()
-            .filter(|line| !line.is_empty())
-            .take(RECORDS_MAX + 1)
-            .map(record)
-            .collect();
+            bytes.split(|byte| *byte == b'\n').map(|line| line.strip_suffix(b"\r").unwrap_or(line));
+        for (number, line) in
+            (1..).zip(lines).filter(|(_, line)| !line.is_empty()).take(RECORDS_MAX + 1)
+        {
+            let line = std::str::from_utf8(line).map_err(|_| {
+                "the text is not UTF-8; use Base64 in --input-records for binary data".to_owned()
+            });
+            records
+                .push(line.and_then(parse).map_err(|reason| format!("line {number}: {reason}"))?);
+        }
         match records.len() {
-            0 => Err(invalid("the file has no records")),
+            0 => Err("the file has no records".to_owned()),
             1..=RECORDS_MAX => Ok(Self { topic: topic.to_owned(), records }),
             _ => Err(too_many()),
         }
     }
+}
+
+fn split(text: &str) -> Result<(&str, &str), String> {
+    let parts =
+        text.split_once('=').filter(|(topic, source)| !topic.is_empty() && !source.is_empty());
+    parts.ok_or_else(|| "a topic and a source are required".to_owned())
+}
+
+fn too_many() -> String {
+    format!("an input can have at most {RECORDS_MAX} records")
 }
 
 /// The records of one topic that have not been written yet.
@@ -89,24 +120,36 @@ pub(super) struct InputFeed {
     reserve: usize,
     /// The mean time between two records.
     interval: Duration,
+    /// The size of the first burst, if it replaces the records that precede the application.
+    first_burst: Option<usize>,
+    burst_max: u64,
     next_burst: Instant,
     seed: u64,
 }
 
 impl InputFeed {
     /// Returns the feed, and the records that are written before the application starts.
-    pub fn new(input: &TopicInput, time: Duration, seed: u64) -> (Self, Vec<InputRecord>) {
+    pub fn new(input: &TopicInput, test: &SupervisedTest, seed: u64) -> (Self, Vec<InputRecord>) {
         let mut waiting: VecDeque<InputRecord> = input.records.iter().cloned().collect();
         let tenth = waiting.len().div_ceil(10);
-        let initial =
-            waiting.drain(..if time == Duration::ZERO { waiting.len() } else { tenth }).collect();
-        let interval = Duration(time.0 / (waiting.len() as u64).max(1));
+        let first = if test.input_time == Duration::ZERO { waiting.len() } else { tenth };
+        let initial = waiting.drain(..if test.waits_for_group { 0 } else { first }).collect();
+        let per_record = |time: Duration| Duration(time.0 / (waiting.len() as u64).max(1));
+        let (interval, first_burst, burst_max) = match test.purpose {
+            Purpose::SlowBaseline if test.is_simulated && test.duration.is_none() => {
+                (per_record(SLOW_TIME_MAX).min(SLOW_INTERVAL), None, 1)
+            }
+            Purpose::FastBaseline => (Duration::ZERO, None, BURST_MAX),
+            _ => (per_record(test.input_time), test.waits_for_group.then_some(first), BURST_MAX),
+        };
         (
             Self {
                 topic: input.topic.clone(),
                 reserve: tenth.min(waiting.len() / 2),
                 waiting,
                 interval,
+                first_burst,
+                burst_max,
                 next_burst: Instant::ZERO,
                 seed,
             },
@@ -135,8 +178,10 @@ impl InputFeed {
         while self.next_burst <= live.now() {
             let available =
                 self.waiting.len().saturating_sub(if is_calm { 0 } else { self.reserve });
-            let size = 1 + xxh64(&(self.waiting.len() as u64).to_le_bytes(), self.seed) % BURST_MAX;
-            let size = available.min(usize::try_from(size).unwrap_or(1));
+            let size =
+                1 + xxh64(&(self.waiting.len() as u64).to_le_bytes(), self.seed) % self.burst_max;
+            let size = available
+                .min(self.first_burst.take().unwrap_or(usize::try_from(size).unwrap_or(1)));
             if size == 0 {
                 break;
             }

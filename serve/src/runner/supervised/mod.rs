@@ -11,36 +11,39 @@
 )]
 
 mod cluster;
+mod evaluation;
 mod input;
+mod preparation;
+mod record_file;
+mod rules;
 
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use serde_json::json;
-use tribunal_core::event::counted;
 use tribunal_core::live::Live;
 use tribunal_core::scenario::{Document, Scenario};
 use tribunal_core::time::{Duration, Instant};
-use tribunal_core::trace::narration::fault::FaultSentence;
-use tribunal_core::trial::shrink::fault_document;
-use tribunal_core::trial::verdict::{FailureKind, FailureReason, VerdictStatus};
+use tribunal_core::trial::verdict::FailureKind;
 
-use super::{
-    ApplicationExit, ClusterVerdict, ExpectedValues, Interrupt, RunFacts, TestCluster, TestPlan,
-};
-use crate::control::api::verdict::watch_command;
+use super::baseline::{Baseline, RunRecords};
+use super::{ClusterVerdict, ExpectedValues, Interrupt, TestCluster, TestPlan};
 use crate::control::{ClusterControl, DEFAULT_APPLICATION, OutageReport, OutageSpec, TopicOptions};
-use crate::instances::{ApplicationOptions, Fatal, InstanceDescription};
+use crate::instances::{ApplicationOptions, Fatal, InstanceDescription, RESTART_DELAY_MAX};
 use crate::lockstep::{Destination, Lockstep, SingleProcessor};
 use crate::{Advertised, SetupError};
 use input::InputFeed;
 
+pub use super::baseline::{BaselineOptions, Guarantee};
 pub use input::TopicInput;
+pub(super) use rules::Amendments;
 
 /// The interval at which the runner writes input and checks whether the run is over.
 const TICK: Duration = Duration::from_millis(100);
 /// The number of exits with an error after which a failed run ends.
 const ERRORS_MAX: usize = 5;
+/// The time that the members of a stable group get to look up their offsets.
+const JOIN_TIME: Duration = Duration::from_secs(1);
 const INITIAL_INPUT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The times that decide when a run ends. Waiting is expensive in real time, so the times are
@@ -96,6 +99,26 @@ pub struct SupervisedTest {
     pub destinations: Vec<Destination>,
     /// The command that examines the application's state after each run, or an empty list.
     pub verification: Vec<String>,
+    /// The command that resets external state before each run, or an empty list.
+    pub preparation: Vec<String>,
+    /// Whether all input waits until the application's consumers have joined their groups.
+    pub waits_for_group: bool,
+    /// How runs are compared after [`SupervisedTest::take_baseline`].
+    pub baseline_options: Option<BaselineOptions>,
+    baseline: Option<Arc<Baseline>>,
+    purpose: Purpose,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Purpose {
+    #[default]
+    Test,
+    /// The user's producer writes the input.
+    Input,
+    /// The records arrive one at a time, which shows the input of each output.
+    SlowBaseline,
+    /// The records arrive all at once, at a later time of day, and for other instances.
+    FastBaseline,
 }
 
 /// The choices that differ between the runs of a test.
@@ -118,6 +141,8 @@ pub struct Run<'a> {
     pub trace: Option<&'a Path>,
     pub keeps_trace: bool,
     pub session: Option<&'a Path>,
+    /// Whether the run omits the faults of the scenario and the response faults.
+    pub is_fault_free: bool,
 }
 
 #[non_exhaustive]
@@ -135,6 +160,7 @@ pub struct RunResult {
     pub random_faults: Vec<Document>,
     /// The command that opens the trace, if it was saved.
     pub watch: Option<String>,
+    records: RunRecords,
 }
 
 /// The reason why a run has no verdict.
@@ -177,6 +203,8 @@ struct ActiveRun<'a> {
     control: ClusterControl,
     cluster: TestCluster,
     feeds: Vec<InputFeed>,
+    /// The time from which the input is written, once it is known.
+    input_from: Option<Instant>,
     started: Instant,
     deadline: std::time::Instant,
 }
@@ -185,11 +213,21 @@ impl SupervisedTest {
     /// Runs the application once.
     pub fn run(&self, run: &Run<'_>, interrupt: &Interrupt) -> Result<RunResult, RunError> {
         let _processor = self.is_simulated.then(SingleProcessor::claim);
+        let run =
+            &Run { is_fault_free: run.is_fault_free || self.purpose != Purpose::Test, ..*run };
         let real_start = std::time::Instant::now();
         let (scenario, cluster, live, control, _) = self.start_cluster(run)?;
         let (started, deadline) = (live.now(), real_start + self.plan.timeout);
-        let mut active =
-            ActiveRun { test: self, live, control, cluster, feeds: Vec::new(), started, deadline };
+        let mut active = ActiveRun {
+            test: self,
+            live,
+            control,
+            cluster,
+            feeds: Vec::new(),
+            input_from: None,
+            started,
+            deadline,
+        };
         active.start(run, interrupt)?;
         let served = active.serve(interrupt);
         let length = active.live.now().since(active.started);
@@ -211,7 +249,7 @@ impl ActiveRun<'_> {
                 Some(Lockstep::new(run.seed, &test.destinations, self.deadline, interrupt));
         }
         for input in &test.inputs {
-            let (feed, initial) = InputFeed::new(input, test.input_time, run.seed);
+            let (feed, initial) = InputFeed::new(input, test, run.seed);
             control.produce(live, &input.topic, initial, INITIAL_INPUT_TIMEOUT)?;
             self.feeds.push(feed);
         }
@@ -223,8 +261,13 @@ impl ActiveRun<'_> {
             command: test.plan.command.clone(),
             variables: self.cluster.variables_as("kafka"),
             directory: None,
-            restarts_on_failure: test.restarts_on_failure,
-            continues_after_failure: true,
+            restarts_on_failure: test.restarts_on_failure
+                || (test.baseline_options.is_some() && test.purpose == Purpose::Test),
+            continues_after_failure: test.purpose == Purpose::Test,
+            accepts_any_stop: test.baseline_options.is_some(),
+            first_instance: if test.purpose == Purpose::FastBaseline { test.instances } else { 0 },
+            preparation: test.preparation.clone(),
+            verification: test.verification.clone(),
             has_private_files: true,
             prints_output: run.prints_output,
         };
@@ -254,6 +297,8 @@ impl ActiveRun<'_> {
         // The idle time that the unfinished work permits. It is determined once in each idle
         // period.
         let mut idle_limit = None;
+        // The time at which the output of an application that is never idle was last compared.
+        let mut compared_at = self.started;
         loop {
             self.live.serve_for(TICK);
             self.cluster.wake_handle.clear_wakeup();
@@ -262,14 +307,12 @@ impl ActiveRun<'_> {
                 return Ok(Ending::TimedOut);
             }
             let (now, calm_from) = (self.live.now(), self.control.calm_from(&self.live));
-            let has_reader = self.control.monitor.shared.outages.borrow().has_reader
-                || self.live.has_active_application();
-            if has_reader || now.since(self.started) >= patience.reader {
+            if self.is_input_due(patience) {
                 self.feeds.iter_mut().try_for_each(|feed| {
                     feed.write_due(now >= calm_from, &mut self.control, &mut self.live)
                 })?;
             }
-            let idle = self.control.idle_time(&self.live);
+            let idle = self.idle_time();
             let supervisor = self.control.monitor.shared.supervisor.borrow();
             let will_restart = now
                 <= calm_from.max(supervisor.last_change(now).plus(patience.finished))
@@ -278,7 +321,10 @@ impl ActiveRun<'_> {
                 supervisor.problems.failures.iter().filter(|failure| !failure.is_accepted).count();
             let is_hopeless =
                 errors >= if self.live.has_active_application() { ERRORS_MAX } else { 1 };
-            if is_hopeless || (!supervisor.has_active_instance() && !will_restart) {
+            if is_hopeless
+                || self.crash_loop().is_some()
+                || (!supervisor.has_active_instance() && !will_restart)
+            {
                 return Ok(Ending::Exited);
             }
             drop(supervisor);
@@ -294,13 +340,25 @@ impl ActiveRun<'_> {
                 }
                 None => {}
             }
-            if idle < patience.finished || !self.feeds.iter().all(InputFeed::is_empty) {
+            let has_input = !self.feeds.iter().all(InputFeed::is_empty);
+            if has_input || now < calm_from {
+                compared_at = now;
+            } else if self.test.baseline.is_some() && now.since(compared_at) >= patience.incomplete
+            {
+                compared_at = now;
+                if self.idle_limit(patience) == patience.finished && !self.has_just_failed() {
+                    return Ok(Ending::Finished);
+                }
+            }
+            if idle < patience.finished || has_input {
                 idle_limit = None;
                 continue;
             }
             let limit = *idle_limit.get_or_insert_with(|| self.idle_limit(patience));
             if idle >= limit {
-                return Ok(if limit == patience.finished {
+                let is_baseline_done =
+                    self.test.purpose != Purpose::Test && limit == patience.incomplete;
+                return Ok(if limit == patience.finished || is_baseline_done {
                     Ending::Finished
                 } else {
                     Ending::Idle(limit)
@@ -309,18 +367,57 @@ impl ActiveRun<'_> {
         }
     }
 
+    fn is_input_due(&mut self, patience: Patience) -> bool {
+        let now = self.live.now();
+        if self.input_from.is_some_and(|from| from <= now)
+            || now.since(self.started) >= patience.reader
+        {
+            return true;
+        }
+        let has_fetched = self.control.monitor.shared.outages.borrow().has_reader;
+        if !self.test.waits_for_group {
+            return has_fetched || self.live.has_active_application();
+        }
+        let is_settled = |id: &String| {
+            self.control
+                .group(&self.live, id)
+                .is_ok_and(|group| matches!(group.state, "Stable" | "Empty"))
+        };
+        let has_joined = has_fetched && self.control.groups().iter().all(is_settled);
+        self.input_from = has_joined.then(|| self.input_from.unwrap_or(now.plus(JOIN_TIME)));
+        false
+    }
+
+    /// Returns whether an instance may be in a crash loop, which must not look like finished work.
+    fn has_just_failed(&self) -> bool {
+        let failures = &self.control.monitor.shared.supervisor.borrow().problems.failures;
+        let is_recent =
+            |at: Instant| self.live.now().since(at) <= Duration(RESTART_DELAY_MAX.0 * 2);
+        self.test.baseline_options.is_some() && failures.last().is_some_and(|it| is_recent(it.at))
+    }
+
+    fn idle_time(&self) -> Duration {
+        if self.has_just_failed() { Duration::ZERO } else { self.control.idle_time(&self.live) }
+    }
+
     /// Returns how long an idle application may take to finish its remaining work.
-    fn idle_limit(&self, patience: Patience) -> Duration {
+    fn idle_limit(&mut self, patience: Patience) -> Duration {
         if !self.live.has_active_application() {
             return patience.incomplete.max(Duration::from_secs(30));
         }
-        if self.control.unfinished_work(&self.live).is_some() {
-            return patience.behind;
+        let is_behind = self.control.unfinished_work(&self.live).is_some();
+        let records = match self.test.baseline {
+            Some(_) => RunRecords::read(&self.control, &mut self.live, &self.test.inputs),
+            None if is_behind => return patience.behind,
+            // Nothing says when a baseline is complete, and a service may write on a timer.
+            None if self.test.purpose != Purpose::Test => return patience.incomplete,
+            None => RunRecords::default(),
+        };
+        let verdict = self.control.verdict(&self.live, &self.requirements(&records).0);
+        if is_behind {
+            let is_complete = verdict.failures.is_empty() && self.test.verification.is_empty();
+            return if is_complete { patience.incomplete } else { patience.behind };
         }
-        let verdict = self.control.verdict(
-            &self.live,
-            &self.test.plan.requirements(&self.test.expected_values, Vec::new()),
-        );
         let mut unmet =
             verdict.requirements.iter().filter_map(|requirement| requirement.failure.as_ref());
         let is_final = |kind: &FailureKind| {
@@ -352,220 +449,5 @@ impl ActiveRun<'_> {
         self.live.wait(super::SETTLING);
         self.control.settle(&mut self.live);
         Ok(ending)
-    }
-
-    /// Returns the report's rows about the instances, the input and the outages.
-    fn rows(
-        &self,
-        (ending, length): (Ending, Duration),
-        outages: &[OutageReport],
-    ) -> Vec<(&'static str, String)> {
-        let (test, supervisor) = (self.test, self.control.monitor.shared.supervisor.borrow());
-        let clock = if test.is_simulated { " of simulated time" } else { "" };
-        let end = match ending {
-            Ending::Exited => " and exited".to_owned(),
-            Ending::Finished => ", until the work was done".to_owned(),
-            Ending::Idle(time) => format!(" and made no progress in the last {time}"),
-            Ending::Duration => ", as --duration requires".to_owned(),
-            Ending::StillBusy => " and kept working; use --duration to stop it earlier".to_owned(),
-            Ending::Interrupted => ", until the test was interrupted".to_owned(),
-            Ending::TimedOut => " and exceeded --timeout".to_owned(),
-        };
-        let count = counted(
-            supervisor.instances.iter().filter(|instance| instance.describe().starts > 0).count(),
-            "instance",
-        );
-        let mut rows = vec![("command", format!("{count} ran for {length}{clock}{end}"))];
-        for (input, feed) in test.inputs.iter().zip(&self.feeds) {
-            rows.push((
-                "input",
-                format!(
-                    "Tribunal wrote {} to {}",
-                    counted(input.records.len() - feed.len(), "record"),
-                    input.topic
-                ),
-            ));
-        }
-        rows.extend(outages.iter().map(|outage| ("outage", outage.text.clone())));
-        if let Some(first) = supervisor.problems.failures.iter().find(|failure| failure.is_accepted)
-        {
-            let exits = counted(supervisor.problems.failures.len(), "exit");
-            let output = first
-                .output
-                .last()
-                .map(|line| format!(", after printing: {line}"))
-                .unwrap_or_default();
-            let text = format!(
-                "{exits} with an error; first, {} {} at {}{output}",
-                first.instance, first.exit, first.at
-            );
-            rows.push(("restarts", text));
-        }
-        let unsent_offsets = self.control.monitor.shared.outages.borrow().unsent_offsets.clone();
-        for (process, since) in
-            unsent_offsets.into_iter().filter(|_| matches!(ending, Ending::Idle(_)))
-        {
-            let text = format!(
-                "{} sent AddOffsetsToTxn at {since} but never sent the offsets; after brokers \
-                 have been down, librdkafka can hang in send_offsets_to_transaction (its issue \
-                 5511), so end the process if that call outlasts its timeout",
-                self.live.name_of(process)
-            );
-            rows.push(("stuck", text));
-        }
-        for destination in supervisor.lockstep.iter().flat_map(|lockstep| &lockstep.refused) {
-            let option = tribunal_core::escape::quoted(destination);
-            rows.push((
-                "refused",
-                format!(
-                    "a connection to {destination}; to permit it, pass --allow-connection {option}"
-                ),
-            ));
-        }
-        rows
-    }
-
-    fn evaluate(
-        mut self,
-        run: &Run<'_>,
-        scenario: &Scenario,
-        (ending, length): (Ending, Duration),
-        elapsed: std::time::Duration,
-    ) -> Result<RunResult, RunError> {
-        let outages = self.control.outage_reports();
-        let mut rows = self.rows((ending, length), &outages);
-        let lockstep = self.control.monitor.shared.supervisor.borrow_mut().lockstep.take();
-        let real_influences: Vec<String> =
-            lockstep.iter().flat_map(|lockstep| lockstep.real_influences.iter().cloned()).collect();
-        rows.extend(
-            real_influences
-                .iter()
-                .map(|influence| ("real time", format!("{influence}, so the run may not repeat"))),
-        );
-        if lockstep.as_ref().is_some_and(|lockstep| lockstep.has_random_addresses) {
-            rows.push((
-                "real time",
-                "the system forbids disabling address space randomization, so the run may not \
-                 repeat"
-                    .to_owned(),
-            ));
-        }
-        let (end, abandoned) = match ending {
-            Ending::TimedOut => (ApplicationExit::TimedOut, Some("the run exceeded --timeout")),
-            Ending::Interrupted => (ApplicationExit::Interrupted, Some("the test was interrupted")),
-            _ => (ApplicationExit::Exited(Some(0)), None),
-        };
-        let failure = if let Some(summary) = abandoned {
-            Some(FailureReason::new("command", FailureKind::ApplicationFailed, summary))
-        } else {
-            let problem =
-                self.control.monitor.shared.supervisor.borrow().verify(&self.test.verification);
-            problem.map(|problem| {
-                FailureReason::new(
-                    "verify",
-                    FailureKind::ApplicationFailed,
-                    format!("the --verify command {problem}"),
-                )
-            })
-        };
-        let facts = RunFacts {
-            seed: run.seed,
-            end,
-            elapsed,
-            failure,
-            has_missed_outages: run.is_whole_test
-                && !outages.is_empty()
-                && outages.iter().all(|outage| outage.hit.is_none()),
-            rows: Some(rows),
-            diagnoses: run.diagnoses && ending != Ending::Interrupted,
-            trigger: (lockstep.is_some() && real_influences.is_empty())
-                .then(|| self.fault_texts(&outages)),
-        };
-        let expected = (Some(scenario), self.test.expected_values.as_slice());
-        let mut result = self.test.plan.evaluate(
-            &mut self.cluster,
-            (&mut self.live, &self.control),
-            expected,
-            Vec::new(),
-            facts,
-        );
-        self.live.set_verdict(Some(result.verdict.to_stored()));
-        let is_failed = result.verdict.status() == VerdictStatus::Failed;
-        let watch = run
-            .trace
-            .filter(|_| run.keeps_trace || is_failed)
-            .map(|file| self.save_trace(file, &result))
-            .transpose()?;
-        self.live.finish_recording().transpose().map_err(SetupError::new)?;
-        let (mut instances, digest) =
-            (self.control.instances(None), lockstep.map(|lockstep| lockstep.digest));
-        // An instance that has failed was started again, but its output before the first failure is
-        // what matters.
-        for failure in self
-            .control
-            .monitor
-            .shared
-            .supervisor
-            .borrow()
-            .problems
-            .failures
-            .iter()
-            .rev()
-            .filter(|it| !it.is_accepted)
-        {
-            instances
-                .iter_mut()
-                .filter(|it| it.name == failure.instance)
-                .for_each(|it| it.output.clone_from(&failure.output));
-        }
-        if let Some(keys) = result.json.as_object_mut() {
-            keys.insert("outages".to_owned(), json!(outages));
-            keys.insert("instances".to_owned(), json!(instances));
-            keys.insert("digest".to_owned(), json!(digest.map(|digest| format!("{digest:016x}"))));
-            keys.insert("length_us".to_owned(), json!(length.0));
-            keys.insert("real_influences".to_owned(), json!(real_influences));
-        }
-        let name = |process| self.live.name_of(process);
-        let random_faults = self
-            .live
-            .world()
-            .random_faults()
-            .iter()
-            .filter_map(|fault| fault_document(fault, &name))
-            .collect();
-        Ok(RunResult {
-            result,
-            outages,
-            instances,
-            digest,
-            real_influences,
-            length,
-            random_faults,
-            watch,
-        })
-    }
-
-    /// Describes every outage and fault of the run.
-    fn fault_texts(&self, outages: &[OutageReport]) -> Vec<String> {
-        let hits = outages
-            .iter()
-            .filter(|outage| outage.hit.is_some())
-            .map(|outage| format!("The outage {}.", outage.text));
-        let scripted = self
-            .live
-            .fault_specs()
-            .into_iter()
-            .enumerate()
-            .filter(|(number, _)| !self.control.is_outage(*number));
-        let faults = scripted.map(|(_, fault)| fault).chain(self.live.world().random_faults());
-        hits.chain(faults.map(|fault| FaultSentence::new(&fault.text, None).sentence())).collect()
-    }
-
-    fn save_trace(&mut self, file: &Path, result: &ClusterVerdict) -> Result<String, SetupError> {
-        if let Some(directory) = file.parent() {
-            std::fs::create_dir_all(directory)?;
-        }
-        self.live.save_trace(file).transpose().map_err(SetupError::new)?;
-        Ok(watch_command(&file.to_string_lossy(), &result.verdict))
     }
 }

@@ -22,8 +22,10 @@
 mod admin;
 mod applications;
 mod conclusion;
+mod differences;
 mod faults;
 mod findings;
+mod hidden_gaps;
 mod others;
 mod outcome;
 mod properties;
@@ -43,6 +45,8 @@ use conclusion::{check_names, lost_clause};
 
 pub use crate::scenario::Allowance;
 pub use applications::ApplicationEvidence;
+#[doc(hidden)]
+pub use differences::{DifferenceKind, OutputDifference};
 pub(crate) use findings::damage_phrase;
 pub use findings::{Finding, Standing};
 pub use reason::{FailureKind, FailureReason, RULES};

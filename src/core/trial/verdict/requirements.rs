@@ -1,12 +1,13 @@
 //! The optional requirements of an application test, such as the number of records in a topic.
 
-use super::{Allowance, FailureKind, FailureReason};
+use super::hidden_gaps::inputs_without_output;
+use super::{Allowance, FailureKind, FailureReason, OutputDifference};
 use crate::check::client_summary::applications::{
     Applications, Contents, Findings, Mismatch, TopicRecords,
 };
 use crate::config::nearest;
 use crate::event::counted;
-use crate::event::keys::escaped;
+use crate::event::keys::{escaped, readable};
 use crate::sorted::SortedSet;
 use crate::time::Duration;
 use crate::trace::Names;
@@ -33,6 +34,9 @@ pub struct Requirements {
     counts: Vec<(String, u64)>,
     one_to_one: Vec<OneToOne>,
     last_values: Vec<(String, Contents)>,
+    /// The topics that the test's runner has compared with a baseline, and the results.
+    compared: Vec<(String, Requirement)>,
+    differences: Vec<OutputDifference>,
     within: Option<Duration>,
     pub(super) allowed: Vec<Allowance>,
 }
@@ -53,6 +57,7 @@ pub(in crate::trial) struct ExpectedRecords {
     /// The input and output topics that are both in this cluster.
     pub pairs: Vec<(String, String)>,
     pub allowed: Vec<Allowance>,
+    pub differences: Vec<OutputDifference>,
 }
 
 /// The result of one of the [`Requirements`].
@@ -108,6 +113,21 @@ impl Requirements {
         Self { within: Some(limit), ..self }
     }
 
+    /// Adds the result of comparing `topic` with a baseline. A failure comes with the difference
+    /// that the diagnosis explains.
+    #[doc(hidden)]
+    pub fn compared(
+        mut self,
+        topic: &str,
+        description: String,
+        failure: Option<(FailureReason, OutputDifference)>,
+    ) -> Self {
+        let (failure, difference) = failure.unzip();
+        self.compared.push((topic.to_owned(), Requirement { description, failure }));
+        self.differences.extend(difference);
+        self
+    }
+
     /// Accepts a kind of problem that would otherwise fail the test.
     pub fn allow(mut self, problem: Allowance) -> Self {
         self.allowed.push(problem);
@@ -124,7 +144,10 @@ impl Requirements {
     #[doc(hidden)]
     #[must_use]
     pub fn is_specific(&self) -> bool {
-        !(self.counts.is_empty() && self.one_to_one.is_empty() && self.last_values.is_empty())
+        !(self.counts.is_empty()
+            && self.one_to_one.is_empty()
+            && self.last_values.is_empty()
+            && self.compared.is_empty())
     }
 
     /// Returns whether the requirements say which records `topic` must have.
@@ -132,6 +155,7 @@ impl Requirements {
         self.counts.iter().any(|(name, _)| name == topic)
             || self.one_to_one.iter().any(|each| each.to == topic)
             || self.last_values.iter().any(|(name, _)| name == topic)
+            || self.compared.iter().any(|(name, _)| name == topic)
     }
 
     /// Returns the topics that [`Requirements::each`] names as an input but never as an output.
@@ -155,7 +179,12 @@ impl Requirements {
     pub(super) fn expected_records(&self, allowed: &[Allowance]) -> ExpectedRecords {
         let local = self.one_to_one.iter().filter(|each| each.other_cluster.is_none());
         let pairs = local.map(|each| (each.from.clone(), each.to.clone())).collect();
-        ExpectedRecords { counts: self.counts.clone(), pairs, allowed: allowed.to_vec() }
+        ExpectedRecords {
+            counts: self.counts.clone(),
+            pairs,
+            allowed: allowed.to_vec(),
+            differences: self.differences.clone(),
+        }
     }
 
     pub(super) fn evaluate(
@@ -188,6 +217,7 @@ impl Requirements {
         counts
             .chain(each)
             .chain(values)
+            .chain(self.compared.iter().map(|(_, requirement)| requirement.clone()))
             .chain(self.within.map(|limit| within(limit, findings)))
             .collect()
     }
@@ -289,8 +319,24 @@ impl OneToOne {
             failure: unknown_input
                 .or_else(|| unknown_topic("each", &self.to, names))
                 .or(empty)
-                .or(mismatch_failure),
+                .or(mismatch_failure)
+                .or_else(|| self.hidden_gap(applications, names)),
         }
+    }
+
+    fn hidden_gap(&self, applications: &Applications, names: &Names) -> Option<FailureReason> {
+        let Self { from, to, other_cluster: None } = self else { return None };
+        let [inputs, outputs] = [from, to].map(|topic| applications.stored_records(names, topic));
+        let missing = inputs_without_output(&inputs, &outputs);
+        let first = missing.first()?;
+        let [key, value] =
+            [&first.key, &first.value].map(|it| readable(it.as_deref().unwrap_or_default(), 60));
+        let summary = format!(
+            "{to} has no output for {} in {from}, starting with {value}, although its key {key} \
+             has duplicates",
+            counted(missing.len(), "record")
+        );
+        Some(FailureReason::new("each", FailureKind::MissingOutput, summary).with_subject(to))
     }
 }
 

@@ -20,18 +20,25 @@ macro_rules! stored_fields {
         fn encode(verdict: &Verdict, out: &mut Vec<u8>) {
             $(verdict.$field.put(out);)*
             verdict.loss_label.is_some().put(out);
-            if !verdict.evidence.is_empty() {
+            let differences = verdict.expected_records.as_ref().map(|it| &it.differences);
+            let differences = differences.filter(|differences| !differences.is_empty());
+            if !verdict.evidence.is_empty() || differences.is_some() {
                 verdict.evidence.put(out);
             }
+            differences.into_iter().for_each(|differences| differences.put(out));
         }
 
         fn decode(input: &mut &[u8]) -> Result<Verdict, StorageError> {
-            Ok(Verdict {
+            let mut verdict = Verdict {
                 $($field: Field::take(input)?,)*
                 loss_label: bool::take(input)?.then_some(LOSS_ALLOWED),
                 evidence: if input.is_empty() { Vec::new() } else { Field::take(input)? },
                 ..Verdict::default()
-            })
+            };
+            if let Some(expected) = verdict.expected_records.as_mut().filter(|_| !input.is_empty()) {
+                expected.differences = Field::take(input)?;
+            }
+            Ok(verdict)
         }
     };
 }
@@ -81,7 +88,7 @@ impl Field for ExpectedRecords {
         let (counts, pairs) = Field::take(input)?;
         let names = Vec::<String>::take(input)?;
         let allowed = names.iter().filter_map(|name| Allowance::from_name(name)).collect();
-        Ok(Self { counts, pairs, allowed })
+        Ok(Self { counts, pairs, allowed, differences: Vec::new() })
     }
 }
 

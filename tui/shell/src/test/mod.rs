@@ -46,8 +46,8 @@ use two_clusters::TwoClusterTest;
 /// left open, and every fault fired.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "Examples:\n  tribunal test outage.toml -- python3 packer.py\n  tribunal \
-                        test --simulated-time --instances 2 --outages all --each orders=parcels \
-                        -- python3 packer.py")]
+                        test --simulated-time --baseline --input orders=orders.jsonl \
+                        -- python3 service.py")]
 pub struct Test {
     /// The scenario that defines the cluster, its topics and its faults. The scenario's clients are
     /// not started. Defaults to three brokers and no faults.

@@ -23,9 +23,17 @@ impl Test {
             .supervision
             .input
             .iter()
+            .chain(&self.supervision.input_records)
             .filter_map(|input| input.split_once('='))
             .map(|(_, file)| Path::new(file));
+        let commands =
+            [&self.supervision.before, &self.supervision.verify, &self.supervision.input_command];
+        let scripts = Vec::from_iter(
+            commands.into_iter().flatten().filter_map(|it| shlex::split(it)).flatten(),
+        );
+        let inputs = inputs.chain(scripts.iter().map(Path::new));
         let paths = CommandPaths::reading(words.chain(values).chain(expected).chain(inputs));
+        let paths = paths.writing("--junit", &self.supervision.junit, OutputKind::Text)?;
         let mut paths =
             paths.writing("--results", &self.supervision.results, OutputKind::Appended)?;
         for Self { record, session, .. } in clusters {

@@ -6,10 +6,11 @@
 //! incidents of the cluster.
 //!
 //! `traffic` collects the requests, `writes` and `reads` explain them, and `outputs` relates an
-//! output topic to its input topic.
+//! output topic to its input topic. `differences` explains a comparison with a baseline.
 //!
 //! Tests: `tests/runs/application_diagnosis.rs`.
 
+mod differences;
 mod outputs;
 mod reads;
 mod traffic;
@@ -70,12 +71,25 @@ impl Diagnosis {
     }
 }
 
+impl Incident {
+    /// Replaces a guess about commits, for a run without faults whose output does not match its test.
+    #[doc(hidden)]
+    pub fn blame_expectation(&mut self, advice: &str) {
+        let text = "No fault was injected, so this is the application's normal output.";
+        if self.mechanism.is_none() || self.has_rule("commit-without-output") {
+            let rule = self.mechanism.as_ref().map_or("normal-output", |mechanism| mechanism.rule);
+            self.mechanism = Some(Mechanism::new(rule, text, self.steps()).with_advice(advice));
+        }
+    }
+}
+
 /// Adapts the incidents to the applications of a run. Returns whether the run has any.
 pub(super) fn revise(run: &Run<'_>, incidents: &mut Vec<Incident>) -> bool {
     let Some(traffic) = Traffic::collect(run) else { return false };
     incidents.retain(|incident| !is_replaced(&traffic, incident));
 
-    let (mut found, explained) = outputs::incidents(&traffic, incidents);
+    let (mut found, mut explained) = outputs::incidents(&traffic, incidents);
+    let differences = differences::incidents(&traffic, incidents, &mut explained);
     found.extend(writes::incidents(&traffic, &explained));
     found.extend(reads::incidents(&traffic, &explained));
     for kind in [IncidentKind::Reprocessed, IncidentKind::HangingTransaction] {
@@ -92,6 +106,9 @@ pub(super) fn revise(run: &Run<'_>, incidents: &mut Vec<Incident>) -> bool {
     incidents
         .retain(|incident| allowed.clone().all(|allowed| allowance(incident) != Some(*allowed)));
     incidents.stable_sort_by_key(|incident| (incident.is_minor, incident.kind));
+    // An acknowledged record that was lost explains the missing output.
+    let lost = incidents.iter().take_while(|incident| incident.kind == IncidentKind::Lost).count();
+    incidents.splice(lost..lost, differences);
     true
 }
 

@@ -6,18 +6,19 @@
 
 use super::traffic::{Append, Content, Group, Traffic};
 use super::{Incident, IncidentKind, Mechanism, explain_each, incident, reads, writes};
-use crate::event::{Event, counted};
-use crate::ids::TopicId;
+use crate::event::{Event, Fact, counted};
+use crate::ids::{ProcessId, TopicId};
 use crate::scenario::Allowance;
 use crate::sorted::{SortedMap, SortedSet, StableSort};
 use crate::trial::remedies::catalog;
+use crate::trial::verdict::{DifferenceKind, OutputDifference};
 
 /// The topics and names of the records that already have an incident.
 pub(super) type Explained<'a> = SortedSet<(TopicId, &'a [u8])>;
 
 const COMMIT_LATER: &str = "Commit an offset only after the output has been acknowledged, or \
-                            commit both in one transaction. With enable.auto.commit=true, a \
-                            commit does not wait for the output.";
+                            commit both in one transaction. An automatic commit does not wait \
+                            for the output.";
 
 /// The records of one topic that have the same name.
 #[derive(Default)]
@@ -127,13 +128,57 @@ pub(super) fn incidents<'a>(
     (found, explained)
 }
 
+/// Explains a difference from a baseline by the input's fetches and commits, and by the sends of
+/// the expected output.
+pub(super) fn for_difference<'a>(
+    traffic: &'a Traffic<'a>,
+    known: &[Incident],
+    difference: &OutputDifference,
+    sent: &[&'a Content<'a>],
+) -> Option<Incident> {
+    let (no_topic, mut output) = (Topic::new(), Records::default());
+    sent.iter().for_each(|content| output.add(traffic, content));
+    output.sends.stable_sort_by_key(|event| event.step);
+    let input =
+        difference.input.and_then(|(partition, offset)| traffic.record_at(partition, offset));
+    let from = input.map(|(content, _)| content.topic);
+    let pipeline = Pipeline {
+        traffic,
+        from: from.map(|from| traffic.topic_name(from)).unwrap_or_default(),
+        to: difference.topic.clone(),
+        outputs: &no_topic,
+        group: from.and_then(|from| processing_group(traffic, from, &no_topic)),
+        has_equal_counts: false,
+        known,
+    };
+    let input = input.map(|(content, record)| Records {
+        contents: vec![content],
+        visible: vec![record],
+        sends: Vec::new(),
+    });
+    match (difference.kind, input) {
+        (DifferenceKind::Missing, Some(input)) => {
+            pipeline.dropped(&input, &output).or_else(|| pipeline.missing(&input, &output))
+        }
+        (DifferenceKind::Repeated, Some(input)) => pipeline.repeated(&input, &output),
+        _ if output.visible.is_empty() => pipeline.unwritten(sent.first()?, None),
+        _ => None,
+    }
+}
+
+impl<'a> Records<'a> {
+    fn add(&mut self, traffic: &Traffic<'a>, content: &'a Content<'a>) {
+        self.contents.push(content);
+        self.visible.extend(content.appends.iter().filter(|append| traffic.is_visible(append)));
+        self.sends.extend(content.attempts.iter().map(|attempt| attempt.event));
+    }
+}
+
 fn by_name<'a>(traffic: &'a Traffic<'a>) -> SortedMap<TopicId, Topic<'a>> {
     let mut topics = SortedMap::<TopicId, Topic<'a>>::new();
     for content in traffic.contents.values() {
         let records = topics.entry(content.topic).or_default().entry(content.name()).or_default();
-        records.contents.push(content);
-        records.visible.extend(content.appends.iter().filter(|append| traffic.is_visible(append)));
-        records.sends.extend(content.attempts.iter().map(|attempt| attempt.event));
+        records.add(traffic, content);
     }
     for records in topics.values_mut().flat_map(SortedMap::values_mut) {
         records.visible.stable_sort_by_key(|append| (append.event.step, append.offset));
@@ -270,6 +315,79 @@ impl Pipeline<'_> {
             Mechanism::new("commit-without-output", text, [fetch.step])
         };
         report(&client, commit, symptom, Some(mechanism.with_advice(COMMIT_LATER)))
+    }
+
+    /// Explains an input that has an output without faults, but that was committed without a send
+    /// since its last fetch.
+    fn dropped(&self, input: &Records<'_>, output: &Records<'_>) -> Option<Incident> {
+        let (traffic, group, record) = (self.traffic, self.group?, *input.visible.first()?);
+        let commit = group.commit_of(record)?;
+        let mut fetches = traffic.fetches_of(self.group, record);
+        fetches.retain(|fetch| fetch.step < commit.step);
+        let (first, fetch) = (*fetches.first()?, *fetches.last()?);
+        if output.sends.iter().any(|sent| sent.step > fetch.step) {
+            return None;
+        }
+        let client = traffic.run.name(fetch.process);
+        // The end of the test interrupts every consumer.
+        let last_fetch = traffic.fetches(self.group, record.partition).last()?.1.step;
+        let stop = reads::interruption(traffic, group, record, fetch)
+            .filter(|stop| stop.event.step < last_fetch);
+        let is_broker_stop = |event: &&Event| {
+            matches!((event.process, &event.fact), (ProcessId::Broker(_), Fact::World(_)))
+        };
+        let outage = traffic.changes_after(fetch.step).find(is_broker_stop);
+        let has_stopped = stop.as_ref().is_some_and(|stop| stop.event.process == fetch.process);
+        let failed = traffic
+            .contents
+            .values()
+            .flat_map(|content| &content.attempts)
+            .filter_map(writes::error_of)
+            .filter(|(error, code)| {
+                !code.is_retriable() && (fetch.step..commit.step).contains(&error.step)
+            })
+            .min_by_key(|(error, _)| error.step);
+        let mechanism = match (stop, outage) {
+            (None, _) if first.step < fetch.step => {
+                let text = format!(
+                    "{client} fetched the input a second time, sent no output and committed it. \
+                     That happens if a service marks an input as processed before its output is \
+                     acknowledged, or keeps what the output needs only in memory."
+                );
+                Mechanism::new("redelivery-ignored", text, [first.step, fetch.step]).with_advice(
+                    "Mark an input as processed only after its output has been acknowledged.",
+                )
+            }
+            (_, Some(outage)) if !has_stopped => {
+                let text = format!(
+                    "A broker went down, no broker received the output, and {client} committed the \
+                     input anyway. A send fails inside the client if it times out or the queue is \
+                     full."
+                );
+                Mechanism::new("commit-without-output", text, [fetch.step, outage.step])
+                    .with_advice("Check the result of every send and flush before the commit.")
+            }
+            (Some(stop), _) => {
+                let text = format!(
+                    "{client} committed the input before it had sent the output, and {}. What it \
+                     held only in memory was dropped, and the group resumes after the commit.",
+                    stop.action
+                );
+                Mechanism::new("commit-before-output", text, [fetch.step, stop.event.step])
+                    .with_advice(COMMIT_LATER)
+            }
+            (None, _) => {
+                let (error, code) = failed?;
+                let text = format!(
+                    "Another send failed with {}, and {client} then committed this input without \
+                     having sent its output.",
+                    code.name()
+                );
+                Mechanism::new("commit-without-output", text, [fetch.step, error.step])
+                    .with_advice("After an error, seek back to the first input that has no output.")
+            }
+        };
+        Some(incident(IncidentKind::MissingOutput, &client, commit, String::new(), Some(mechanism)))
     }
 
     /// Returns whether the output of a later input was sent before `stop`, in which case the stop

@@ -166,7 +166,10 @@ impl TestSummary {
         } else if doubtful.len() == self.runs.len() {
             (
                 VerdictStatus::NoVerdict,
-                format!("nothing failed, but none of the {runs} passed without a doubt"),
+                format!(
+                    "nothing failed in {runs}, but {}",
+                    doubtful.first().map_or("", |it| it.trim_start_matches("NO VERDICT: "))
+                ),
             )
         } else {
             let hit = self.header.outages.len() - never_hit.len();
@@ -175,12 +178,16 @@ impl TestSummary {
             } else {
                 format!(", in which {} hit the application", counted(hit, "different outage"))
             };
-            (VerdictStatus::Passed, format!("nothing failed in {runs}{outages}"))
+            let undecided = match doubtful.len() {
+                0 => String::new(),
+                count => format!("; {} had no verdict", counted(count, "run")),
+            };
+            (VerdictStatus::Passed, format!("nothing failed in {runs}{outages}{undecided}"))
         }
     }
 
-    /// Prints the number of runs, the table of outages, and the runs without a verdict.
-    pub fn print_overview(&self) -> Result<(), Problem> {
+    /// Prints the number of runs, what they have tested, and the runs without a verdict.
+    pub fn print_overview(&self, compared: &[String], blames_outages: bool) -> Result<(), Problem> {
         let length =
             Duration(self.runs.values().map(|run| run.length_us).fold(0, u64::saturating_add))
                 .approximate();
@@ -190,16 +197,28 @@ impl TestSummary {
             escape_line(&self.header.test),
             counted(self.runs.len(), "run")
         ))?;
-        if !self.header.outages.is_empty() {
-            line(&format!("\n  {:<20} {:>4} {:>7}", "outage", "hit", "failed"))?;
-        }
+        let (mut failing, mut untested) = (Vec::new(), Vec::new());
         for (name, _) in &self.header.outages {
-            let (name, (hit, failed)) = (escape_line(name), self.tally(name));
-            line(&if hit == 0 {
-                format!("  {name:<20} {hit:>4}    not tested")
-            } else {
-                format!("  {name:<20} {hit:>4} {failed:>7}")
-            })?;
+            match self.tally(name) {
+                (0, _) => untested.push(name.as_str()),
+                // A run with several outages does not show which of them matters.
+                _ if self
+                    .runs
+                    .values()
+                    .any(|run| run.failure.is_some() && run.hits == [name.as_str()]) =>
+                {
+                    failing.push(name.as_str())
+                }
+                _ => {}
+            }
+        }
+        let compared = compared.iter().map(|text| ("compared", text.clone()));
+        for (label, text) in
+            compared.chain([("not tested", untested.join(", ")), ("fails in", failing.join(", "))])
+        {
+            if !text.is_empty() && (blames_outages || label == "compared") {
+                line(&format!("  {label:<10} {}", escape_line(&text)))?;
+            }
         }
         let doubtful = || {
             self.runs
@@ -207,7 +226,9 @@ impl TestSummary {
                 .filter(|run| run.failure.is_none())
                 .filter_map(|run| Some((run, run.conclusion.as_ref()?)))
         };
-        if let Some((first, conclusion)) = doubtful().next() {
+        if let Some((first, conclusion)) =
+            doubtful().next().filter(|_| doubtful().count() < self.runs.len())
+        {
             let runs = counted(doubtful().count(), "run");
             line(&format!(
                 "\n! {runs} had no verdict, such as:\n  {}\n  {}",

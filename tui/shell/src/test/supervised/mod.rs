@@ -1,8 +1,9 @@
-//! Runs the seeds of a test whose instances Tribunal starts, and explains each kind of failure.
+//! Runs the seeds of a test whose instances Tribunal starts, and explains one failure.
 //!
 //! In simulated time, a failed run is repeated immediately, and the report says that it repeats
 //! only if both runs were identical.
 
+mod junit;
 mod options;
 mod shrink;
 
@@ -11,12 +12,12 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use serde_json::json;
+use serde_json::{Value, json};
 use tribunal_console::output::{self, escape_line, line};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::progress::ProgressBar;
 use tribunal_console::search::application::{
-    ApplicationResultsFile, RunRecord, TestHeader, TestSummary,
+    ApplicationResultsFile, FailureGroup, RunRecord, TestHeader, TestSummary,
 };
 use tribunal_console::{files, shutdown, source, verdict};
 use tribunal_core::event::counted;
@@ -35,8 +36,7 @@ pub(super) use options::SupervisionOptions;
 
 /// The number of times that each outage is tried by default in simulated time.
 const SIMULATED_ROUNDS: u64 = 3;
-/// The maximum number of kinds of failure that are explained in full.
-const EXPLAINED_MAX: usize = 3;
+const WITHOUT_FAULTS: &str = "The test also fails without faults, so no outage is to blame.";
 const TRACE_DIRECTORY: &str = "tribunal-traces";
 
 struct Search<'a> {
@@ -46,8 +46,17 @@ struct Search<'a> {
     schedule: OutageSchedule,
     plan: Plan,
     interrupt: Interrupt,
-    /// Whether a run has been chosen for `--trace`.
-    has_recorded: AtomicBool,
+
+    has_failed: AtomicBool,
+}
+
+/// The result of a whole test.
+struct Outcome {
+    runs: Vec<RunRecord>,
+    status: VerdictStatus,
+    conclusion: String,
+    /// The explanation of the failure, if one was printed.
+    report: String,
 }
 
 /// Returns the check and the kind of a run's first failure.
@@ -75,6 +84,31 @@ fn find_scenario(name: &str) -> Result<Scenario, Problem> {
 
 impl Test {
     pub(super) fn execute_supervised(&self) -> Result<ExitVerdict, Problem> {
+        self.check_paths(std::slice::from_ref(self))?;
+        let outcome = self.search();
+        if let Some(file) = &self.supervision.junit {
+            let xml = junit::document(
+                &self.quoted_command(),
+                outcome.as_ref().map_err(Problem::plain_text),
+            );
+            files::replace(file, &xml).map_err(|error| Problem::cannot_write(file, error))?;
+        }
+        let Outcome { status, conclusion, .. } = outcome?;
+        if !self.json {
+            line(&format!("\n{}", escape_line(&conclusion)))?;
+        }
+        Ok(if status == VerdictStatus::Failed { ExitVerdict::NotMet } else { ExitVerdict::Met })
+    }
+
+    fn problem(&self, error: RunError) -> Problem {
+        match error {
+            RunError::Setup(error) => error.into(),
+            RunError::Unsupported(cause) => self.unsupported(&cause),
+            _ => Problem::new("the test was interrupted"),
+        }
+    }
+
+    fn search(&self) -> Result<Outcome, Problem> {
         let options = &self.supervision;
         if self.second.is_some() {
             return Err(Problem::new(
@@ -86,9 +120,13 @@ impl Test {
         {
             return Err(self.unsupported(reason));
         }
-        self.check_paths(std::slice::from_ref(self))?;
-        let (test, scenario) =
+        let (mut test, scenario) =
             (self.supervised_test()?, self.scenario.as_deref().map(find_scenario).transpose()?);
+        let interrupt = shutdown::set_on_request(Interrupt::default())?;
+        if let Some(command) = options.input_command.as_deref().and_then(shlex::split) {
+            test.add_input_from(command, scenario.as_ref(), &interrupt)
+                .map_err(|it| self.problem(it))?;
+        }
         let outages: Vec<_> =
             options.selected_outages().into_iter().map(|(outage, _)| outage).collect();
         let schedule = OutageSchedule::new(
@@ -111,21 +149,24 @@ impl Test {
         let shares_ports = !test.is_simulated && test.port > 0;
         plan.jobs =
             options.jobs.unwrap_or(if options.shares_servers() { 1 } else { plan.jobs }).max(1);
-        plan.jobs = if shares_ports { 1 } else { plan.jobs };
-        let search = Search {
+        plan.jobs = if shares_ports || options.before.is_some() { 1 } else { plan.jobs };
+        let mut search = Search {
             options: self,
             test,
             scenario,
             schedule,
             plan,
-            interrupt: shutdown::set_on_request(Interrupt::default())?,
-            has_recorded: AtomicBool::new(false),
+            interrupt,
+            has_failed: AtomicBool::new(false),
         };
         if !search.is_single_run() && self.session.is_some() {
             return Err(Problem::with_help(
                 "--session records one run",
                 "add --seed, and remove --seeds and --repeat",
             ));
+        }
+        if let Some(outcome) = search.take_baseline()? {
+            return Ok(outcome);
         }
         if search.is_single_run() { search.execute_one() } else { search.execute_many() }
     }
@@ -153,15 +194,61 @@ impl Search<'_> {
     }
 
     fn execute(&self, run: &Run<'_>) -> Result<RunResult, Problem> {
-        self.test.run(run, &self.interrupt).map_err(|error| match error {
-            RunError::Setup(error) => error.into(),
-            RunError::Unsupported(cause) => self.options.unsupported(&cause),
-            _ => Problem::new("the test was interrupted"),
-        })
+        self.test.run(run, &self.interrupt).map_err(|error| self.options.problem(error))
+    }
+
+    fn has_faults(&self, case: &Case) -> bool {
+        case.size() > 0
+            || !self.options.answer.is_empty()
+            || case.scenario.as_ref().is_some_and(|it| it.chaos.is_some())
+    }
+
+    /// Takes the baseline, if the test needs one. Returns an outcome if the test cannot continue.
+    fn take_baseline(&mut self) -> Result<Option<Outcome>, Problem> {
+        let (options, is_requested) = (self.options, self.options.supervision.baseline);
+        let is_implied = self.test.is_simulated
+            && self.test.lacks_expectation()
+            && !options.supervision.shares_servers()
+            && self.has_faults(&self.case_of(0));
+        if !is_requested && !is_implied {
+            return Ok(None);
+        }
+        let trace = options.record.clone().unwrap_or_else(|| self.trace_file("baseline"));
+        let (mut run, bar) = (Run::default(), ProgressBar::new(!options.json));
+        (run.scenario, run.diagnoses) = (self.scenario.as_ref(), is_requested);
+        run.trace = is_requested.then_some(trace.as_path());
+        bar.describe("running without faults");
+        let result =
+            self.test.take_baseline(&run, &self.interrupt).map_err(|it| options.problem(it))?;
+        bar.clear();
+        let Some(mut result) = result.filter(|_| is_requested) else { return Ok(None) };
+        let (verdict, report) = (&result.result.verdict, explanation(&result));
+        let status = verdict.status();
+        let conclusion = verdict.conclusion().replacen("FAILED:", "FAILED: without any fault,", 1);
+        if let Some(keys) = result.result.json.as_object_mut().filter(|_| options.json) {
+            keys.insert("status".to_owned(), json!(status.as_str()));
+            keys.insert("conclusion".to_owned(), json!(conclusion));
+            line(&result.result.json.to_string())?;
+        } else {
+            line(&format!("The baseline did not pass, so no outage was tried.\n{report}"))?;
+        }
+        Ok(Some(Outcome { runs: Vec::new(), status, conclusion, report }))
+    }
+
+    /// Repeats a failed run without faults. Returns that run if it fails in the same way.
+    fn control_run(&self, record: &RunRecord) -> Option<RunResult> {
+        let case = self.case_of(record.seed);
+        if record.failure.is_none() || !self.has_faults(&case) || shutdown::is_requested() {
+            return None;
+        }
+        let (mut run, trace) = (self.run_of(&case, record.seed), self.trace_file("without-faults"));
+        (run.outages, run.is_fault_free, run.diagnoses) = (&[], true, true);
+        run.trace = Some(&trace);
+        self.execute(&run).ok().filter(|result| failure_kind(result) == record.failure)
     }
 
     /// Returns the file for the trace of a failed run.
-    fn trace_file(&self, seed: u64) -> PathBuf {
+    fn trace_file(&self, run: &str) -> PathBuf {
         let script = self
             .options
             .command
@@ -178,19 +265,32 @@ impl Search<'_> {
             .take(60)
             .map(|character| if character.is_alphanumeric() { character } else { '-' })
             .collect();
-        Path::new(TRACE_DIRECTORY).join(format!("{}-seed-{seed}.trace", name.trim_matches('-')))
+        Path::new(TRACE_DIRECTORY).join(format!("{}-{run}.trace", name.trim_matches('-')))
     }
 
-    /// Summarizes a run. In simulated time, a failed run is repeated first.
-    fn record(&self, seed: u64, result: &RunResult) -> Result<RunRecord, Problem> {
+    /// Summarizes a run. The first failure is announced, and in simulated time each is repeated.
+    fn record(
+        &self,
+        seed: u64,
+        result: &RunResult,
+        bar: &ProgressBar,
+    ) -> Result<RunRecord, Problem> {
         let (failure, verdict) = (failure_kind(result), &result.result.verdict);
         let mut repeats = None;
         let is_abandoned = self.is_single_run() && shutdown::is_requested();
+        let is_first = failure.is_some() && !self.has_failed.swap(true, Ordering::Relaxed);
+        if is_first && !is_abandoned && !self.options.json {
+            bar.clear();
+            output::note(&format!(
+                "seed {seed} {}",
+                verdict.conclusion().replacen("FAILED", "failed", 1)
+            ));
+        }
         if failure.is_some() && self.test.is_simulated && !is_abandoned {
             let case = self.case_of(seed);
             let mut run = self.run_of(&case, seed);
             // Save the first failure now, in case the search is interrupted before it shrinks one.
-            if !self.is_single_run() && !self.has_recorded.swap(true, Ordering::Relaxed) {
+            if !self.is_single_run() && is_first {
                 run.trace = self.options.record.as_deref();
             }
             let second = self.execute(&run)?;
@@ -231,34 +331,46 @@ impl Search<'_> {
         }
     }
 
-    fn execute_one(&self) -> Result<ExitVerdict, Problem> {
+    fn execute_one(&self) -> Result<Outcome, Problem> {
         let (options, seed) = (self.options, self.plan.seeds.start);
-        let (case, trace) =
-            (self.case_of(seed), options.record.clone().unwrap_or_else(|| self.trace_file(seed)));
+        let (case, trace) = (
+            self.case_of(seed),
+            options.record.clone().unwrap_or_else(|| self.trace_file(&format!("seed-{seed}"))),
+        );
         let mut run = self.run_of(&case, seed);
         (run.prints_output, run.diagnoses, run.session) = (true, true, options.session.as_deref());
         (run.trace, run.keeps_trace) = (Some(trace.as_path()), options.record.is_some());
         run.is_whole_test = true;
         let result = self.execute(&run)?;
-        let record = self.record(seed, &result)?;
+        let record = self.record(seed, &result, &ProgressBar::new(false))?;
+        let control = self.control_run(&record);
+        let (verdict, mut report) =
+            (&result.result.verdict, result.result.rows.trim_end().to_owned());
         if options.json {
-            line(&run_json(&result, &record))?;
+            let mut json = run_json(&result, &record);
+            mark_control(&mut json, control.as_ref());
+            line(&json.to_string())?;
+        } else if let Some(control) = &control {
+            report = format!("\n{WITHOUT_FAULTS}\n{}", explanation(control));
+            line(&report)?;
         } else {
-            line(&result.result.rows)?;
+            line(&(report.clone() + &watch_command(&result)))?;
             if record.failure.is_some() && !shutdown::is_requested() {
                 line(&format!("\n{}", record.repetition()))?;
             }
-            print_watch_command(&result)?;
             if record.repeats == Some(true) && case.size() + result.random_faults.len() > 1 {
                 let shrunk = self.shrink(case.clone(), &record, Some(&result))?;
-                self.print_replay(&shrunk, seed, "These faults are enough for the failure")?;
+                line(&format!(
+                    "These faults are enough for the failure:\n  {}",
+                    self.replay_command(&shrunk, seed)?
+                ))?;
             }
-            line(&format!("\n{}", result.result.verdict.conclusion()))?;
         }
-        Ok((&result.result.verdict).into())
+        let conclusion = control.as_ref().map_or(verdict, |it| &it.result.verdict).conclusion();
+        Ok(Outcome { runs: vec![record], status: verdict.status(), conclusion, report })
     }
 
-    fn execute_many(&self) -> Result<ExitVerdict, Problem> {
+    fn execute_many(&self) -> Result<Outcome, Problem> {
         let (options, header) = (self.options, self.header());
         let opened = options
             .supervision
@@ -276,14 +388,15 @@ impl Search<'_> {
         let (mut reports, mut outcome, bar) =
             (BTreeMap::new(), Ok(()), ProgressBar::new(!options.json));
         let mut failed = runs.values().filter(|run| run.failure.is_some()).count();
-        let run_seed = |seed: u64| done.binary_search(&seed).is_err().then(|| self.run_seed(seed));
+        let run_seed =
+            |seed: u64| done.binary_search(&seed).is_err().then(|| self.run_seed(seed, &bar));
         explore(&self.plan, run_seed, |seed, finished| {
             let Some(finished) = finished.filter(|_| outcome.is_ok()) else {
                 return ControlFlow::Continue(());
             };
             outcome = finished.and_then(|(result, record)| {
                 file.iter_mut().try_for_each(|file| file.add(&record))?;
-                options.json.then(|| line(&run_json(&result, &record))).transpose()?;
+                options.json.then(|| line(&run_json(&result, &record).to_string())).transpose()?;
                 failed += usize::from(record.failure.is_some());
                 if let Some(kind) = record.failure.clone().filter(|_| !self.test.is_simulated) {
                     reports.entry(kind).or_insert((seed, result));
@@ -313,41 +426,71 @@ impl Search<'_> {
         if options.strict && summary.verdict().0 == VerdictStatus::NoVerdict {
             summary.missing.push("--strict requires a run that an outage hits".to_owned());
         }
-        if options.json {
-            line(&summary.json().to_string())?;
-            return Ok(summary.exit_verdict());
-        }
-        summary.print_overview()?;
-        for (index, mut group) in summary.failures().into_iter().enumerate() {
-            let kept = group.example.failure.as_ref().and_then(|kind| reports.get(kind));
-            group.example =
-                kept.and_then(|(seed, _)| summary.runs.get(seed)).unwrap_or(group.example);
-            summary.print_failure(&group)?;
-            match kept {
-                _ if index >= EXPLAINED_MAX => {}
-                Some((_, result)) => print_explanation(result)?,
-                None if self.test.is_simulated && !is_interrupted => {
-                    self.explain(group.example, index == 0)?;
-                }
-                None => {}
-            }
-        }
-        summary.print_verdict()
+        let report = self.report(&summary, &reports)?;
+        let (status, text) = summary.verdict();
+        let conclusion = format!("{}: {text}", status.label());
+        Ok(Outcome { runs: summary.runs.into_values().collect(), status, conclusion, report })
     }
 
-    fn run_seed(&self, seed: u64) -> Result<(RunResult, RunRecord), Problem> {
-        let (case, trace) = (self.case_of(seed), self.trace_file(seed));
+    /// Prints the summary, and explains the most frequent kind of failure with one run. `kept` has
+    /// the first run of each kind in real time. Returns the explanation.
+    fn report(
+        &self,
+        summary: &TestSummary,
+        kept: &BTreeMap<(String, String), (u64, RunResult)>,
+    ) -> Result<String, Problem> {
+        let groups = summary.failures();
+        let control = groups.first().and_then(|group| self.control_run(group.example));
+        if self.options.json {
+            let mut json = summary.json();
+            mark_control(&mut json, control.as_ref());
+            return line(&json.to_string()).map(|()| String::new());
+        }
+        summary.print_overview(&self.test.comparisons(), control.is_none())?;
+        let Some((FailureGroup { example, .. }, others)) = groups.split_first() else {
+            return Ok(String::new());
+        };
+        let repetition = |command: String| format!("\n{}\n  {command}", example.repetition());
+        let can_rerun = self.test.is_simulated && !self.interrupt.load(Ordering::Relaxed);
+        let mut text = if let Some(control) = &control {
+            if can_rerun && self.options.record.is_some() {
+                self.smallest_run(example)?;
+            }
+            format!("\n{WITHOUT_FAULTS}\n{}", finding(control))
+        } else if let Some((seed, result)) =
+            example.failure.as_ref().and_then(|kind| kept.get(kind))
+        {
+            finding(result) + &repetition(summary.header.command(*seed))
+        } else if can_rerun && let Some((case, result)) = self.smallest_run(example)? {
+            finding(&result) + &repetition(self.replay_command(&case, example.seed)?)
+        } else {
+            let conclusion = escape_line(example.conclusion.as_deref().unwrap_or_default());
+            format!("\n✗ {conclusion}{}", repetition(summary.header.command(example.seed)))
+        };
+        if !others.is_empty() {
+            let runs = counted(others.iter().map(|group| group.count).sum::<usize>(), "run");
+            let seeds =
+                Vec::from_iter(others.iter().map(|it| format!("--seed {}", it.example.seed)));
+            text +=
+                &format!("\n\nAlso: {runs} failed in other ways (see {}).", seeds.join(" and "));
+        }
+        line(&text).map(|()| text)
+    }
+
+    fn run_seed(&self, seed: u64, bar: &ProgressBar) -> Result<(RunResult, RunRecord), Problem> {
+        let (case, trace) = (self.case_of(seed), self.trace_file(&format!("seed-{seed}")));
         let mut run = self.run_of(&case, seed);
         // A text report in simulated time diagnoses only the shrunk failures.
         run.diagnoses = self.options.json || !self.test.is_simulated;
         run.trace = (!self.test.is_simulated).then_some(trace.as_path());
         let result = self.execute(&run)?;
-        let record = self.record(seed, &result)?;
+        let record = self.record(seed, &result, bar)?;
         Ok((result, record))
     }
 
-    /// Shrinks a failure in simulated time, and prints the report of the smallest run.
-    fn explain(&self, record: &RunRecord, is_first: bool) -> Result<(), Problem> {
+    /// Shrinks a failure in simulated time, and saves the trace of the smallest run. Returns `None`
+    /// if the failure does not occur again.
+    fn smallest_run(&self, record: &RunRecord) -> Result<Option<(Case, RunResult)>, Problem> {
         let (seed, mut case) = (record.seed, self.case_of(record.seed));
         if record.repeats == Some(true) {
             let has_chaos = case.scenario.as_ref().is_some_and(|scenario| scenario.chaos.is_some());
@@ -355,24 +498,12 @@ impl Search<'_> {
                 has_chaos.then(|| self.execute(&self.run_of(&case, seed))).transpose()?;
             case = self.shrink(case, record, original.as_ref())?;
         }
-        let trace = self
-            .options
-            .record
-            .clone()
-            .filter(|_| is_first)
-            .unwrap_or_else(|| self.trace_file(seed));
+        let trace =
+            self.options.record.clone().unwrap_or_else(|| self.trace_file(&format!("seed-{seed}")));
         let mut run = self.run_of(&case, seed);
         (run.diagnoses, run.trace) = (true, Some(trace.as_path()));
         let result = self.execute(&run)?;
-        if failure_kind(&result) != record.failure {
-            return line("  The failure did not occur again, so there is no trace of it.");
-        }
-        print_explanation(&result)?;
-        if record.repeats == Some(true) {
-            self.print_replay(&case, seed, "To repeat this run")
-        } else {
-            Ok(())
-        }
+        Ok((failure_kind(&result) == record.failure).then_some((case, result)))
     }
 
     /// Shrinks a case. `original` is its run, which is needed only if the scenario has random
@@ -401,18 +532,21 @@ impl Search<'_> {
         outcome.map(|()| shrunk)
     }
 
-    /// Prints the command that runs a case. A scenario that has changed is saved next to the
+    /// Returns the command that runs a case. A scenario that has changed is saved next to the
     /// traces.
-    fn print_replay(&self, case: &Case, seed: u64, heading: &str) -> Result<(), Problem> {
+    fn replay_command(&self, case: &Case, seed: u64) -> Result<String, Problem> {
         let mut options = self.options.clone();
         (options.supervision.outages, options.supervision.inject) =
             (Vec::new(), case.outages.clone());
+        if options.supervision.baseline && case.outages.is_empty() {
+            options.supervision.outages.push("none".to_owned());
+        }
         let text =
             |scenario: &Option<Scenario>| scenario.as_ref().map(|scenario| scenario.text.clone());
         if let Some(changed) =
             text(&case.scenario).filter(|changed| Some(changed) != text(&self.scenario).as_ref())
         {
-            let name = self.trace_file(seed).with_extension("");
+            let name = self.trace_file(&format!("seed-{seed}")).with_extension("");
             let saved = std::fs::create_dir_all(TRACE_DIRECTORY)
                 .and_then(|()| files::create_or_reuse(&name.to_string_lossy(), &changed));
             options.scenario = Some(saved.map_err(|error| {
@@ -420,11 +554,11 @@ impl Search<'_> {
             })?);
         }
         let header = TestHeader { arguments: options.run_arguments(), ..self.header() };
-        line(&format!("\n{heading}:\n  {}", header.command(seed)))
+        Ok(header.command(seed))
     }
 }
 
-fn run_json(result: &RunResult, record: &RunRecord) -> String {
+fn run_json(result: &RunResult, record: &RunRecord) -> Value {
     let mut json = result.result.json.clone();
     let extra = [
         ("verdict", verdict::json(&result.result.verdict)),
@@ -434,14 +568,25 @@ fn run_json(result: &RunResult, record: &RunRecord) -> String {
     if let Some(keys) = json.as_object_mut() {
         keys.extend(extra.map(|(key, value)| (key.to_owned(), value)));
     }
-    json.to_string()
+    json
 }
 
-/// Prints the report of a failed run whose output has not been shown.
-fn print_explanation(result: &RunResult) -> Result<(), Problem> {
-    // A chained exception prints its cause first.
-    const SHOWN_LINES: usize = 20;
-    line(&result.result.rows)?;
+fn mark_control(json: &mut Value, control: Option<&RunResult>) {
+    if let Some(keys) = json.as_object_mut().filter(|_| control.is_some()) {
+        keys.insert("fails_without_faults".to_owned(), json!(true));
+    }
+}
+
+/// Returns the failure of a run, followed by its report.
+fn finding(result: &RunResult) -> String {
+    let failures = result.result.verdict.failures.iter().map(|failure| failure.summary.as_str());
+    let failures = Vec::from_iter(failures).join("; ");
+    format!("\n✗ {}\n{}", escape_line(&failures), explanation(result).trim_start_matches('\n'))
+}
+
+/// Returns the report of a failed run whose output has not been shown.
+fn explanation(result: &RunResult) -> String {
+    let mut text = result.result.rows.trim_end().to_owned();
     let failures = &result.result.verdict.failures;
     let never_active = failures.iter().any(|failure| failure.kind == FailureKind::NothingTested);
     let has_failed = |name: &str| {
@@ -452,16 +597,14 @@ fn print_explanation(result: &RunResult) -> Result<(), Problem> {
         .iter()
         .filter(|instance| has_failed(&instance.name) && !instance.output.is_empty())
     {
-        line(&format!("\nThe last output of {}:", instance.name))?;
-        let mut shown =
-            instance.output.iter().skip(instance.output.len().saturating_sub(SHOWN_LINES));
-        shown.try_for_each(|text| line(&format!("  {}", escape_line(text))))?;
+        text += &format!("\n\nThe last output of {}:", instance.name);
+        text.extend(instance.output.iter().map(|line| format!("\n  {}", escape_line(line))));
     }
-    print_watch_command(result)
+    text + &watch_command(result)
 }
 
-fn print_watch_command(result: &RunResult) -> Result<(), Problem> {
-    result.watch.iter().try_for_each(|command| {
-        line(&format!("\nTo step through the run:\n  {}", output::shown(command)))
-    })
+fn watch_command(result: &RunResult) -> String {
+    let describe =
+        |command: &String| format!("\n\nTo step through the run:\n  {}", output::shown(command));
+    result.watch.as_ref().map(describe).unwrap_or_default()
 }

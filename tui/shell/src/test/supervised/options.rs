@@ -15,7 +15,7 @@ use tribunal_serve::control::{Outage, OutageSpec, TopicOptions};
 use tribunal_serve::instances::INSTANCES_MAX;
 use tribunal_serve::lockstep::Destination;
 use tribunal_serve::runner::LastValues;
-use tribunal_serve::runner::supervised::{SupervisedTest, TopicInput};
+use tribunal_serve::runner::supervised::{BaselineOptions, SupervisedTest, TopicInput};
 
 use super::super::Test;
 use crate::served::cluster_flags;
@@ -23,6 +23,7 @@ use crate::served::cluster_flags;
 /// The number of records that are generated for the input topic of an `--each`.
 const DEFAULT_RECORDS: usize = 100;
 const DEFAULT_INPUT_TIME: Duration = Duration::from_secs(10);
+const GUARANTEES: [&str; 3] = ["at-least-once", "exactly-once", "order"];
 const DEFAULT_TIMEOUT: Wait = Wait::from_secs(600);
 
 #[derive(Args, Clone, Debug, Default, PartialEq)]
@@ -33,6 +34,18 @@ pub(in crate::test) struct SupervisionOptions {
     /// Requires Linux with glibc.
     #[arg(long)]
     pub simulated_time: bool,
+    /// Run the application without faults first, and then require the same output under all
+    /// outages. An instance that exits with an error during an outage is restarted.
+    #[arg(long)]
+    pub baseline: bool,
+    /// What --baseline demands of the output. You can combine exactly-once and order with a comma.
+    /// Defaults to at-least-once.
+    #[arg(long, value_delimiter = ',', value_parser = GUARANTEES, requires = "baseline")]
+    guarantee: Vec<String>,
+    /// Do not compare this topic or field with the baseline, as in metrics or
+    /// parcels:value.attempt. You can repeat this option.
+    #[arg(long, value_name = "TOPIC[:FIELD]", requires = "baseline")]
+    ignore: Vec<String>,
     /// Start this many instances of the application, named app1, app2 and so on. Defaults to 1.
     #[arg(
         long,
@@ -40,7 +53,7 @@ pub(in crate::test) struct SupervisionOptions {
         value_parser = clap::value_parser!(u8).range(1..=INSTANCES_MAX as i64)
     )]
     instances: Option<u8>,
-    /// Let each seed inject some of these outages: `standard`, `all`, or names such as
+    /// Let each seed inject some of these outages: `standard`, `all`, `none`, or names such as
     /// application-killed,rejected-commit.
     #[arg(
         long,
@@ -62,6 +75,17 @@ pub(in crate::test) struct SupervisionOptions {
     /// if the application writes them itself.
     #[arg(long, value_name = "TOPIC=RECORDS|FILE")]
     pub input: Vec<String>,
+    /// Write records with headers or binary data to a topic. Each line of the file is a JSON object
+    /// with key, value, headers and partition, or with key_base64, value_base64 and headers_base64.
+    #[arg(long, value_name = "TOPIC=FILE")]
+    pub input_records: Vec<String>,
+    /// Run your own producer once without faults, and use its records as the input of every run.
+    #[arg(long, value_name = "COMMAND", value_parser = command_line)]
+    pub input_command: Option<String>,
+    /// Write no input until the consumer group has joined, as auto.offset.reset=latest requires.
+    /// This is the default with --baseline, unless --input-time is 0s.
+    #[arg(long)]
+    input_after_join: bool,
     /// Spread the input over this time. With 0s, all of it is written before the application
     /// starts. Defaults to 10s.
     #[arg(long, value_name = "TIME", value_parser = time)]
@@ -70,9 +94,13 @@ pub(in crate::test) struct SupervisionOptions {
     #[arg(long, value_name = "TIME", value_parser = time)]
     duration: Option<Duration>,
     /// After each run, run this command with TRIBUNAL_STATE_DIR set, and fail unless it exits with
-    /// status 0. Use it to examine a database.
+    /// status 0. Use it to examine a database. It must fail before the application has run.
     #[arg(long, value_name = "COMMAND", value_parser = command_line)]
-    verify: Option<String>,
+    pub verify: Option<String>,
+    /// Before each run, run this command to reset external state, such as a database. The runs then
+    /// execute one at a time.
+    #[arg(long, value_name = "COMMAND", value_parser = command_line)]
+    pub before: Option<String>,
     /// Create a topic at startup, as in orders, orders:6 or orders:6:3. You can repeat this option.
     #[arg(long, value_name = "NAME[:PARTITIONS[:REPLICAS]]", value_parser = cluster_flags::topic)]
     topic: Vec<TopicOptions>,
@@ -105,10 +133,13 @@ pub(in crate::test) struct SupervisionOptions {
     /// results of the same test, the test resumes from them.
     #[arg(long, value_name = "FILE")]
     pub results: Option<PathBuf>,
+    /// Also write the results to this file as JUnit XML.
+    #[arg(long, value_name = "FILE")]
+    pub junit: Option<PathBuf>,
 }
 
 fn outage_name(name: &str) -> Result<String, String> {
-    if !["all", "standard"].contains(&name) {
+    if !["all", "standard", "none"].contains(&name) {
         name.parse::<Outage>().map_err(|error| format!("{error}, `standard` or `all`"))?;
     }
     Ok(name.to_owned())
@@ -138,8 +169,10 @@ impl SupervisionOptions {
     /// Returns the selected outages, each with whether it was selected by its own name.
     pub fn selected_outages(&self) -> Vec<(Outage, bool)> {
         let has = |name: &str| self.outages.iter().any(|selected| selected == name);
+        let has_all =
+            has("all") || (self.baseline && self.outages.is_empty() && self.inject.is_empty());
         let is_in_set =
-            |outage: &Outage| has("all") || (has("standard") && Outage::STANDARD.contains(outage));
+            |outage: &Outage| has_all || (has("standard") && Outage::STANDARD.contains(outage));
         Outage::ALL
             .iter()
             .filter(|outage| has(outage.name()) || is_in_set(outage))
@@ -166,19 +199,35 @@ impl Test {
         test.restarts_on_failure = options.restart_on_failure;
         test.inputs =
             options.input.iter().map(|text| TopicInput::read(text)).collect::<Result<_, _>>()?;
+        for text in &options.input_records {
+            test.inputs.push(TopicInput::read_records(text)?);
+        }
         for topic in self
             .each
             .iter()
             .map(|each| &each.from)
             .filter(|topic| self.each.iter().all(|each| each.to != **topic))
         {
-            if test.inputs.iter().all(|input| input.topic != *topic) {
+            if options.input_command.is_none()
+                && test.inputs.iter().all(|input| input.topic != *topic)
+            {
                 test.inputs.push(TopicInput::generated(topic, DEFAULT_RECORDS));
             }
         }
         test.inputs.retain(|input| !input.records.is_empty());
         test.input_time = options.input_time.unwrap_or(DEFAULT_INPUT_TIME);
         test.duration = options.duration;
+        test.waits_for_group =
+            options.input_after_join || (options.baseline && test.input_time > Duration::ZERO);
+        test.baseline_options = options.baseline.then(|| {
+            let demands = |name: &str| options.guarantee.iter().any(|it| it == name);
+            let mut baseline = BaselineOptions::default();
+            baseline.guarantee.is_exactly_once = demands("exactly-once");
+            baseline.guarantee.is_ordered = demands("order");
+            baseline.ignored.clone_from(&options.ignore);
+            baseline
+        });
+        test.preparation = options.before.as_deref().and_then(shlex::split).unwrap_or_default();
         test.verification = options.verify.as_deref().and_then(shlex::split).unwrap_or_default();
         (test.topics, test.config) = (options.topic.clone(), options.config.clone());
         let address = crate::pair::single_address(&self.port, &self.advertise)?;
@@ -195,6 +244,8 @@ impl Test {
         let mut words: Vec<String> = self.scenario.iter().cloned().collect();
         let switches = [
             ("--simulated-time", options.simulated_time),
+            ("--baseline", options.baseline),
+            ("--input-after-join", options.input_after_join),
             ("--restart-on-failure", options.restart_on_failure),
             ("--strict", self.strict),
             ("--tls", self.user.tls),
@@ -216,8 +267,10 @@ impl Test {
                 .to_owned()
         };
         // Without any option of this group, the command would start another kind of test.
-        let is_implied =
-            options.simulated_time || !options.outages.is_empty() || !options.inject.is_empty();
+        let is_implied = options.simulated_time
+            || options.baseline
+            || !options.outages.is_empty()
+            || !options.inject.is_empty();
         add(
             "--instances",
             &mut options.instances.or((!is_implied).then_some(1)).iter().map(ToString::to_string),
@@ -225,6 +278,11 @@ impl Test {
         add("--topic", &mut options.topic.iter().map(topic));
         add("--config", &mut options.config.iter().map(|(key, value)| format!("{key}={value}")));
         add("--input", &mut options.input.iter().cloned());
+        add("--input-records", &mut options.input_records.iter().cloned());
+        add("--input-command", &mut options.input_command.iter().cloned());
+        add("--guarantee", &mut options.guarantee.iter().cloned());
+        add("--ignore", &mut options.ignore.iter().cloned());
+        add("--before", &mut options.before.iter().cloned());
         add(
             "--input-time",
             &mut options.input_time.into_iter().map(|time| format!("{}ms", time.as_millis())),
@@ -271,7 +329,9 @@ impl Test {
             allow_connection: Vec::new(),
             ..self.supervision.clone()
         };
-        let arguments = Self { supervision, ..self.clone() }.run_arguments();
+        // An application with the fixed address of simulated time must not reach another broker.
+        let port = if self.port == [0] { vec![9092] } else { self.port.clone() };
+        let arguments = Self { supervision, port, ..self.clone() }.run_arguments();
         let help = format!(
             "to run the test in real time, use: tribunal test{arguments} -- {}",
             self.quoted_command()

@@ -1,0 +1,201 @@
+//! The output of an application without faults, with which every other run is compared.
+//!
+//! `outputs` reads a run's records, and `fields` splits them. `expectation` keeps what the runs
+//! without faults have in common, `origins` relates it to the input, and `comparison` applies it.
+
+mod comparison;
+mod expectation;
+mod fields;
+mod origins;
+mod outputs;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tribunal_core::escape::quoted;
+use tribunal_core::record::digest;
+use tribunal_core::sorted::StableSort;
+use tribunal_core::trial::verdict::{
+    DifferenceKind, FailureKind, FailureReason, OutputDifference, Requirements,
+};
+
+use crate::control::TopicRecord;
+use comparison::{Comparison, Difference};
+use expectation::{Expectation, Samples, View};
+use origins::Origins;
+
+pub(super) use outputs::RunRecords;
+
+/// What a test demands in addition to at-least-once processing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Guarantee {
+    pub is_exactly_once: bool,
+    pub is_ordered: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct BaselineOptions {
+    pub guarantee: Guarantee,
+    /// The topics and fields that are not compared, such as `metrics` and `parcels:value.attempt`.
+    pub ignored: Vec<String>,
+}
+
+#[derive(Debug)]
+pub(super) struct Baseline {
+    /// The options, or `None` if the user has not asked for a baseline. Only missing output then
+    /// counts as a difference.
+    options: Option<BaselineOptions>,
+    inputs: Vec<(String, TopicRecord)>,
+    /// The expectation of each topic, or `None` if the topic cannot be compared.
+    topics: BTreeMap<String, Option<Expectation>>,
+    lacks_headers: bool,
+    /// The reasons why no run can pass.
+    pub doubts: Vec<String>,
+}
+
+impl Baseline {
+    pub fn new(
+        [first, second, shortened]: [&RunRecords; 3],
+        options: Option<BaselineOptions>,
+    ) -> Self {
+        let lacks_headers = first.lacks_headers || second.lacks_headers;
+        let (origins, inputs) = (Origins::new(&first.inputs), first.inputs.clone());
+        let mut baseline =
+            Self { options, inputs, topics: BTreeMap::new(), lacks_headers, doubts: Vec::new() };
+        for topic in BTreeSet::from_iter(first.outputs.keys().chain(second.outputs.keys())) {
+            if baseline.ignores(topic) {
+                continue;
+            }
+            let excluded =
+                baseline.ignored().filter_map(|it| it.strip_prefix(topic)?.strip_prefix(':'));
+            let excluded = excluded.map(str::to_owned).collect();
+            let [first, second, shortened] = [first, second, shortened].map(|run| run.of(topic));
+            let expectation =
+                Samples { first, second, shortened, origins: &origins, excluded }.expectation();
+            if expectation.is_none() && baseline.options.is_some() {
+                baseline.doubts.push(format!(
+                    "{topic} cannot be compared, because its records differ between two runs \
+                     without faults ({} and {} records); to leave it out, pass --ignore {topic}",
+                    first.len(),
+                    second.len()
+                ));
+            }
+            baseline.topics.insert(topic.clone(), expectation);
+        }
+        baseline
+    }
+
+    fn ignored(&self) -> impl Iterator<Item = &String> {
+        self.options.iter().flat_map(|options| &options.ignored)
+    }
+
+    fn ignores(&self, topic: &str) -> bool {
+        self.ignored().any(|ignored| ignored == topic)
+    }
+
+    /// Returns a phrase for each topic that is compared.
+    pub fn descriptions(&self) -> Vec<String> {
+        let expected = self.topics.iter().filter_map(|(topic, it)| Some((topic, it.as_ref()?)));
+        let describe = |(topic, expected): (&String, &Expectation)| match self.options {
+            Some(_) => expected.description(topic),
+            None => format!("{}, only for missing output", expected.description(topic)),
+        };
+        expected.map(describe).collect()
+    }
+
+    /// Adds one requirement for each topic. Also returns the option that ignores a changed field.
+    pub fn require(
+        &self,
+        mut requirements: Requirements,
+        run: &RunRecords,
+    ) -> (Requirements, Option<String>) {
+        let (none, mut results) = (Expectation::none(), Vec::new());
+        for topic in BTreeSet::from_iter(self.topics.keys().chain(run.outputs.keys())) {
+            let expected = self.topics.get(topic).map_or(Some(&none), Option::as_ref);
+            let Some(expected) = expected.filter(|_| !self.ignores(topic)) else { continue };
+            let comparison = Comparison {
+                expected,
+                inputs: &self.inputs,
+                guarantee: self.options.as_ref().map(|it| it.guarantee).unwrap_or_default(),
+                has_headers: !self.lacks_headers && !run.lacks_headers,
+            };
+            let mut differences = comparison.differences(run.of(topic));
+            let is_loss = |kind| {
+                matches!(
+                    kind,
+                    DifferenceKind::Missing | DifferenceKind::TooLow | DifferenceKind::Restarted
+                )
+            };
+            differences.retain(|it| self.options.is_some() || is_loss(it.kind));
+            results.push((topic, comparison, differences));
+        }
+        results.stable_sort_by_key(|(_, _, differences)| differences.first().map(|it| it.kind));
+        let first = results.iter().find_map(|(topic, _, it)| Some((topic, it.first()?)));
+        let option =
+            first.filter(|(_, it)| it.kind == DifferenceKind::Changed).and_then(|(topic, it)| {
+                Some(format!("--ignore {}", quoted(&format!("{topic}:{}", it.field.as_ref()?))))
+            });
+        for (topic, comparison, differences) in results {
+            let failure = differences.first().map(|first| {
+                (failure(topic, first, &differences), evidence(topic, comparison, first, run))
+            });
+            requirements =
+                requirements.compared(topic, format!("{topic} matches the baseline"), failure);
+        }
+        (requirements, option)
+    }
+}
+
+fn classify(kind: DifferenceKind) -> (&'static str, FailureKind) {
+    match kind {
+        DifferenceKind::Missing => ("missing", FailureKind::MissingOutput),
+        DifferenceKind::Extra => ("extra", FailureKind::UnexpectedOutput),
+        DifferenceKind::Repeated => ("repeated", FailureKind::DuplicateOutput),
+        DifferenceKind::Reordered => ("reordered", FailureKind::Violation("order".to_owned())),
+        _ => ("changed", FailureKind::WrongValues),
+    }
+}
+
+fn failure(topic: &str, first: &Difference, all: &[Difference]) -> FailureReason {
+    let words = Vec::from_iter(all.iter().map(|it| classify(it.kind).0));
+    let counts = words
+        .chunk_by(|a, b| a == b)
+        .filter_map(|it| Some(format!("{} {}", it.len(), it.first()?)));
+    let summary =
+        format!("{topic} differs from the baseline ({})", Vec::from_iter(counts).join(", "));
+    let detail = format!("{summary}: {}", first.text);
+    FailureReason::new("baseline", classify(first.kind).1, summary)
+        .with_detail(detail)
+        .with_subject(topic)
+}
+
+/// Returns what the diagnosis needs to find a difference among the events.
+fn evidence(
+    topic: &str,
+    comparison: Comparison<'_>,
+    difference: &Difference,
+    run: &RunRecords,
+) -> OutputDifference {
+    // The event of a send has no headers.
+    let comparison = Comparison { has_headers: false, ..comparison };
+    let Expectation { view, rows, .. } = comparison.expected;
+    let expected = difference.row.and_then(|row| rows.get(row)).map(|row| comparison.identity(row));
+    let is_expected = |record: &&TopicRecord| {
+        let rows = view.rows(std::slice::from_ref(record));
+        rows.iter().any(|row| expected.as_ref().is_some_and(|it| *it == comparison.identity(row)))
+    };
+    let sent = run.sent.iter().filter(|(name, _)| name == topic).map(|(_, record)| record);
+    let digest = |record: &TopicRecord| digest(record.key.as_deref(), record.value.as_deref());
+    let input = difference.row.filter(|_| *view != View::FinalValues);
+    OutputDifference {
+        kind: difference.kind,
+        topic: topic.to_owned(),
+        text: difference.text.clone(),
+        input: input.and_then(|row| run.position(comparison.input_of(row)?)),
+        expected: BTreeSet::from_iter(sent.filter(is_expected).map(digest)).into_iter().collect(),
+        found: difference.found.as_ref().map(digest),
+    }
+}
