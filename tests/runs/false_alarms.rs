@@ -226,3 +226,16 @@ fn aborted_offset_commit_that_a_follower_never_fetches_leaves_no_stale_key() {
     let verdict = tribunal::run(&scenario, 0x01d9_0792).verdict;
     assert!(verdict.failures.is_empty(), "{verdict}");
 }
+
+#[track_caller]
+fn assert_seed_passes(name: &str, seed: u64) {
+    let (_, text) = tribunal::scenario::embedded(name).expect("the scenario is built in");
+    let verdict = tribunal::run(&tribunal_tests::parse_valid(text), seed).verdict;
+    assert!(verdict.failures.is_empty(), "{verdict}");
+}
+
+#[test]
+fn backward_clock_jump_resumes_the_backoff_of_a_ready_batch() {
+    assert_seed_passes("groups", 0x01e8_48d0);
+    assert_seed_passes("squall", 0x01e8_4b59);
+}

@@ -575,8 +575,28 @@ impl Sender {
             drained.push((queue, key));
             self.update_readiness(queue, cx);
         }
-        assert!(!drained.is_empty(), "a drained broker leads at least one ready partition");
+        if drained.is_empty() {
+            let has_resumed = self.resume_waiting(cx);
+            assert!(has_resumed, "a drained broker leads at least one ready partition");
+            return;
+        }
         self.send_produce(broker, drained, cx);
+    }
+
+    /// Sets a timer for each ready partition that must wait again, and returns whether there was
+    /// one. Kafka measures a backoff with the wall clock, so a backward jump resumes a backoff that
+    /// had ended (`RecordAccumulator.shouldBackoff`).
+    #[cold]
+    fn resume_waiting(&mut self, cx: &Context<'_>) -> bool {
+        let mut has_resumed = false;
+        for queue in self.ready.iter().copied().collect::<Vec<_>>() {
+            let epoch = self.known_leader(queue).map(|leader_and_epoch| leader_and_epoch.epoch);
+            if let Readiness::At(..) = self.accumulator.readiness(queue, epoch, cx.mono()) {
+                self.update_readiness(queue, cx);
+                has_resumed = true;
+            }
+        }
+        has_resumed
     }
 
     /// Returns the queue at index `nth`, counting through the partitions of all topics in order.
