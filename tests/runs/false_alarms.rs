@@ -239,3 +239,8 @@ fn backward_clock_jump_resumes_the_backoff_of_a_ready_batch() {
     assert_seed_passes("groups", 0x01e8_48d0);
     assert_seed_passes("squall", 0x01e8_4b59);
 }
+
+#[test]
+fn registration_is_reported_although_a_controller_halts_during_activation() {
+    assert_seed_passes("quorum", 0x01e8_4807);
+}

@@ -251,6 +251,11 @@ impl Controller {
             }
             Activation::Activating { epoch, epoch_start } => {
                 self.catch_up(commit.end, cx);
+                // A controller that cannot read the records halts without emitting their events. It
+                // must not expose the commit, or its successor would not emit them either.
+                if self.applied < commit.end && cx.edition() >= 3 {
+                    return;
+                }
                 // Wait until the records from all earlier leaders are applied, because a new
                 // decision could otherwise contradict an earlier decision.
                 if self.applied > epoch_start {
