@@ -244,3 +244,8 @@ fn backward_clock_jump_resumes_the_backoff_of_a_ready_batch() {
 fn registration_is_reported_although_a_controller_halts_during_activation() {
     assert_seed_passes("quorum", 0x01e8_4807);
 }
+
+#[test]
+fn consumer_with_the_id_of_a_deleted_topic_receives_the_latest_commit() {
+    assert_seed_passes("admin-actions", 0x01e8_48b8);
+}

@@ -19,6 +19,8 @@
 //! The check also fails if a response has an offset above every committed offset, such as that of
 //! an open transaction. The check is not exercised if no consumer fetched a committed offset.
 
+use std::iter::once;
+
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::super::finding::{CheckContext, Finding};
@@ -69,7 +71,7 @@ pub(in super::super) struct FetchedOffset {
 }
 
 impl FetchedOffset {
-    fn observe_group(&mut self, event: &Event, fact: &GroupFact) {
+    fn observe_group(&mut self, event: &Event, shared: Shared<'_>, fact: &GroupFact) {
         match fact {
             GroupFact::CoordinatorLoading { partition, epoch } => {
                 if self.coordinators.contains_key(&partition.partition) {
@@ -94,20 +96,42 @@ impl FetchedOffset {
                 if *epoch < 0 {
                     self.pending_resets.remove(&offsets_partition(group, self.partitions));
                 }
-                let (step, highest) = self
-                    .commits
-                    .entry((group.clone(), *partition))
-                    .or_insert((event.step, *offset));
-                (*step, *highest) = (event.step, *offset.max(highest));
-                self.store(group, *partition, Some(*offset));
+                for partition in once(*partition).chain(self.namesakes(shared, group, *partition)) {
+                    let (step, highest) = self
+                        .commits
+                        .entry((group.clone(), partition))
+                        .or_insert((event.step, *offset));
+                    (*step, *highest) = (event.step, *offset.max(highest));
+                    self.store(group, partition, Some(*offset));
+                }
             }
             GroupFact::OffsetExpired { group, partition, .. }
             | GroupFact::OffsetDeleted { group, partition } => {
-                self.store(group, *partition, None);
+                for partition in once(*partition).chain(self.namesakes(shared, group, *partition)) {
+                    self.store(group, partition, None);
+                }
             }
             GroupFact::GroupDeleted { group } => self.forget(group),
             _ => {}
         }
+    }
+
+    /// Returns the other partitions with the same name for which the group has an offset. A
+    /// coordinator stores offsets by topic name, so a change applies to every ID that a recreated
+    /// topic has had. A consumer with stale metadata still uses an earlier ID.
+    fn namesakes(
+        &self,
+        shared: Shared<'_>,
+        group: &GroupId,
+        partition: TopicPartition,
+    ) -> Vec<TopicPartition> {
+        if shared.recreated_topics.is_empty() {
+            return Vec::new();
+        }
+        let stored = self.stored.get(group).into_iter().flat_map(SortedMap::keys).copied();
+        stored
+            .filter(|other| *other != partition && has_same_name(shared, *other, partition))
+            .collect()
     }
 
     fn forget(&mut self, group: &GroupId) {
@@ -221,7 +245,11 @@ impl FetchedOffset {
                 detail,
             );
         }
-        let is_pending = |offset| self.pending.contains_key(&(group.clone(), partition, offset));
+        let is_pending = |offset| {
+            self.pending.keys().any(|(id, other, pending)| {
+                id == group && *pending == offset && has_same_name(shared, *other, partition)
+            })
+        };
         if response < lowest && !response.is_some_and(is_pending) {
             let response = response
                 .map_or_else(|| "no offset".to_owned(), |offset| format!("offset {offset}"));
@@ -240,6 +268,11 @@ impl FetchedOffset {
             self.finding.report(ctx, detection.after(commit.map(|(step, _)| step)));
         }
     }
+}
+
+fn has_same_name(shared: Shared<'_>, first: TopicPartition, second: TopicPartition) -> bool {
+    first.partition == second.partition
+        && shared.names.topic(first.topic) == shared.names.topic(second.topic)
 }
 
 impl Check for FetchedOffset {
@@ -265,7 +298,7 @@ impl Check for FetchedOffset {
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         match &ctx.event.fact {
-            Fact::Group(fact) => self.observe_group(ctx.event, fact),
+            Fact::Group(fact) => self.observe_group(ctx.event, shared, fact),
             Fact::Network(fact) => self.observe_message(ctx.event, fact),
             Fact::Log(LogFact::RecordsAppended { partition, .. })
                 if self.sent_resets.remove(&ctx.event.trail.origin) =>
