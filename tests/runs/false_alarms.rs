@@ -249,3 +249,13 @@ fn registration_is_reported_although_a_controller_halts_during_activation() {
 fn consumer_with_the_id_of_a_deleted_topic_receives_the_latest_commit() {
     assert_seed_passes("admin-actions", 0x01e8_48b8);
 }
+
+#[test]
+fn late_heartbeat_explains_two_owners() {
+    assert_seed_passes("groups", 0x01e8_490d);
+}
+
+#[test]
+fn rejection_by_a_former_leader_explains_a_duplicate() {
+    assert_seed_passes("operators", 0x01e8_487c);
+}

@@ -7,6 +7,7 @@ use tribunal_model::time::Instant;
 use crate::check::shared::digests::{DigestTable, ResendCause, SendCounts};
 use crate::check::shared::ledger::{CommitAdvance, Ledger, PartitionLedger};
 use crate::check::shared::replica_log::{ComparedRecord, ReplicaLog};
+use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Event, PollFacts};
 use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
 use tribunal_trace::record_index::{EventTime, Sends, TrackedSend};
@@ -35,6 +36,14 @@ pub(in crate::check) struct ClientSends {
     /// The step at which a producer abandoned a transactional batch with an unknown outcome, while
     /// it still uses that batch's epoch.
     renumbered: SortedMap<(ProcessId, TopicPartition), Step>,
+    /// The step at which a former leader rejected a batch as out of order, by the step of the
+    /// request.
+    stale_rejections: SortedMap<(Step, TopicPartition), Step>,
+    /// The sends that were pending when such a rejection started a new epoch, with its step.
+    after_stale_rejection: SortedMap<(ProcessId, SendId), Step>,
+    /// The first send of each idempotent batch that was retried after an error other than
+    /// OUT_OF_ORDER_SEQUENCE_NUMBER, so that an earlier attempt may be stored.
+    possibly_stored: SortedSet<(ProcessId, SendId)>,
 }
 
 /// An acknowledged send and its offset.
@@ -267,8 +276,46 @@ impl ClientSends {
             event,
             partition,
             (first, records),
-            ResendCause::WithoutIdempotence,
+            (ResendCause::WithoutIdempotence, event.step),
         );
+    }
+
+    /// Notes that a broker rejected a batch as out of order. A former leader does so if only its
+    /// successor has the previous batch.
+    pub(in crate::check) fn reject_out_of_order(
+        &mut self,
+        event: &Event,
+        ledger: &PartitionLedger,
+    ) {
+        let epoch = ledger.replica(event.process).and_then(|replica| replica.leader_epoch);
+        if epoch.zip(ledger.facts.as_ref()).is_some_and(|(epoch, facts)| {
+            epoch < facts.epoch && facts.leader.map(ProcessId::Broker) != Some(event.process)
+        }) {
+            self.stale_rejections.insert((event.trail.origin, ledger.partition), event.step);
+        }
+    }
+
+    /// Notes that an idempotent producer retried a batch. A former leader's rejection starts a new
+    /// epoch (`TransactionManager.canRetry`), although the current leader can still store an attempt
+    /// from the old epoch.
+    pub(in crate::check) fn retry_idempotent(
+        &mut self,
+        index: &Sends,
+        event: &Event,
+        partition: TopicPartition,
+        (first, records): (SendId, u32),
+        code: ErrorCode,
+    ) {
+        let key = (event.process, first);
+        if code != ErrorCode::OutOfOrderSequenceNumber {
+            self.possibly_stored.insert(key);
+        }
+        if let Some(rejected) = self.after_stale_rejection.remove(&key)
+            && self.possibly_stored.contains(&key)
+        {
+            let cause = (ResendCause::AfterStaleRejection, rejected);
+            self.resend_batch(index, event, partition, (first, records), cause);
+        }
     }
 
     /// Notes that a producer abandoned a record without knowing whether it was stored.
@@ -328,6 +375,10 @@ impl ClientSends {
                 self.resend_pending(index, key, ResendCause::AfterOutOfOrder, event.step);
             } else if self.abandoned.get(&key) == Some(&event.at) {
                 self.resend_pending(index, key, ResendCause::AfterTimeout, event.step);
+            } else if let Some(rejected) = self.stale_rejections.get(&(event.trail.origin, key.1)) {
+                for send in index.pending(key.0, key.1) {
+                    self.after_stale_rejection.insert((key.0, send.id), *rejected);
+                }
             }
         }
     }
@@ -355,7 +406,8 @@ impl ClientSends {
     ) {
         self.out_of_order.insert((event.process, partition));
         if self.abandoned.contains_key(&(event.process, partition)) {
-            self.resend_batch(index, event, partition, (first, records), ResendCause::AfterExpiry);
+            let cause = (ResendCause::AfterExpiry, event.step);
+            self.resend_batch(index, event, partition, (first, records), cause);
         }
     }
 
@@ -365,12 +417,12 @@ impl ClientSends {
         event: &Event,
         partition: TopicPartition,
         (first, records): (SendId, u32),
-        cause: ResendCause,
+        (cause, step): (ResendCause, Step),
     ) {
         let is_own = |it: &TrackedSend| (it.producer, it.partition) == (event.process, partition);
         let from = index.all().iter().rposition(|send| send.id == first && is_own(send));
         let batch = index.all().iter().skip(from.unwrap_or(usize::MAX)).filter(|send| is_own(send));
-        batch.take(records as usize).for_each(|send| self.resend(index, send, cause, event.step));
+        batch.take(records as usize).for_each(|send| self.resend(index, send, cause, step));
     }
 
     /// Notes that the network duplicated the request from step `sent`, which may have contained any
@@ -426,6 +478,8 @@ impl ClientSends {
     /// its sends from 1 again.
     pub(in crate::check) fn abandon(&mut self, producer: ProcessId) {
         self.acknowledged.retain(|(owner, _), _| *owner != producer);
+        self.after_stale_rejection.retain(|(owner, _), _| *owner != producer);
+        self.possibly_stored.retain(|(owner, _)| *owner != producer);
         self.moved.retain(|(owner, _), _| *owner != producer);
         self.resent_after_later.retain(|(owner, _), _| *owner != producer);
     }

@@ -56,6 +56,9 @@ pub(super) struct GroupEvidence {
     /// The latest step at which each consumer lost control of its requests to the coordinator,
     /// which can then arrive at any time.
     abandoned_requests: SortedMap<ProcessId, Step>,
+    /// The partitions that a late heartbeat released, by the step at which their owner received
+    /// them. Each value holds the steps of the heartbeat and of the release.
+    late_releases: SortedMap<(TopicPartition, Step), [Step; 2]>,
     /// The requests of clients that were retransmitted, each with the step of the loss.
     retransmitted: SortedMap<Step, Step>,
     /// The latest committed offset of each group and partition.
@@ -180,8 +183,9 @@ impl GroupEvidence {
             GroupFact::GroupLoaded { .. } if group.rebalancing.is_some() => {
                 group.loaded.get_or_insert(event.step);
             }
-            // The coordinator can assign a partition before it learns of the deletion.
             GroupFact::MemberReconciled { member, owned, .. } => {
+                self.observe_release(event, (id, member), owned, state);
+                // The coordinator can assign a partition before it learns of the deletion.
                 for partition in owned.iter().filter(|owned| {
                     state.ledger.partition(**owned).is_some_and(|ledger| ledger.is_deleted)
                 }) {
@@ -206,6 +210,46 @@ impl GroupEvidence {
             }
             _ => {}
         }
+    }
+
+    /// Notes the partitions that a member loses through a heartbeat from before it received them.
+    /// Kafka accepts the member's previous epoch, and treats a partition that the heartbeat omits as
+    /// revoked (`CurrentAssignmentBuilder.ownsRevokedPartitions`).
+    fn observe_release(
+        &mut self,
+        event: &Event,
+        (id, member): (&GroupId, &MemberId),
+        kept: &[TopicPartition],
+        state: Shared<'_>,
+    ) {
+        let Some((group, sent)) = state.groups.group(id).zip(event.trail.origin.to_option()) else {
+            return;
+        };
+        for (process, consumer) in state.groups.consumers_of(id) {
+            if consumer.member != *member
+                || self.abandoned_requests.get(&process).is_none_or(|abandoned| *abandoned < sent)
+            {
+                continue;
+            }
+            for partition in consumer.owned.iter().filter(|owned| !kept.contains(owned)) {
+                let mut periods = state.ownership.periods(id, *partition).iter();
+                if let Some(period) = periods.rfind(|period| period.consumer == process)
+                    && sent < period.assigned
+                    && group.owner(*partition) == Some(member)
+                {
+                    self.late_releases.insert((*partition, period.assigned), [sent, event.step]);
+                }
+            }
+        }
+    }
+
+    /// Excuses a second owner of a partition that a late heartbeat of `owner` released.
+    pub(super) fn late_heartbeat(&self, case: Case<'_>, owner: ProcessId) -> Option<Excuse> {
+        let partition = case.subject.partition.filter(|_| case.detection.kind.0 == "two-owners")?;
+        let periods = case.state.ownership.periods(case.subject.group.as_ref()?, partition);
+        let assigned = periods.iter().rfind(|period| period.consumer == owner)?.assigned;
+        let [sent, released] = *self.late_releases.get(&(partition, assigned))?;
+        Excuse::citing(ExcuseReason::LateHeartbeat, &[sent, assigned, released])
     }
 
     fn observe_deletion(&mut self, event: &Event, topic: TopicId, state: Shared<'_>) {

@@ -170,7 +170,9 @@ pub(super) fn classify(
             }
             (Rule::FormerCoordinator, ..) => producers.former_coordinator(case),
             (Rule::SharedEpoch, "mixed-transactions", _) => producers.shared_epoch(case),
-            (Rule::TwoOwners, _, Particulars::OtherOwner(other)) => groups.two_owners(case, *other),
+            (Rule::TwoOwners, _, Particulars::OtherOwner(other)) => {
+                groups.two_owners(case, *other).or_else(|| groups.late_heartbeat(case, *other))
+            }
             (Rule::FormerOwner, "not-the-owner", _) => groups.commit_by_former_owner(case),
             (Rule::InheritedPosition, _, Particulars::InheritedPosition) => {
                 groups::inherited_position(case)

@@ -154,6 +154,7 @@ fn resent(resend: Resend) -> Option<Excuse> {
         ResendCause::WithoutIdempotence => ExcuseReason::Retry,
         ResendCause::AfterTimeout => KnownKafkaBug::ResentInNewEpoch.into(),
         ResendCause::AfterExpiry => ExcuseReason::NewProducerEpoch,
+        ResendCause::AfterStaleRejection => ExcuseReason::StaleRejection,
         ResendCause::FirstCopyRemoved => ExcuseReason::RemovedProducerState,
         ResendCause::AfterOutOfOrder => KnownKafkaBug::StoredTwice.into(),
         ResendCause::Renumbered => KnownKafkaBug::ReusedSequence.into(),
@@ -189,6 +190,7 @@ pub(super) fn reordering(case: Case<'_>, reordering: Reordering) -> Option<Excus
         ResendCause::WithoutIdempotence => !case.state.guarantees.preserves_order(producer),
         ResendCause::AfterOutOfOrder => true,
         ResendCause::AfterExpiry
+        | ResendCause::AfterStaleRejection
         | ResendCause::AfterTimeout
         | ResendCause::FirstCopyRemoved
         | ResendCause::Renumbered => false,

@@ -71,6 +71,8 @@ reasons! {
     ActiveFault "active-fault" "a fault still affects a link that is needed for the recovery",
     DeniedAccess "denied-access" "authentication or authorization failed for a process that is needed for the recovery",
     DelayedRequest "delayed-request" "a request of a producer without idempotence was delayed while another broker was the leader",
+    LateHeartbeat "late-heartbeat" "a delayed heartbeat made the coordinator release a partition that the member had since received (KIP-848)",
+    StaleRejection "stale-rejection" "a former leader rejected a batch as out of order, so the producer resent its batches in a new epoch (KIP-360)",
 }
 
 impl ExcuseReason {

@@ -32,6 +32,8 @@ pub(in crate::check) struct Resend {
 pub(in crate::check) enum ResendCause {
     /// The broker's log no longer has the first copy, so the broker has no state for the producer.
     FirstCopyRemoved,
+    /// The producer started a new epoch because a former leader rejected a batch as out of order.
+    AfterStaleRejection,
     /// The producer started a new epoch after an earlier batch had expired (KIP-360).
     AfterExpiry,
     /// The producer started a new epoch as soon as the request of an earlier batch had failed.

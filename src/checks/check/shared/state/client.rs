@@ -56,7 +56,15 @@ impl SharedState {
                 if *code == ErrorCode::OutOfOrderSequenceNumber {
                     self.sends.retry_out_of_order(index, event, *partition, *first, *records);
                 }
-                if !self.guarantees.idempotent.contains(&event.process) {
+                if self.guarantees.idempotent.contains(&event.process) {
+                    self.sends.retry_idempotent(
+                        index,
+                        event,
+                        *partition,
+                        (*first, *records),
+                        *code,
+                    );
+                } else {
                     self.sends.retry_batch(index, event, *partition, *first, *records);
                 }
             }

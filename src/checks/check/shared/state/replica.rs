@@ -2,6 +2,7 @@
 
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
+use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ReplicaFact;
 use tribunal_model::ids::{BrokerSet, LeaderEpoch, Offset, TopicPartition};
 
@@ -80,6 +81,15 @@ impl SharedState {
             }
             ReplicaFact::ReplicaResigned { partition, .. } => {
                 self.ledger.partition_mut(*partition).clear_role(event.process);
+            }
+            ReplicaFact::RequestRefused {
+                partition,
+                code: ErrorCode::OutOfOrderSequenceNumber,
+                ..
+            } => {
+                if let Some(ledger) = self.ledger.partition(*partition) {
+                    self.sends.reject_out_of_order(event, ledger);
+                }
             }
             _ => {}
         }
