@@ -345,11 +345,14 @@ impl World {
         let outcome = catch_assertion(|| {
             let Some(input) = turn.input.take() else { return };
             process.step(input, &mut context);
-            // Read the deadlines inside the closure that catches panics, because a failed assertion
+            // Read the deadline inside the closure that catches panics, because a failed assertion
             // leaves the state machine in an undefined state.
             turn.deadline = process.next_deadline();
-            turn.heartbeat = process.next_heartbeat();
         });
+        drop(context);
+        // Only a process that is blocked on its disk needs a separate heartbeat timer.
+        let may_block = turn.is_for_heartbeat || disk.was_called();
+        turn.heartbeat = if may_block && outcome.is_ok() { process.next_heartbeat() } else { None };
         turn.failed_assertion = outcome.err();
     }
 

@@ -50,6 +50,10 @@ pub struct MarkerChannels {
 impl MarkerChannels {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
+        // This method runs after every step, and most brokers never send a marker.
+        if self.by_leader.is_empty() {
+            return self.wake_up.map(|(at, _)| at);
+        }
         let timeouts = self
             .by_leader
             .values()

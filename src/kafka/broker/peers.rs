@@ -37,6 +37,9 @@ pub struct Peers {
 impl Peers {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
+        if self.in_flight.is_empty() {
+            return None;
+        }
         self.in_flight.values().map(|sent| sent.deadline).min()
     }
 }

@@ -285,15 +285,24 @@ impl Check for FetchedOffset {
         advisory: false,
     };
 
+    #[inline(always)]
     fn observes(fact: &Fact) -> bool {
-        let is_topic = matches!(fact, Fact::Controller(ControllerFact::TopicCreated { .. }));
-        let is_append = matches!(fact, Fact::Log(LogFact::RecordsAppended { .. }));
-        is_topic
-            || is_append
-            || matches!(
+        match fact {
+            Fact::Network(NetworkFact::MessageSent { message, .. }) => {
+                matches!(message.api, ApiKey::OffsetCommit | ApiKey::OffsetFetch)
+            }
+            Fact::Client(fact) => matches!(
                 fact,
-                Fact::Group(_) | Fact::Client(_) | Fact::Network(NetworkFact::MessageSent { .. })
-            )
+                ClientFact::CommitInvoked { .. }
+                    | ClientFact::CommitAnswered { .. }
+                    | ClientFact::Subscribed { .. }
+                    | ClientFact::PositionSet { .. }
+            ),
+            Fact::Controller(ControllerFact::TopicCreated { .. })
+            | Fact::Log(LogFact::RecordsAppended { .. })
+            | Fact::Group(_) => true,
+            _ => false,
+        }
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
