@@ -298,8 +298,10 @@ impl GroupEvidence {
     }
 
     pub(super) fn two_owners(&self, case: Case<'_>, other: ProcessId) -> Option<Excuse> {
-        let mut owners = [other, case.subject.process?]
+        // The subject has no process if the violation is in a coordinator's assignment.
+        let mut owners = [Some(other), case.subject.process]
             .into_iter()
+            .flatten()
             .filter_map(|owner| case.state.groups.consumer(owner));
         owners.find_map(|owner| self.owner_of_deleted(case, &owner.member)).or_else(|| {
             let response = self
