@@ -1,6 +1,7 @@
 //! Tests that a verdict reports every violation that has no excuse, and nothing else.
 
 mod conclusions;
+mod exemptions;
 mod findings;
 mod group_violations;
 mod near_misses;

@@ -9,7 +9,7 @@ use tribunal_core::ids::Step;
 
 use super::StepKind;
 use super::layout_tests::EXHIBITS;
-use super::tests::{RUNS, read, row, screen};
+use super::tests::{RUNS, read, row, screen, walk};
 use crate::screen::command::Command;
 use crate::screen::model::Exit;
 use crate::screen::tests::text;
@@ -62,6 +62,16 @@ fn seed_with_random_faults_shows_the_offsets_of_its_loss() {
             && row(&ending, "Data loss").contains("offset 187"),
         "{ending}"
     );
+}
+
+#[test]
+fn record_in_progress_at_a_reset_is_not_drawn_as_skipped() {
+    let (model, _) = walk(&EXHIBITS["r19-sent-to-a-follower"])
+        .find(|(_, caption)| caption.contains("resets it to offset 5"))
+        .expect("the consumer resets its position");
+    let reset = text(&model, (100, 30));
+    assert_eq!(row(&reset, "c1 processed"), "c1 processed ✓ skipped skipped skipped");
+    assert!(reset.contains("3 skipped"), "{reset}");
 }
 
 #[test]

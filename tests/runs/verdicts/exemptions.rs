@@ -1,0 +1,196 @@
+//! Tests the limits of individual exemptions. Each test changes the events of a run so that an
+//! exemption no longer applies, and expects a particular kind of violation.
+
+use std::sync::Arc;
+
+use tribunal::Scenario;
+use tribunal::check::Violation;
+use tribunal::error::ErrorCode;
+use tribunal::event::{
+    ApiKey, ClientFact, ControllerFact, Event, Fact, GroupFact, LogFact, NetworkFact, ReplicaFact,
+};
+use tribunal::ids::{BrokerId, Offset, ProcessId};
+use tribunal_tests::parse_valid;
+
+use super::{run, text_of, unexpecting, violations_after};
+
+const B1: ProcessId = ProcessId::Broker(BrokerId(1));
+const B2: ProcessId = ProcessId::Broker(BrokerId(2));
+
+fn seeded(name: &str, seed: u64) -> Scenario {
+    let mut scenario = parse_valid(&text_of(name));
+    scenario.seed = seed;
+    scenario
+}
+
+/// Asserts that the run has an unexcused violation of this kind only after `edit`, which returns
+/// false to omit an event. Returns the first such violation.
+#[track_caller]
+fn assert_fails_after(
+    scenario: &Scenario,
+    kind: &str,
+    edit: impl FnMut(&mut Event) -> bool,
+) -> Violation {
+    let fails = |it: &&Violation| it.kind.0 == kind && it.excuse.is_none();
+    let outcome = run(scenario);
+    assert_eq!(outcome.verdict.violations.iter().find(fails), None);
+    let after = violations_after(scenario.checks(), &outcome, edit);
+    after.iter().find(fails).unwrap_or_else(|| panic!("no {kind} in {after:?}")).clone()
+}
+
+#[test]
+fn offset_of_a_recreated_topic_must_not_be_below_the_latest_commit() {
+    assert_fails_after(&seeded("admin-actions", 0x01e8_48b8), "stale-offset", |event| {
+        if let Fact::Client(ClientFact::PositionSet { offset: offset @ Offset(4), .. }) =
+            &mut event.fact
+            && event.at.0 / 1_000_000 == 25
+        {
+            *offset = Offset(3);
+        }
+        true
+    });
+}
+
+#[test]
+fn current_heartbeat_does_not_excuse_two_owners() {
+    assert_fails_after(&seeded("groups", 0x01e8_490d), "two-owners", |event| {
+        if let Fact::Group(GroupFact::MemberReconciled { .. }) = event.fact {
+            event.trail.origin = event.step;
+        }
+        true
+    });
+}
+
+#[test]
+fn rejection_by_the_current_leader_does_not_excuse_a_duplicate() {
+    assert_fails_after(&seeded("operators", 0x01e8_487c), "duplicate", |event| {
+        if let Fact::Replica(ReplicaFact::RequestRefused {
+            code: ErrorCode::OutOfOrderSequenceNumber,
+            ..
+        }) = event.fact
+        {
+            event.process = B1;
+        }
+        true
+    });
+}
+
+#[test]
+fn stale_rejection_does_not_excuse_a_batch_that_was_always_rejected() {
+    assert_fails_after(&seeded("operators", 0x01e8_487c), "duplicate", |event| {
+        if let Fact::Client(ClientFact::SendRetried { code, .. }) = &mut event.fact {
+            *code = ErrorCode::OutOfOrderSequenceNumber;
+        }
+        true
+    });
+}
+
+#[test]
+fn leader_with_the_earlier_records_must_not_accept_a_later_batch_first() {
+    let mut appended = None;
+    assert_fails_after(&unexpecting("excused/forgotten-producer"), "reordered", |event| {
+        match &event.fact {
+            Fact::Log(LogFact::RecordsAppended { .. }) if event.process == B1 => {
+                appended = Some(event.fact.clone());
+            }
+            // b1 keeps the first record, and b2 stores that record instead of skipping it.
+            Fact::Log(LogFact::LogStartAdvanced { .. }) => {
+                let Some(fact) = appended.take_if(|_| event.process == B2) else { return false };
+                event.fact = fact;
+            }
+            _ => {}
+        }
+        true
+    });
+}
+
+#[test]
+fn setting_on_another_node_does_not_excuse_an_unclean_election() {
+    assert_fails_after(&unexpecting("excused/unclean-on-node"), "missing-from-leader", |event| {
+        if let Fact::Controller(ControllerFact::ConfigChanged { change }) = &mut event.fact {
+            Arc::make_mut(change).resource = "b2".to_owned();
+        }
+        true
+    });
+}
+
+#[test]
+fn ignored_claim_fails_unless_its_join_request_was_late() {
+    let settings = ["a", "b", "c"].map(|id| {
+        (format!("consumer.{id}.partition.assignment.strategy"), "cooperative-sticky".to_owned())
+    });
+    let scenario =
+        unexpecting("found/late-join").with_settings(&settings).expect("the settings are valid");
+    assert_fails_after(&scenario, "ignored-claim", |event| {
+        if let Fact::Network(NetworkFact::MessageSent { message, .. }) = &event.fact
+            && message.api == ApiKey::JoinGroup
+        {
+            event.trail.origin = event.step;
+        }
+        true
+    });
+}
+
+#[test]
+fn recreated_topic_does_not_excuse_assigning_a_partition_twice() {
+    assert_fails_after(&unexpecting("found/made-again-two-owners"), "assigned-twice", |event| {
+        if let Fact::Group(GroupFact::AssignmentDecided { assignment, .. }) = &mut event.fact
+            && event.at.0 > 20_000_000
+            && let [(_, first), (_, second)] = Arc::make_mut(assignment).members.as_mut_slice()
+        {
+            second.clone_from(first);
+        }
+        true
+    });
+}
+
+#[test]
+fn follower_that_loses_its_disk_twice_counts_only_for_records_that_it_had() {
+    let violation = assert_fails_after(&seeded("squall", 0x01d9_0722), "below-min-isr", |event| {
+        if let Fact::Log(LogFact::RecordsAppended { batch, .. }) = &mut event.fact
+            && (event.process, batch.last, event.at.0 / 1_000_000) == (B2, Offset(239), 19)
+        {
+            for record in &mut Arc::make_mut(batch).records {
+                record.digest.0 ^= 1;
+            }
+        }
+        true
+    });
+    assert!(violation.detail.contains("offset 239 of orders-1"), "{violation:?}");
+}
+
+#[test]
+fn offset_commit_that_a_follower_never_fetches_leaves_a_stale_key_unless_aborted() {
+    let mut offsets_topic = None;
+    assert_fails_after(&seeded("transactions", 0x01d9_0792), "stale-value", |event| {
+        match &mut event.fact {
+            Fact::Controller(ControllerFact::TopicCreated { topic })
+                if topic.name == "__consumer_offsets" =>
+            {
+                offsets_topic = Some(topic.id)
+            }
+            Fact::Log(LogFact::TransactionEnded { partition, is_committed, .. }) => {
+                *is_committed |= Some(partition.topic) == offsets_topic;
+            }
+            _ => {}
+        }
+        true
+    });
+}
+
+/// The partition loses its records from offset 6 on, and new inputs get the offsets 11 to 15.
+#[test]
+fn loss_of_inputs_hides_no_second_output_of_a_surviving_or_new_input() {
+    let scenario = parse_valid(include_str!("../../data/diagnosis/reused-input-offsets.toml"));
+    for repeated in [Offset(0), Offset(11)] {
+        assert_fails_after(&scenario, "duplicate-output", |event| {
+            if let Fact::Client(ClientFact::ResultSent { offset: offset @ Offset(15), .. }) =
+                &mut event.fact
+                && event.at.0 > 10_000_000
+            {
+                *offset = repeated;
+            }
+            true
+        });
+    }
+}
