@@ -1,6 +1,7 @@
 """A simulated Kafka cluster for tests.
 
 `Cluster` starts the `tribunal` program and controls it, and `AsyncCluster` offers the same operations to asyncio code.
+`simulate` tests a command in simulated time.
 The pytest fixtures are in the separate package `pytest_tribunal_kafka`, which pytest loads automatically.
 """
 
@@ -38,6 +39,7 @@ from ._model import (
 from ._options import ClusterOptions, Duration
 from ._outages import ALL_OUTAGES, STANDARD_OUTAGES
 from ._program import find_program
+from ._simulation import simulate
 
 __all__ = [
     "ALL_OUTAGES",
@@ -73,4 +75,5 @@ __all__ = [
     "VerdictError",
     "WaitTimeoutError",
     "find_program",
+    "simulate",
 ]

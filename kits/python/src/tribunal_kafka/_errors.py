@@ -8,7 +8,7 @@ class TribunalError(Exception):
 
 
 class ProgramError(TribunalError):
-    """The `tribunal` program is missing or incompatible, or it could not start the cluster."""
+    """The `tribunal` program is missing or incompatible, or it could not start the cluster or run a simulation."""
 
 
 class ClusterStoppedError(TribunalError):

@@ -1,6 +1,6 @@
 package tribunal.kafka;
 
-/** Thrown if the cluster cannot start, has stopped or rejects a request. */
+/** Thrown if the cluster cannot start, has stopped or rejects a request, or if a {@link Simulation} cannot run. */
 public final class TribunalException extends RuntimeException {
     private static final long serialVersionUID = 1L;
 
