@@ -259,3 +259,8 @@ fn late_heartbeat_explains_two_owners() {
 fn rejection_by_a_former_leader_explains_a_duplicate() {
     assert_seed_passes("operators", 0x01e8_487c);
 }
+
+#[test]
+fn missed_commit_marker_explains_a_record_that_is_removed_as_aborted() {
+    assert_seed_passes("transactions", 0x01e8_4803);
+}

@@ -282,7 +282,7 @@ checks! {
     one_voter_change: OneVoterChange => Inconsistent [],
     metadata_log_matching: MetadataLogMatching => Inconsistent [LostVoterDisks],
     retention_contract: RetentionContract => Inconsistent [],
-    compaction_contract: CompactionContract => Inconsistent [],
+    compaction_contract: CompactionContract => Inconsistent [MissedMarker],
     tombstone_horizon: TombstoneHorizon => Inconsistent [],
     consumer_up_to_date: ConsumerUpToDate => Inconsistent [],
     recovery_prefix: RecoveryPrefix => Inconsistent [],

@@ -169,6 +169,8 @@ pub(super) enum Particulars {
     /// The state that a share partition's leader loaded contradicts the state that was stored
     /// earlier.
     LoadedState,
+    /// At this step, the replica skipped the record's commit marker, and an abort marker followed.
+    MissedCommit(Step),
     /// The subject made no progress, which it can make only with these processes and partitions.
     Stalled(Dependencies),
 }

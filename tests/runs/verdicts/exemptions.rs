@@ -4,10 +4,11 @@
 use std::sync::Arc;
 
 use tribunal::Scenario;
-use tribunal::check::Violation;
+use tribunal::check::{KnownKafkaBug, Violation};
 use tribunal::error::ErrorCode;
 use tribunal::event::{
-    ApiKey, ClientFact, ControllerFact, Event, Fact, GroupFact, LogFact, NetworkFact, ReplicaFact,
+    ApiKey, CleaningReason, ClientFact, ControllerFact, Event, Fact, GroupFact, LogFact,
+    NetworkFact, ReplicaFact,
 };
 use tribunal::ids::{BrokerId, Offset, ProcessId};
 use tribunal_tests::parse_valid;
@@ -88,7 +89,14 @@ fn stale_rejection_does_not_excuse_a_batch_that_was_always_rejected() {
 #[test]
 fn leader_with_the_earlier_records_must_not_accept_a_later_batch_first() {
     let mut appended = None;
-    assert_fails_after(&unexpecting("excused/forgotten-producer"), "reordered", |event| {
+    let scenario = unexpecting("excused/forgotten-producer");
+    let outcome = run(&scenario);
+    let blames_bug = |it: &Violation| {
+        it.excuse.as_ref().is_some_and(|it| it.reason == KnownKafkaBug::AnyFirstSequence.into())
+    };
+    assert!(outcome.verdict.failures.is_empty(), "{}", outcome.verdict);
+    assert!(outcome.verdict.violations.iter().any(blames_bug));
+    let after = violations_after(scenario.checks(), &outcome, |event| {
         match &event.fact {
             Fact::Log(LogFact::RecordsAppended { .. }) if event.process == B1 => {
                 appended = Some(event.fact.clone());
@@ -102,6 +110,35 @@ fn leader_with_the_earlier_records_must_not_accept_a_later_batch_first() {
         }
         true
     });
+    assert!(!after.iter().any(blames_bug), "{after:?}");
+    assert!(after.iter().any(|it| it.check == "producer-sequences" && it.excuse.is_none()));
+}
+
+#[test]
+fn missed_commit_marker_excuses_nothing_if_another_commit_marker_follows() {
+    let violation =
+        assert_fails_after(&seeded("transactions", 0x01e8_4803), "removed-as-aborted", {
+            let mut appended = Offset::ZERO;
+            move |event| {
+                match &mut event.fact {
+                    Fact::Log(LogFact::RecordsAppended { batch, .. }) => appended = batch.base,
+                    Fact::Log(LogFact::TransactionEnded { is_committed, .. }) => {
+                        *is_committed |= appended == Offset(79)
+                    }
+                    // The records of the changed transaction must not cause the same kind of violation.
+                    Fact::Log(LogFact::SegmentCleaned { cleaned }) => {
+                        for (offset, reason) in &mut Arc::make_mut(cleaned).dropped {
+                            if *reason == CleaningReason::Aborted && *offset != Offset(58) {
+                                *reason = CleaningReason::Superseded;
+                            }
+                        }
+                    }
+                    _ => {}
+                }
+                true
+            }
+        });
+    assert!(violation.detail.contains("offset 58 of stock-0"), "{violation:?}");
 }
 
 #[test]
@@ -147,12 +184,11 @@ fn recreated_topic_does_not_excuse_assigning_a_partition_twice() {
 #[test]
 fn follower_that_loses_its_disk_twice_counts_only_for_records_that_it_had() {
     let violation = assert_fails_after(&seeded("squall", 0x01d9_0722), "below-min-isr", |event| {
-        if let Fact::Log(LogFact::RecordsAppended { batch, .. }) = &mut event.fact
-            && (event.process, batch.last, event.at.0 / 1_000_000) == (B2, Offset(239), 19)
+        // Both b1 and b2 have lost their disks twice, but the log of b1 ended at offset 238.
+        if let Fact::Replica(ReplicaFact::ProduceCommitted { last: Offset(239), isr, .. }) =
+            &mut event.fact
         {
-            for record in &mut Arc::make_mut(batch).records {
-                record.digest.0 ^= 1;
-            }
+            *isr = isr.without(BrokerId(2)).with(BrokerId(1));
         }
         true
     });

@@ -111,6 +111,7 @@ pub(super) enum ExcuseRule {
     LowerEndOffset,
     LostOffsets,
     LateIsrChange,
+    MissedMarker,
     ReusedSequence,
     Duplicate,
     Reordering,
@@ -160,6 +161,9 @@ pub(super) fn classify(
             (Rule::LostOffsets, "stale-offset", _) => data_loss.lost_offsets(case),
             (Rule::LateIsrChange, ..) => data_loss.late_isr_change(case),
             (Rule::ReusedSequence, _, Particulars::NeverStored) => producers::reused_sequence(case),
+            (Rule::MissedMarker, "removed-as-aborted", Particulars::MissedCommit(skipped)) => {
+                Excuse::citing(ExcuseReason::MissedMarker, &[*skipped])
+            }
             (Rule::Duplicate, ..) => producers::duplicate(case),
             (Rule::Reordering, _, Particulars::Reordered(sends)) => {
                 producers::reordering(case, *sends)

@@ -73,6 +73,7 @@ reasons! {
     DelayedRequest "delayed-request" "a request of a producer without idempotence was delayed while another broker was the leader",
     LateHeartbeat "late-heartbeat" "a delayed heartbeat made the coordinator release a partition that the member had since received (KIP-848)",
     StaleRejection "stale-rejection" "a former leader rejected a batch as out of order, so the producer resent its batches in a new epoch (KIP-360)",
+    MissedMarker "missed-marker" "a replica lagged for longer than delete.retention.ms, so compaction removed a commit marker before the replica fetched it",
 }
 
 impl ExcuseReason {

@@ -38,10 +38,11 @@ use super::stale_keys::StaleKeys;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::{AppendResult, ComparedRecord, ReplicaLog};
 use crate::check::transactions::log::TransactionStatus;
+use crate::check::violation::Particulars;
 use tribunal_model::event::{
     BatchFacts, CleanedFacts, CleaningReason, Fact, LogFact, OFFSETS_TOPIC, WorldFact,
 };
-use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_model::ids::{Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::time::{Duration, Timestamp};
 
 /// The cleaning history of one log.
@@ -56,6 +57,8 @@ struct CleaningHistory {
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct CompactionContract {
+    /// The step at which a replica skipped a transaction marker that its leader had removed.
+    missed_markers: SortedMap<(ProcessId, TopicPartition, Offset), Step>,
     logs: SortedMap<(ProcessId, TopicPartition), CleaningHistory>,
     stale: SortedMap<(ProcessId, TopicPartition), StaleKeys>,
     /// The delete horizon of each batch that contains tombstones, keyed by partition and base
@@ -148,12 +151,13 @@ impl CompactionContract {
     /// Updates the set of keys with outdated values after a replica appended a batch.
     fn write(
         &mut self,
-        process: ProcessId,
+        ctx: CheckContext<'_>,
         shared: Shared<'_>,
         partition: TopicPartition,
         batch: &BatchFacts,
         append_result: &AppendResult,
     ) {
+        let process = ctx.event.process;
         let (key, ledger) = ((process, partition), shared.ledger.expect_partition(partition));
         let is_tracked = !append_result.filled.is_empty() || self.stale.contains_key(&key);
         let (Some(chains), Some(replica)) =
@@ -162,6 +166,11 @@ impl CompactionContract {
             return;
         };
         if is_tracked {
+            for marker in
+                append_result.filled.iter().filter(|it| ledger.transactions.is_marker(**it))
+            {
+                self.missed_markers.insert((process, partition, *marker), ctx.event.step);
+            }
             let mut missing = append_result.filled.clone();
             missing.retain(|offset| !is_aborted(shared, ledger, *offset));
             self.stale.entry(key).or_default().write(ledger, replica, chains, batch, &missing);
@@ -365,8 +374,29 @@ impl CompactionContract {
                 "the log cleaner on {name} wrongly removed {}; {description}",
                 ctx.names.location(location.partition, location.offset)
             );
-            self.finding.violate(ctx, kind, Some(location), detail);
+            let mut detection = ctx.detection(kind, Some(location), detail);
+            if let Some(skipped) = self.missed_commit(ledger, cleaning.process, location.offset) {
+                detection = detection.with(Particulars::MissedCommit(skipped));
+            }
+            self.finding.report(ctx, detection);
         }
+    }
+
+    /// Returns the step at which a replica skipped the commit marker of the record at `offset`, if
+    /// the producer's next marker in that replica's log is an abort marker. Kafka applies that
+    /// marker to the transaction that is still open (`ProducerAppendInfo.appendEndTxnMarker`).
+    fn missed_commit(
+        &self,
+        ledger: &PartitionLedger,
+        process: ProcessId,
+        offset: Offset,
+    ) -> Option<Step> {
+        let replica = ledger.replica(process)?;
+        let mut markers = ledger.transactions.markers_after(offset)?;
+        let (own, _) = markers.next().filter(|(marker, _)| replica.gaps.contains(*marker))?;
+        let (next, is_commit) = markers.find(|(marker, _)| !replica.gaps.contains(*marker))?;
+        let skipped = self.missed_markers.get(&(process, ledger.partition, own))?;
+        (!is_commit && next < replica.end()).then_some(*skipped)
     }
 
     /// Returns the reason why a tombstone must not be removed yet, or `None` if removal is allowed.
@@ -473,7 +503,7 @@ impl Check for CompactionContract {
         let process = ctx.event.process;
         match change {
             ObservedChange::Appended { partition, batch, append_result } => {
-                self.write(process, shared, partition, batch, append_result);
+                self.write(ctx, shared, partition, batch, append_result);
             }
             ObservedChange::Truncated { partition, to } => self.truncate(process, partition, to),
             ObservedChange::StartAdvanced { partition, is_reset: true, .. } => {

@@ -23,6 +23,7 @@ type BatchOffsets = (Offset, Offset);
 struct LoggedTransaction {
     status: TransactionStatus,
     first: Offset,
+    producer: ProducerId,
 }
 
 /// A completed transaction and its batches.
@@ -138,8 +139,11 @@ impl PartitionTransactions {
             LogWrite::Batch { last, producer, begins_transaction } => {
                 if begins_transaction {
                     self.open.insert(producer, self.transactions.len());
-                    self.transactions
-                        .push(LoggedTransaction { status: TransactionStatus::Open, first: base });
+                    self.transactions.push(LoggedTransaction {
+                        status: TransactionStatus::Open,
+                        first: base,
+                        producer,
+                    });
                 }
                 if let Some(index) = self.open.get(&producer) {
                     self.batches.insert(base, (last, *index));
@@ -185,6 +189,25 @@ impl PartitionTransactions {
         ended_later.any(|transaction| {
             transaction.status == TransactionStatus::Aborted && transaction.first <= offset
         })
+    }
+
+    /// Returns the offsets of the later markers of a transactional record's producer, and whether
+    /// each is a commit marker.
+    pub(in super::super) fn markers_after(
+        &self,
+        offset: Offset,
+    ) -> Option<impl Iterator<Item = (Offset, bool)>> {
+        let (_, (last, index)) = self.batches.range(..=offset).next_back()?;
+        let owner = self.transactions.get(*index).filter(|_| offset <= *last)?.producer;
+        let later = self.writes.range((offset, LeaderEpoch::ZERO)..);
+        Some(later.filter_map(move |((base, _), write)| match *write {
+            LogWrite::Marker { producer, is_committed }
+                if producer == owner && self.is_marker(*base) =>
+            {
+                Some((*base, is_committed))
+            }
+            _ => None,
+        }))
     }
 
     pub(in super::super) fn is_marker(&self, offset: Offset) -> bool {
