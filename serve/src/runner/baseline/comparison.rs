@@ -7,7 +7,7 @@ use tribunal_core::trial::verdict::DifferenceKind;
 
 use super::Guarantee;
 use super::expectation::{Expectation, View, total};
-use super::fields::{Row, is_within, label, shown};
+use super::fields::{METADATA, Row, is_within, label, shown};
 use crate::control::TopicRecord;
 
 type Identity<'r> = Vec<(&'r String, &'r String)>;
@@ -49,16 +49,30 @@ impl Comparison<'_> {
                 fields.iter().filter_map(|it| self.of_total(&rows, it)).collect()
             }
         };
+        for (field, pattern) in &self.expected.patterns {
+            let are_equal = |a: &Row, b: &Row| self.identity(a) == self.identity(b);
+            let violation = pattern.violation(field, &rows, &are_equal);
+            if let Some((row, problem)) =
+                violation.filter(|_| self.has_headers || !is_within(field, "header"))
+            {
+                let text = format!("{field} {problem} in the record {}", label(&row.record));
+                differences.push(Difference {
+                    field: Some(field.clone()),
+                    ..Difference::new(DifferenceKind::Changed, text, None, Some(row))
+                });
+            }
+        }
         differences.stable_sort_by_key(|difference| (difference.kind, difference.row));
         differences
     }
 
     pub fn identity<'r>(&self, row: &'r Row) -> Identity<'r> {
-        let Expectation { varying, excluded, .. } = self.expected;
+        let Expectation { compared, varying, excluded, .. } = self.expected;
         let is_compared = |(name, _): &(&String, &String)| {
             !varying.contains(*name)
                 && !excluded.iter().any(|parent| is_within(name, parent))
                 && (self.has_headers || !is_within(name, "header"))
+                && (!is_within(name, METADATA) || (self.has_headers && compared.contains(*name)))
         };
         row.fields.iter().filter(is_compared).collect()
     }
@@ -182,9 +196,17 @@ impl Comparison<'_> {
             .cloned()
             .unwrap_or_default();
         let [old, new] = [expected, found].map(|row| {
-            row.fields.get(&field).map_or_else(|| "absent".to_owned(), |it| shown(it.as_bytes()))
+            shown(
+                row.fields
+                    .get(&field)
+                    .map_or("absent", |it| if it.is_empty() { "empty" } else { it })
+                    .as_bytes(),
+            )
         });
-        let text = format!("{field} is {new} instead of {old} in {subject}");
+        let text = match field.strip_suffix(".(order)") {
+            Some(array) => format!("{array} has another order in {subject}"),
+            None => format!("{field} is {new} instead of {old} in {subject}"),
+        };
         Difference {
             field: Some(field),
             ..Difference::new(DifferenceKind::Changed, text, Some(index), Some(found))
@@ -238,10 +260,8 @@ impl Comparison<'_> {
         let sums = [rows, &self.expected.rows].map(|rows| total(rows, field));
         let kind = match sums[0].cmp(&sums[1]) {
             std::cmp::Ordering::Less => DifferenceKind::TooLow,
-            std::cmp::Ordering::Greater if self.guarantee.is_exactly_once => {
-                DifferenceKind::TooHigh
-            }
-            _ => return None,
+            std::cmp::Ordering::Greater => DifferenceKind::TooHigh,
+            std::cmp::Ordering::Equal => return None,
         };
         let [found, expected] =
             sums.map(|sum| format!("{sum}e-6").parse::<f64>().unwrap_or_default());

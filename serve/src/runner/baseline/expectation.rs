@@ -6,8 +6,9 @@ use bytes::Bytes;
 use tribunal_core::event::counted;
 use tribunal_core::sorted::StableSort;
 
-use super::fields::{Row, is_within};
+use super::fields::{METADATA, Row, is_within};
 use super::origins::Origins;
+use super::patterns::{self, Pattern, ROWS_MIN};
 use crate::control::TopicRecord;
 
 /// The maximum number of fields that a description names.
@@ -30,7 +31,7 @@ pub(super) enum View {
 impl View {
     pub fn rows(&self, records: &[TopicRecord]) -> Vec<Row> {
         match self {
-            Self::Records | Self::Totals(_) => records.iter().map(Row::new).collect(),
+            Self::Records | Self::Totals(_) => records.iter().map(Row::with_metadata).collect(),
             Self::Elements(array) => {
                 records.iter().flat_map(|it| Row::elements(it, array)).collect()
             }
@@ -58,6 +59,9 @@ pub(super) struct Expectation {
     pub varying: BTreeSet<String>,
     /// The fields that the user has excluded, with their parts.
     pub excluded: Vec<String>,
+    pub patterns: Vec<(String, Pattern)>,
+    /// The entries of an aggregate that names each of its inputs, such as a ledger.
+    pub entries: Option<Box<Self>>,
     /// The number of rows that differ in a compared field.
     distinct: usize,
 }
@@ -69,6 +73,8 @@ pub(super) struct Samples<'a> {
     /// The records of a run like the first whose input lacks its beginning.
     pub shortened: &'a [TopicRecord],
     pub origins: &'a Origins,
+    /// Whether every run starts at the same time.
+    pub has_fixed_clock: bool,
     pub excluded: Vec<String>,
 }
 
@@ -98,8 +104,14 @@ impl Samples<'_> {
                 && has_inputs == batch.rows.len())
                 || (batch.distinct > 1 && batch.compared.iter().any(is_new))
         };
-        if let Some(found) = finals.or_else(|| batches.find(is_batch)) {
-            return Some(found);
+        if let Some(finals) = finals {
+            return Some(Expectation {
+                entries: records.and_then(Expectation::into_entries),
+                ..finals
+            });
+        }
+        if let Some(batches) = batches.find(is_batch) {
+            return Some(batches);
         }
         match records {
             Some(records) if records.link.is_some() || records.varying.is_empty() => {
@@ -134,6 +146,12 @@ impl Samples<'_> {
                 .for_each(|(name, it)| columns.entry(name).or_default().push((index, it)));
         }
         columns.retain(|name, _| !self.excluded.iter().any(|parent| is_within(name, parent)));
+        // A sticky partitioner can choose the same partitions by chance.
+        columns.retain(|name, cells| {
+            !is_within(name, METADATA)
+                || (rows.len() >= ROWS_MIN
+                    && BTreeSet::from_iter(cells.iter().map(|it| it.1)).len() > 1)
+        });
         let mut columns = Vec::from_iter(columns);
         columns.stable_sort_by_key(|(name, _)| {
             (Some(*name) != link.as_ref(), !is_within(name, "key"), !is_within(name, "value"))
@@ -154,9 +172,17 @@ impl Samples<'_> {
                 }
             } else if Some(name) == link.as_ref() {
                 return None;
-            } else {
+            } else if !is_within(name, METADATA) {
                 varying.insert(name.clone());
             }
+        }
+        let mut patterns = Vec::new();
+        for field in varying.iter().filter(|_| view == View::Records) {
+            let found = patterns::of_field(field, [&rows, &others], self.has_fixed_clock);
+            patterns.extend(found.into_iter().map(|pattern| (field.clone(), pattern)));
+        }
+        if let View::Elements(array) = &view {
+            patterns = patterns::of_batches(array, [self.first, self.second]);
         }
         Some(Expectation {
             distinct: BTreeSet::from_iter((0..rows.len()).map(|it| classes.get(&it))).len(),
@@ -165,6 +191,7 @@ impl Samples<'_> {
             link,
             compared,
             varying,
+            patterns,
             ..self.empty(view)
         })
     }
@@ -244,8 +271,24 @@ impl Expectation {
             compared,
             varying,
             excluded,
+            patterns: Vec::new(),
+            entries: None,
             distinct: 0,
         }
+    }
+
+    /// Keeps only the field that names each input. A field such as `last_order` promises no entry.
+    fn into_entries(mut self) -> Option<Box<Self>> {
+        let link = self.link.clone().filter(|link| !link.to_lowercase().contains("last"))?;
+        self.varying.append(&mut self.compared);
+        self.varying.remove(&link);
+        self.patterns.clear();
+        Some(Box::new(self))
+    }
+
+    /// Returns whether the values differ between the runs in every part.
+    pub fn lacks_values(&self) -> bool {
+        !self.compares_values() && self.varying.iter().any(|field| is_within(field, "value"))
     }
 
     fn compares_values(&self) -> bool {
@@ -261,11 +304,18 @@ impl Expectation {
         let count = |noun| counted(self.rows.len(), noun);
         let subject = match &self.view {
             View::Records => count("record"),
-            View::Elements(array) => format!("{} of {array}", count("element")),
+            View::Elements(array) => format!("only the {} of {array}", count("element")),
             View::FinalValues => format!("the final values of {}", count("key")),
             View::Totals(fields) => format!("the sum of {}", list(fields.iter().collect())),
         };
-        match Vec::from_iter(self.varying.iter().chain(&self.excluded)) {
+        match Vec::from_iter(
+            self.varying
+                .iter()
+                .filter(|it| {
+                    it.strip_suffix(".(order)").is_none_or(|it| !self.varying.contains(it))
+                })
+                .chain(&self.excluded),
+        ) {
             ignored if ignored.is_empty() => format!("{subject} in {topic}"),
             ignored => format!("{subject} in {topic}, except for {}", list(ignored)),
         }

@@ -9,9 +9,11 @@ use tribunal_core::event::keys::readable;
 use crate::control::TopicRecord;
 
 /// The text of each field, by names such as `key`, `value.items[].price` and `header.trace-id`.
-/// The values of an array's elements are sorted and joined.
+/// The values of an array's elements are sorted and joined, and their order is a separate field.
 pub(super) type Fields = BTreeMap<String, String>;
 
+/// The parent of the fields for a record's partition and timestamp.
+pub(super) const METADATA: &str = "record";
 const SHOWN_MAX: usize = 60;
 
 /// A record, or one element of a record that holds a batch.
@@ -36,6 +38,11 @@ impl Leaves {
             }
             Value::Array(items) if !items.is_empty() => {
                 items.iter().for_each(|item| self.add_json(format!("{name}[]"), item));
+            }
+            Value::String(text)
+                if text.starts_with(['{', '[']) || (text.contains(' ') && !name.contains('[')) =>
+            {
+                self.add_bytes(&name, text.as_bytes())
             }
             // The last digits of a sum depend on the order of its terms.
             Value::Number(number) if number.is_f64() => {
@@ -63,11 +70,15 @@ impl Leaves {
     }
 
     fn into_fields(self) -> Fields {
-        let join = |(name, mut texts): (String, Vec<String>)| {
+        let mut fields = Fields::new();
+        for (name, mut texts) in self.0 {
+            if name.contains('[') && texts.len() > 1 {
+                fields.insert(format!("{name}.(order)"), texts.join(", "));
+            }
             texts.sort();
-            (name, texts.join(", "))
-        };
-        self.0.into_iter().map(join).collect()
+            fields.insert(name, texts.join(", "));
+        }
+        fields
     }
 }
 
@@ -88,6 +99,13 @@ impl Row {
             leaves.add_bytes(&format!("header.{name}"), value.as_deref().unwrap_or_default());
         }
         Self { fields: leaves.into_fields(), record: record.clone() }
+    }
+
+    pub fn with_metadata(record: &TopicRecord) -> Self {
+        let mut row = Self::new(record);
+        row.fields.insert(format!("{METADATA}.partition"), record.partition.to_string());
+        row.fields.insert(format!("{METADATA}.timestamp"), record.timestamp.to_string());
+        row
     }
 
     /// Returns one row for each element of an array such as `value.orders`, or the whole record if

@@ -2,12 +2,14 @@
 //!
 //! `outputs` reads a run's records, and `fields` splits them. `expectation` keeps what the runs
 //! without faults have in common, `origins` relates it to the input, and `comparison` applies it.
+//! `patterns` constrains the fields that vary.
 
 mod comparison;
 mod expectation;
 mod fields;
 mod origins;
 mod outputs;
+mod patterns;
 #[cfg(test)]
 mod tests;
 
@@ -52,7 +54,7 @@ pub(super) struct Baseline {
     /// The expectation of each topic, or `None` if the topic cannot be compared.
     topics: BTreeMap<String, Option<Expectation>>,
     lacks_headers: bool,
-    /// The reasons why no run can pass.
+    /// The reasons why no run can pass, if the user has asked for the baseline.
     pub doubts: Vec<String>,
 }
 
@@ -60,6 +62,7 @@ impl Baseline {
     pub fn new(
         [first, second, shortened]: [&RunRecords; 3],
         options: Option<BaselineOptions>,
+        has_fixed_clock: bool,
     ) -> Self {
         let lacks_headers = first.lacks_headers || second.lacks_headers;
         let (origins, inputs) = (Origins::new(&first.inputs), first.inputs.clone());
@@ -74,16 +77,35 @@ impl Baseline {
             let excluded = excluded.map(str::to_owned).collect();
             let [first, second, shortened] = [first, second, shortened].map(|run| run.of(topic));
             let expectation =
-                Samples { first, second, shortened, origins: &origins, excluded }.expectation();
-            if expectation.is_none() && baseline.options.is_some() {
+                Samples { first, second, shortened, origins: &origins, has_fixed_clock, excluded }
+                    .expectation();
+            if expectation.is_none() {
                 baseline.doubts.push(format!(
-                    "{topic} cannot be compared, because its records differ between two runs \
-                     without faults ({} and {} records); to leave it out, pass --ignore {topic}",
+                    "{topic} cannot be compared, because two runs without faults ({} and {} \
+                     records) share no field that identifies them; add an ID, or pass --ignore \
+                     {topic}",
                     first.len(),
                     second.len()
                 ));
             }
+            if expectation.as_ref().is_some_and(Expectation::lacks_values) {
+                baseline.doubts.push(format!(
+                    "no part of the values in {topic} is the same in two runs without faults; to \
+                     compare only the keys, pass --ignore {topic}:value"
+                ));
+            }
             baseline.topics.insert(topic.clone(), expectation);
+        }
+        let is_for_errors = |topic: &String| {
+            ["dlq", "dlt", "dead"]
+                .iter()
+                .any(|word| topic.to_lowercase().split(['-', '.', '_']).any(|it| it == *word))
+        };
+        if !baseline.topics.is_empty() && baseline.topics.keys().all(is_for_errors) {
+            baseline.doubts.push(
+                "the application wrote only dead letters, so pass an input that it accepts"
+                    .to_owned(),
+            );
         }
         baseline
     }
@@ -116,13 +138,18 @@ impl Baseline {
         for topic in BTreeSet::from_iter(self.topics.keys().chain(run.outputs.keys())) {
             let expected = self.topics.get(topic).map_or(Some(&none), Option::as_ref);
             let Some(expected) = expected.filter(|_| !self.ignores(topic)) else { continue };
-            let comparison = Comparison {
+            let mut comparison = Comparison {
                 expected,
                 inputs: &self.inputs,
                 guarantee: self.options.as_ref().map(|it| it.guarantee).unwrap_or_default(),
                 has_headers: !self.lacks_headers && !run.lacks_headers,
             };
             let mut differences = comparison.differences(run.of(topic));
+            if let Some(entries) = expected.entries.as_deref().filter(|_| differences.is_empty()) {
+                let of_entries = Comparison { expected: entries, ..comparison };
+                differences = of_entries.differences(run.of(topic));
+                comparison = if differences.is_empty() { comparison } else { of_entries };
+            }
             let is_loss = |kind| {
                 matches!(
                     kind,
@@ -142,8 +169,11 @@ impl Baseline {
             let failure = differences.first().map(|first| {
                 (failure(topic, first, &differences), evidence(topic, comparison, first, run))
             });
-            requirements =
-                requirements.compared(topic, format!("{topic} matches the baseline"), failure);
+            requirements = requirements.compared(
+                topic,
+                format!("the baseline matches for {}", comparison.expected.description(topic)),
+                failure,
+            );
         }
         (requirements, option)
     }

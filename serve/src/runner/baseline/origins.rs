@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::fields::{Row, millionths};
+use super::fields::{METADATA, Row, is_within, millionths};
 use crate::control::TopicRecord;
 
 /// The longest time from an input to the output that it is assumed to have caused, in milliseconds.
@@ -46,12 +46,23 @@ impl Origins {
     /// Returns the only input that has this value. Numbers are often equal by chance, so their
     /// fields must have similar names.
     fn input_with(&self, field: &str, value: &str) -> Option<usize> {
+        let value = Some(value.trim_matches('"')).filter(|_| !is_within(field, METADATA))?;
+        // A new key often has a prefix or a suffix, as in `parcel-A7`.
+        let cuts = value.match_indices(['-', '/', '_', '#']).take(4).filter(|_| is_id(field));
+        let parts = cuts.flat_map(|(index, _)| [value.get(index + 1..), value.get(..index)]);
+        [value]
+            .into_iter()
+            .chain(parts.flatten().filter(|it| millionths(it).is_none()))
+            .find_map(|part| self.input_with_whole(field, part))
+    }
+
+    fn input_with_whole(&self, field: &str, value: &str) -> Option<usize> {
         let is_related = |name: &str| {
             millionths(value).is_none()
                 || name.rsplit('.').next() == field.rsplit('.').next()
                 || (is_id(name) && (is_id(field) || field.ends_with("[]")))
         };
-        let mut fields = self.by_value.get(value.trim_matches('"'))?.iter();
+        let mut fields = self.by_value.get(value)?.iter();
         fields.find_map(|(name, input)| input.filter(|_| is_related(name)))
     }
 

@@ -30,7 +30,7 @@ fn baseline(service: Service) -> Baseline {
         run(service, &[1, 3, 5, 0, 2, 4], 2),
         run(service, &[2, 3, 4, 5], 3),
     ];
-    Baseline::new(runs.each_ref(), Some(BaselineOptions::default()))
+    Baseline::new(runs.each_ref(), Some(BaselineOptions::default()), true)
 }
 
 fn differences(service: Service, order: &[usize], guarantee: Guarantee) -> Vec<String> {
@@ -95,8 +95,8 @@ fn batches_are_compared_by_their_elements_or_sums() {
             .map(|it| ("b".to_owned(), it.iter().sum::<usize>().to_string()))
             .collect()
     };
-    for service in [batches, sums] {
-        assert!(at_least_once(service, &[0, 1, 1, 2, 3, 4, 5]).is_empty());
+    for (service, surplus) in [(batches, 0), (sums, 1)] {
+        assert_eq!(at_least_once(service, &[0, 1, 1, 2, 3, 4, 5]).len(), surplus);
         assert_eq!(at_least_once(service, &[0, 1, 2, 3, 5]).len(), 1);
     }
 }
@@ -109,4 +109,30 @@ fn a_topic_whose_records_cannot_be_told_apart_is_a_doubt() {
             .collect()
     };
     assert_eq!(baseline(random).doubts.len(), 1);
+}
+
+#[test]
+fn fields_that_vary_must_keep_their_patterns() {
+    let rows = |values: Vec<String>| {
+        Vec::from_iter(
+            values.into_iter().map(|it| fields::Row::new(&outputs::record(None, Some(it.into())))),
+        )
+    };
+    let from = |start: u64| rows((start..start + 8).map(|it| it.to_string()).collect());
+    let violations = |starts: [u64; 2], values: [&str; 2]| {
+        let (patterns, rows) = (
+            patterns::of_field("value", [&from(starts[0]), &from(starts[1])], true),
+            rows(values.map(str::to_owned).into()),
+        );
+        patterns
+            .iter()
+            .filter_map(|it| it.violation("value", &rows, &|a, b| std::ptr::eq(a, b)))
+            .count()
+    };
+    let times = [1_767_312_000, 1_767_312_677];
+    assert_eq!(violations(times, ["1767313500", "1767313500"]), 0);
+    assert_eq!(violations(times, ["1767312000", "1764720000"]), 1);
+    assert_eq!(violations(times, ["1767312000", "null"]), 1);
+    assert_eq!(violations([1, 1], ["1", "9"]), 0);
+    assert_eq!(violations([1, 1], ["1", "1"]), 1);
 }

@@ -113,7 +113,11 @@ impl SupervisedTest {
             shortened.run(&Run { trace: None, diagnoses: false, ..seeded(2) }, interrupt)?.records
         };
         let runs = [&first.records, &second.records, &shortened];
-        self.baseline = Some(Arc::new(Baseline::new(runs, self.baseline_options.clone())));
+        self.baseline = Some(Arc::new(Baseline::new(
+            runs,
+            self.baseline_options.clone(),
+            self.is_simulated && run.scenario.is_none(),
+        )));
         Ok(None)
     }
 

@@ -140,13 +140,18 @@ impl ActiveRun<'_> {
         }
         let is_baseline =
             matches!(self.test.purpose, Purpose::SlowBaseline | Purpose::FastBaseline);
+        let has_input = self.feeds.iter().any(|feed| !feed.is_empty());
+        if has_input && self.test.duration.is_some() && self.test.baseline_options.is_some() {
+            let summary = "--duration ended the run before all input was written";
+            return Some(FailureReason::new("input", FailureKind::NothingTested, summary));
+        }
         if !is_baseline || self.control.monitor.shared.supervisor.borrow().has_failed() {
             return None;
         }
         let is_unread = |topic: &&String| {
             !self.control.monitor.shared.outages.borrow().read_topics.contains(*topic)
         };
-        let summary = if self.feeds.iter().any(|feed| !feed.is_empty()) {
+        let summary = if has_input {
             "the run ended before all input was written; if the application is a batch job, pass \
              --input-time 0s"
                 .to_owned()

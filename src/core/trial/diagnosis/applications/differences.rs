@@ -2,9 +2,11 @@
 
 use super::outputs::{self, Explained};
 use super::reads::{self, Interruption};
-use super::traffic::{Content, Traffic};
+use super::traffic::{Attempt, Content, Traffic};
 use super::{Incident, IncidentKind, Mechanism, incident, writes};
-use crate::event::Event;
+use crate::event::{Event, Fact, GroupFact};
+use crate::ids::{ProcessId, TopicId};
+use crate::sorted::StableSort;
 use crate::trial::verdict::{DifferenceKind, OutputDifference};
 
 const STORE_STATE: &str = "Store the state before or with the commit of its inputs, and load it \
@@ -37,10 +39,112 @@ pub(super) fn incidents<'a>(
             };
             Some(incident(kind, &difference.topic, event, String::new(), mechanism))
         })?;
+        let specific = match difference.kind {
+            DifferenceKind::Extra => found.and_then(|found| diverted(traffic, topic?, found.event)),
+            DifferenceKind::Changed => found.and_then(|found| changed_retry(traffic, &sent, found)),
+            DifferenceKind::Missing | DifferenceKind::TooLow => stalled(traffic),
+            _ => None,
+        };
+        result.mechanism = specific.or(result.mechanism);
         result.symptom = format!("In {}, {}.", difference.topic, difference.text);
         Some(result)
     };
-    differences.filter_map(explain).collect()
+    let mut incidents = Vec::from_iter(differences.filter_map(explain));
+    // A diverted record is also missing from its usual topic.
+    incidents.stable_sort_by_key(|incident| !incident.has_rule("error-diverted"));
+    incidents
+}
+
+/// Returns the records that the consuming processes sent.
+fn own_records<'a>(traffic: &'a Traffic<'a>) -> impl Iterator<Item = (&'a Content<'a>, &'a Event)> {
+    let first_sends =
+        traffic.contents.values().filter_map(|it| Some((it, it.attempts.first()?.event)));
+    first_sends
+        .filter(|(_, sent)| traffic.groups.values().any(|it| it.processes.contains(&sent.process)))
+}
+
+/// Matches an extra record that followed a failed write to another topic, or a broker's stop.
+fn diverted(traffic: &Traffic<'_>, topic: TopicId, sent: &Event) -> Option<Mechanism> {
+    let others = || own_records(traffic).filter(|(content, _)| content.topic != topic);
+    others().next()?;
+    let errors =
+        others().flat_map(|(it, _)| &it.attempts).filter_map(writes::error_of).map(|it| it.0);
+    let is_stop =
+        |it: &&Event| matches!((it.process, &it.fact), (ProcessId::Broker(_), Fact::World(_)));
+    let stops = traffic.changes.iter().copied().filter(is_stop);
+    let cause = errors.chain(stops).map(|it| it.step).filter(|step| *step < sent.step).max()?;
+    let text = format!(
+        "{} wrote this record after Kafka had failed or rejected a write. That happens if the \
+         handler for bad input also catches delivery errors.",
+        traffic.run.name(sent.process)
+    );
+    let advice = "Retry or exit after a delivery error, and keep dead letters for invalid input.";
+    Some(Mechanism::new("error-diverted", text, [cause, sent.step]).with_advice(advice))
+}
+
+/// Matches a process that sent the right record in vain, and then a different one.
+fn changed_retry(
+    traffic: &Traffic<'_>,
+    sent: &[&Content<'_>],
+    found: &Attempt<'_>,
+) -> Option<Mechanism> {
+    let (error, code) = sent.iter().flat_map(|it| &it.attempts).find_map(writes::error_of)?;
+    let is_same_process = error.process == found.event.process
+        && traffic.exit_after(error).is_none_or(|exit| exit.step > found.event.step);
+    let text = format!(
+        "{} first sent the right record, which ended with {}, and its retry had other contents.",
+        traffic.run.name(error.process),
+        code.name()
+    );
+    let advice = "Build the record once, and resend it with the same key, value and headers.";
+    (is_same_process && error.step < found.event.step).then(|| {
+        Mechanism::new("retry-changed", text, [error.step, found.event.step]).with_advice(advice)
+    })
+}
+
+/// Matches an application that sent nothing new while a third of its input arrived.
+fn stalled(traffic: &Traffic<'_>) -> Option<Mechanism> {
+    let last = own_records(traffic).map(|(_, sent)| sent).max_by_key(|sent| sent.step)?;
+    let group = traffic
+        .groups
+        .values()
+        .find(|group| group.processes.contains(&last.process) && !group.topics.is_empty())?;
+    let inputs = group.topics.iter().flat_map(|topic| traffic.contents_of(*topic));
+    let arrivals = Vec::from_iter(inputs.filter_map(|it| Some(it.appends.first()?.event.step)));
+    if arrivals.iter().filter(|step| **step > last.step).count() * 3 <= arrivals.len() {
+        return None;
+    }
+    let end = *arrivals.iter().max()?;
+    let has_rejoined = |exit: &&Event| {
+        group.events.iter().any(|it| {
+            it.step > exit.step && matches!(it.fact, Fact::Group(GroupFact::MemberJoined { .. }))
+        })
+    };
+    let exit = traffic.exit_after(last).filter(|exit| exit.step < end);
+    let (state, advice) = match exit {
+        Some(exit) if has_rejoined(&exit) => (
+            "It was restarted, but did not resume its work",
+            "Make sure that a restart recovers from what a crash leaves behind.",
+        ),
+        Some(_) => (
+            "It stopped and never joined its group again",
+            "Exit with a status other than 0 after an error, and leave no lock that a restart \
+             waits for.",
+        ),
+        None => (
+            "It kept running, as it does if an error has ended a worker thread, left partitions \
+             paused or made the producer unusable",
+            "Recover from every error, or exit so that a supervisor restarts the process.",
+        ),
+    };
+    let errors = own_records(traffic).flat_map(|(it, _)| &it.attempts).filter_map(writes::error_of);
+    let steps = errors.map(|(error, _)| error.step).min().into_iter().chain(exit.map(|it| it.step));
+    let text = format!(
+        "{} sent no new record after {}. {state}.",
+        traffic.run.name(last.process),
+        last.at
+    );
+    Some(Mechanism::new("stopped-working", text, steps.chain([last.step])).with_advice(advice))
 }
 
 /// Returns a consumer's first fetch and the event with which it lost that partition, unless that
@@ -97,7 +201,8 @@ fn wrong_state(
                 traffic.run.name(again.process)
             );
             let advice = "Make the update idempotent: store each input's offset or ID together \
-                          with the state, and undo the update if its transaction aborts.";
+                          with the state, undo the update if its transaction aborts, and restore \
+                          state only with read_committed.";
             let steps = stop.filter(|stop| *stop < again.step).into_iter().chain([again.step]);
             Some(Mechanism::new("applied-twice", text, steps).with_advice(advice))
         }

@@ -6,10 +6,11 @@
 
 use super::traffic::{Append, Content, Group, Traffic};
 use super::{Incident, IncidentKind, Mechanism, explain_each, incident, reads, writes};
-use crate::event::{Event, Fact, counted};
+use crate::event::{Event, Fact, GroupFact, LeaveReason, TransactionFact, counted};
 use crate::ids::{ProcessId, TopicId};
 use crate::scenario::Allowance;
 use crate::sorted::{SortedMap, SortedSet, StableSort};
+use crate::time::Duration;
 use crate::trial::remedies::catalog;
 use crate::trial::verdict::{DifferenceKind, OutputDifference};
 
@@ -19,6 +20,11 @@ pub(super) type Explained<'a> = SortedSet<(TopicId, &'a [u8])>;
 const COMMIT_LATER: &str = "Commit an offset only after the output has been acknowledged, or \
                             commit both in one transaction. An automatic commit does not wait \
                             for the output.";
+
+/// The longest time from a consumer's last commit to its LeaveGroup request.
+const CLOSING_TIME: Duration = Duration::from_millis(100);
+/// The time without a response after which a producer's queue may be full.
+const SLOW_WRITE: Duration = Duration::from_millis(500);
 
 /// The records of one topic that have the same name.
 #[derive(Default)]
@@ -336,8 +342,15 @@ impl Pipeline<'_> {
         let is_broker_stop = |event: &&Event| {
             matches!((event.process, &event.fact), (ProcessId::Broker(_), Fact::World(_)))
         };
-        let outage = traffic.changes_after(fetch.step).find(is_broker_stop);
-        let has_stopped = stop.as_ref().is_some_and(|stop| stop.event.process == fetch.process);
+        let attempts = traffic.contents.values().flat_map(|content| &content.attempts);
+        let slow = attempts
+            .filter(|it| it.event.process == fetch.process && it.event.step < commit.step)
+            .find_map(|it| {
+                it.outcome
+                    .filter(|end| end.step > fetch.step && end.at.since(it.event.at) > SLOW_WRITE)
+            });
+        let outage = traffic.changes_after(fetch.step).find(is_broker_stop).or(slow);
+        let has_stopped = traffic.exit_after(fetch).is_some_and(|exit| exit.step < last_fetch);
         let failed = traffic
             .contents
             .values()
@@ -360,9 +373,9 @@ impl Pipeline<'_> {
             }
             (_, Some(outage)) if !has_stopped => {
                 let text = format!(
-                    "A broker went down, no broker received the output, and {client} committed the \
-                     input anyway. A send fails inside the client if it times out or the queue is \
-                     full."
+                    "A broker was unavailable, the output never reached Kafka, and {client} \
+                     committed the input anyway. A send fails inside the client if it times out or \
+                     the queue is full."
                 );
                 Mechanism::new("commit-without-output", text, [fetch.step, outage.step])
                     .with_advice("Check the result of every send and flush before the commit.")
@@ -455,6 +468,14 @@ impl Pipeline<'_> {
                 Mechanism::new(mechanism.rule, "The input was committed after that error.", []);
             mechanism = mechanism.and(Some(commit));
         }
+        if let Some((text, advice)) = self
+            .context_of(sent, commit)
+            .filter(|_| !is_early && mechanism.rule == "ignored-send-error")
+        {
+            let context = Mechanism::new(mechanism.rule, text, []);
+            mechanism = mechanism.and(Some(context));
+            mechanism.advice = Some(advice.to_owned());
+        }
         let fetch = traffic
             .fetches_of(self.group, input?)
             .into_iter()
@@ -468,6 +489,38 @@ impl Pipeline<'_> {
             ),
             Some(mechanism),
         )
+    }
+
+    /// Returns a sentence and advice if the application noticed a failed send and still committed.
+    fn context_of(&self, sent: &Event, commit: &Event) -> Option<(&'static str, &'static str)> {
+        let is_abort = |event: &Event| {
+            matches!(&event.fact, Fact::Transaction(TransactionFact::TransactionChanged { now, .. })
+                if now.state.is_commit() == Some(false))
+        };
+        let is_closing = |event: &&Event| {
+            event.step > commit.step
+                && event.at.since(commit.at) < CLOSING_TIME
+                && matches!(
+                    event.fact,
+                    Fact::Group(GroupFact::MemberLeft { why: LeaveReason::Left, .. })
+                )
+        };
+        if self
+            .traffic
+            .changes_after(sent.step)
+            .take_while(|it| it.step < commit.step)
+            .any(is_abort)
+        {
+            return Some((
+                "The transaction was aborted, but the consumer did not go back.",
+                "After an abort, seek back to the committed offsets and repeat the work.",
+            ));
+        }
+        self.group?.events.iter().any(is_closing).then_some((
+            "That commit came as the consumer was closed.",
+            "Closing a consumer runs its revoke callback and its automatic commit. Commit only \
+             offsets whose output has been acknowledged, even there.",
+        ))
     }
 
     fn repeated(&self, input: &Records<'_>, output: &Records<'_>) -> Option<Incident> {

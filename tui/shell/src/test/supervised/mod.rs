@@ -382,6 +382,15 @@ impl Search<'_> {
             opened.map_or((None, Vec::new()), |(file, runs)| (Some(file), runs));
         let mut runs: BTreeMap<u64, RunRecord> =
             previous.into_iter().map(|run| (run.seed, run)).collect();
+        // A finished test is started again because the application has changed.
+        if options.supervision.baseline && runs.len() as u64 >= self.plan.count() {
+            runs.clear();
+        } else if !runs.is_empty() && !options.json {
+            output::note(&format!(
+                "Resuming after {}, which assumes an unchanged application.",
+                counted(runs.len(), "run")
+            ));
+        }
         let done: Vec<u64> = runs.keys().copied().collect();
         // A run in real time cannot be repeated for its explanation, so the first report of each
         // kind of failure is kept.
