@@ -9,7 +9,7 @@ import sys
 import tempfile
 
 import pytest
-from conftest import HERE, run, write
+from conftest import HERE, python, run, write
 
 LEDGER = [sys.executable, str(HERE / "applications/ledger.py")]
 COUNTING = "--simulated-time --input orders=30 --topic totals:1 --expect totals=totals.txt"
@@ -73,3 +73,44 @@ database, start = psycopg.connect({uri!r}), time.monotonic()
 database.execute("SELECT pg_sleep(0.5)")
 print("the query took", round(time.monotonic() - start, 1))"""
     assert "the query took 0.0" in run(f"--simulated-time {allowed}", [sys.executable, "-c", slow_query]).text
+
+
+@pytest.mark.parametrize("style", ["blocking", "polling", "reader_thread"])
+def test_a_completed_query_does_not_pause_the_clock_again(postgresql_port, style):
+    """If each query waited for the response timeout of 2 s, the run would take more than three times its timeout."""
+    application = python(f"""
+        import queue, select, threading, time, psycopg
+        database = psycopg.connect("postgresql://ledger@127.0.0.1:{postgresql_port}/postgres", autocommit=True)
+        database.execute("CREATE TEMPORARY TABLE orders (id INTEGER)")
+        connection, responses, INSERT = database.pgconn, queue.Queue(), b"INSERT INTO orders VALUES (1)"
+
+        def receive():
+            while connection.is_busy():
+                connection.consume_input()
+            while connection.get_result():
+                pass
+
+        def read_responses():
+            while select.select([connection.socket], [], []):
+                responses.put(receive())
+
+        def blocking():
+            database.execute(INSERT)
+
+        def polling():
+            connection.send_query(INSERT)
+            receive()
+
+        def reader_thread():
+            connection.send_query(INSERT)
+            responses.get()
+
+        if {style} is reader_thread:
+            threading.Thread(target=read_responses, daemon=True).start()
+        for _ in range(200):
+            {style}()
+            time.sleep(0.01)
+        print("inserted every row")
+    """)
+    result = run(f"--simulated-time --timeout 120 --allow-connection 127.0.0.1:{postgresql_port}", application)
+    assert "app1 | inserted every row" in result.text

@@ -55,18 +55,26 @@ pub fn await_ready(fd: c_int, events: i16) -> Result<(), c_int> {
 }
 
 fn when_ready(fd: c_int, events: i16, call: impl FnOnce() -> isize) -> isize {
-    await_ready(fd, events).map_or_else(|error| fail(error) as isize, |()| call())
+    await_ready(fd, events)
+        .map_or_else(|error| fail(error) as isize, |()| note_transfer(fd, events, call()))
+}
+
+/// Records the effects of a read or a write that returned `result`, and returns that result.
+fn note_transfer(fd: c_int, events: i16, result: isize) -> isize {
+    if result > 0 && events == POLLOUT {
+        passthrough::note_request(fd);
+    } else if result > 0 {
+        passthrough::note_response(fd);
+    }
+    result
 }
 
 /// Repeats a socket call with `MSG_DONTWAIT` for as long as the original call would block.
 fn on_socket(fd: c_int, events: i16, flags: c_int, mut call: impl FnMut(c_int) -> isize) -> isize {
-    if events == POLLOUT {
-        passthrough::note_request(fd);
-    }
     loop {
         let result = call(flags | MSG_DONTWAIT);
         if result >= 0 || errno() != EAGAIN || flags & MSG_DONTWAIT != 0 || !sys::is_blocking(fd) {
-            return result;
+            return note_transfer(fd, events, result);
         }
         if let Err(error) = await_ready(fd, events) {
             return fail(error) as isize;
@@ -132,7 +140,6 @@ intercept! {
     }
 
     fn write(fd: c_int, buffer: *const u8, length: usize) -> isize {
-        passthrough::note_request(fd);
         if !may_block_midway(fd, length) {
             return when_ready(fd, POLLOUT, || real(fd, buffer, length));
         }
@@ -147,7 +154,6 @@ intercept! {
     }
 
     fn writev(fd: c_int, parts: *const IoVector, count: c_int) -> isize {
-        passthrough::note_request(fd);
         let list = if count > 0 { core::slice::from_raw_parts(parts, count as usize) } else { &[] };
         match list.iter().find(|part| part.length > 0) {
             // A short write is permitted, and the caller continues with the rest.

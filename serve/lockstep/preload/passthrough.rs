@@ -8,7 +8,9 @@ use core::ffi::c_int;
 
 use crate::clocks;
 use crate::protocol::NEVER;
-use crate::sys::{EINPROGRESS, Global, POLLIN, POLLOUT, PollFd, errno, file_status, poll_now};
+use crate::sys::{
+    EINPROGRESS, Global, POLLIN, POLLOUT, PollFd, errno, file_status, poll_now, pthread_self,
+};
 
 /// The real time for which the clock is paused for a response, in milliseconds. After that time,
 /// the server may be waiting for another instance, for example to release a lock, and that instance
@@ -17,6 +19,9 @@ const RESPONSE_TIMEOUT: i64 = 2_000;
 /// The real time for which the rest of a response is awaited if no thread polls the socket
 /// directly, in milliseconds.
 const REMAINDER_TIMEOUT: i64 = 2;
+/// The real time for which the rest of a response is awaited if a background thread or an event
+/// loop polls the socket, in milliseconds. Both also poll while no response is due.
+const BACKGROUND_TIMEOUT: i64 = 20;
 /// The simulated time that passes for each real millisecond while a response is overdue, in
 /// microseconds.
 const OVERDUE_INTERVAL: u64 = 10_000;
@@ -29,10 +34,21 @@ enum Phase {
     Overdue,
 }
 
+/// The way in which the program waits for a socket.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Waiter {
+    /// An event loop polls the socket, or a thread that did not send the request.
+    Background,
+    /// The thread that sent the request waits for nothing else.
+    Requester,
+}
+
 struct RealSocket {
     fd: c_int,
     inode: u64,
     phase: Phase,
+    /// The thread that sent the latest request.
+    requester: usize,
 }
 
 static SOCKETS: Global<Vec<RealSocket>> = Global::new(Vec::new());
@@ -45,22 +61,37 @@ pub fn connected(fd: c_int, result: c_int) -> c_int {
     SOCKETS.with(|sockets| {
         sockets.retain(|socket| socket.fd != fd);
         // In some protocols, the server speaks first.
-        sockets.push(RealSocket { fd, inode: file_status(fd).inode, phase: Phase::Receiving });
+        sockets.push(RealSocket {
+            fd,
+            inode: file_status(fd).inode,
+            phase: Phase::Receiving,
+            requester: pthread_self(),
+        });
     });
     result
 }
 
 pub fn note_request(fd: c_int) {
     SOCKETS.with(|sockets| {
-        sockets
-            .iter_mut()
-            .filter(|socket| socket.fd == fd)
-            .for_each(|socket| socket.phase = Phase::Requested);
+        if let Some(socket) = sockets.iter_mut().find(|socket| socket.fd == fd) {
+            (socket.phase, socket.requester) = (Phase::Requested, pthread_self());
+        }
+    });
+}
+
+/// Notes that the program has read data. A fast server responds before the program waits, so
+/// [`await_responses`] does not see every response.
+pub fn note_response(fd: c_int) {
+    SOCKETS.with(|sockets| {
+        if let Some(socket) = sockets.iter_mut().find(|socket| socket.fd == fd) {
+            socket.phase = Phase::Receiving;
+        }
     });
 }
 
 /// Waits in real time for the responses that are due. Returns whether any data has arrived.
-pub fn await_responses(is_polled: &dyn Fn(c_int) -> bool) -> bool {
+/// `find_waiter` receives a descriptor and the thread that sent its latest request.
+pub fn await_responses(find_waiter: &dyn Fn(c_int, usize) -> Option<Waiter>) -> bool {
     SOCKETS.with(|sockets| {
         sockets.retain(|socket| {
             socket.phase == Phase::Idle || file_status(socket.fd).inode == socket.inode
@@ -69,8 +100,12 @@ pub fn await_responses(is_polled: &dyn Fn(c_int) -> bool) -> bool {
         for socket in sockets {
             let (timeout, otherwise) = match socket.phase {
                 Phase::Idle => continue,
-                Phase::Receiving if !is_polled(socket.fd) => (REMAINDER_TIMEOUT, Phase::Idle),
-                Phase::Requested | Phase::Receiving => (RESPONSE_TIMEOUT, Phase::Overdue),
+                Phase::Requested => (RESPONSE_TIMEOUT, Phase::Overdue),
+                Phase::Receiving => match find_waiter(socket.fd, socket.requester) {
+                    None => (REMAINDER_TIMEOUT, Phase::Idle),
+                    Some(Waiter::Background) => (BACKGROUND_TIMEOUT, Phase::Idle),
+                    Some(Waiter::Requester) => (RESPONSE_TIMEOUT, Phase::Overdue),
+                },
                 Phase::Overdue => (1, Phase::Overdue),
             };
             let is_readable = poll_now(&mut [PollFd::new(socket.fd, POLLIN)], timeout);
@@ -88,6 +123,7 @@ pub fn next_check() -> u64 {
     if is_overdue { clocks::now() + OVERDUE_INTERVAL } else { NEVER }
 }
 
-pub fn forget_all() {
-    SOCKETS.with(Vec::clear);
+/// Forgets the parent's requests in a child process, which may still use the connections.
+pub fn forget_requests() {
+    SOCKETS.with(|sockets| sockets.iter_mut().for_each(|socket| socket.phase = Phase::Idle));
 }

@@ -66,7 +66,7 @@ intercept! {
         let child = real();
         if child == 0 {
             sockets::forget_all();
-            passthrough::forget_all();
+            passthrough::forget_requests();
             signals::set_alarm(0, 0);
             CHILDREN.with(Vec::clear);
             scheduler::start();

@@ -3,8 +3,10 @@
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::ffi::c_int;
 use core::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 
+use crate::passthrough::Waiter;
 use crate::protocol::NEVER;
 use crate::random::Generator;
 use crate::sys::{Global, Pointer, PollFd, poll_now, pthread_self};
@@ -174,6 +176,19 @@ impl Scheduler {
         }
     }
 
+    fn find_waiter(&self, fd: c_int, requester: usize) -> Option<Waiter> {
+        let classify = |thread: &Thread| {
+            let matching = thread.descriptors().iter().filter(|polled| polled.fd == fd).count();
+            let is_requester = thread.id == requester && matching == thread.descriptors().len();
+            (matching > 0).then_some(if is_requester {
+                Waiter::Requester
+            } else {
+                Waiter::Background
+            })
+        };
+        self.threads.iter().filter_map(classify).max()
+    }
+
     fn has_ready_thread(&self) -> bool {
         self.threads.iter().any(|thread| thread.condition.is_none())
     }
@@ -336,8 +351,8 @@ fn next_thread() -> &'static Gate {
                 scheduler.poll();
             }
             if !scheduler.has_ready_thread()
-                && passthrough::await_responses(&|fd| {
-                    scheduler.threads.iter().flat_map(Thread::descriptors).any(|it| it.fd == fd)
+                && passthrough::await_responses(&|fd, requester| {
+                    scheduler.find_waiter(fd, requester)
                 })
             {
                 scheduler.poll();
