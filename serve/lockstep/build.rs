@@ -38,15 +38,18 @@ fn main() -> Result<(), Box<dyn Error>> {
     rustc.args(var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")));
     let output = rustc.output()?;
     if !output.status.success() {
-        // `cargo check` for another system has no linker. The program then reports that it was
-        // built without simulated time.
+        let errors = String::from_utf8_lossy(&output.stderr);
+        // `PROFILE` is also `release` in the profiles that inherit from it.
+        if var("PROFILE")? == "release" || var("HOST")? == target {
+            eprintln!("{errors}");
+            return Err("cannot build the library for `tribunal test --simulated-time`".into());
+        }
+        // `cargo check` for another system has no linker.
         println!(
             "cargo::warning=`tribunal test --simulated-time` is unavailable, because its library \
              could not be built:"
         );
-        String::from_utf8_lossy(&output.stderr)
-            .lines()
-            .for_each(|line| println!("cargo::warning={line}"));
+        errors.lines().for_each(|line| println!("cargo::warning={line}"));
         std::fs::write(library, [])?;
     }
     Ok(())
