@@ -2,6 +2,7 @@
 
 use alloc::vec::Vec;
 use core::ffi::c_int;
+use core::sync::atomic::{AtomicBool, Ordering};
 
 use crate::protocol::{
     FrameBuilder, FrameHeader, HEADER_BYTES, Message, NEVER, SOCKET_VARIABLE, messages,
@@ -26,7 +27,6 @@ struct Link {
     path: Vec<u8>,
     output: FrameBuilder,
     input: Vec<u8>,
-    is_detached: bool,
     /// Whether a thread has run since the last step.
     has_run: bool,
     /// The simulator's time in its last reply.
@@ -35,12 +35,13 @@ struct Link {
     last_message: u64,
 }
 
+/// Signal handlers and unscheduled threads read this flag, so it cannot be a part of [`LINK`].
+static IS_DETACHED: AtomicBool = AtomicBool::new(false);
 static LINK: Global<Link> = Global::new(Link {
     fd: -1,
     path: Vec::new(),
     output: FrameBuilder::new(),
     input: Vec::new(),
-    is_detached: false,
     has_run: false,
     confirmed: 0,
     last_message: 0,
@@ -62,13 +63,13 @@ pub fn join() -> Option<u64> {
     // SAFETY: the call takes no pointer.
     send(Message::Hello { pid: unsafe { kernel!(GETPID) } as u32 });
     let seed = exchange(0, true);
-    LINK.with(|link| link.is_detached = seed.is_none());
+    IS_DETACHED.store(seed.is_none(), Ordering::Relaxed);
     seed
 }
 
 /// Returns whether the process belongs to a simulated application but runs in real time.
 pub fn is_detached() -> bool {
-    LINK.with(|link| link.is_detached)
+    IS_DETACHED.load(Ordering::Relaxed)
 }
 
 fn connect(path: &[u8]) -> c_int {

@@ -9,7 +9,8 @@ use core::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use crate::passthrough::Waiter;
 use crate::protocol::NEVER;
 use crate::random::Generator;
-use crate::sys::{Global, Pointer, PollFd, poll_now, pthread_self};
+use crate::signals::Pending;
+use crate::sys::{Global, Pointer, PollFd, is_state_borrowed, poll_now, pthread_self};
 use crate::{clocks, link, locks, passthrough, signals, sockets};
 
 /// The value of [`RUNNING`] while the scheduler itself runs, or if the process is not simulated.
@@ -89,8 +90,8 @@ struct Thread {
     /// The position in the order in which the threads began to wait.
     ticket: u64,
     has_timed_out: bool,
-    /// The signals that the thread should handle next, with bit 0 for signal 1.
-    signals: u64,
+    /// The signals that the thread should handle next.
+    signals: Pending,
     effort: u32,
     /// The number of times that the thread was put to sleep since it last waited voluntarily.
     forced_sleeps: u64,
@@ -211,7 +212,7 @@ impl Thread {
 #[inline]
 pub fn is_running_thread() -> bool {
     let running = RUNNING.load(Ordering::Relaxed);
-    running == pthread_self() || (running == NOT_STARTED && start())
+    (running == pthread_self() && !is_state_borrowed()) || (running == NOT_STARTED && start())
 }
 
 /// Joins the simulation with the calling thread as the only one. Returns `false` if the process
@@ -252,7 +253,7 @@ pub fn add_thread(id: usize, gate: &'static Gate) {
         deadline: NEVER,
         ticket: 0,
         has_timed_out: false,
-        signals: 0,
+        signals: Pending::default(),
         effort: 0,
         forced_sleeps: 0,
     };
@@ -310,7 +311,7 @@ pub fn wait(condition: Condition, deadline: u64) -> Wakeup {
         core::mem::take(&mut thread.signals)
     });
     let wakeup = if has_timed_out { Wakeup::TimedOut } else { Wakeup::Notified };
-    if pending == 0 { wakeup } else { signals::handle(pending).unwrap_or(wakeup) }
+    signals::handle(pending).unwrap_or(wakeup)
 }
 
 /// Passes control to other threads, and returns whether the deadline ended the wait.
@@ -423,7 +424,11 @@ pub fn interrupt(recipient: Recipient, signal_bit: u64) -> bool {
         let Some(index) = index.filter(|index| *index < scheduler.threads.len()) else {
             return false;
         };
-        scheduler.threads[index].signals |= signal_bit;
+        let pending = &mut scheduler.threads[index].signals;
+        match recipient {
+            Recipient::Thread(_) => pending.for_thread |= signal_bit,
+            Recipient::First | Recipient::Next => pending.for_process |= signal_bit,
+        }
         scheduler.wake(index);
         true
     })
@@ -445,9 +450,7 @@ pub fn charge(effort: u32) {
     suspend(Condition::Time, clocks::now() + sleep);
     let pending = SCHEDULER
         .with(|scheduler| core::mem::take(&mut scheduler.threads[scheduler.current].signals));
-    if pending != 0 {
-        signals::handle(pending);
-    }
+    signals::handle(pending);
 }
 
 /// Collects the output of the simulated sockets without switching threads.

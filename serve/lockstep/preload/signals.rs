@@ -27,6 +27,14 @@ pub struct Action {
     rest: [usize; 18],
 }
 
+/// Sets of signals that a thread has not handled yet, with bit 0 for signal 1.
+#[derive(Clone, Copy, Default)]
+pub struct Pending {
+    /// The signals that another thread may handle instead.
+    pub for_process: u64,
+    pub for_thread: u64,
+}
+
 /// The program's handler for SIGCHLD.
 static CHILD_HANDLER: AtomicUsize = AtomicUsize::new(0);
 /// The deadline and the interval of `alarm` and `setitimer`.
@@ -61,15 +69,29 @@ pub fn receive(signal: c_int) {
     scheduler::notify(Condition::Signal, usize::MAX);
 }
 
-/// Runs the handlers of a set of signals on the running thread. Returns `None` if the thread blocks
-/// all of them.
-pub fn handle(signals: u64) -> Option<Wakeup> {
-    let (mut blocked, mut wakeup, saved_errno) = (0_u64, None, errno());
+/// Returns the signals that the running thread blocks.
+fn blocked() -> u64 {
+    let mut mask = 0_u64;
     // SAFETY: the call only stores the current mask.
-    unsafe { kernel!(SIGPROCMASK, SIG_SETMASK, 0, &raw mut blocked, 8) };
+    unsafe { kernel!(SIGPROCMASK, SIG_SETMASK, 0, &raw mut mask, 8) };
+    mask
+}
+
+/// Raises signals on the running thread. Returns `None` if no handler ran.
+pub fn handle(pending: Pending) -> Option<Wakeup> {
+    let signals = pending.for_process | pending.for_thread;
+    if signals == 0 {
+        return None;
+    }
+    let (blocked, mut wakeup, saved_errno) = (blocked(), None, errno());
     for signal in (1..=64).filter(|signal| signals & bit(*signal) != 0) {
-        if blocked & bit(signal) == 0 {
-            wakeup = Some(Wakeup::Interrupted { restarts: installed(signal).1 & SA_RESTART != 0 });
+        let (handler, flags) = installed(signal);
+        let is_blocked = blocked & bit(signal) != 0;
+        if !is_blocked && handler > SIG_IGN {
+            wakeup = Some(Wakeup::Interrupted { restarts: flags & SA_RESTART != 0 });
+        }
+        // The kernel keeps a blocked signal until this thread accepts it.
+        if !is_blocked || pending.for_thread & bit(signal) != 0 {
             // SAFETY: the calls take no pointer.
             unsafe { kernel!(TGKILL, kernel!(GETPID), kernel!(GETTID), signal) };
         } else if !scheduler::interrupt(Recipient::Next, bit(signal)) {
@@ -78,6 +100,15 @@ pub fn handle(signals: u64) -> Option<Wakeup> {
     }
     fail(saved_errno);
     wakeup
+}
+
+/// Delivers a signal that the process has sent to itself.
+fn send_to_self(signal: c_int) {
+    if blocked() & bit(signal) == 0 {
+        handle(Pending { for_process: bit(signal), for_thread: 0 });
+    } else {
+        receive(signal);
+    }
 }
 
 /// Calls `wait` with another signal mask, unless `mask` is null.
@@ -107,8 +138,15 @@ pub fn check_alarm() {
 /// Sets the alarm, which a delay of 0 cancels. Returns the previous delay and interval.
 pub fn set_alarm(delay: u64, interval: u64) -> (u64, u64) {
     let deadline = if delay == 0 { NEVER } else { clocks::now().saturating_add(delay) };
-    let (previous, interval) = ALARM.with(|alarm| core::mem::replace(alarm, (deadline, interval)));
-    (if previous == NEVER { 0 } else { previous.saturating_sub(clocks::now()).max(1) }, interval)
+    let previous = remaining_alarm();
+    ALARM.with(|alarm| *alarm = (deadline, interval));
+    previous
+}
+
+/// Returns the alarm's remaining delay, which is 0 if no alarm is set, and its interval.
+fn remaining_alarm() -> (u64, u64) {
+    let (deadline, interval) = ALARM.with(|alarm| *alarm);
+    (if deadline == NEVER { 0 } else { deadline.saturating_sub(clocks::now()).max(1) }, interval)
 }
 
 /// Ignores the SIGCHLD that the kernel sends while the process waits for its step. The simulator
@@ -170,8 +208,8 @@ intercept! {
 
     fn kill(process: c_int, signal: c_int) -> c_int {
         if process == machine::getpid() {
-            if signal != 0 && handle(bit(signal)).is_none() {
-                scheduler::notify(Condition::Signal, usize::MAX);
+            if signal != 0 {
+                send_to_self(signal);
             }
             return 0;
         }
@@ -230,6 +268,19 @@ intercept! {
 
     fn alarm(seconds: c_uint) -> c_uint {
         set_alarm(u64::from(seconds) * 1_000_000, 0).0.div_ceil(1_000_000) as c_uint
+    }
+
+    fn ualarm(delay: c_uint, interval: c_uint) -> c_uint {
+        set_alarm(delay.into(), interval.into()).0 as c_uint
+    }
+
+    fn getitimer(timer: c_int, current: *mut [Timeval; 2]) -> c_int {
+        if timer != 0 {
+            return real(timer, current);
+        }
+        let (delay, interval) = remaining_alarm();
+        *current = [interval, delay].map(clocks::timeval);
+        0
     }
 
     // A `struct itimerval` holds the interval and then the delay.

@@ -3,8 +3,9 @@
 //! The library makes its own system calls without libc, so that it neither intercepts itself nor
 //! changes the program's `errno`.
 
-use core::cell::UnsafeCell;
+use core::cell::RefCell;
 use core::ffi::{CStr, c_char, c_int, c_void};
+use core::sync::atomic::{AtomicBool, Ordering, compiler_fence};
 
 /// Defines functions that replace those of libc. Each body can call libc's function as `real`. A
 /// body runs only on the thread that the scheduler has chosen, and any other thread calls libc
@@ -130,21 +131,36 @@ unsafe extern "C" {
     fn getenv(name: *const c_char) -> *const c_char;
 }
 
+/// Whether the running thread is inside [`Global::with`].
+static IS_BORROWED: AtomicBool = AtomicBool::new(false);
+
+/// Returns whether the library's state is in use. A signal handler that interrupts the library
+/// must then bypass it.
+#[inline]
+pub fn is_state_borrowed() -> bool {
+    IS_BORROWED.load(Ordering::Relaxed)
+}
+
 /// State that only the running thread uses.
-pub struct Global<T>(UnsafeCell<T>);
+pub struct Global<T>(RefCell<T>);
 
 // SAFETY: only one thread runs at a time, and the scheduler's handover orders the accesses.
 unsafe impl<T> Sync for Global<T> {}
 
 impl<T> Global<T> {
     pub const fn new(value: T) -> Self {
-        Self(UnsafeCell::new(value))
+        Self(RefCell::new(value))
     }
 
     /// Calls `access`, which must neither block nor use the same value again.
     pub fn with<R>(&self, access: impl FnOnce(&mut T) -> R) -> R {
-        // SAFETY: see the requirement above and the invariant of the crate.
-        access(unsafe { &mut *self.0.get() })
+        let was_borrowed = is_state_borrowed();
+        IS_BORROWED.store(true, Ordering::Relaxed);
+        compiler_fence(Ordering::SeqCst);
+        let result = access(&mut self.0.borrow_mut());
+        compiler_fence(Ordering::SeqCst);
+        IS_BORROWED.store(was_borrowed, Ordering::Relaxed);
+        result
     }
 }
 
