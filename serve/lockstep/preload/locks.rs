@@ -3,12 +3,20 @@
 //! Locks and semaphores keep their state in libc's structures, and only the waiting is replaced.
 
 use core::ffi::{c_int, c_uint};
+use core::ptr::null;
 
-use crate::clocks::{self, deadline_after, deadline_at};
+use crate::clocks::{self, Deadline, MONOTONIC, REALTIME, deadline_after, until};
 use crate::protocol::NEVER;
 use crate::scheduler::{self, Condition, Wakeup, notify};
-use crate::sys::{EAGAIN, EBUSY, EINTR, ENOSYS, ETIMEDOUT, Pointer, Timespec, fail, number};
+use crate::sys::{
+    EAGAIN, EBUSY, EINTR, ENOSYS, ETIMEDOUT, Global, Pointer, Timespec, fail, number, status,
+};
 
+/// The flags of glibc's condition variables.
+const COND_SHARED: u8 = 1;
+const COND_MONOTONIC: u8 = 2;
+const FUTEX_PRIVATE: usize = 128;
+const FUTEX_REALTIME: usize = 256;
 const THRD_ERROR: c_int = 2;
 const THRD_TIMEDOUT: c_int = 4;
 
@@ -17,6 +25,8 @@ unsafe extern "C" {
     fn pthread_rwlock_tryrdlock(lock: Pointer) -> c_int;
     fn pthread_rwlock_trywrlock(lock: Pointer) -> c_int;
     fn pthread_spin_trylock(lock: Pointer) -> c_int;
+    fn pthread_condattr_setclock(attributes: *mut u64, clock_id: c_int) -> c_int;
+    fn pthread_cond_init(variable: *mut [u64; 6], attributes: *const u64) -> c_int;
     fn sem_trywait(semaphore: Pointer) -> c_int;
     fn sem_getvalue(semaphore: Pointer, value: *mut c_int) -> c_int;
 }
@@ -29,13 +39,33 @@ pub struct Barrier {
     generation: c_uint,
 }
 
+/// Acquires a lock with libc's functions `try_lock` and `timed_lock`, without blocking in either.
 unsafe fn acquire(
     lock: Pointer,
-    attempt: unsafe extern "C" fn(Pointer) -> c_int,
-    deadline: u64,
+    try_lock: unsafe extern "C" fn(Pointer) -> c_int,
+    timed_lock: unsafe fn(Pointer, *const Timespec) -> c_int,
+    clock_id: c_int,
+    time: *const Timespec,
+) -> c_int {
+    let result = try_lock(lock);
+    if result != EBUSY {
+        return result;
+    }
+    // Only a call that may block reports `EDEADLK`. This one has a deadline in the past.
+    let result = timed_lock(lock, &clocks::timespec(0));
+    if result != ETIMEDOUT {
+        return result;
+    }
+    until(clock_id, time, |deadline| await_lock(lock, try_lock, deadline))
+}
+
+unsafe fn await_lock(
+    lock: Pointer,
+    try_lock: unsafe extern "C" fn(Pointer) -> c_int,
+    deadline: Deadline,
 ) -> c_int {
     loop {
-        let result = attempt(lock);
+        let result = try_lock(lock);
         if result != EBUSY {
             return result;
         }
@@ -50,23 +80,54 @@ fn released(lock: Pointer, result: c_int) -> c_int {
     result
 }
 
-unsafe fn await_notification(variable: Pointer, mutex: Pointer, deadline: u64) -> c_int {
-    pthread_mutex_unlock(mutex);
-    let wakeup = scheduler::wait(Condition::Notification(variable as usize), deadline);
-    pthread_mutex_lock(mutex);
-    if wakeup == Wakeup::TimedOut { ETIMEDOUT } else { 0 }
+/// Returns the flags of a condition variable. Their position depends on the version of glibc, so it
+/// is taken from a sample.
+unsafe fn condition_flags(variable: Pointer) -> u8 {
+    static OFFSET: Global<Option<usize>> = Global::new(None);
+    let find_offset = || {
+        let (mut attributes, mut sample) = (0, [0; 6]);
+        pthread_condattr_setclock(&raw mut attributes, MONOTONIC);
+        pthread_cond_init(&raw mut sample, &raw const attributes);
+        let mut bytes = sample.into_iter().flat_map(u64::to_ne_bytes);
+        bytes.position(|byte| byte == COND_MONOTONIC).expect("glibc stores the clock as a flag")
+    };
+    *variable.cast::<u8>().add(OFFSET.with(|offset| *offset.get_or_insert_with(find_offset)))
 }
 
-fn signal_waiters(variable: Pointer, count: usize) -> c_int {
-    notify(Condition::Notification(variable as usize), count);
+unsafe fn await_notification(variable: Pointer, mutex: Pointer, deadline: Deadline) -> c_int {
+    let result = pthread_mutex_unlock(mutex);
+    if result != 0 {
+        return result;
+    }
+    let condition = if condition_flags(variable) & COND_SHARED == 0 {
+        Condition::Notification(variable as usize)
+    } else {
+        Condition::SharedWord(variable as usize)
+    };
+    let wakeup = scheduler::wait(condition, deadline);
+    match pthread_mutex_lock(mutex) {
+        0 if wakeup == Wakeup::TimedOut => ETIMEDOUT,
+        result => result,
+    }
+}
+
+unsafe fn signal_waiters(variable: Pointer, count: usize) -> c_int {
+    if condition_flags(variable) & COND_SHARED == 0 {
+        notify(Condition::Notification(variable as usize), count);
+    } else {
+        // libc never waits for this variable, so its first word is unused.
+        let word = variable.cast::<u32>();
+        *word = (*word).wrapping_add(1);
+    }
     0
 }
 
-unsafe fn decrement(semaphore: Pointer, deadline: u64) -> c_int {
+/// Decrements a semaphore, and returns 0 or an error number.
+unsafe fn decrement(semaphore: Pointer, deadline: Deadline) -> c_int {
     while sem_trywait(semaphore) != 0 {
         match scheduler::wait(Condition::Semaphore(semaphore), deadline) {
-            Wakeup::TimedOut => return fail(ETIMEDOUT),
-            Wakeup::Interrupted { restarts: false } => return fail(EINTR),
+            Wakeup::TimedOut => return ETIMEDOUT,
+            Wakeup::Interrupted { restarts: false } => return EINTR,
             Wakeup::Notified | Wakeup::Interrupted { restarts: true } => {}
         }
     }
@@ -104,37 +165,45 @@ unsafe fn futex(
     value: usize,
     timeout: *const Timespec,
 ) -> c_int {
-    let condition = Condition::Notification(word as usize);
-    let deadline = match operation & 127 {
-        0 => deadline_after(timeout),
-        9 => deadline_at(timeout),
-        1 | 10 => return notify(condition, value as u32 as usize) as c_int,
+    let condition = if operation & FUTEX_PRIVATE == 0 {
+        Condition::SharedWord(word as usize)
+    } else {
+        Condition::Notification(word as usize)
+    };
+    let clock_id = if operation & FUTEX_REALTIME == 0 { MONOTONIC } else { REALTIME };
+    let wait = |deadline: Deadline| {
+        if word.read_volatile() != value as u32 {
+            return EAGAIN;
+        }
+        match scheduler::wait(condition, deadline) {
+            Wakeup::Notified => 0,
+            Wakeup::TimedOut => ETIMEDOUT,
+            Wakeup::Interrupted { .. } => EINTR,
+        }
+    };
+    match operation & 127 {
+        0 => status(wait(deadline_after(timeout).into())),
+        9 => status(until(clock_id, timeout, wait)),
+        1 | 10 => notify(condition, value as u32 as usize) as c_int,
         // Waking the threads instead of moving them to another futex is a spurious wakeup, which
         // callers must tolerate.
-        3 | 4 => return notify(condition, usize::MAX) as c_int,
+        3 | 4 => notify(condition, usize::MAX) as c_int,
         _ => crate::link::unsupported("a futex operation other than waiting and waking"),
-    };
-    if word.read_volatile() != value as u32 {
-        return fail(EAGAIN);
-    }
-    match scheduler::wait(condition, deadline) {
-        Wakeup::Notified => 0,
-        Wakeup::TimedOut => fail(ETIMEDOUT),
-        Wakeup::Interrupted { .. } => fail(EINTR),
     }
 }
 
 intercept! {
     fn pthread_mutex_lock(mutex: Pointer) -> c_int {
-        acquire(mutex, pthread_mutex_trylock, NEVER)
+        pthread_mutex_timedlock(mutex, null())
     }
 
     fn pthread_mutex_timedlock(mutex: Pointer, time: *const Timespec) -> c_int {
-        acquire(mutex, pthread_mutex_trylock, deadline_at(time))
+        acquire(mutex, pthread_mutex_trylock, real, REALTIME, time)
     }
 
     fn pthread_mutex_clocklock(mutex: Pointer, clock_id: c_int, time: *const Timespec) -> c_int {
-        acquire(mutex, pthread_mutex_trylock, deadline_at(time))
+        next_function!(pthread_mutex_timedlock(mutex: Pointer, time: *const Timespec) -> c_int);
+        acquire(mutex, pthread_mutex_trylock, real, clock_id, time)
     }
 
     fn pthread_mutex_unlock(mutex: Pointer) -> c_int {
@@ -142,19 +211,29 @@ intercept! {
     }
 
     fn pthread_rwlock_rdlock(lock: Pointer) -> c_int {
-        acquire(lock, pthread_rwlock_tryrdlock, NEVER)
+        pthread_rwlock_timedrdlock(lock, null())
     }
 
     fn pthread_rwlock_timedrdlock(lock: Pointer, time: *const Timespec) -> c_int {
-        acquire(lock, pthread_rwlock_tryrdlock, deadline_at(time))
+        acquire(lock, pthread_rwlock_tryrdlock, real, REALTIME, time)
+    }
+
+    fn pthread_rwlock_clockrdlock(lock: Pointer, clock_id: c_int, time: *const Timespec) -> c_int {
+        next_function!(pthread_rwlock_timedrdlock(lock: Pointer, time: *const Timespec) -> c_int);
+        acquire(lock, pthread_rwlock_tryrdlock, real, clock_id, time)
     }
 
     fn pthread_rwlock_wrlock(lock: Pointer) -> c_int {
-        acquire(lock, pthread_rwlock_trywrlock, NEVER)
+        pthread_rwlock_timedwrlock(lock, null())
     }
 
     fn pthread_rwlock_timedwrlock(lock: Pointer, time: *const Timespec) -> c_int {
-        acquire(lock, pthread_rwlock_trywrlock, deadline_at(time))
+        acquire(lock, pthread_rwlock_trywrlock, real, REALTIME, time)
+    }
+
+    fn pthread_rwlock_clockwrlock(lock: Pointer, clock_id: c_int, time: *const Timespec) -> c_int {
+        next_function!(pthread_rwlock_timedwrlock(lock: Pointer, time: *const Timespec) -> c_int);
+        acquire(lock, pthread_rwlock_trywrlock, real, clock_id, time)
     }
 
     fn pthread_rwlock_unlock(lock: Pointer) -> c_int {
@@ -162,7 +241,7 @@ intercept! {
     }
 
     fn pthread_spin_lock(lock: Pointer) -> c_int {
-        acquire(lock, pthread_spin_trylock, NEVER)
+        await_lock(lock, pthread_spin_trylock, Deadline::NEVER)
     }
 
     fn pthread_spin_unlock(lock: Pointer) -> c_int {
@@ -170,17 +249,19 @@ intercept! {
     }
 
     fn pthread_cond_wait(variable: Pointer, mutex: Pointer) -> c_int {
-        await_notification(variable, mutex, NEVER)
+        await_notification(variable, mutex, Deadline::NEVER)
     }
 
     fn pthread_cond_timedwait(variable: Pointer, mutex: Pointer, time: *const Timespec) -> c_int {
-        await_notification(variable, mutex, deadline_at(time))
+        let is_monotonic = condition_flags(variable) & COND_MONOTONIC != 0;
+        let clock_id = if is_monotonic { MONOTONIC } else { REALTIME };
+        pthread_cond_clockwait(variable, mutex, clock_id, time)
     }
 
     fn pthread_cond_clockwait(
         variable: Pointer, mutex: Pointer, clock_id: c_int, time: *const Timespec
     ) -> c_int {
-        await_notification(variable, mutex, deadline_at(time))
+        until(clock_id, time, |deadline| await_notification(variable, mutex, deadline))
     }
 
     fn pthread_cond_signal(variable: Pointer) -> c_int {
@@ -203,16 +284,17 @@ intercept! {
 
     fn pthread_barrier_wait(barrier: *mut Barrier) -> c_int {
         let generation = (*barrier).generation;
+        let condition = Condition::SharedWord(&raw const (*barrier).generation as usize);
         (*barrier).waiting += 1;
         if (*barrier).waiting == (*barrier).size {
             ((*barrier).waiting, (*barrier).generation) = (0, generation.wrapping_add(1));
-            signal_waiters(barrier.cast(), usize::MAX);
+            notify(condition, usize::MAX);
             // The other threads leave first, because this thread may destroy the barrier.
             clocks::yield_now();
             return -1;
         }
         while (&raw const (*barrier).generation).read_volatile() == generation {
-            scheduler::wait(Condition::Notification(barrier as usize), NEVER);
+            scheduler::wait(condition, NEVER);
         }
         0
     }
@@ -222,15 +304,15 @@ intercept! {
     }
 
     fn sem_wait(semaphore: Pointer) -> c_int {
-        decrement(semaphore, NEVER)
+        status(decrement(semaphore, Deadline::NEVER))
     }
 
     fn sem_timedwait(semaphore: Pointer, time: *const Timespec) -> c_int {
-        decrement(semaphore, deadline_at(time))
+        sem_clockwait(semaphore, REALTIME, time)
     }
 
     fn sem_clockwait(semaphore: Pointer, clock_id: c_int, time: *const Timespec) -> c_int {
-        decrement(semaphore, deadline_at(time))
+        status(until(clock_id, time, |deadline| decrement(semaphore, deadline)))
     }
 
     fn sem_post(semaphore: Pointer) -> c_int {
@@ -251,11 +333,11 @@ intercept! {
     }
 
     fn cnd_wait(variable: Pointer, mutex: Pointer) -> c_int {
-        c11_result(await_notification(variable, mutex, NEVER))
+        c11_result(await_notification(variable, mutex, Deadline::NEVER))
     }
 
     fn cnd_timedwait(variable: Pointer, mutex: Pointer, time: *const Timespec) -> c_int {
-        c11_result(await_notification(variable, mutex, deadline_at(time)))
+        c11_result(pthread_cond_timedwait(variable, mutex, time))
     }
 
     fn cnd_signal(variable: Pointer) -> c_int {

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use core::ffi::c_int;
 use core::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 
+use crate::clocks::Deadline;
 use crate::passthrough::Waiter;
 use crate::protocol::NEVER;
 use crate::random::Generator;
@@ -39,7 +40,11 @@ pub enum Condition {
     Time,
     /// A call to [`notify`] with this address.
     Notification(usize),
-    /// The release of the lock at this address.
+    /// Like `Notification`, but a change of the 32-bit word at this address also ends the wait,
+    /// because another process cannot call [`notify`].
+    SharedWord(usize),
+    /// The release of the lock at this address. A change of the lock's first word reveals that
+    /// another process has released it.
     Unlock(usize),
     /// A positive value of a semaphore, which another process may post.
     Semaphore(Pointer),
@@ -47,6 +52,15 @@ pub enum Condition {
     Descriptors(*const PollFd, usize),
     /// The arrival of any signal, which includes the exit of a child process.
     Signal,
+}
+
+impl Condition {
+    /// Reads the word that another process may change, or returns 0 if the condition has none.
+    fn read_word(self) -> u32 {
+        let (Self::SharedWord(address) | Self::Unlock(address)) = self else { return 0 };
+        // SAFETY: a thread is waiting for the object at this address, so it is valid.
+        unsafe { (address as *const u32).read_volatile() }
+    }
 }
 
 /// The reason why a wait ended.
@@ -86,7 +100,9 @@ struct Thread {
     gate: &'static Gate,
     /// The thread's condition, or `None` if the thread is ready.
     condition: Option<Condition>,
-    deadline: u64,
+    /// The result of [`Condition::read_word`] when the wait began.
+    word: u32,
+    deadline: Deadline,
     /// The position in the order in which the threads began to wait.
     ticket: u64,
     has_timed_out: bool,
@@ -140,8 +156,8 @@ impl Scheduler {
         ready().nth(choice as usize).map(|(index, _)| index)
     }
 
-    /// Wakes the threads whose descriptors or semaphores are ready, and collects the output of the
-    /// simulated sockets.
+    /// Wakes the threads whose descriptors or shared objects are ready, and collects the output of
+    /// the simulated sockets.
     fn poll(&mut self) {
         let mut descriptors = core::mem::take(&mut self.descriptors);
         descriptors.clear();
@@ -153,11 +169,12 @@ impl Scheduler {
         for index in 0..self.threads.len() {
             let (own, others) = rest.split_at(self.threads[index].descriptors().len());
             rest = others;
-            let is_posted = matches!(
-                self.threads[index].condition,
-                Some(Condition::Semaphore(it)) if locks::is_posted(it)
-            );
-            if is_posted || own.iter().any(|descriptor| descriptor.returned != 0) {
+            let has_changed = match self.threads[index].condition {
+                Some(Condition::Semaphore(semaphore)) => locks::is_posted(semaphore),
+                Some(condition) => condition.read_word() != self.threads[index].word,
+                None => false,
+            };
+            if has_changed || own.iter().any(|descriptor| descriptor.returned != 0) {
                 self.wake(index);
             }
         }
@@ -170,7 +187,9 @@ impl Scheduler {
 
     fn expire(&mut self, now: u64) {
         for index in 0..self.threads.len() {
-            if self.threads[index].condition.is_some() && self.threads[index].deadline <= now {
+            if self.threads[index].condition.is_some()
+                && self.threads[index].deadline.expiry() <= now
+            {
                 self.threads[index].has_timed_out = true;
                 self.wake(index);
             }
@@ -250,7 +269,8 @@ pub fn add_thread(id: usize, gate: &'static Gate) {
         id,
         gate,
         condition: None,
-        deadline: NEVER,
+        word: 0,
+        deadline: Deadline::NEVER,
         ticket: 0,
         has_timed_out: false,
         signals: Pending::default(),
@@ -285,6 +305,12 @@ pub fn leave() {
     let is_last = SCHEDULER.with(|scheduler| {
         let thread = scheduler.threads.remove(scheduler.current);
         scheduler.spare_gates.push(thread.gate);
+        // The kernel releases the robust mutexes of a thread that exits.
+        for index in 0..scheduler.threads.len() {
+            if matches!(scheduler.threads[index].condition, Some(Condition::Unlock(_))) {
+                scheduler.wake(index);
+            }
+        }
         // The kernel keeps the main thread until the whole process exits.
         scheduler.exiting = if thread_id == process_id { 0 } else { thread_id as usize };
         scheduler.threads.is_empty()
@@ -294,10 +320,10 @@ pub fn leave() {
     }
 }
 
-/// Waits until a condition may hold or the monotonic clock reaches `deadline`.
-pub fn wait(condition: Condition, deadline: u64) -> Wakeup {
-    let started = clocks::now();
-    if deadline <= started {
+/// Waits until a condition may hold or the deadline expires.
+pub fn wait(condition: Condition, deadline: impl Into<Deadline>) -> Wakeup {
+    let (started, deadline) = (clocks::now(), deadline.into());
+    if deadline.expiry() <= started {
         charge(POLL_EFFORT);
         return Wakeup::TimedOut;
     }
@@ -315,7 +341,7 @@ pub fn wait(condition: Condition, deadline: u64) -> Wakeup {
 }
 
 /// Passes control to other threads, and returns whether the deadline ended the wait.
-fn suspend(condition: Condition, deadline: u64) -> bool {
+fn suspend(condition: Condition, deadline: Deadline) -> bool {
     RUNNING.store(NO_THREAD, Ordering::SeqCst);
     let gate = SCHEDULER.with(|scheduler| {
         scheduler.tickets += 1;
@@ -323,6 +349,7 @@ fn suspend(condition: Condition, deadline: u64) -> bool {
         let thread = &mut scheduler.threads[scheduler.current];
         (thread.condition, thread.deadline, thread.ticket, thread.has_timed_out) =
             (Some(condition), deadline, scheduler.tickets, false);
+        thread.word = condition.read_word();
         thread.gate
     });
     let next = next_thread();
@@ -365,7 +392,7 @@ fn next_thread() -> &'static Gate {
             return gate;
         }
         let deadline = SCHEDULER
-            .with(|scheduler| scheduler.threads.iter().map(|thread| thread.deadline).min())
+            .with(|scheduler| scheduler.threads.iter().map(|thread| thread.deadline.expiry()).min())
             .unwrap_or(NEVER);
         step(deadline.min(signals::next_alarm()).min(passthrough::next_check()));
     }
@@ -447,7 +474,8 @@ pub fn charge(effort: u32) {
         })
     });
     let Some(sleep) = sleep else { return };
-    suspend(Condition::Time, clocks::now() + sleep);
+    clocks::add_processor_time(sleep);
+    suspend(Condition::Time, Deadline::Monotonic(clocks::now() + sleep));
     let pending = SCHEDULER
         .with(|scheduler| core::mem::take(&mut scheduler.threads[scheduler.current].signals));
     signals::handle(pending);

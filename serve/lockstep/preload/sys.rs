@@ -203,6 +203,11 @@ pub fn fail(error: c_int) -> c_int {
     -1
 }
 
+/// Converts an error number, or 0, to the result of a function that sets `errno`.
+pub fn status(error: c_int) -> c_int {
+    if error == 0 { 0 } else { fail(error) }
+}
+
 /// Prints a message to standard error and ends the process.
 pub fn exit_with(message: &str) -> ! {
     let line = alloc::format!("tribunal: {message}\n");

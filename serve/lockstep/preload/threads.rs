@@ -3,8 +3,7 @@
 use alloc::boxed::Box;
 use core::ffi::{c_int, c_uint};
 
-use crate::clocks::deadline_at;
-use crate::protocol::NEVER;
+use crate::clocks::{Deadline, REALTIME, until};
 use crate::scheduler::{self, Condition, Gate, Wakeup};
 use crate::sys::{ETIMEDOUT, Global, Pointer, Timespec};
 
@@ -82,7 +81,7 @@ unsafe fn spawn(
 }
 
 /// Waits until a thread has left the simulation. Returns `false` at the deadline.
-fn await_exit(id: usize, deadline: u64) -> bool {
+fn await_exit(id: usize, deadline: Deadline) -> bool {
     while id != crate::sys::pthread_self() && scheduler::has_thread(id) {
         if scheduler::wait(Condition::Notification(id), deadline) == Wakeup::TimedOut {
             return false;
@@ -103,16 +102,24 @@ intercept! {
     }
 
     fn pthread_join(id: usize, result: Pointer) -> c_int {
-        await_exit(id, NEVER);
+        await_exit(id, Deadline::NEVER);
         real(id, result)
     }
 
     fn pthread_timedjoin_np(id: usize, result: Pointer, time: *const Timespec) -> c_int {
-        if await_exit(id, deadline_at(time)) { pthread_join(id, result) } else { ETIMEDOUT }
+        pthread_clockjoin_np(id, result, REALTIME, time)
+    }
+
+    fn pthread_clockjoin_np(
+        id: usize, result: Pointer, clock_id: c_int, time: *const Timespec
+    ) -> c_int {
+        until(clock_id, time, |deadline| {
+            if await_exit(id, deadline) { pthread_join(id, result) } else { ETIMEDOUT }
+        })
     }
 
     fn thrd_join(id: usize, result: Pointer) -> c_int {
-        await_exit(id, NEVER);
+        await_exit(id, Deadline::NEVER);
         real(id, result)
     }
 

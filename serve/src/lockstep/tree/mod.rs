@@ -49,6 +49,9 @@ pub(crate) struct ProcessTree {
     /// Whether a broker has written to a connection or closed it.
     has_input: Rc<Cell<bool>>,
     earliest_step: Instant,
+    /// The instance's clock at the last step. If it jumps, the processes must recalculate their
+    /// wall-clock deadlines.
+    clock: Option<Clock>,
     buffer: Vec<u8>,
 }
 
@@ -77,6 +80,7 @@ impl ProcessTree {
             members: Vec::new(),
             has_input: Rc::default(),
             earliest_step: Instant::ZERO,
+            clock: None,
             buffer: Vec::new(),
         })
     }
@@ -101,7 +105,8 @@ impl ProcessTree {
 
     /// Returns the time of the next step, or `None` if every process waits for input.
     pub fn next_step(&self, clock: &Clock) -> Option<Instant> {
-        let mut deadline = if self.has_input.get() { 0 } else { NEVER };
+        let has_clock_changed = self.clock.is_some_and(|known| known != *clock);
+        let mut deadline = if self.has_input.get() || has_clock_changed { 0 } else { NEVER };
         for member in &self.members {
             deadline = deadline.min(member.due_at());
         }
@@ -130,6 +135,9 @@ impl ProcessTree {
         let mut context =
             StepContext { name, world, time: (clock.mono(now).0, wall), lockstep, brokers };
         self.earliest_step = now.plus(STEP_INTERVAL);
+        if self.clock.replace(*clock) != Some(*clock) {
+            self.members.iter_mut().for_each(Member::wake);
+        }
         if self.has_input.take() {
             self.members.iter_mut().for_each(|member| member.collect_input(now, context.lockstep));
         }
