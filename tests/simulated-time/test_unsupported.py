@@ -14,7 +14,7 @@ def compiled(source, *options):
 def assert_rejected(command, cause):
     result = run("--simulated-time --instances 2", command)
     assert result.status == 2
-    assert cause in result.text
+    assert cause in " ".join(result.text.split())
     assert "test --instances 2 --" in result.text
 
 
@@ -51,3 +51,23 @@ def test_a_loop_that_reads_the_clock_is_no_obstacle():
     result = run("--simulated-time", python("import time\nend = time.time() + 2\nwhile time.time() < end: pass\nprint('done')"))
     assert "app1 | done" in result.text
     assert "nothing was tested" in result.text
+
+
+def test_a_sleep_that_bypasses_the_library():
+    source = """
+        #include <dlfcn.h>
+        int main(void) {
+            unsigned (*sleep)(unsigned) = dlsym(dlopen("libc.so.6", RTLD_NOW), "sleep");
+            for (int round = 0; round < 60; round++) sleep(1);
+        }
+    """
+    assert_rejected(compiled(source), "waited in real time in the system call clock_nanosleep")
+
+
+def test_a_read_inside_libc_that_never_returns():
+    source = """
+        #include <stdio.h>
+        #include <unistd.h>
+        int main(void) { int ends[2]; return pipe(ends) || fgetc(fdopen(ends[0], "r")); }
+    """
+    assert_rejected(compiled(source), "is blocked in the system call read")

@@ -71,7 +71,7 @@ pub(super) fn find_executable(program: &Path) -> Option<PathBuf> {
         .find(|path| path.is_file())
 }
 
-fn process_file(pid: u32, name: &str) -> PathBuf {
+pub(super) fn process_file(pid: u32, name: &str) -> PathBuf {
     format!("/proc/{pid}/{name}").into()
 }
 

@@ -6,6 +6,7 @@
 //!
 //! * `tree` exchanges the steps with the processes of one instance.
 //! * `inspect` finds out why a process takes no step.
+//! * `escapes` finds the waits that the library has not intercepted.
 
 #![allow(
     clippy::disallowed_types,
@@ -14,6 +15,8 @@
 )]
 #![cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux has simulated time"))]
 
+#[cfg(target_os = "linux")]
+mod escapes;
 #[cfg(target_os = "linux")]
 mod inspect;
 #[cfg_attr(not(target_os = "linux"), path = "unavailable.rs")]

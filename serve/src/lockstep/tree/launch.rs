@@ -13,7 +13,7 @@ use tribunal_core::sorted::SortedSet;
 use tribunal_lockstep::LIBRARY;
 use tribunal_lockstep::protocol::{HOSTS_VARIABLE, SOCKET_VARIABLE};
 
-use super::super::{Lockstep, inspect};
+use super::super::{Lockstep, escapes, inspect};
 use crate::instances::prepend_variable;
 
 /// The JVM's performance data is a file that is named after the process ID, which parallel runs
@@ -49,7 +49,7 @@ pub(super) fn prepare(
     if statvfs(directory).is_ok_and(|status| status.f_flag.contains(StatVfsMountFlags::NOEXEC)) {
         return Err(unusable("is mounted with noexec"));
     }
-    let library = directory.join("lockstep.so");
+    let library = directory.join(escapes::LIBRARY_NAME);
     if !library.exists() {
         std::fs::write(&library, LIBRARY)
             .map_err(|error| unusable(&format!("is not writable ({error})")))?;

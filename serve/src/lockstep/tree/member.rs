@@ -10,7 +10,7 @@ use tribunal_core::time::Instant;
 use tribunal_lockstep::protocol::{FrameBuilder, FrameHeader, HEADER_BYTES, Message, messages};
 
 use super::super::inspect::{self, Obstacle, TICKS_PER_SECOND};
-use super::super::{Brokers, Lockstep};
+use super::super::{Brokers, Lockstep, escapes};
 use crate::socket::ClientEnd;
 
 /// The interval at which a running process is examined.
@@ -263,6 +263,23 @@ impl Watchdog {
                 "{name} computed for {BUSY_SECONDS_MAX} s without waiting or reading a clock, so \
                  it is probably in a busy loop that waits for another thread"
             ));
+        }
+        if let Some(escapes::Escape { call, has_timeout }) = escapes::find(pid) {
+            // libc polls while it resolves the name of an allowed host.
+            let may_be_lookup =
+                !lockstep.allowed.is_empty() && ["poll", "ppoll"].contains(&call.as_str());
+            if has_timeout && !may_be_lookup {
+                return Err(format!(
+                    "{name} waited in real time in the system call {call}, which it made without \
+                     a libc function that simulated time replaces"
+                ));
+            }
+            if self.idle_checks >= IDLE_CHECKS_MAX {
+                return Err(format!(
+                    "{name} is blocked in the system call {call}, which it made through a function \
+                     that simulated time does not support, such as `fgets` on a pipe"
+                ));
+            }
         }
         // Each real connection can hold the process for two seconds.
         if self.idle_checks >= IDLE_CHECKS_MAX * if lockstep.allowed.is_empty() { 1 } else { 10 } {
