@@ -117,6 +117,12 @@ pub fn timeval(microseconds: u64) -> Timeval {
 }
 
 impl Timespec {
+    pub fn to_nanoseconds(self) -> u64 {
+        (self.seconds.max(0) as u64)
+            .saturating_mul(1_000 * SECOND)
+            .saturating_add(self.nanoseconds as u64)
+    }
+
     fn is_normalized(self) -> bool {
         (0..1_000_000_000).contains(&self.nanoseconds)
     }

@@ -8,19 +8,18 @@ use crate::sys::{
     self, EACCES, EAGAIN, EINTR, MSG_DONTWAIT, POLLIN, POLLOUT, Pointer, PollFd, SOL_SOCKET, errno,
     fail,
 };
-use crate::{clocks, passthrough, random, sockets};
+use crate::{clocks, files, passthrough, random, sockets};
 
 /// The number of bytes that a writable pipe or socket accepts without blocking (`PIPE_BUF`).
 const ATOMIC_WRITE: usize = 4_096;
 const MSG_WAITALL: c_int = 0x100;
-const S_IFMT: u32 = 0o170_000;
-const S_IFREG: u32 = 0o100_000;
+const MSG_PEEK: c_int = 2;
 /// The interval between attempts to lock a file, in microseconds.
 const LOCK_RETRY_INTERVAL: u64 = 1_000;
 
 #[repr(C)]
 pub struct IoVector {
-    base: *const u8,
+    base: *mut u8,
     length: usize,
 }
 
@@ -29,6 +28,8 @@ pub struct IoVector {
 pub struct MessageHeader {
     address: *const u8,
     address_length: u32,
+    parts: *const IoVector,
+    count: usize,
 }
 
 /// Waits until a call on a blocking descriptor would not block. Returns the error with which the
@@ -98,8 +99,50 @@ fn transfer_all(length: usize, mut transfer: impl FnMut(usize) -> isize) -> isiz
     }
 }
 
+/// Returns whether a write must be split. A datagram is written completely or not at all.
 fn may_block_midway(fd: c_int, length: usize) -> bool {
-    length > ATOMIC_WRITE && sys::is_blocking(fd) && sys::file_status(fd).mode & S_IFMT != S_IFREG
+    length > ATOMIC_WRITE
+        && sys::is_blocking(fd)
+        && (sys::is_stream(fd) || !sys::file_status(fd).is_socket())
+}
+
+/// Returns whether a call that receives with these flags must fill its buffer.
+fn waits_for_all(fd: c_int, flags: c_int) -> bool {
+    let waits = flags & MSG_WAITALL != 0 && sys::is_stream(fd);
+    if waits && flags & MSG_PEEK != 0 {
+        crate::link::unsupported("recv with both MSG_PEEK and MSG_WAITALL");
+    }
+    waits
+}
+
+unsafe fn vectors<'a>(parts: *const IoVector, count: usize) -> &'a [IoVector] {
+    if count == 0 { &[] } else { core::slice::from_raw_parts(parts, count) }
+}
+
+/// Transfers what remains of `parts` after `done` bytes, until a transfer is incomplete. Returns
+/// the total number of bytes.
+unsafe fn transfer_rest(
+    parts: &[IoVector],
+    mut done: usize,
+    mut transfer: impl FnMut(*mut u8, usize) -> isize,
+) -> isize {
+    let mut end = 0;
+    for part in parts {
+        end += part.length;
+        if done >= end {
+            continue;
+        }
+        let remaining = end - done;
+        let result = transfer(part.base.add(part.length - remaining), remaining);
+        if result < 0 && done == 0 {
+            return result;
+        }
+        done += result.max(0) as usize;
+        if done < end {
+            break;
+        }
+    }
+    done as isize
 }
 
 /// Repeats an attempt to lock a file, because the holder of the lock cannot run while this thread
@@ -125,6 +168,9 @@ fn control_file(command: c_int, mut call: impl FnMut(c_int) -> c_int) -> c_int {
 
 intercept! {
     fn read(fd: c_int, buffer: *mut u8, length: usize) -> isize {
+        if length == 0 {
+            return real(fd, buffer, length);
+        }
         if random::is_device(fd) {
             return random::getrandom(buffer, length, 0);
         }
@@ -135,11 +181,24 @@ intercept! {
         read(fd, buffer, length)
     }
 
-    fn readv(fd: c_int, parts: Pointer, count: c_int) -> isize {
+    fn eventfd_read(fd: c_int, value: *mut u8) -> c_int {
+        read(fd, value, 8).min(0) as c_int
+    }
+
+    fn readv(fd: c_int, parts: *const IoVector, count: c_int) -> isize {
+        if vectors(parts, count.max(0) as usize).iter().all(|part| part.length == 0) {
+            return real(fd, parts, count);
+        }
         when_ready(fd, POLLIN, || real(fd, parts, count))
     }
 
     fn write(fd: c_int, buffer: *const u8, length: usize) -> isize {
+        if length == 0 {
+            return real(fd, buffer, length);
+        }
+        if sys::file_status(fd).is_regular() {
+            return files::note_write(fd, real(fd, buffer, length));
+        }
         if !may_block_midway(fd, length) {
             return when_ready(fd, POLLOUT, || real(fd, buffer, length));
         }
@@ -154,14 +213,13 @@ intercept! {
     }
 
     fn writev(fd: c_int, parts: *const IoVector, count: c_int) -> isize {
-        let list = if count > 0 { core::slice::from_raw_parts(parts, count as usize) } else { &[] };
-        match list.iter().find(|part| part.length > 0) {
-            // A short write is permitted, and the caller continues with the rest.
-            Some(first)
-                if may_block_midway(
-                    fd, list.iter().map(|part| part.length).sum()
-                ) => write(fd, first.base, first.length),
-            _ => when_ready(fd, POLLOUT, || real(fd, parts, count)),
+        let list = vectors(parts, count.max(0) as usize);
+        if sys::file_status(fd).is_regular() {
+            files::note_write(fd, real(fd, parts, count))
+        } else if may_block_midway(fd, list.iter().map(|part| part.length).sum()) {
+            transfer_rest(list, 0, |buffer, length| write(fd, buffer, length))
+        } else {
+            when_ready(fd, POLLOUT, || real(fd, parts, count))
         }
     }
 
@@ -171,7 +229,7 @@ intercept! {
         length: usize,
         flags: c_int,
         address: Pointer,
-        address_length: Pointer
+        address_length: *mut u32
     ) -> isize {
         let receive =
             |done| on_socket(
@@ -180,7 +238,24 @@ intercept! {
                 flags,
                 |flags| real(fd, buffer.add(done), length - done, flags, address, address_length)
             );
-        transfer_all(if flags & MSG_WAITALL == 0 { 0 } else { length }, receive)
+        let result = transfer_all(if waits_for_all(fd, flags) { length } else { 0 }, receive);
+        // TCP reports no sender, unlike the Unix socket that replaces it.
+        if result >= 0 && !address.is_null() && sockets::is_simulated(fd) {
+            *address_length = 0;
+        }
+        result
+    }
+
+    fn __recvfrom_chk(
+        fd: c_int,
+        buffer: *mut u8,
+        length: usize,
+        size: usize,
+        flags: c_int,
+        address: Pointer,
+        address_length: *mut u32
+    ) -> isize {
+        recvfrom(fd, buffer, length, flags, address, address_length)
     }
 
     fn recv(fd: c_int, buffer: *mut u8, length: usize, flags: c_int) -> isize {
@@ -191,8 +266,13 @@ intercept! {
         recv(fd, buffer, length, flags)
     }
 
-    fn recvmsg(fd: c_int, header: Pointer, flags: c_int) -> isize {
-        on_socket(fd, POLLIN, flags, |flags| real(fd, header, flags))
+    fn recvmsg(fd: c_int, header: *mut MessageHeader, flags: c_int) -> isize {
+        let result = on_socket(fd, POLLIN, flags, |flags| real(fd, header, flags));
+        if result <= 0 || !waits_for_all(fd, flags) {
+            return result;
+        }
+        let parts = vectors((*header).parts, (*header).count);
+        transfer_rest(parts, result as usize, |buffer, length| recv(fd, buffer, length, flags))
     }
 
     fn sendto(
@@ -224,7 +304,12 @@ intercept! {
         if !sockets::may_send_to((*header).address, (*header).address_length) {
             return fail(sys::ECONNREFUSED) as isize;
         }
-        on_socket(fd, POLLOUT, flags, |flags| real(fd, header, flags))
+        let result = on_socket(fd, POLLOUT, flags, |flags| real(fd, header, flags));
+        if result <= 0 {
+            return result;
+        }
+        let parts = vectors((*header).parts, (*header).count);
+        transfer_rest(parts, result as usize, |buffer, length| send(fd, buffer, length, flags))
     }
 
     fn sendmmsg(fd: c_int, headers: *const MessageHeader, count: u32, flags: c_int) -> c_int {
@@ -246,6 +331,19 @@ intercept! {
         if operation & LOCK_NB == 0 {
             lock_file(|| real(fd, operation | LOCK_NB))
         } else { real(fd, operation) }
+    }
+
+    fn lockf(fd: c_int, command: c_int, length: i64) -> c_int {
+        const F_LOCK: c_int = 1;
+        const F_TLOCK: c_int = 2;
+        if command != F_LOCK {
+            return real(fd, command, length);
+        }
+        lock_file(|| real(fd, F_TLOCK, length))
+    }
+
+    fn lockf64(fd: c_int, command: c_int, length: i64) -> c_int {
+        lockf(fd, command, length)
     }
 
     fn fcntl(fd: c_int, command: c_int, argument: usize) -> c_int {

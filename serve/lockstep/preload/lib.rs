@@ -15,8 +15,11 @@
 //! | `clocks`, `random`, `machine` | the time, randomness and the identity of the machine |
 //! | `threads`, `locks` | threads, mutexes, condition variables, semaphores and futexes |
 //! | `polling`, `io` | calls that wait for a file descriptor |
-//! | `sockets`, `names`, `passthrough` | the network |
-//! | `signals`, `processes` | signals and child processes |
+//! | `files`, `descriptors` | the times of files, and calls that open or close a descriptor |
+//! | `sockets`, `ports`, `names`, `passthrough` | the network |
+//! | `signals`, `processes`, `process_ids` | signals, child processes and their IDs |
+//! | `syscall` | system calls that are made by number |
+//! | `shared` | the kernel's state that is common to all processes |
 
 #![cfg(all(
     target_os = "linux",
@@ -37,6 +40,8 @@ extern crate alloc;
 mod sys;
 
 mod clocks;
+mod descriptors;
+mod files;
 mod io;
 mod link;
 mod locks;
@@ -44,6 +49,8 @@ mod machine;
 mod names;
 mod passthrough;
 mod polling;
+mod ports;
+mod process_ids;
 mod processes;
 #[path = "../src/protocol.rs"]
 #[allow(dead_code, reason = "the simulator uses the rest")]
@@ -52,8 +59,10 @@ mod random;
 #[cfg(embedded)]
 mod runtime;
 mod scheduler;
+mod shared;
 mod signals;
 mod sockets;
+mod syscall;
 mod threads;
 
 /// Joins the simulation before `main`, even if the program never calls an intercepted function.
@@ -62,6 +71,7 @@ mod threads;
 static ON_LOAD: extern "C" fn() = {
     extern "C" fn on_load() {
         scheduler::is_running_thread();
+        processes::watch_forks();
     }
     on_load
 };

@@ -8,12 +8,8 @@ use crate::protocol::{
     FrameBuilder, FrameHeader, HEADER_BYTES, Message, NEVER, SOCKET_VARIABLE, messages,
 };
 use crate::sys::{self, AF_UNIX, EINTR, Global, MSG_NOSIGNAL, O_CLOEXEC, SOCK_STREAM};
-use crate::{clocks, machine, scheduler, signals, sockets};
+use crate::{clocks, descriptors, process_ids, processes, scheduler, shared, signals, sockets};
 
-/// The lowest descriptor for the link. Shells and programs assign low descriptors for their own
-/// purposes.
-const FIRST_DESCRIPTOR: c_int = 900;
-const F_DUPFD_CLOEXEC: c_int = 1030;
 /// The longest time by which a process may run ahead of the simulator, in microseconds.
 const LEAD_MAX: u64 = 20_000;
 /// The lead that results from reading the clock, which the simulator need not make up before it
@@ -55,8 +51,9 @@ pub fn join() -> Option<u64> {
             link.path = sys::variable(SOCKET_VARIABLE)?.to_vec();
         }
         // A child process must not use its parent's link.
-        sys::close(link.fd);
+        descriptors::release(link.fd);
         link.fd = connect(&link.path);
+        shared::open(&link.path);
         link.output.clear();
         Some(())
     })?;
@@ -81,13 +78,19 @@ fn connect(path: &[u8]) -> c_int {
         if kernel!(CONNECT, fd, address.as_ptr(), address.len()) < 0 {
             sys::exit_with("this process cannot reach the simulator");
         }
-        let moved = kernel!(FCNTL, fd, F_DUPFD_CLOEXEC, FIRST_DESCRIPTOR);
-        if moved < 0 {
-            return fd as c_int;
-        }
-        sys::close(fd as c_int);
-        moved as c_int
+        descriptors::reserve(fd as c_int)
     }
+}
+
+/// Returns a number that the processes of this incarnation of the instance share with no others.
+pub fn incarnation() -> u64 {
+    let path = LINK.with(|link| [&link.path[..], b"\0"].concat());
+    let mut status = [0; 18];
+    // SAFETY: the path ends with a null byte, and the buffer holds a `struct stat`.
+    unsafe { kernel!(FSTATAT, sys::AT_FDCWD, path.as_ptr(), status.as_mut_ptr(), 0) };
+    // The simulator recreates the socket for each incarnation.
+    // SAFETY: the buffer is initialized.
+    shared::hash(&path) ^ unsafe { sys::FileStatus::parse(status.as_ptr()) }.changed
 }
 
 pub fn note_activity() {
@@ -184,9 +187,10 @@ fn exchange(deadline: u64, sends_output: bool) -> Option<u64> {
     for message in messages(&input[HEADER_BYTES..]).flatten() {
         match message {
             Message::Start { pid, seed } => {
-                machine::set_process_id(pid);
+                process_ids::register_self(pid);
                 process_seed = Some(seed);
             }
+            Message::Spawned { pid } => processes::register_child(pid),
             Message::Signal { signal, .. } => signals::receive(signal.into()),
             other => sockets::receive(other),
         }

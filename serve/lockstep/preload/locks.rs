@@ -8,9 +8,7 @@ use core::ptr::null;
 use crate::clocks::{self, Deadline, MONOTONIC, REALTIME, deadline_after, until};
 use crate::protocol::NEVER;
 use crate::scheduler::{self, Condition, Wakeup, notify};
-use crate::sys::{
-    EAGAIN, EBUSY, EINTR, ENOSYS, ETIMEDOUT, Global, Pointer, Timespec, fail, number, status,
-};
+use crate::sys::{EAGAIN, EBUSY, EINTR, ETIMEDOUT, Global, Pointer, Timespec, status};
 
 /// The flags of glibc's condition variables.
 const COND_SHARED: u8 = 1;
@@ -51,8 +49,9 @@ unsafe fn acquire(
     if result != EBUSY {
         return result;
     }
-    // Only a call that may block reports `EDEADLK`. This one has a deadline in the past.
-    let result = timed_lock(lock, &clocks::timespec(0));
+    // Only a call that may block reports `EDEADLK`. With a negative deadline, glibc returns
+    // without entering the kernel.
+    let result = timed_lock(lock, &Timespec { seconds: -1, nanoseconds: 0 });
     if result != ETIMEDOUT {
         return result;
     }
@@ -159,7 +158,7 @@ unsafe fn await_initialization(once: *const c_int) {
     }
 }
 
-unsafe fn futex(
+pub unsafe fn futex(
     word: *const u32,
     operation: usize,
     value: usize,
@@ -351,16 +350,5 @@ intercept! {
     fn call_once(once: *const c_int, routine: Pointer) -> () {
         await_initialization(once);
         real(once, routine);
-    }
-
-    fn syscall(call: usize, a: usize, b: usize, c: usize, d: usize, e: usize, f: usize) -> isize {
-        match call {
-            number::FUTEX => futex(a as *const u32, b, c, d as *const Timespec) as isize,
-            number::GETRANDOM => crate::random::getrandom(a as *mut u8, b, 0),
-            number::CLOCK_GETTIME => clocks::clock_gettime(a as c_int, b as *mut Timespec) as isize,
-            // Programs use epoll on a kernel without io_uring.
-            number::IO_URING_SETUP => fail(ENOSYS) as isize,
-            _ => real(call, a, b, c, d, e, f),
-        }
     }
 }

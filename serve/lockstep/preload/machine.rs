@@ -1,26 +1,16 @@
-//! Gives each instance the same machine in every run: one processor, a fixed process ID, and the
-//! instance's name as the host name.
+//! Gives each instance the same machine in every run: one processor, and the instance's name as
+//! the host name.
 //!
 //! With one processor, runtimes do not spin while they wait for another thread.
 
 use core::ffi::c_int;
 
-use crate::sys::{self, Global};
+use crate::sys;
 
 /// `_SC_NPROCESSORS_CONF` and `_SC_NPROCESSORS_ONLN`.
 const PROCESSOR_COUNTS: [c_int; 2] = [83, 84];
 
-static PROCESS_ID: Global<c_int> = Global::new(0);
-
-pub fn set_process_id(id: u32) {
-    PROCESS_ID.with(|process_id| *process_id = id as c_int);
-}
-
 intercept! {
-    fn getpid() -> c_int {
-        PROCESS_ID.with(|id| *id)
-    }
-
     fn gethostname(buffer: *mut u8, length: usize) -> c_int {
         let Some(name) = sys::variable(c"TRIBUNAL_INSTANCE")
             .filter(|name| name.len() < length) else {

@@ -30,6 +30,15 @@ pub fn host_name(address: IpAddr) -> String {
     NAMES.with(|names| names.get(index).cloned()).unwrap_or_else(|| address.to_string())
 }
 
+/// Returns whether an address belongs to the instance itself rather than to another host.
+pub fn is_own_address(address: IpAddr) -> bool {
+    let name = host_name(address);
+    if name.parse::<IpAddr>().is_ok() {
+        return address.is_loopback() || address.is_unspecified();
+    }
+    sys::variable(c"TRIBUNAL_INSTANCE") == Some(name.as_bytes())
+}
+
 /// Returns the numeric address that replaces a name, or `None` if libc should resolve the name.
 unsafe fn substitute(name: *const c_char) -> Option<CString> {
     let name = CStr::from_ptr(name.as_ref()?).to_str().ok()?;

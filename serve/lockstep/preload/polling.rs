@@ -3,14 +3,28 @@
 use alloc::vec::Vec;
 use core::ffi::c_int;
 
-use crate::clocks::{self, deadline_after};
+use crate::clocks;
 use crate::protocol::NEVER;
 use crate::scheduler::{self, Condition, Wakeup};
 use crate::signals::with_mask;
-use crate::sys::{EINTR, POLLIN, POLLOUT, POLLPRI, Pointer, PollFd, Timespec, Timeval, fail};
+use crate::sys::{
+    EINTR, EINVAL, POLLIN, POLLOUT, POLLPRI, Pointer, PollFd, Timespec, Timeval, fail,
+};
 
 fn deadline_in(milliseconds: c_int) -> u64 {
     u64::try_from(milliseconds).map_or(NEVER, |milliseconds| clocks::now() + milliseconds * 1_000)
+}
+
+/// Calls `wait` with the deadline for a timeout, under another signal mask.
+unsafe fn with_timeout(
+    timeout: *const Timespec,
+    mask: *const u64,
+    wait: impl FnOnce(u64) -> c_int,
+) -> c_int {
+    if timeout.as_ref().is_some_and(|timeout| !timeout.is_valid_duration()) {
+        return fail(EINVAL);
+    }
+    with_mask(mask, || wait(clocks::deadline_after(timeout)))
 }
 
 /// Repeats `attempt`, which must not block, until it returns something other than 0 or the deadline
@@ -67,12 +81,20 @@ unsafe fn select_until(count: c_int, sets: [*mut u64; 3], deadline: u64) -> c_in
             |fd: &c_int| set.get(*fd as usize / 64).is_some_and(|word| word >> (fd % 64) & 1 == 1);
         descriptors.extend((0..count).filter(is_member).map(|fd| PollFd::new(fd, events)));
     }
-    repeat(descriptors.as_ptr(), descriptors.len(), deadline, || {
+    let restore_sets = || {
         for (set, requested) in sets.into_iter().zip(&requested).filter(|(set, _)| !set.is_null()) {
             set.copy_from(requested.as_ptr(), words);
         }
+    };
+    let result = repeat(descriptors.as_ptr(), descriptors.len(), deadline, || {
+        restore_sets();
         real(count, sets[0], sets[1], sets[2], &mut clocks::timeval(0))
-    })
+    });
+    // A failed call leaves the sets unchanged, and Python retries with them after a signal.
+    if result < 0 {
+        restore_sets();
+    }
+    result
 }
 
 intercept! {
@@ -92,7 +114,17 @@ intercept! {
         timeout: *const Timespec,
         mask: *const u64
     ) -> c_int {
-        with_mask(mask, || poll_until(descriptors, count, deadline_after(timeout)))
+        with_timeout(timeout, mask, |deadline| poll_until(descriptors, count, deadline))
+    }
+
+    fn __ppoll_chk(
+        descriptors: *mut PollFd,
+        count: usize,
+        timeout: *const Timespec,
+        mask: *const u64,
+        size: usize
+    ) -> c_int {
+        ppoll(descriptors, count, timeout, mask)
     }
 
     fn epoll_wait(fd: c_int, events: Pointer, count: c_int, milliseconds: c_int) -> c_int {
@@ -116,7 +148,7 @@ intercept! {
         timeout: *const Timespec,
         mask: *const u64
     ) -> c_int {
-        with_mask(mask, || epoll_until(fd, events, count, deadline_after(timeout)))
+        with_timeout(timeout, mask, |deadline| epoll_until(fd, events, count, deadline))
     }
 
     fn select(
@@ -143,6 +175,6 @@ intercept! {
         timeout: *const Timespec,
         mask: *const u64
     ) -> c_int {
-        with_mask(mask, || select_until(count, [read, write, error], deadline_after(timeout)))
+        with_timeout(timeout, mask, |deadline| select_until(count, [read, write, error], deadline))
     }
 }

@@ -1,9 +1,9 @@
 //! Starts child processes and waits for them. Each child joins the simulation with its own link.
 
-use alloc::vec::Vec;
 use core::ffi::{c_char, c_int};
 use core::ptr::{null, null_mut};
 
+use crate::process_ids::{self, to_real, to_simulated};
 use crate::protocol::Message;
 use crate::scheduler::{self, Condition, Wakeup};
 use crate::sys::{EINTR, Global, Pointer, errno, fail};
@@ -18,27 +18,51 @@ type Strings = *const *const c_char;
 
 unsafe extern "C" {
     static environ: Strings;
+    fn __register_atfork(
+        prepare: usize,
+        parent: usize,
+        child: extern "C" fn(),
+        module: usize,
+    ) -> c_int;
 }
 
-/// The real IDs of the child processes that this process has started.
-static CHILDREN: Global<Vec<c_int>> = Global::new(Vec::new());
+/// The real ID of the child that this process has reported last.
+static NEWEST_CHILD: Global<u32> = Global::new(0);
 
-pub fn is_child(process: c_int) -> bool {
-    CHILDREN.with(|children| children.contains(&process))
+/// Reports a new child and returns its simulated ID, or reports a failure if `child` is not
+/// positive. The child runs before this function returns.
+fn report_child(child: c_int) -> c_int {
+    let pid = child.max(0) as u32;
+    NEWEST_CHILD.with(|newest| *newest = pid);
+    link::send_now(Message::Spawned { pid });
+    to_simulated(child)
 }
 
-/// Reports a new child, or a failure if `child` is not positive. The child runs before this
-/// function returns.
-fn report_child(child: c_int) {
-    CHILDREN.with(|children| children.push(child));
-    link::send_now(Message::Spawned { pid: child.max(0) as u32 });
+/// Accepts the simulator's reply to [`report_child`].
+pub fn register_child(simulated: u32) {
+    process_ids::register(NEWEST_CHILD.with(|newest| *newest), simulated);
+}
+
+/// Makes each child of `fork` join the simulation before the program's own fork handlers run,
+/// because they may start threads or read the process ID.
+pub fn watch_forks() {
+    extern "C" fn in_child() {
+        if scheduler::is_running_thread() {
+            sockets::forget_all();
+            passthrough::forget_requests();
+            signals::set_alarm(0, 0);
+            scheduler::start();
+        }
+    }
+    // SAFETY: the other handlers are optional, and this library is never unloaded.
+    unsafe { __register_atfork(0, 0, in_child, 0) };
 }
 
 unsafe fn spawn(child: *mut c_int, start: impl FnOnce(*mut c_int) -> c_int) -> c_int {
     link::send_now(Message::WillSpawn);
     let mut started = 0;
     let result = start(&raw mut started);
-    report_child(if result == 0 { started } else { 0 });
+    let started = report_child(if result == 0 { started } else { 0 });
     if let Some(child) = child.as_mut() {
         *child = started;
     }
@@ -64,16 +88,16 @@ intercept! {
     fn fork() -> c_int {
         link::send_now(Message::WillSpawn);
         let child = real();
-        if child == 0 {
-            sockets::forget_all();
-            passthrough::forget_requests();
-            signals::set_alarm(0, 0);
-            CHILDREN.with(Vec::clear);
-            scheduler::start();
-        } else {
-            report_child(child);
-        }
-        child
+        if child == 0 { 0 } else { report_child(child) }
+    }
+
+    // These functions fork inside libc, so the child cannot be announced to the simulator.
+    fn daemon(keeps_directory: c_int, keeps_files: c_int) -> c_int {
+        link::unsupported("daemon")
+    }
+
+    fn forkpty(master: Pointer, name: Pointer, settings: Pointer, size: Pointer) -> c_int {
+        link::unsupported("forkpty")
     }
 
     fn posix_spawn(
@@ -119,7 +143,7 @@ intercept! {
     }
 
     fn wait4(child: c_int, status: *mut c_int, options: c_int, usage: Pointer) -> c_int {
-        await_child(options, |options| real(child, status, options, usage))
+        to_simulated(await_child(options, |options| real(to_real(child), status, options, usage)))
     }
 
     fn wait3(status: *mut c_int, options: c_int, usage: Pointer) -> c_int {
@@ -136,10 +160,11 @@ intercept! {
 
     // The fifth integer of a `siginfo_t` is the ID of the child, which stays 0 if no child has
     // changed its state.
-    fn waitid(kind: c_int, id: u32, information: *mut [c_int; 32], options: c_int) -> c_int {
+    fn waitid(kind: c_int, id: c_int, information: *mut [c_int; 32], options: c_int) -> c_int {
         let result = await_child(options, |options| {
             (*information)[4] = 0;
-            let result = real(kind, id, information, options);
+            let result = real(kind, to_real(id), information, options);
+            (*information)[4] = to_simulated((*information)[4]);
             if result < 0 { result } else { (*information)[4] }
         });
         result.min(0)

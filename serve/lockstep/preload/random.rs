@@ -34,6 +34,64 @@ static OPENED: Global<Vec<c_int>> = Global::new(Vec::new());
 
 unsafe extern "C" {
     fn fdopen(fd: c_int, mode: *const c_char) -> Pointer;
+    fn dl_iterate_phdr(
+        visit: unsafe extern "C" fn(&Module, usize, usize) -> c_int,
+        argument: usize,
+    ) -> c_int;
+    fn memmem(bytes: usize, length: usize, part: *const u8, part_length: usize) -> Pointer;
+}
+
+/// A loaded program or library (`struct dl_phdr_info`).
+#[repr(C)]
+struct Module {
+    base: usize,
+    name: *const c_char,
+    segments: *const Segment,
+    segment_count: u16,
+    unused: [u64; 3],
+    /// The address of the calling thread's thread-local variables, or 0.
+    thread_locals: usize,
+}
+
+/// An `Elf64_Phdr`.
+#[repr(C)]
+struct Segment {
+    kind: u32,
+    flags: u32,
+    offset: usize,
+    address: usize,
+    physical_address: usize,
+    file_size: usize,
+    memory_size: usize,
+    alignment: usize,
+}
+
+/// Returns 1 if `state` is a thread-local variable of a module that contains librdkafka. The
+/// module's name is not enough, because librdkafka is often linked statically.
+unsafe extern "C" fn owns_librdkafka_state(module: &Module, _: usize, state: usize) -> c_int {
+    const PT_LOAD: u32 = 1;
+    const PT_TLS: u32 = 7;
+    const PF_R: u32 = 4;
+    const NAME: &[u8] = b"librdkafka";
+    /// The base address of each module that has been searched, with the result.
+    static SEARCHED: Global<Vec<(usize, bool)>> = Global::new(Vec::new());
+
+    let segments = core::slice::from_raw_parts(module.segments, module.segment_count.into());
+    let offset = state.wrapping_sub(module.thread_locals);
+    if !segments.iter().any(|segment| segment.kind == PT_TLS && offset < segment.memory_size) {
+        return 0;
+    }
+    SEARCHED.with(|searched| {
+        if !searched.iter().any(|(base, _)| *base == module.base) {
+            let mut readable =
+                segments.iter().filter(|it| it.kind == PT_LOAD && it.flags & PF_R != 0);
+            let has_name = readable.any(|it| {
+                !memmem(module.base + it.address, it.file_size, NAME.as_ptr(), NAME.len()).is_null()
+            });
+            searched.push((module.base, has_name));
+        }
+        searched.contains(&(module.base, true)).into()
+    })
 }
 
 pub fn seed(seed: u64) {
@@ -49,18 +107,18 @@ pub fn is_device(fd: c_int) -> bool {
     })
 }
 
-unsafe fn is_device_path(path: *const c_char) -> bool {
+pub unsafe fn is_device_path(path: *const c_char) -> bool {
     !path.is_null() && [c"/dev/random", c"/dev/urandom"].contains(&CStr::from_ptr(path))
 }
 
-unsafe fn opened(path: *const c_char, fd: c_int) -> c_int {
+pub unsafe fn opened(path: *const c_char, fd: c_int) -> c_int {
     if fd >= 0 && is_device_path(path) && !is_device(fd) {
         OPENED.with(|opened| opened.push(fd));
     }
     fd
 }
 
-unsafe fn random_stream() -> Pointer {
+pub unsafe fn random_stream() -> Pointer {
     let mut bytes = alloc::vec![0; STREAM_BYTES];
     getrandom(bytes.as_mut_ptr(), STREAM_BYTES, 0);
     let fd = kernel!(MEMFD_CREATE, c"random".as_ptr(), 0);
@@ -95,40 +153,12 @@ intercept! {
         ENTROPY.with(Generator::next).checked_rem(bound.into()).unwrap_or(0) as u32
     }
 
-    // librdkafka derives the state from memory addresses and from the kernel's thread ID.
+    // librdkafka derives its state from memory addresses and from the kernel's thread ID. Any other
+    // caller may rely on the sequence that its state determines.
     fn rand_r(state: Pointer) -> c_int {
+        if dl_iterate_phdr(owns_librdkafka_state, state as usize) == 0 {
+            return real(state);
+        }
         (ENTROPY.with(Generator::next) >> 33) as c_int
-    }
-
-    fn open(path: *const c_char, flags: c_int, mode: u32) -> c_int {
-        opened(path, real(path, flags, mode))
-    }
-
-    fn open64(path: *const c_char, flags: c_int, mode: u32) -> c_int {
-        opened(path, real(path, flags, mode))
-    }
-
-    fn __open_2(path: *const c_char, flags: c_int) -> c_int {
-        opened(path, real(path, flags))
-    }
-
-    fn __open64_2(path: *const c_char, flags: c_int) -> c_int {
-        opened(path, real(path, flags))
-    }
-
-    fn openat(directory: c_int, path: *const c_char, flags: c_int, mode: u32) -> c_int {
-        opened(path, real(directory, path, flags, mode))
-    }
-
-    fn openat64(directory: c_int, path: *const c_char, flags: c_int, mode: u32) -> c_int {
-        opened(path, real(directory, path, flags, mode))
-    }
-
-    fn fopen(path: *const c_char, mode: *const c_char) -> Pointer {
-        if is_device_path(path) { random_stream() } else { real(path, mode) }
-    }
-
-    fn fopen64(path: *const c_char, mode: *const c_char) -> Pointer {
-        if is_device_path(path) { random_stream() } else { real(path, mode) }
     }
 }

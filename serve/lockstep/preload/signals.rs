@@ -10,7 +10,7 @@ use crate::clocks::{self, deadline_after};
 use crate::protocol::{Message, NEVER};
 use crate::scheduler::{self, Condition, Recipient, Wakeup};
 use crate::sys::{EAGAIN, EINTR, Global, Pointer, Timespec, Timeval, errno, fail, pthread_self};
-use crate::{link, machine, processes};
+use crate::{link, process_ids};
 
 const SIGALRM: c_int = 14;
 const SIGCHLD: c_int = 17;
@@ -207,19 +207,23 @@ intercept! {
     }
 
     fn kill(process: c_int, signal: c_int) -> c_int {
-        if process == machine::getpid() {
-            if signal != 0 {
-                send_to_self(signal);
-            }
-            return 0;
+        let target = process_ids::to_real(process);
+        let recipients = process_ids::recipients(target);
+        if recipients.is_empty() || !(1..=64).contains(&signal) || real(target, 0) != 0 {
+            return real(target, signal);
         }
-        let result = if processes::is_child(process) { real(process, 0) } else {
-            return real(process, signal)
-        };
-        if result == 0 && signal != 0 {
-            link::send_now(Message::Signal { pid: process as u32, signal: signal as u8 });
+        let own = kernel!(GETPID) as c_int;
+        for other in recipients.iter().filter(|recipient| **recipient != own) {
+            link::send_now(Message::Signal { pid: *other as u32, signal: signal as u8 });
         }
-        result
+        if recipients.contains(&own) {
+            send_to_self(signal);
+        }
+        0
+    }
+
+    fn killpg(group: c_int, signal: c_int) -> c_int {
+        if group < 0 { real(group, signal) } else { kill(-group, signal) }
     }
 
     fn pthread_kill(thread: usize, signal: c_int) -> c_int {

@@ -2,27 +2,28 @@
 //!
 //! A connection to a broker becomes a pair of Unix sockets. The program gets the near end, so every
 //! way to poll, read and write works unchanged. This module exchanges the data of the far end with
-//! the simulator. A listening TCP socket becomes a pair too, and never receives a connection, so
-//! that instances and parallel runs do not compete for a port.
+//! the simulator.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ffi::c_int;
-use core::net::{IpAddr, Ipv4Addr};
+use core::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
+use crate::descriptors::{self, TIMEOUT_OPTIONS};
+use crate::ports::{self, AF_INET, AF_INET6};
 use crate::protocol::Message;
 use crate::scheduler;
+use crate::shared::{self, Kind};
 use crate::sys::{
-    self, AF_UNIX, EAGAIN, ECONNREFUSED, F_GETFL, Global, MSG_DONTWAIT, MSG_NOSIGNAL, O_CLOEXEC,
-    O_NONBLOCK, POLLIN, POLLOUT, Pointer, PollFd, SOCK_STREAM, SOL_SOCKET, fail,
+    self, AF_UNIX, EAGAIN, ECONNREFUSED, Global, MSG_DONTWAIT, MSG_NOSIGNAL, O_CLOEXEC, POLLIN,
+    POLLOUT, Pointer, PollFd, SOCK_STREAM, SOL_SOCKET, fail, is_stream,
 };
 use crate::{io, link, names, passthrough};
 
-const AF_INET: u16 = 2;
-const AF_INET6: u16 = 10;
-const SO_TYPE: c_int = 3;
-/// `SO_RCVTIMEO` and `SO_SNDTIMEO`.
-const TIMEOUT_OPTIONS: [c_int; 2] = [20, 21];
+const SO_PROTOCOL: c_int = 38;
+const SO_DOMAIN: c_int = 39;
+const IPPROTO_TCP: c_int = 6;
+const SOMAXCONN: c_int = 4_096;
 const SHUT_WR: c_int = 1;
 const READ_BYTES: usize = 1 << 16;
 
@@ -37,12 +38,11 @@ struct Socket {
     /// The inode of the near end, which identifies the socket even if its descriptor is duplicated.
     inode: u64,
     far_end: c_int,
-    /// The connection's number, or `None` if the socket is listening or the broker has closed the
-    /// connection.
+    /// The connection's number, or `None` if the broker has closed the connection.
     connection: Option<u32>,
-    /// The addresses that the program sees, as `sockaddr` structures.
-    local: Vec<u8>,
-    peer: Option<Vec<u8>>,
+    /// The addresses that the program sees.
+    local: SocketAddr,
+    peer: SocketAddr,
     /// The received data that the pair could not hold yet.
     backlog: Vec<u8>,
 }
@@ -52,9 +52,8 @@ struct Network {
     connections: u32,
     /// The simulator's decision about the newest connection.
     route: Route,
-    /// The local addresses of the sockets that are bound but neither connected nor listening, by
-    /// inode.
-    bound: Vec<(u64, Vec<u8>)>,
+    /// The local addresses of the bound UDP sockets, by inode.
+    bound: Vec<(u64, SocketAddr)>,
     buffer: Vec<u8>,
 }
 
@@ -104,7 +103,7 @@ impl Socket {
                 });
             }
             if count <= 0 {
-                sys::close(self.far_end);
+                descriptors::release(self.far_end);
                 return false;
             }
         }
@@ -168,29 +167,31 @@ pub fn receive(message: Message<'_>) {
 /// Drops the parent's sockets in a child process. The parent keeps forwarding the data of the near
 /// ends that the child has inherited.
 pub fn forget_all() {
-    NETWORK.with(|network| network.sockets.drain(..).for_each(|socket| sys::close(socket.far_end)));
+    NETWORK.with(|network| {
+        network.sockets.drain(..).for_each(|socket| descriptors::release(socket.far_end));
+    });
 }
 
-/// Returns the host and the port of an address, or the path and 0 for a Unix socket.
+unsafe fn address_bytes<'a>(address: *const u8, length: u32) -> &'a [u8] {
+    if address.is_null() { &[] } else { core::slice::from_raw_parts(address, length as usize) }
+}
+
+/// Returns the path or the abstract name in the address of a Unix socket.
+fn unix_path(address: &[u8]) -> Option<&[u8]> {
+    let path = address.strip_prefix(&AF_UNIX.to_ne_bytes())?;
+    path.split(|byte| *byte == 0).find(|part| !part.is_empty())
+}
+
+/// Returns the host and the port of an address, or the path and 0 for a Unix socket. Returns `None`
+/// if the address needs no route, such as a Unix socket that the application itself has bound.
 unsafe fn destination(address: *const u8, length: u32) -> Option<(String, u16)> {
-    let bytes = core::slice::from_raw_parts(address.as_ref().map(|_| address)?, length as usize);
-    let port = || Some(u16::from_be_bytes(*bytes.get(2..)?.first_chunk()?));
-    match u16::from_ne_bytes(*bytes.first_chunk()?) {
-        AF_INET => {
-            Some((names::host_name(IpAddr::from(*bytes.get(4..)?.first_chunk::<4>()?)), port()?))
-        }
-        AF_INET6 => {
-            Some((names::host_name(IpAddr::from(*bytes.get(8..)?.first_chunk::<16>()?)), port()?))
-        }
-        AF_UNIX => Some((
-            String::from_utf8_lossy(
-                bytes[2..].split(|byte| *byte == 0).find(|part| !part.is_empty())?,
-            )
-            .into(),
-            0,
-        )),
-        _ => None,
+    let bytes = address_bytes(address, length);
+    if let Some(address) = ports::parse(bytes) {
+        return Some((names::host_name(address.ip()), address.port()));
     }
+    let path = unix_path(bytes)?;
+    let is_own = shared::get(Kind::BoundPath, shared::hash(path)).is_some();
+    (!is_own).then(|| (String::from_utf8_lossy(path).into(), 0))
 }
 
 /// Asks the simulator where a connection leads.
@@ -214,53 +215,23 @@ pub unsafe fn may_send_to(address: *const u8, length: u32) -> bool {
     route == Route::Real
 }
 
-unsafe fn is_stream(fd: c_int) -> bool {
-    let (mut kind, mut length) = (0, 4_u32);
-    kernel!(GETSOCKOPT, fd, SOL_SOCKET, SO_TYPE, &raw mut kind, &raw mut length);
-    kind == SOCK_STREAM as c_int
-}
-
-/// Returns a copy of an Internet address with another port, on the loopback interface.
-fn loopback_address(mut address: Vec<u8>, port: u16) -> Vec<u8> {
-    address[2..4].copy_from_slice(&port.to_be_bytes());
-    if address.starts_with(&AF_INET.to_ne_bytes()) {
-        address[4..8].copy_from_slice(&Ipv4Addr::LOCALHOST.octets());
-    } else {
-        address[8..24].copy_from_slice(&Ipv4Addr::LOCALHOST.to_ipv6_mapped().octets());
-    }
-    address
-}
-
-fn ephemeral_port(number: u32) -> u16 {
-    40_000 + (number % 20_000) as u16
-}
-
 /// Replaces the socket `fd` with the near end of a pair.
-unsafe fn replace_with_pair(
-    fd: c_int,
-    connection: Option<u32>,
-    local: Vec<u8>,
-    peer: Option<Vec<u8>>,
-) -> c_int {
-    const F_GETFD: c_int = 1;
+unsafe fn replace_with_pair(fd: c_int, connection: u32, peer: SocketAddr) -> c_int {
     let mut pair: [c_int; 2] = [0; 2];
-    let kind = SOCK_STREAM | O_CLOEXEC | (kernel!(FCNTL, fd, F_GETFL) & O_NONBLOCK);
-    let result = kernel!(SOCKETPAIR, AF_UNIX, kind, 0, pair.as_mut_ptr());
+    let result = kernel!(SOCKETPAIR, AF_UNIX, SOCK_STREAM | O_CLOEXEC, 0, pair.as_mut_ptr());
     if result < 0 {
         return fail(-result as c_int);
     }
-    for option in TIMEOUT_OPTIONS {
-        let (mut timeout, mut length) = ([0_u64; 2], 16_u32);
-        kernel!(GETSOCKOPT, fd, SOL_SOCKET, option, timeout.as_mut_ptr(), &raw mut length);
-        kernel!(SETSOCKOPT, pair[0], SOL_SOCKET, option, timeout.as_ptr(), length);
-    }
-    kernel!(DUP3, pair[0], fd, kernel!(FCNTL, fd, F_GETFD) * O_CLOEXEC);
-    sys::close(pair[0]);
+    descriptors::replace_socket(fd, pair[0]);
+    let loopback = match peer {
+        SocketAddr::V4(_) => IpAddr::V4(Ipv4Addr::LOCALHOST),
+        SocketAddr::V6(_) => IpAddr::V6(Ipv4Addr::LOCALHOST.to_ipv6_mapped()),
+    };
     let socket = Socket {
         inode: sys::file_status(fd).inode,
-        far_end: pair[1],
-        connection,
-        local,
+        far_end: descriptors::reserve(pair[1]),
+        connection: Some(connection),
+        local: SocketAddr::new(loopback, 40_000 + (connection % 20_000) as u16),
         peer,
         backlog: Vec::new(),
     };
@@ -268,19 +239,23 @@ unsafe fn replace_with_pair(
     0
 }
 
-fn with_socket<R>(fd: c_int, access: impl FnOnce(&Socket) -> R) -> Option<R> {
+/// Returns the local address and the peer's address of a simulated TCP socket.
+fn addresses(fd: c_int) -> Option<(SocketAddr, Option<SocketAddr>)> {
     let inode = sys::file_status(fd).inode;
-    NETWORK.with(|network| network.sockets.iter().find(|socket| socket.inode == inode).map(access))
+    let to_broker = NETWORK.with(|network| {
+        let socket = network.sockets.iter().find(|socket| socket.inode == inode)?;
+        Some((socket.local, Some(socket.peer)))
+    });
+    to_broker.or_else(|| ports::addresses(fd))
 }
 
-fn take_bound_address(fd: c_int) -> Option<Vec<u8>> {
-    let inode = sys::file_status(fd).inode;
-    NETWORK.with(|network| {
-        Some(network.bound.remove(network.bound.iter().position(|(bound, _)| *bound == inode)?).1)
-    })
+/// Returns whether a descriptor is a Unix socket that stands for a TCP socket.
+pub fn is_simulated(fd: c_int) -> bool {
+    addresses(fd).is_some()
 }
 
-unsafe fn store_address(source: &[u8], address: *mut u8, length: *mut u32) -> c_int {
+unsafe fn store_address(source: SocketAddr, address: *mut u8, length: *mut u32) -> c_int {
+    let source = ports::encode(source);
     address.copy_from(source.as_ptr(), source.len().min(*length as usize));
     *length = source.len() as u32;
     0
@@ -295,39 +270,43 @@ pub unsafe extern "C" fn connect(fd: c_int, address: *const u8, length: u32) -> 
         return if link::is_detached() { fail(ECONNREFUSED) } else { real(fd, address, length) };
     }
     let Some((host, port)) = destination(address, length) else { return real(fd, address, length) };
-    match find_route(&host, port) {
-        (connection, Route::Broker) if is_stream(fd) => {
-            take_bound_address(fd);
-            let peer = core::slice::from_raw_parts(address, length as usize).to_vec();
-            replace_with_pair(
-                fd,
-                Some(connection),
-                loopback_address(peer.clone(), ephemeral_port(connection)),
-                Some(peer),
-            )
-        }
-        (connection, Route::Broker) => {
+    let tcp_peer = ports::parse(address_bytes(address, length)).filter(|_| is_stream(fd));
+    if tcp_peer.is_some_and(|peer| ports::connect(fd, peer)) {
+        return 0;
+    }
+    let (connection, route) = find_route(&host, port);
+    match (route, tcp_peer) {
+        (Route::Broker, Some(peer)) => replace_with_pair(fd, connection, peer),
+        (Route::Broker, None) => {
             link::send(Message::Close { connection });
             fail(ECONNREFUSED)
         }
-        (_, Route::Real) => passthrough::connected(fd, real(fd, address, length)),
-        (_, Route::Refused) => fail(ECONNREFUSED),
+        (Route::Real, _) => {
+            ports::unbind(fd);
+            passthrough::connected(fd, real(fd, address, length))
+        }
+        (Route::Refused, _) => fail(ECONNREFUSED),
     }
 }
 
 intercept! {
     fn bind(fd: c_int, address: *const u8, length: u32) -> c_int {
-        let is_internet = length >= 16 && [AF_INET, AF_INET6].contains(
-            &address.cast::<u16>().read_unaligned()
-        );
-        let Some((_, port)) = destination(address, length)
-            .filter(|_| is_internet) else { return real(fd, address, length) };
-        let mut local = core::slice::from_raw_parts(address, length as usize).to_vec();
+        let bytes = address_bytes(address, length);
+        let Some(mut local) = ports::parse(bytes) else {
+            let result = real(fd, address, length);
+            if let Some(path) = unix_path(bytes).filter(|_| result == 0) {
+                shared::set(Kind::BoundPath, shared::hash(path), 0);
+            }
+            return result;
+        };
+        if is_stream(fd) {
+            return ports::bind(fd, local);
+        }
+        if local.port() == 0 {
+            local.set_port(ports::next_ephemeral_port());
+        }
+        let inode = sys::file_status(fd).inode;
         NETWORK.with(|network| {
-            network.connections += 1;
-            let port = if port == 0 { ephemeral_port(network.connections) } else { port };
-            local[2..4].copy_from_slice(&port.to_be_bytes());
-            let inode = sys::file_status(fd).inode;
             network.bound.retain(|(bound, _)| *bound != inode);
             network.bound.push((inode, local));
         });
@@ -335,43 +314,47 @@ intercept! {
     }
 
     fn listen(fd: c_int, backlog: c_int) -> c_int {
-        match take_bound_address(fd) {
-            Some(local) => replace_with_pair(fd, None, local, None),
-            None => with_socket(fd, |_| 0).unwrap_or_else(|| real(fd, backlog)),
-        }
+        // The kernel would bind an unbound TCP socket to a real port.
+        let result = match sys::socket_option(fd, SO_DOMAIN) as u16 {
+            AF_INET if is_stream(fd) => ports::bind(fd, (Ipv4Addr::UNSPECIFIED, 0).into()),
+            AF_INET6 if is_stream(fd) => ports::bind(fd, (Ipv6Addr::UNSPECIFIED, 0).into()),
+            _ => 0,
+        };
+        // A full queue would block a client, even if its own thread is the one that accepts.
+        if result == 0 { real(fd, backlog.max(SOMAXCONN)) } else { result }
     }
 
-    fn accept4(fd: c_int, address: Pointer, length: Pointer, flags: c_int) -> c_int {
-        match io::await_ready(fd, POLLIN) {
-            Err(error) => fail(error),
-            Ok(()) if !sys::is_blocking(fd) && with_socket(fd, |_| ()).is_some() => fail(EAGAIN),
-            Ok(()) => real(fd, address, length, flags),
+    fn accept4(fd: c_int, address: *mut u8, length: *mut u32, flags: c_int) -> c_int {
+        if let Err(error) = io::await_ready(fd, POLLIN) {
+            return fail(error);
         }
+        if address.is_null() || !is_simulated(fd) {
+            return real(fd, address, length, flags);
+        }
+        let accepted = real(fd, core::ptr::null_mut(), core::ptr::null_mut(), flags);
+        if accepted >= 0 {
+            getpeername(accepted, address, length);
+        }
+        accepted
     }
 
-    fn accept(fd: c_int, address: Pointer, length: Pointer) -> c_int {
+    fn accept(fd: c_int, address: *mut u8, length: *mut u32) -> c_int {
         accept4(fd, address, length, 0)
     }
 
     fn getsockname(fd: c_int, address: *mut u8, length: *mut u32) -> c_int {
         let inode = sys::file_status(fd).inode;
-        let bound = NETWORK.with(
-            |network| network.bound.iter()
-                .find(|(bound, _)| *bound == inode)
-                .map(|(_, local)| local.clone())
-        );
-        match bound.or_else(|| with_socket(fd, |socket| socket.local.clone())) {
-            Some(local) => store_address(&local, address, length),
+        let bound = NETWORK.with(|network| Some(network.bound.iter().find(|it| it.0 == inode)?.1));
+        match bound.or_else(|| Some(addresses(fd)?.0)) {
+            Some(local) => store_address(local, address, length),
             None => real(fd, address, length),
         }
     }
 
     fn getpeername(fd: c_int, address: *mut u8, length: *mut u32) -> c_int {
-        const ENOTCONN: c_int = 107;
-        match with_socket(fd, |socket| socket.peer.clone()) {
-            Some(Some(peer)) => store_address(&peer, address, length),
-            Some(None) => fail(ENOTCONN),
-            None => real(fd, address, length),
+        match addresses(fd) {
+            Some((_, Some(peer))) => store_address(peer, address, length),
+            _ => real(fd, address, length),
         }
     }
 
@@ -379,17 +362,20 @@ intercept! {
     // connection.
     fn setsockopt(fd: c_int, level: c_int, option: c_int, value: Pointer, length: u32) -> c_int {
         let is_timeout = level == SOL_SOCKET && TIMEOUT_OPTIONS.contains(&option);
-        if is_timeout || with_socket(fd, |_| ())
-            .is_none() { real(fd, level, option, value, length) } else { 0 }
+        if is_timeout || !is_simulated(fd) { real(fd, level, option, value, length) } else { 0 }
     }
 
     fn getsockopt(
         fd: c_int, level: c_int, option: c_int, value: *mut u8, length: *mut u32
     ) -> c_int {
-        if level == SOL_SOCKET || with_socket(fd, |_| ()).is_none() {
-            return real(fd, level, option, value, length);
-        }
+        let number = match (addresses(fd), level, option) {
+            (Some((local, _)), SOL_SOCKET, SO_DOMAIN) => ports::family(local).into(),
+            (Some(_), SOL_SOCKET, SO_PROTOCOL) => IPPROTO_TCP,
+            (None, ..) | (_, SOL_SOCKET, _) => return real(fd, level, option, value, length),
+            _ => 0,
+        };
         value.write_bytes(0, *length as usize);
+        value.copy_from(number.to_ne_bytes().as_ptr(), size_of::<c_int>().min(*length as usize));
         0
     }
 }

@@ -72,9 +72,13 @@ pub const MSG_NOSIGNAL: c_int = 0x4000;
 pub const O_NONBLOCK: isize = 0o4000;
 pub const O_CLOEXEC: isize = 0o2000000;
 pub const F_GETFL: c_int = 3;
+pub const AT_FDCWD: c_int = -100;
 pub const AF_UNIX: u16 = 1;
 pub const SOCK_STREAM: isize = 1;
 pub const SOL_SOCKET: c_int = 1;
+const S_IFMT: u32 = 0o170_000;
+const S_IFREG: u32 = 0o100_000;
+const S_IFSOCK: u32 = 0o140_000;
 
 macro_rules! system_calls {
     ($($name:ident $x86:literal $arm:literal,)+) => {
@@ -85,10 +89,17 @@ macro_rules! system_calls {
 }
 
 system_calls! {
-    WRITE 1 64, CLOSE 3 57, FSTAT 5 80, LSEEK 8 62, SIGACTION 13 134, SIGPROCMASK 14 135, SCHED_YIELD 24 124, GETPID 39 172,
-    SOCKET 41 198, CONNECT 42 203, SENDTO 44 206, RECVFROM 45 207, SHUTDOWN 48 210, SOCKETPAIR 53 199, SETSOCKOPT 54 208,
-    GETSOCKOPT 55 209, KILL 62 129, FCNTL 72 25, SIGPENDING 127 136, GETTID 186 178, FUTEX 202 98, CLOCK_GETTIME 228 113,
-    EXIT_GROUP 231 94, TGKILL 234 131, PPOLL 271 73, DUP3 292 24, GETRANDOM 318 278, MEMFD_CREATE 319 279, IO_URING_SETUP 425 425,
+    WRITE 1 64, CLOSE 3 57, FSTAT 5 80, LSEEK 8 62, MMAP 9 222, SIGACTION 13 134,
+    SIGPROCMASK 14 135, SCHED_YIELD 24 124, MADVISE 28 233, NANOSLEEP 35 101, GETPID 39 172,
+    SOCKET 41 198, CONNECT 42 203, SENDTO 44 206, RECVFROM 45 207, SHUTDOWN 48 210, BIND 49 200,
+    GETSOCKNAME 51 204, GETPEERNAME 52 205, SOCKETPAIR 53 199, SETSOCKOPT 54 208,
+    GETSOCKOPT 55 209, WAIT4 61 260, KILL 62 129, FCNTL 72 25, FTRUNCATE 77 46,
+    GETTIMEOFDAY 96 169, GETPGID 121 155, SIGPENDING 127 136, GETTID 186 178, FUTEX 202 98,
+    TIMER_CREATE 222 107, CLOCK_GETTIME 228 113, CLOCK_NANOSLEEP 230 115, EXIT_GROUP 231 94,
+    EPOLL_CTL 233 21, TGKILL 234 131, OPENAT 257 56, FSTATAT 262 79, PPOLL 271 73,
+    EPOLL_PWAIT 281 22, TIMERFD_CREATE 283 85, DUP3 292 24, GETRANDOM 318 278,
+    MEMFD_CREATE 319 279, STATX 332 291, IO_URING_SETUP 425 425, PIDFD_OPEN 434 434,
+    CLOSE_RANGE 436 436, EPOLL_PWAIT2 441 441,
 }
 
 #[repr(C)]
@@ -208,6 +219,11 @@ pub fn status(error: c_int) -> c_int {
     if error == 0 { 0 } else { fail(error) }
 }
 
+/// Converts the result of a system call to that of a function that sets `errno`.
+pub fn libc_result(result: isize) -> c_int {
+    if result < 0 { fail(-result as c_int) } else { result as c_int }
+}
+
 /// Prints a message to standard error and ends the process.
 pub fn exit_with(message: &str) -> ! {
     let line = alloc::format!("tribunal: {message}\n");
@@ -245,20 +261,54 @@ pub fn is_blocking(fd: c_int) -> bool {
     unsafe { kernel!(FCNTL, fd, F_GETFL).max(-1) & O_NONBLOCK == 0 }
 }
 
+/// Returns an integer option at the level `SOL_SOCKET`, or 0 if `fd` is not a socket.
+pub fn socket_option(fd: c_int, option: c_int) -> c_int {
+    let (mut value, mut length) = (0, 4_u32);
+    // SAFETY: the buffer has the given length.
+    unsafe { kernel!(GETSOCKOPT, fd, SOL_SOCKET, option, &raw mut value, &raw mut length) };
+    value
+}
+
+pub fn is_stream(fd: c_int) -> bool {
+    const SO_TYPE: c_int = 3;
+    socket_option(fd, SO_TYPE) == SOCK_STREAM as c_int
+}
+
 /// The properties of an open file. All fields are 0 if the descriptor is invalid.
 pub struct FileStatus {
     pub inode: u64,
-    pub mode: u32,
+    mode: u32,
     pub device: u64,
+    /// The real time of the last change, in nanoseconds since 1970.
+    pub changed: u64,
+}
+
+impl FileStatus {
+    /// Reads a `struct stat`.
+    pub unsafe fn parse(status: *const u64) -> Self {
+        let words = &*status.cast::<[u64; 15]>();
+        let (mode, device) =
+            if cfg!(target_arch = "x86_64") { (words[3], words[5]) } else { (words[2], words[4]) };
+        let changed = Timespec { seconds: words[13] as i64, nanoseconds: words[14] as i64 };
+        Self { inode: words[1], mode: mode as u32, device, changed: changed.to_nanoseconds() }
+    }
+
+    pub fn is_regular(&self) -> bool {
+        self.mode & S_IFMT == S_IFREG
+    }
+
+    pub fn is_socket(&self) -> bool {
+        self.mode & S_IFMT == S_IFSOCK
+    }
 }
 
 pub fn file_status(fd: c_int) -> FileStatus {
     let mut words = [0_u64; 18];
     // SAFETY: the buffer is large enough for `struct stat` on both architectures.
-    unsafe { kernel!(FSTAT, fd, words.as_mut_ptr()) };
-    let (mode, device) =
-        if cfg!(target_arch = "x86_64") { (words[3], words[5]) } else { (words[2], words[4]) };
-    FileStatus { inode: words[1], mode: mode as u32, device }
+    unsafe {
+        kernel!(FSTAT, fd, words.as_mut_ptr());
+        FileStatus::parse(words.as_ptr())
+    }
 }
 
 pub unsafe fn system_call(number: usize, [a, b, c, d, e, f]: [usize; 6]) -> isize {

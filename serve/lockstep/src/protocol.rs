@@ -14,6 +14,8 @@ pub const SOCKET_VARIABLE: &core::ffi::CStr = c"TRIBUNAL_LOCKSTEP";
 pub const HOSTS_VARIABLE: &core::ffi::CStr = c"TRIBUNAL_LOCKSTEP_HOSTS";
 /// The deadline of a process that waits only for input.
 pub const NEVER: u64 = u64::MAX;
+/// The lowest process ID that an application sees. It is higher than any real ID.
+pub const FIRST_PROCESS_ID: u32 = 4_200_000;
 pub const HEADER_BYTES: usize = 20;
 const MESSAGE_HEADER_BYTES: usize = 17;
 
@@ -56,7 +58,8 @@ pub enum Message<'a> {
     Detach,
     /// Announces that the next step contains [`Message::Spawned`].
     WillSpawn,
-    /// Reports the real ID of a new child process, or 0 if none could be created.
+    /// Reports the real ID of a new child process, or 0 if none could be created. The simulator
+    /// replies with the simulated ID of the child.
     Spawned {
         pid: u32,
     },

@@ -79,6 +79,10 @@ impl Member {
         }
     }
 
+    pub fn simulated_id(&self) -> u32 {
+        self.identity.0
+    }
+
     pub fn is_linked(&self) -> bool {
         self.link.is_some()
     }

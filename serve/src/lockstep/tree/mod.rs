@@ -21,7 +21,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tribunal_core::sim::clock::Clock;
 use tribunal_core::sim::world::World;
 use tribunal_core::time::{Duration, Instant, Timestamp};
-use tribunal_lockstep::protocol::{Message, NEVER, messages};
+use tribunal_lockstep::protocol::{FIRST_PROCESS_ID, Message, NEVER, messages};
 
 use super::{Brokers, Destination, Lockstep};
 use member::{Arrival, Member};
@@ -31,8 +31,6 @@ pub(crate) use launch::SingleProcessor;
 /// The simulated time between two steps of an instance. Without it, a retry loop could stop the
 /// clock.
 const STEP_INTERVAL: Duration = Duration(20);
-/// The lowest process ID that an application sees. It is higher than any real ID.
-const FIRST_PROCESS_ID: u32 = 4_200_000;
 /// The maximum number of processes in an instance.
 const PROCESSES_MAX: usize = 256;
 /// The maximum number of refused destinations that a report names.
@@ -252,9 +250,11 @@ impl ProcessTree {
             }
             Message::Spawned { pid } => {
                 member.is_spawning = false;
-                let parent = Some(member.pid);
-                self.members
-                    .extend((pid > 0).then(|| Self::new_member(pid, parent, context.lockstep)));
+                if pid > 0 {
+                    let child = Self::new_member(pid, Some(member.pid), context.lockstep);
+                    member.push(Message::Spawned { pid: child.simulated_id() });
+                    self.members.push(child);
+                }
             }
             Message::Signal { pid, signal } => self.signal(pid, signal.into()),
             Message::Unsupported { call } => {
