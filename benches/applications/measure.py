@@ -9,6 +9,7 @@ import sys
 import tempfile
 import time
 from pathlib import Path
+from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
 APPLICATIONS = ROOT / "tests/simulated-time/applications"
@@ -47,26 +48,36 @@ def measure_pairs(client: str, seeds: range) -> None:
     print(f"{client}: {len(seeds) - len(different)} of {len(seeds)} pairs identical, {distinct} distinct runs; different seeds: {different}")
 
 
-def run(*options: str) -> tuple[float, int]:
-    """Returns the elapsed seconds and the peak memory in KB."""
+class Cost(NamedTuple):
+    """The resources that Tribunal and the application used together."""
+
+    seconds: float
+    cpu_seconds: float
+    peak_kilobytes: int
+
+
+def run(*options: str) -> Cost:
     start = time.monotonic()
     process = subprocess.Popen([*TEST, *KILL, *options, "--", *PACKER], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     _, status, usage = os.wait4(process.pid, 0)
     if status != 0:
         sys.exit("The test failed.")
-    return time.monotonic() - start, usage.ru_maxrss
+    return Cost(time.monotonic() - start, usage.ru_utime + usage.ru_stime, usage.ru_maxrss)
 
 
 def measure_speed() -> None:
     """Kills one of two packers, so that the group waits for its session timeout of 45 s."""
-    real = run()[0]
-    simulated = statistics.median(run("--simulated-time", "--seed", str(seed))[0] for seed in range(9))
+    real = run().seconds
+    costs = [run("--simulated-time", "--seed", str(seed)) for seed in range(9)]
+    simulated = statistics.median(cost.seconds for cost in costs)
+    cpu = statistics.median(cost.cpu_seconds for cost in costs)
     print(f"real time {real:.1f} s, simulated time {simulated:.2f} s (median of 9), {real / simulated:.0f} times faster")
+    print(f"CPU time {cpu:.2f} s, {real / cpu:.0f} times less than real time; load average {os.getloadavg()[0]:.1f}")
 
 
 def measure_memory() -> None:
     for count in (10, 100):
-        print(f"{count} seeds: {run('--simulated-time', '--seeds', f'0..{count}')[1] // 1024} MB")
+        print(f"{count} seeds: {run('--simulated-time', '--seeds', f'0..{count}').peak_kilobytes // 1024} MB")
 
 
 def main() -> None:
