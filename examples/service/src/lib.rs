@@ -29,7 +29,6 @@ fn orders(servers: &str, group: &str) -> KafkaResult<StreamConsumer> {
     Ok(consumer)
 }
 
-// ANCHOR: next
 /// Waits for the next order. The consumer recovers from nonfatal errors automatically, so they are
 /// only logged.
 async fn next(orders: &StreamConsumer) -> KafkaResult<BorrowedMessage<'_>> {
@@ -40,7 +39,6 @@ async fn next(orders: &StreamConsumer) -> KafkaResult<BorrowedMessage<'_>> {
         }
     }
 }
-// ANCHOR_END: next
 
 /// Writes the result of processing an order to `topic`, with the same record key as the order.
 async fn write(

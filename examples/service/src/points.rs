@@ -21,7 +21,6 @@ pub struct Account {
     pub next_offset: i64,
 }
 
-// ANCHOR: points
 /// The queries that the service needs. In production, a connection pool implements this trait.
 pub trait Accounts {
     fn load(&self, customer: &[u8]) -> impl Future<Output = Result<Account, Box<dyn Error>>>;
@@ -66,4 +65,3 @@ async fn credit(
     }
     Ok(())
 }
-// ANCHOR_END: points

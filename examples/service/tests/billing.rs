@@ -7,7 +7,6 @@ use rdkafka::error::KafkaResult;
 use rdkafka::{ClientConfig, Offset};
 use tribunal::{Batch, Scenario, service};
 
-// ANCHOR: test
 fn bill<F: Future<Output = KafkaResult<()>> + 'static>(
     billing: fn(String) -> F,
     seeds: Range<u64>,
@@ -17,7 +16,6 @@ fn bill<F: Future<Output = KafkaResult<()>> + 'static>(
         .each("orders", "invoices")
         .run_seeds(&scenario, seeds)
 }
-// ANCHOR_END: test
 
 #[test]
 fn transactional_service_bills_once() {

@@ -1,11 +1,9 @@
-//! Tests that the goods for each order are reserved no matter which faults occur. The book's
-//! chapter on property tests shows the first half of this file.
+//! Tests that the goods for each order are reserved no matter which faults occur.
 
 use std::panic::catch_unwind;
 
 use shop_service::stock;
 
-// ANCHOR: test
 use tribunal::prelude::*;
 use tribunal::service;
 use tribunal::service::ServiceTrial;
@@ -32,7 +30,6 @@ fn reserves_all(stock: ServiceTrial, cases: u32) -> TestResult {
         .check_random(&FaultModel::new([ChaosKind::ClientCrash, ChaosKind::Crash]))?;
     Ok(())
 }
-// ANCHOR_END: test
 
 #[test]
 #[ignore = "fails on purpose; the chapter starts with this failure"]

@@ -19,7 +19,6 @@ fn orders_survive(acks: Acks) -> TestResult {
 }
 // ANCHOR_END: durability
 
-// ANCHOR: groups
 fn orders_are_billed(commit: Commit) -> TestResult {
     let shop = shop(Acks::All)
         .topic("orders", |topic| topic.replication_factor(3))
@@ -33,7 +32,6 @@ fn orders_are_billed(commit: Commit) -> TestResult {
         .check_random(&FaultModel::new([ChaosKind::ClientCrash]))?;
     Ok(())
 }
-// ANCHOR_END: groups
 
 // ANCHOR: retention
 fn orders_outlast_an_outage(retention: Duration) -> TestResult {
