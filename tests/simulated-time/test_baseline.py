@@ -27,7 +27,7 @@ def verdict(result):
 
 
 @pytest.mark.parametrize(("design", "compared"), [
-    ("stamped", "24 records in parcels, except for key, value.at, value.by"),
+    ("stamped", "24 records in parcels, except for key, value.at, value.by, value.pid"),
     ("filter", "12 records in parcels"),
     ("dead-letter", "6 records in rejected"),
     ("count", "the final values of 4 keys in totals"),
@@ -44,6 +44,9 @@ def test_a_correct_service_passes_although_it_exits_on_an_error(design, compared
     ("stamped commit-first", AFTER_COMMIT, "committed the input before it had sent the output"),
     ("dead-letter unchecked", "--inject failed-write", "The input was committed after that error"),
     ("once", "--inject failed-write", "marks an input as processed before"),
+    ("copy pause", "--inject failed-write", "sent no new record after"),
+    ("copy divert", "--inject failed-write", "also catches delivery errors"),
+    ("copy resend", "--inject failed-write", "its retry had other contents"),
     ("count memory", AFTER_COMMIT, "only in memory"),
     ("count twice", BEFORE_COMMIT, "applies such an input twice"),
     ("stamped", f"{BEFORE_COMMIT} --guarantee exactly-once", "fetched the input again"),
@@ -53,6 +56,16 @@ def test_a_mistake_is_named_in_the_report_and_in_its_trace(arguments, options, c
     assert (result.status, result.output.count("  Cause ")) == (1, 1)
     assert cause in result.output
     assert cause in " ".join(tribunal("explain", result.command("watch")[1]).output.split())
+
+
+def test_a_commit_that_omits_the_last_record_is_named():
+    assert "commit its offset plus one" in run(EACH, service("copy", "one-short")).output
+
+
+def test_a_finished_results_file_does_not_vouch_for_a_changed_service():
+    for mistake, status in [("", 0), ("commit-first", 1)]:
+        script = write("start.sh", " ".join(["exec", *service("copy", mistake)]))
+        assert run(f"{BASELINE} {AFTER_COMMIT} --results results.jsonl", ["sh", script]).status == status
 
 
 def test_a_crash_loop_fails():

@@ -47,7 +47,7 @@ def test_sqlite_survives_a_crash_and_each_seed_starts_empty():
     assert [(one["repeats"], "31 instead of 30" in one["expected"][0]["instead"]) for one in careless.runs] == [(True, True)] * 2
 
 
-@pytest.mark.parametrize(("test", "status"), [("-n", 0), ("-z", 1)])
+@pytest.mark.parametrize(("test", "status"), [("-n", 0), ("-d", 1)])
 def test_a_command_verifies_the_state_directory(test, status):
     write("verify.sh", f'echo "the state is wrong"; test {test} "$(ls "$TRIBUNAL_STATE_DIR")"')
     result = run(f"{COUNTING} --verify 'sh verify.sh'", LEDGER)

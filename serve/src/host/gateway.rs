@@ -101,6 +101,9 @@ impl Gateway for Host {
         self.recording.observe(event, source);
         self.report_denial(event);
         self.other.iter().for_each(|other| other.observe(event));
+        if let Fact::Network(fact) = &event.fact {
+            self.shared.outages.borrow_mut().observe(fact);
+        }
         let Fact::World(fact) = &event.fact else { return };
         self.shared.supervisor.borrow_mut().observe(event);
         if matches!((fact, event.process), (WorldFact::ProcessCrashed { .. }, ProcessId::Client(_)))

@@ -5,7 +5,7 @@
 //! fired.
 
 use bytes::Bytes;
-use tribunal_core::event::ApiKey;
+use tribunal_core::event::{ApiKey, NetworkFact};
 use tribunal_core::ids::{BrokerId, ProcessId, TopicPartition};
 use tribunal_core::protocol::{NamedPartition, Request, Response};
 use tribunal_core::sim::world::World;
@@ -63,8 +63,8 @@ pub(crate) struct PendingOutages {
     pub read_topics: SortedSet<String>,
     /// The longest session timeout with which a client has joined a group.
     pub session_timeout: Option<Duration>,
-    /// The time of each client's last AddOffsetsToTxn request, unless a later request has continued
-    /// or ended the transaction.
+    /// The time of each client's last AddOffsetsToTxn request, until the client has a final result
+    /// for its offsets or has ended the transaction.
     pub unsent_offsets: SortedMap<ProcessId, Instant>,
 }
 
@@ -125,7 +125,7 @@ impl PendingOutages {
         }
         match request.api() {
             ApiKey::AddOffsetsToTxn => _ = self.unsent_offsets.insert(sender.process, now),
-            ApiKey::TxnOffsetCommit | ApiKey::EndTxn | ApiKey::InitProducerId => {
+            ApiKey::EndTxn | ApiKey::InitProducerId => {
                 self.unsent_offsets.remove(&sender.process);
             }
             _ => {}
@@ -170,6 +170,16 @@ impl PendingOutages {
             }
         }
         strongest
+    }
+
+    /// Notes a response with which a client library returns from a transaction's offset commit.
+    pub(super) fn observe(&mut self, fact: &NetworkFact) {
+        if let NetworkFact::MessageSent { to, message } = fact
+            && matches!(message.api, ApiKey::AddOffsetsToTxn | ApiKey::TxnOffsetCommit)
+            && message.error.map_or(message.api == ApiKey::TxnOffsetCommit, |it| !it.is_retriable())
+        {
+            self.unsent_offsets.remove(to);
+        }
     }
 
     /// Returns whether a response with records starts an outage.

@@ -116,8 +116,8 @@ pub(crate) struct Lockstep {
     /// The real time at which the run is abandoned.
     deadline: std::time::Instant,
     interrupt: Interrupt,
-    /// The number of processes that have started.
-    processes: u32,
+    /// The number of process IDs that are used up.
+    pub processes: u32,
     /// A hash of every byte that the instances have sent or received, together with its simulated
     /// time.
     pub digest: u64,

@@ -7,7 +7,7 @@ import sys
 import time
 import uuid
 
-from confluent_kafka import Consumer, Producer
+from confluent_kafka import Consumer, Producer, TopicPartition
 
 DESIGN, MISTAKE = [*sys.argv[1:], None][:2]
 CLUSTER = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0}
@@ -27,7 +27,7 @@ def outputs(record):
     key, number = record.key(), json.loads(record.value())["id"]
     is_new = database.execute("INSERT OR IGNORE INTO orders VALUES (?, ?)", [number, key]).rowcount
     [count] = database.execute("SELECT count(*) FROM orders WHERE customer = ?", [key]).fetchone()
-    stamped = json.dumps({"order_id": number, "at": time.time(), "by": os.environ["TRIBUNAL_INSTANCE"]})
+    stamped = json.dumps({"order_id": number, "at": time.time(), "by": os.environ["TRIBUNAL_INSTANCE"], "pid": os.getpid()})
     copies = [("parcels", key, record.value())]
     return {
         "stamped": [("parcels", str(uuid.uuid4()), stamped)],
@@ -52,7 +52,15 @@ while True:
     for topic, key, value in outputs(record):
         producer.produce(topic, value, key, on_delivery=lambda error, _: errors.append(error))
     producer.flush()
-    if any(errors) and MISTAKE != "unchecked":
+    if any(errors) and MISTAKE == "pause":
+        consumer.pause(consumer.assignment())
+    elif any(errors) and MISTAKE in ("divert", "resend"):
+        errors.clear()
+        producer.produce(*(("rejected", record.value()) if MISTAKE == "divert" else ("parcels", record.value(), "other")))
+        producer.flush()
+    elif any(errors) and MISTAKE != "unchecked":
         sys.exit("a write failed")
-    if MISTAKE != "commit-first":
+    if MISTAKE == "one-short":
+        consumer.commit(offsets=[TopicPartition("orders", record.partition(), record.offset())], asynchronous=False)
+    elif MISTAKE != "commit-first":
         consumer.commit(record, asynchronous=False)

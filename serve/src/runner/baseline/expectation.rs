@@ -304,7 +304,7 @@ impl Expectation {
         let count = |noun| counted(self.rows.len(), noun);
         let subject = match &self.view {
             View::Records => count("record"),
-            View::Elements(array) => format!("only the {} of {array}", count("element")),
+            View::Elements(array) => format!("the {} of {array}", count("element")),
             View::FinalValues => format!("the final values of {}", count("key")),
             View::Totals(fields) => format!("the sum of {}", list(fields.iter().collect())),
         };

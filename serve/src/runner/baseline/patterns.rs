@@ -17,10 +17,11 @@ pub(super) enum Pattern {
     Time(String),
     /// The field is a serial number, which different records must not share.
     Serial,
-    /// The field is the length of an array, or the sum of one field of its elements.
+    /// The field is the length of an array, or a multiple of the sum of a field of its elements.
     Sum {
         array: String,
         term: Option<String>,
+        factor: i128,
     },
 }
 
@@ -60,24 +61,28 @@ pub(super) fn of_batches(array: &str, runs: [&[TopicRecord]; 2]) -> Vec<(String,
     for field in totals.into_iter().take(FIELDS_MAX) {
         let mut terms =
             [None].into_iter().chain(terms.iter().take(FIELDS_MAX).map(|it| Some(it.as_str())));
-        let holds = |term: &Option<&str>| {
-            runs.into_iter().flatten().all(|it| is_sum(it, field, array, *term))
+        let pattern = |term: Option<&str>| {
+            let factor = factor_of(&sample.record, field, array, term)?;
+            let records = || runs.into_iter().flatten();
+            let varies = || records().any(|it| Row::new(it).number(field) != sample.number(field));
+            let holds = records().all(|it| factor_of(it, field, array, term) == Some(factor));
+            (holds && (factor == 1 || varies())).then(|| Pattern::Sum {
+                array: array.to_owned(),
+                term: term.map(str::to_owned),
+                factor,
+            })
         };
-        if let Some(term) = terms.find(holds) {
-            found.push((
-                field.clone(),
-                Pattern::Sum { array: array.to_owned(), term: term.map(str::to_owned) },
-            ));
-        }
+        found.extend(terms.find_map(pattern).map(|pattern| (field.clone(), pattern)));
     }
     found
 }
 
-fn is_sum(record: &TopicRecord, field: &str, array: &str, term: Option<&str>) -> bool {
+fn factor_of(record: &TopicRecord, field: &str, array: &str, term: Option<&str>) -> Option<i128> {
     let add =
         |sum: i128, row: &Row| sum.checked_add(term.map_or(Some(1_000_000), |it| row.number(it))?);
-    let sum = Row::elements(record, array).iter().try_fold(0, add);
-    sum.is_some() && Row::new(record).number(field) == sum
+    let sum = Row::elements(record, array).iter().try_fold(0, add)?;
+    let value = Row::new(record).number(field)?;
+    if value == sum { Some(1) } else { (value.checked_rem(sum)? == 0).then(|| value / sum) }
 }
 
 impl Pattern {
@@ -99,11 +104,12 @@ impl Pattern {
                     .then(|| format!("is {} instead of {prefix}…", value())),
                 Self::Serial => (!are_equal(owners.entry(text(row, field)?).or_insert(row), row))
                     .then(|| format!("reuses the serial number {}", value())),
-                Self::Sum { array, term } => {
+                Self::Sum { array, term, factor } => {
                     let position = (row.record.partition, row.record.offset);
                     let is_new = previous.replace(position) != Some(position);
-                    (is_new && !is_sum(&row.record, field, array, term.as_deref()))
-                        .then(|| format!("does not match the elements of {array}"))
+                    (is_new
+                        && factor_of(&row.record, field, array, term.as_deref()) != Some(*factor))
+                    .then(|| format!("does not match the elements of {array}"))
                 }
             };
             Some((row, problem?))

@@ -245,8 +245,11 @@ impl ActiveRun<'_> {
     fn start(&mut self, run: &Run<'_>, interrupt: &Interrupt) -> Result<(), RunError> {
         let Self { test, live, control, .. } = self;
         if test.is_simulated {
-            control.monitor.shared.supervisor.borrow_mut().lockstep =
-                Some(Lockstep::new(run.seed, &test.destinations, self.deadline, interrupt));
+            let mut lockstep =
+                Lockstep::new(run.seed, &test.destinations, self.deadline, interrupt);
+            // A process ID in the output must differ between the baselines.
+            lockstep.processes += u32::from(test.purpose == Purpose::FastBaseline);
+            control.monitor.shared.supervisor.borrow_mut().lockstep = Some(lockstep);
         }
         for input in &test.inputs {
             let (feed, initial) = InputFeed::new(input, test, run.seed);

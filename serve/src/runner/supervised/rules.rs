@@ -109,8 +109,8 @@ impl ActiveRun<'_> {
         Amendments { doubts, hang }
     }
 
-    /// Returns the clients that began to commit offsets in a transaction and then sent nothing more
-    /// for it, although they kept running.
+    /// Returns the clients that began to commit offsets in a transaction and stopped before they
+    /// had a result, although they kept running.
     pub(super) fn hanging_clients(&self, ending: Ending) -> Vec<(ProcessId, Instant)> {
         let unsent = self.control.monitor.shared.outages.borrow().unsent_offsets.clone();
         unsent.into_iter().filter(|_| matches!(ending, Ending::Idle(_))).collect()
