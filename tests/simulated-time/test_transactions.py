@@ -25,3 +25,8 @@ def test_the_hang_is_not_blamed_on_the_application_in_a_baseline_test():
     result = run(f"{options} --seeds 0..8", PACKER)
     assert result.status == 0
     assert "the client library of app1 appears to hang" in result.text
+
+
+def test_an_application_that_blocks_after_an_error_is_not_excused():
+    result = run("--simulated-time --baseline --topic orders:1 --input orders=20 --inject rejected-commit", [*PACKER, "blocks"])
+    assert (result.status, "client library" in result.text) == (1, False)

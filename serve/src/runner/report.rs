@@ -71,12 +71,7 @@ impl TestReport<'_> {
                 let _ = writeln!(text, "  {name:<10} {}", one_line(label));
             }
         };
-        let end = match &self.end {
-            ApplicationExit::Exited(Some(status)) => format!("exited with status {status}"),
-            ApplicationExit::Exited(None) => "was killed by a signal".to_owned(),
-            ApplicationExit::TimedOut => "exceeded --timeout and was killed".to_owned(),
-            ApplicationExit::Interrupted => "was interrupted".to_owned(),
-        };
+        let end = self.end_clause();
         match &self.supervision {
             Some(Supervision { rows, .. }) => rows.iter().for_each(|(name, text)| row(name, text)),
             None => row("command", &format!("{end} after {:.1} s", self.elapsed.as_secs_f64())),
@@ -178,6 +173,15 @@ impl TestReport<'_> {
             row("options", &format!("if this behavior is intended, pass {}", options.join(" ")));
         }
         text + &self.finding()
+    }
+
+    fn end_clause(&self) -> String {
+        match &self.end {
+            ApplicationExit::Exited(Some(status)) => format!("exited with status {status}"),
+            ApplicationExit::Exited(None) => "was killed by a signal".to_owned(),
+            ApplicationExit::TimedOut => "exceeded --timeout and was killed".to_owned(),
+            ApplicationExit::Interrupted => "was interrupted".to_owned(),
+        }
     }
 
     fn is_brief(&self) -> bool {

@@ -123,7 +123,7 @@ fn missed_commit_marker_excuses_nothing_if_another_commit_marker_follows() {
                 match &mut event.fact {
                     Fact::Log(LogFact::RecordsAppended { batch, .. }) => appended = batch.base,
                     Fact::Log(LogFact::TransactionEnded { is_committed, .. }) => {
-                        *is_committed |= appended == Offset(79)
+                        *is_committed |= appended == Offset(79);
                     }
                     // The records of the changed transaction must not cause the same kind of violation.
                     Fact::Log(LogFact::SegmentCleaned { cleaned }) => {
@@ -203,7 +203,7 @@ fn offset_commit_that_a_follower_never_fetches_leaves_a_stale_key_unless_aborted
             Fact::Controller(ControllerFact::TopicCreated { topic })
                 if topic.name == "__consumer_offsets" =>
             {
-                offsets_topic = Some(topic.id)
+                offsets_topic = Some(topic.id);
             }
             Fact::Log(LogFact::TransactionEnded { partition, is_committed, .. }) => {
                 *is_committed |= Some(partition.topic) == offsets_topic;

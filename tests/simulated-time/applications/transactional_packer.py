@@ -2,6 +2,7 @@
 
 import os
 import sys
+import time
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
@@ -19,6 +20,8 @@ def pack_in_transaction(orders):
         producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata())
         producer.commit_transaction()
     except KafkaException:
+        if "blocks" in sys.argv:
+            time.sleep(1000)
         producer.abort_transaction()
         return False
     return True

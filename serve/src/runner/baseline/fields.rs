@@ -42,7 +42,7 @@ impl Leaves {
             Value::String(text)
                 if text.starts_with(['{', '[']) || (text.contains(' ') && !name.contains('[')) =>
             {
-                self.add_bytes(&name, text.as_bytes())
+                self.add_bytes(&name, text.as_bytes());
             }
             // The last digits of a sum depend on the order of its terms.
             Value::Number(number) if number.is_f64() => {

@@ -14,6 +14,7 @@ use super::{ActiveRun, Ending, Run, RunError, RunResult, rules};
 use crate::SetupError;
 use crate::control::OutageReport;
 use crate::control::api::verdict::watch_command;
+use crate::instances::InstanceDescription;
 use crate::runner::baseline::RunRecords;
 use crate::runner::{ApplicationExit, ClusterVerdict, RunFacts, Supervision};
 
@@ -183,28 +184,7 @@ impl ActiveRun<'_> {
             .map(|file| self.save_trace(file, &result))
             .transpose()?;
         self.live.finish_recording().transpose().map_err(SetupError::new)?;
-        let (mut instances, digest) =
-            (self.control.instances(None), lockstep.map(|lockstep| lockstep.digest));
-        // An instance that has failed was started again, but its output before the first failure is
-        // what matters.
-        for failure in self
-            .control
-            .monitor
-            .shared
-            .supervisor
-            .borrow()
-            .problems
-            .failures
-            .iter()
-            .rev()
-            .filter(|it| !it.is_accepted)
-            .chain(&self.crash_loop())
-        {
-            instances
-                .iter_mut()
-                .filter(|it| it.name == failure.instance)
-                .for_each(|it| it.output.clone_from(&failure.output));
-        }
+        let (instances, digest) = (self.instances(), lockstep.map(|lockstep| lockstep.digest));
         if let Some(keys) = result.json.as_object_mut() {
             keys.insert("compared".to_owned(), json!(self.test.comparisons()));
             keys.insert("outages".to_owned(), json!(outages));
@@ -232,6 +212,21 @@ impl ActiveRun<'_> {
             watch,
             records,
         })
+    }
+
+    /// Describes the instances. One that has failed was started again, but its output before the
+    /// first failure is what matters.
+    fn instances(&self) -> Vec<InstanceDescription> {
+        let mut instances = self.control.instances(None);
+        let failures = &self.control.monitor.shared.supervisor.borrow().problems.failures;
+        for failure in failures.iter().rev().filter(|it| !it.is_accepted).chain(&self.crash_loop())
+        {
+            instances
+                .iter_mut()
+                .filter(|it| it.name == failure.instance)
+                .for_each(|it| it.output.clone_from(&failure.output));
+        }
+        instances
     }
 
     /// Returns the advice for output that does not match `--each` even without faults.

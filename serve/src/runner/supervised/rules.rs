@@ -86,7 +86,9 @@ impl ActiveRun<'_> {
         let requested = test.baseline.as_ref().filter(|_| test.baseline_options.is_some());
         let mut doubts = Vec::from_iter(requested.iter().flat_map(|it| it.doubts.clone()));
         let has_output = !records.outputs.is_empty();
-        let is_checked = has_output && requested.is_none_or(|_| !test.comparisons().is_empty());
+        // A baseline has output, so a run without any fails the comparison.
+        let is_checked = (has_output || requested.is_some())
+            && requested.is_none_or(|_| !test.comparisons().is_empty());
         let may_be_idle =
             test.plan.allow.contains(&Allowance::Idle) && test.baseline_options.is_none();
         if !is_checked && test.verification.is_empty() && !may_be_idle && doubts.is_empty() {

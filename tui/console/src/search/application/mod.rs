@@ -207,7 +207,7 @@ impl TestSummary {
                     .values()
                     .any(|run| run.failure.is_some() && run.hits == [name.as_str()]) =>
                 {
-                    failing.push(name.as_str())
+                    failing.push(name.as_str());
                 }
                 _ => {}
             }
