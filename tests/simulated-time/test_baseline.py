@@ -47,6 +47,7 @@ def test_a_correct_service_passes_although_it_exits_on_an_error(design, compared
     ("copy pause", "--inject failed-write", "sent no new record after"),
     ("copy divert", "--inject failed-write", "also catches delivery errors"),
     ("copy resend", "--inject failed-write", "its retry had other contents"),
+    ("copy status-0", "--inject failed-write", "with work left"),
     ("count memory", AFTER_COMMIT, "only in memory"),
     ("count twice", BEFORE_COMMIT, "applies such an input twice"),
     ("stamped", f"{BEFORE_COMMIT} --guarantee exactly-once", "fetched the input again"),
@@ -66,6 +67,11 @@ def test_a_finished_results_file_does_not_vouch_for_a_changed_service():
     for mistake, status in [("", 0), ("commit-first", 1)]:
         script = write("start.sh", " ".join(["exec", *service("copy", mistake)]))
         assert run(f"{BASELINE} {AFTER_COMMIT} --results results.jsonl", ["sh", script]).status == status
+
+
+def test_a_failed_start_is_repeated_even_in_the_baseline():
+    script = '[ -e started ] || { : > started; exit 1; }; exec "$@"'
+    assert verdict(run(f"{BASELINE} {AFTER_COMMIT}", ["sh", "-c", script, "sh", *service("copy")])) == "PASSED"
 
 
 def test_a_crash_loop_fails():

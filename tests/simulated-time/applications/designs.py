@@ -59,7 +59,7 @@ while True:
         producer.produce(*(("rejected", record.value()) if MISTAKE == "divert" else ("parcels", record.value(), "other")))
         producer.flush()
     elif any(errors) and MISTAKE != "unchecked":
-        sys.exit("a write failed")
+        sys.exit(0 if MISTAKE == "status-0" else "a write failed")
     if MISTAKE == "one-short":
         consumer.commit(offsets=[TopicPartition("orders", record.partition(), record.offset())], asynchronous=False)
     elif MISTAKE != "commit-first":

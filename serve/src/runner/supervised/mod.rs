@@ -266,7 +266,7 @@ impl ActiveRun<'_> {
             directory: None,
             restarts_on_failure: test.restarts_on_failure
                 || (test.baseline_options.is_some() && test.purpose == Purpose::Test),
-            continues_after_failure: test.purpose == Purpose::Test,
+            continues_after_failure: test.purpose != Purpose::Input,
             accepts_any_stop: test.baseline_options.is_some(),
             first_instance: if test.purpose == Purpose::FastBaseline { test.instances } else { 0 },
             preparation: test.preparation.clone(),
@@ -315,6 +315,7 @@ impl ActiveRun<'_> {
                     feed.write_due(now >= calm_from, &mut self.control, &mut self.live)
                 })?;
             }
+            self.accept_failed_starts();
             let idle = self.idle_time();
             let supervisor = self.control.monitor.shared.supervisor.borrow();
             let will_restart = now

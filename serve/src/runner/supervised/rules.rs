@@ -118,6 +118,16 @@ impl ActiveRun<'_> {
         unsent.into_iter().filter(|_| matches!(ending, Ending::Idle(_))).collect()
     }
 
+    /// Lets a baseline exit twice before its first record. Some clients fail to subscribe to a topic
+    /// that their own request creates.
+    pub(super) fn accept_failed_starts(&self) {
+        if self.test.baseline_options.is_some() && !self.live.has_active_application() {
+            let failures =
+                &mut self.control.monitor.shared.supervisor.borrow_mut().problems.failures;
+            failures.iter_mut().take(2 * self.test.instances).for_each(|it| it.is_accepted = true);
+        }
+    }
+
     /// Returns the last exit of an application that keeps failing although the faults have ended.
     pub(super) fn crash_loop(&self) -> Option<InstanceFailure> {
         self.test.baseline_options.as_ref()?;

@@ -4,8 +4,9 @@ use super::outputs::{self, Explained};
 use super::reads::{self, Interruption};
 use super::traffic::{Attempt, Content, Traffic};
 use super::{Incident, IncidentKind, Mechanism, incident, writes};
-use crate::event::{Event, Fact, GroupFact};
+use crate::event::{Event, Fact, WorldFact};
 use crate::ids::{ProcessId, TopicId};
+use crate::live::external_clients::TEST_INPUT;
 use crate::sorted::StableSort;
 use crate::trial::verdict::{DifferenceKind, OutputDifference};
 
@@ -42,7 +43,9 @@ pub(super) fn incidents<'a>(
         let specific = match difference.kind {
             DifferenceKind::Extra => found.and_then(|found| diverted(traffic, topic?, found.event)),
             DifferenceKind::Changed => found.and_then(|found| changed_retry(traffic, &sent, found)),
-            DifferenceKind::Missing | DifferenceKind::TooLow => stalled(traffic),
+            DifferenceKind::Missing | DifferenceKind::TooLow => stalled(traffic).or_else(|| {
+                unfinished(traffic, difference).filter(|_| result.has_rule("stopped-early"))
+            }),
             _ => None,
         };
         result.mechanism = specific.or(result.mechanism);
@@ -55,12 +58,11 @@ pub(super) fn incidents<'a>(
     incidents
 }
 
-/// Returns the records that the consuming processes sent.
+/// Returns the records that the application sent, each with its first send.
 fn own_records<'a>(traffic: &'a Traffic<'a>) -> impl Iterator<Item = (&'a Content<'a>, &'a Event)> {
     let first_sends =
         traffic.contents.values().filter_map(|it| Some((it, it.attempts.first()?.event)));
-    first_sends
-        .filter(|(_, sent)| traffic.groups.values().any(|it| it.processes.contains(&sent.process)))
+    first_sends.filter(|(_, sent)| traffic.run.name(sent.process) != TEST_INPUT)
 }
 
 /// Matches an extra record that followed a failed write to another topic, or a broker's stop.
@@ -102,23 +104,50 @@ fn changed_retry(
     })
 }
 
+/// Explains an input that a group never finished. The end of a test also empties the group.
+fn unfinished(traffic: &Traffic<'_>, difference: &OutputDifference) -> Option<Mechanism> {
+    let is_member =
+        |event: &&Event| traffic.groups.values().any(|it| it.processes.contains(&event.process));
+    let mut events = traffic
+        .run
+        .events
+        .iter()
+        .rev()
+        .filter(is_member)
+        .filter(|it| matches!(it.fact, Fact::World(_)));
+    let exit = events.next()?;
+    let was_stopped = events
+        .find(|it| it.process == exit.process)
+        .is_some_and(|it| matches!(it.fact, Fact::World(WorldFact::ShutdownRequested {})));
+    let (client, partition) =
+        (traffic.run.name(exit.process), traffic.run.verdict.names.partition(difference.input?.0));
+    let (text, advice) = if was_stopped {
+        (
+            format!("{client} ran until the end of the test, but stopped processing {partition}."),
+            "After an error, resume every paused partition, and do not retry a record forever.",
+        )
+    } else {
+        (
+            format!("{client} exited at {} with work left, and was not restarted.", exit.at),
+            "After an error, continue or exit with a status other than 0.",
+        )
+    };
+    Some(Mechanism::new("stopped-working", text, [exit.step]).with_advice(advice))
+}
+
 /// Matches an application that sent nothing new while a third of its input arrived.
 fn stalled(traffic: &Traffic<'_>) -> Option<Mechanism> {
     let last = own_records(traffic).map(|(_, sent)| sent).max_by_key(|sent| sent.step)?;
-    let group = traffic
-        .groups
-        .values()
-        .find(|group| group.processes.contains(&last.process) && !group.topics.is_empty())?;
-    let inputs = group.topics.iter().flat_map(|topic| traffic.contents_of(*topic));
+    let is_input = |it: &Attempt<'_>| traffic.run.name(it.event.process) == TEST_INPUT;
+    let inputs = traffic.contents.values().filter(|it| it.attempts.first().is_some_and(is_input));
     let arrivals = Vec::from_iter(inputs.filter_map(|it| Some(it.appends.first()?.event.step)));
     if arrivals.iter().filter(|step| **step > last.step).count() * 3 <= arrivals.len() {
         return None;
     }
     let end = *arrivals.iter().max()?;
     let has_rejoined = |exit: &&Event| {
-        group.events.iter().any(|it| {
-            it.step > exit.step && matches!(it.fact, Fact::Group(GroupFact::MemberJoined { .. }))
-        })
+        let mut fetches = traffic.tracker.partitions().flat_map(|it| traffic.fetches(None, it));
+        fetches.any(|(_, fetch)| fetch.step > exit.step)
     };
     let exit = traffic.exit_after(last).filter(|exit| exit.step < end);
     let (state, advice) = match exit {
@@ -127,7 +156,7 @@ fn stalled(traffic: &Traffic<'_>) -> Option<Mechanism> {
             "Make sure that a restart recovers from what a crash leaves behind.",
         ),
         Some(_) => (
-            "It stopped and never joined its group again",
+            "It stopped and never fetched a record again",
             "Exit with a status other than 0 after an error, and leave no lock that a restart \
              waits for.",
         ),

@@ -491,7 +491,7 @@ impl Pipeline<'_> {
         )
     }
 
-    /// Returns a sentence and advice if the application noticed a failed send and still committed.
+    /// Returns a sentence and advice about the commit that followed a failed send.
     fn context_of(&self, sent: &Event, commit: &Event) -> Option<(&'static str, &'static str)> {
         let is_abort = |event: &Event| {
             matches!(&event.fact, Fact::Transaction(TransactionFact::TransactionChanged { now, .. })
@@ -516,7 +516,14 @@ impl Pipeline<'_> {
                 "After an abort, seek back to the committed offsets and repeat the work.",
             ));
         }
-        self.group?.events.iter().any(is_closing).then_some((
+        if !self.group?.events.iter().any(is_closing) {
+            return (commit.at.since(sent.at) > SLOW_WRITE).then_some((
+                "That commit came later, as an automatic or periodic commit does.",
+                "Check the result of every send, and commit an offset only after its output has \
+                 been acknowledged. An automatic commit does not wait for that.",
+            ));
+        }
+        Some((
             "That commit came as the consumer was closed.",
             "Closing a consumer runs its revoke callback and its automatic commit. Commit only \
              offsets whose output has been acknowledged, even there.",
