@@ -43,9 +43,9 @@ pub(super) fn incidents<'a>(
         let specific = match difference.kind {
             DifferenceKind::Extra => found.and_then(|found| diverted(traffic, topic?, found.event)),
             DifferenceKind::Changed => found.and_then(|found| changed_retry(traffic, &sent, found)),
-            DifferenceKind::Missing | DifferenceKind::TooLow => stalled(traffic).or_else(|| {
-                unfinished(traffic, difference).filter(|_| result.has_rule("stopped-early"))
-            }),
+            DifferenceKind::Missing | DifferenceKind::TooLow => {
+                stalled(traffic).or_else(|| unfinished(traffic, difference, &result))
+            }
             _ => None,
         };
         result.mechanism = specific.or(result.mechanism);
@@ -105,7 +105,16 @@ fn changed_retry(
 }
 
 /// Explains an input that a group never finished. The end of a test also empties the group.
-fn unfinished(traffic: &Traffic<'_>, difference: &OutputDifference) -> Option<Mechanism> {
+fn unfinished(
+    traffic: &Traffic<'_>,
+    difference: &OutputDifference,
+    general: &Incident,
+) -> Option<Mechanism> {
+    let (partition, offset) = difference.input?;
+    let (_, input) = traffic.record_at(partition, offset)?;
+    if traffic.groups.values().any(|group| group.commit_of(input).is_some()) {
+        return None;
+    }
     let is_member =
         |event: &&Event| traffic.groups.values().any(|it| it.processes.contains(&event.process));
     let mut events = traffic
@@ -120,7 +129,10 @@ fn unfinished(traffic: &Traffic<'_>, difference: &OutputDifference) -> Option<Me
         .find(|it| it.process == exit.process)
         .is_some_and(|it| matches!(it.fact, Fact::World(WorldFact::ShutdownRequested {})));
     let (client, partition) =
-        (traffic.run.name(exit.process), traffic.run.verdict.names.partition(difference.input?.0));
+        (traffic.run.name(exit.process), traffic.run.verdict.names.partition(partition));
+    if was_stopped && !general.has_rule("stopped-early") {
+        return None;
+    }
     let (text, advice) = if was_stopped {
         (
             format!("{client} ran until the end of the test, but stopped processing {partition}."),
