@@ -64,9 +64,10 @@ def test_a_commit_that_omits_the_last_record_is_named():
 
 
 def test_a_finished_results_file_does_not_vouch_for_a_changed_service():
-    for mistake, status in [("", 0), ("commit-first", 1)]:
+    for mistake, status in [("", 0), ("commit-first", 1), ("", 0)]:
         script = write("start.sh", " ".join(["exec", *service("copy", mistake)]))
         assert run(f"{BASELINE} {AFTER_COMMIT} --results results.jsonl", ["sh", script]).status == status
+        assert tribunal("merge", "results.jsonl").status == status
 
 
 def test_a_failed_start_is_repeated_even_in_the_baseline():
@@ -117,6 +118,7 @@ def test_external_state_must_be_reset(tmp_path):
 
 
 def test_duplicates_of_a_key_do_not_hide_its_missing_output():
+    assert run(EACH, service("held")).status == 0
     assert run(f"{EACH} --allow duplicates", service("doubled")).status == 0
     assert 'starting with {"id": 7}' in run(f"{EACH} --allow duplicates", service("doubled", "gap")).output
 

@@ -22,7 +22,7 @@ def test_the_hang_of_librdkafka_after_a_downtime_is_named():
 
 def test_the_hang_is_not_blamed_on_the_application_in_a_baseline_test():
     options = "--simulated-time --baseline --topic orders:1 --input orders=100 --inject cluster-down,at=after-fetch,from=2s,for=20s"
-    result = run(f"{options} --seeds 0..8", PACKER)
+    result = run(f"{options} --seeds 0..8 --strict", PACKER)
     assert result.status == 0
     assert "the client library of app1 appears to hang" in result.text
 

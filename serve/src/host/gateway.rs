@@ -106,6 +106,9 @@ impl Gateway for Host {
         }
         let Fact::World(fact) = &event.fact else { return };
         self.shared.supervisor.borrow_mut().observe(event);
+        if matches!(fact, WorldFact::ProcessStarted { .. }) {
+            self.shared.outages.borrow_mut().unsent_offsets.remove(&event.process);
+        }
         if matches!((fact, event.process), (WorldFact::ProcessCrashed { .. }, ProcessId::Client(_)))
         {
             self.crashed.push(event.process);

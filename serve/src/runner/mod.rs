@@ -320,9 +320,9 @@ impl TestPlan {
         let mut verdict = control.verdict(live, requirements);
         let observations = control.observations().borrow();
         failure.into_iter().for_each(|failure| verdict.fail_first(failure));
-        supervision
-            .iter_mut()
-            .for_each(|it| std::mem::take(&mut it.amendments).apply(&mut verdict));
+        let hang = supervision
+            .as_mut()
+            .and_then(|it| std::mem::take(&mut it.amendments).apply(&mut verdict));
         if has_missed_outages
             && verdict.failures.is_empty()
             && !self.allow.contains(&Allowance::Unused)
@@ -346,6 +346,7 @@ impl TestPlan {
         if self.is_strict {
             verdict = verdict.strict();
         }
+        verdict.doubts.extend(hang);
         let (findings, account) =
             (observations.applications.findings(live.names()), observations.applications.summary());
         let needs_diagnosis = diagnoses && !verdict.is_passed();

@@ -36,6 +36,7 @@ def outputs(record):
         "count": [("totals", key, str(count))],
         "random": [("parcels", None, str(uuid.uuid4()))],
         "database": [],
+        "held": [("parcels", key, json.dumps({"id": 3 if number == 7 else number}))],
         "once": copies * is_new,
         "doubled": [("parcels", key, stamped)] * (0 if MISTAKE and number == 7 else 2),
     }.get(DESIGN, copies)

@@ -58,6 +58,15 @@ pub(super) struct Baseline {
     pub doubts: Vec<String>,
 }
 
+/// What a comparison shows beyond its failures.
+#[derive(Default)]
+pub(super) struct Hints {
+    /// The option that ignores a changed field.
+    pub option: Option<String>,
+    /// Whether there is a difference that unfinished work cannot explain.
+    pub has_wrong_output: bool,
+}
+
 impl Baseline {
     pub fn new(
         [first, second, shortened]: [&RunRecords; 3],
@@ -128,13 +137,13 @@ impl Baseline {
         expected.map(describe).collect()
     }
 
-    /// Adds one requirement for each topic. Also returns the option that ignores a changed field.
+    /// Adds one requirement for each topic.
     pub fn require(
         &self,
         mut requirements: Requirements,
         run: &RunRecords,
-    ) -> (Requirements, Option<String>) {
-        let (none, mut results) = (Expectation::none(), Vec::new());
+    ) -> (Requirements, Hints) {
+        let (none, mut results, mut has_wrong_output) = (Expectation::none(), Vec::new(), false);
         for topic in BTreeSet::from_iter(self.topics.keys().chain(run.outputs.keys())) {
             let expected = self.topics.get(topic).map_or(Some(&none), Option::as_ref);
             let Some(expected) = expected.filter(|_| !self.ignores(topic)) else { continue };
@@ -156,7 +165,15 @@ impl Baseline {
                     DifferenceKind::Missing | DifferenceKind::TooLow | DifferenceKind::Restarted
                 )
             };
-            differences.retain(|it| self.options.is_some() || is_loss(it.kind));
+            // A changed record whose input is unknown counts as both missing and extra.
+            let is_replaced = differences.iter().any(|it| it.kind == DifferenceKind::Extra)
+                && run.of(topic).len() >= expected.records.len();
+            differences.retain(|it| self.options.is_some() || (is_loss(it.kind) && !is_replaced));
+            has_wrong_output |= differences.iter().any(|it| match it.kind {
+                DifferenceKind::Missing | DifferenceKind::TooLow => false,
+                DifferenceKind::Changed => expected.view != View::FinalValues,
+                _ => true,
+            });
             results.push((topic, comparison, differences));
         }
         results.stable_sort_by_key(|(_, _, differences)| differences.first().map(|it| it.kind));
@@ -175,7 +192,7 @@ impl Baseline {
                 failure,
             );
         }
-        (requirements, option)
+        (requirements, Hints { option, has_wrong_output })
     }
 }
 

@@ -7,6 +7,8 @@ use crate::control::TopicRecord;
 
 /// The longest time from an input to the output that it is assumed to have caused, in milliseconds.
 const DELAY_MAX: i64 = 200;
+/// The number of fields above which a value is too common to identify an input.
+const FIELDS_MAX: usize = 16;
 
 /// The inputs of the first baseline run, by the values that identify them and by their time. An
 /// entry is `None` if it belongs to several inputs.
@@ -40,6 +42,7 @@ impl Origins {
                 by_value.entry(value).or_default().insert(name.clone(), input);
             }
         }
+        by_value.retain(|_, fields| fields.len() <= FIELDS_MAX);
         Self { by_value, by_time }
     }
 

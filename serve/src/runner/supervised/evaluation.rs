@@ -154,13 +154,13 @@ impl ActiveRun<'_> {
                 )
             })
         };
-        let (requirements, option) = self.requirements(&records);
+        let (requirements, hints) = self.requirements(&records);
         let is_fault_free = self.fault_texts(&outages).is_empty();
         let supervision = Supervision {
             rows,
-            option,
+            option: hints.option.clone(),
             is_brief: self.test.baseline_options.is_some(),
-            amendments: self.amendments(&records, ending),
+            amendments: self.amendments(&records, ending, &hints),
             mismatch: is_fault_free.then(|| self.mismatch(&records)),
         };
         let facts = RunFacts {

@@ -88,7 +88,9 @@ impl SupervisedTest {
         run: &Run<'_>,
         interrupt: &Interrupt,
     ) -> Result<Option<RunResult>, RunError> {
-        let variant = |purpose| Self { purpose, ..self.clone() };
+        // The baseline has its own pace, to which the time limit does not apply.
+        let plan = || TestPlan { within: None, ..self.plan.clone() };
+        let variant = |purpose| Self { purpose, plan: plan(), ..self.clone() };
         let seeded = |number| Run { seed: BASELINE_SEED + number, ..*run };
         let has_failed = |run: &RunResult| run.result.verdict.status() == VerdictStatus::Failed;
         let first = variant(Purpose::SlowBaseline).run(&seeded(0), interrupt)?;

@@ -7,7 +7,7 @@ use tribunal_core::trial::verdict::{Allowance, FailureKind, FailureReason, Requi
 use super::{ActiveRun, ERRORS_MAX, Ending, Purpose, SupervisedTest};
 use crate::control::{Outage, OutageReport, ProtocolEvent};
 use crate::instances::InstanceFailure;
-use crate::runner::baseline::RunRecords;
+use crate::runner::baseline::{Hints, RunRecords};
 
 /// The time after the last fault within which an application may keep exiting. It exceeds the
 /// default session timeout and transaction timeout.
@@ -22,7 +22,9 @@ pub(in crate::runner) struct Amendments {
 }
 
 impl Amendments {
-    pub fn apply(self, verdict: &mut Verdict) {
+    /// Returns the doubt about a client library, which even `--strict` does not hold against the
+    /// application.
+    pub fn apply(self, verdict: &mut Verdict) -> Option<String> {
         self.doubts.into_iter().for_each(|doubt| verdict.add_doubt(Allowance::Idle, doubt));
         let is_unfinished = |it: &FailureReason| {
             matches!(it.kind, FailureKind::MissingOutput | FailureKind::WrongValues)
@@ -32,7 +34,8 @@ impl Amendments {
         match self.hang.filter(|_| verdict.failures.iter().any(is_unfinished)) {
             Some((hang, true)) => {
                 verdict.failures.retain(|failure| !is_unfinished(failure));
-                verdict.doubts.push(hang);
+                verdict.warnings.clear();
+                return Some(hang);
             }
             Some((hang, false)) => verdict.fail_first(FailureReason::new(
                 "client-library",
@@ -41,6 +44,7 @@ impl Amendments {
             )),
             None => {}
         }
+        None
     }
 }
 
@@ -59,9 +63,8 @@ impl SupervisedTest {
 }
 
 impl ActiveRun<'_> {
-    /// Returns the requirements of the options and of the baseline, and an option that would accept
-    /// a changed field.
-    pub(super) fn requirements(&self, records: &RunRecords) -> (Requirements, Option<String>) {
+    /// Returns the requirements of the options and of the baseline.
+    pub(super) fn requirements(&self, records: &RunRecords) -> (Requirements, Hints) {
         let test = self.test;
         let mut allowed = test.implied_allowances();
         if test.baseline_options.is_some() {
@@ -77,11 +80,16 @@ impl ActiveRun<'_> {
         let stated = allowed.into_iter().fold(stated, Requirements::allow);
         match &test.baseline {
             Some(baseline) => baseline.require(stated, records),
-            None => (stated, None),
+            None => (stated, Hints::default()),
         }
     }
 
-    pub(super) fn amendments(&self, records: &RunRecords, ending: Ending) -> Amendments {
+    pub(super) fn amendments(
+        &self,
+        records: &RunRecords,
+        ending: Ending,
+        hints: &Hints,
+    ) -> Amendments {
         let test = self.test;
         let requested = test.baseline.as_ref().filter(|_| test.baseline_options.is_some());
         let mut doubts = Vec::from_iter(requested.iter().flat_map(|it| it.doubts.clone()));
@@ -101,13 +109,15 @@ impl ActiveRun<'_> {
                 "no output was checked, because {reason}; to examine a database, pass --verify"
             ));
         }
-        let hang = self.hanging_clients(ending).first().map(|(process, _)| {
-            let text = format!(
-                "the client library of {} appears to hang in send_offsets_to_transaction",
-                self.live.name_of(*process)
-            );
-            (text, test.baseline_options.is_some())
-        });
+        let hang = self.hanging_clients(ending).first().filter(|_| !hints.has_wrong_output).map(
+            |(process, _)| {
+                let text = format!(
+                    "the client library of {} appears to hang in send_offsets_to_transaction",
+                    self.live.name_of(*process)
+                );
+                (text, test.baseline_options.is_some())
+            },
+        );
         Amendments { doubts, hang }
     }
 

@@ -4,7 +4,7 @@
 //! other input of its key has. Nothing is concluded unless that relates all outputs to inputs.
 
 use crate::check::client_summary::applications::StoredRecord;
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SortedMap, SortedSet, StableSort};
 
 type Mark<'r> = (&'r [u8], &'r [u8], &'r [u8]);
 
@@ -14,6 +14,22 @@ fn marks(record: &StoredRecord) -> impl Iterator<Item = Mark<'_>> {
     let is_separator = |byte: &u8| byte.is_ascii_punctuation() || byte.is_ascii_whitespace();
     let words = value.split(is_separator).filter(|word| !word.is_empty());
     std::iter::once(&[][..]).chain(words.clone()).zip(words).map(move |(a, b)| (key, a, b))
+}
+
+/// Returns whether each output is its input or the key's previous output, as in a running maximum.
+fn holds_values(inputs: &[StoredRecord], outputs: &[StoredRecord]) -> bool {
+    let [inputs, outputs] = [inputs, outputs].map(|records| {
+        let mut records = Vec::from_iter(records.iter().map(|it| (&it.key, &it.value)));
+        records.stable_sort_by_key(|(key, _)| *key);
+        records
+    });
+    let previous = std::iter::once(None).chain(outputs.iter().map(Some));
+    inputs.len() == outputs.len()
+        && inputs
+            .iter()
+            .zip(&outputs)
+            .zip(previous)
+            .all(|((input, it), previous)| it == input || Some(it) == previous)
 }
 
 /// Returns the inputs that have no output although their key has enough outputs.
@@ -27,12 +43,8 @@ pub(super) fn inputs_without_output<'r>(
     let is_most = |missing: &[&StoredRecord]| missing.len() * 2 > inputs.len();
     if copies.iter().all(|copy| originals.contains(copy)) {
         let missing = Vec::from_iter(inputs.iter().filter(|it| !copies.contains(&content(it))));
-        // A running maximum also repeats the values of some inputs, but it has no surplus.
-        return if outputs.len() == inputs.len() && is_most(&missing) {
-            Vec::new()
-        } else {
-            missing
-        };
+        let is_aggregate = is_most(&missing) || holds_values(inputs, outputs);
+        return if is_aggregate { Vec::new() } else { missing };
     }
     let mut owners = SortedMap::<Mark<'_>, Option<usize>>::new();
     for (index, input) in inputs.iter().enumerate() {

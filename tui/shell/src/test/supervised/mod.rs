@@ -213,6 +213,17 @@ impl Search<'_> {
         if !is_requested && !is_implied {
             return Ok(None);
         }
+        // A finished test is started again because the application has changed.
+        if let Some(file) =
+            options.supervision.results.as_deref().filter(|file| is_requested && file.is_file())
+        {
+            let (_, runs) = ApplicationResultsFile::open(file, &self.header())?;
+            if runs.iter().filter(|run| self.plan.seeds.contains(&run.seed)).count() as u64
+                >= self.plan.count()
+            {
+                files::replace(file, "").map_err(|error| Problem::cannot_write(file, error))?;
+            }
+        }
         let trace = options.record.clone().unwrap_or_else(|| self.trace_file("baseline"));
         let (mut run, bar) = (Run::default(), ProgressBar::new(!options.json));
         (run.scenario, run.diagnoses) = (self.scenario.as_ref(), is_requested);
@@ -382,10 +393,7 @@ impl Search<'_> {
             opened.map_or((None, Vec::new()), |(file, runs)| (Some(file), runs));
         let mut runs: BTreeMap<u64, RunRecord> =
             previous.into_iter().map(|run| (run.seed, run)).collect();
-        // A finished test is started again because the application has changed.
-        if options.supervision.baseline && runs.len() as u64 >= self.plan.count() {
-            runs.clear();
-        } else if !runs.is_empty() && !options.json {
+        if !runs.is_empty() && !options.json {
             output::note(&format!(
                 "Resuming after {}, which assumes an unchanged application.",
                 counted(runs.len(), "run")

@@ -130,7 +130,8 @@ pub(in crate::test) struct SupervisionOptions {
     #[arg(long)]
     pub until_failure: bool,
     /// Also write the results to this file, for `tribunal merge`. If the file already contains
-    /// results of the same test, the test resumes from them.
+    /// results of the same test, the test resumes from them. With --baseline, a finished test
+    /// replaces them.
     #[arg(long, value_name = "FILE")]
     pub results: Option<PathBuf>,
     /// Also write the results to this file as JUnit XML.
