@@ -17,7 +17,10 @@ if FORMAT == "avro":
     schema = '{"type": "record", "name": "Order", "fields": [{"name": "value", "type": "long"}]}'
     Order, serialize, deserialize = dict, AvroSerializer(registry, schema), AvroDeserializer(registry)
 else:
-    from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
+    from confluent_kafka.schema_registry.protobuf import (
+        ProtobufDeserializer,
+        ProtobufSerializer,
+    )
     from google.protobuf.wrappers_pb2 import Int64Value as Order
 
     serialize, deserialize = ProtobufSerializer(Order, registry), ProtobufDeserializer(Order)

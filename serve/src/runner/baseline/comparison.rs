@@ -19,7 +19,7 @@ pub(super) struct Difference {
     /// The index of the expected row.
     pub row: Option<usize>,
     pub found: Option<TopicRecord>,
-    /// The field that has another value.
+    /// The field that has a different value.
     pub field: Option<String>,
 }
 
@@ -204,7 +204,7 @@ impl Comparison<'_> {
             )
         });
         let text = match field.strip_suffix(".(order)") {
-            Some(array) => format!("{array} has another order in {subject}"),
+            Some(array) => format!("{array} has a different order in {subject}"),
             None => format!("{field} is {new} instead of {old} in {subject}"),
         };
         Difference {

@@ -34,7 +34,8 @@ impl Amendments {
         match self.hang.filter(|_| verdict.failures.iter().any(is_unfinished)) {
             Some((hang, true)) => {
                 verdict.failures.retain(|failure| !is_unfinished(failure));
-                verdict.warnings.clear();
+                // A blocked process cannot shut down either.
+                verdict.warnings.retain(|warning| !warning.contains("SIGTERM"));
                 return Some(hang);
             }
             Some((hang, false)) => verdict.fail_first(FailureReason::new(
