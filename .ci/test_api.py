@@ -16,6 +16,7 @@ BREAKING = {
     "hidden_variant": ("pub enum E { A }", "pub enum E { A, #[doc(hidden)] B }", "|e: E| match e { E::A => () }"),
     "field": ("pub struct S { pub a: u8 }", "pub struct S { pub a: u8, pub b: u8 }", "S { a: 0 }"),
     "private_field": ("pub struct S { pub a: u8 }", "pub struct S { pub a: u8, _b: u8 }", "S { a: 0 }"),
+    "named_to_tuple": ("pub struct S { pub a: u8, _b: u8 }", "pub struct S(pub u8, ());", "|s: S| s.a"),
     "tuple_field": ("pub struct S(pub u8);", "pub struct S(pub u8, pub u8);", "S(0)"),
     "variant_field": (
         "#[non_exhaustive] pub enum E { A { a: u8 } }",
@@ -52,6 +53,12 @@ COMPATIBLE = {
         "#[non_exhaustive] pub struct S { pub a: u8, pub b: u8 }",
         "|S { a, .. }: S| a",
     ),
+    "private_field": (
+        "#[non_exhaustive] pub struct S { pub a: u8 }",
+        "#[non_exhaustive] pub struct S { pub a: u8, _b: u8 }",
+        "|S { a, .. }: S| a",
+    ),
+    "private_tuple": ("pub struct S { _a: u8 }", "pub struct S(());", "|S { .. }: S| ()"),
     "field_beside_private": ("pub struct S { _a: u8 }", "pub struct S { _a: u8, pub b: u8 }", "|S { .. }: S| ()"),
     "provided_method": ("pub trait T {}", "pub trait T { fn f(&self) {} }", "struct S; impl T for S {}"),
     "method": ("pub struct S;", "pub struct S; impl S { pub const A: u8 = 0; pub fn f() {} }", "S"),

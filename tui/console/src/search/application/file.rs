@@ -145,7 +145,7 @@ pub fn merge(paths: &[PathBuf], json: bool) -> Result<Option<ExitVerdict>, Probl
         output::line(&summary.json().to_string())?;
         return Ok(Some(summary.exit_verdict()));
     }
-    summary.print_overview(&[], true)?;
+    summary.print_overview()?;
     summary.failures().iter().try_for_each(|group| summary.print_failure(group))?;
     summary.print_verdict().map(Some)
 }

@@ -187,7 +187,16 @@ impl TestSummary {
     }
 
     /// Prints the number of runs, what they have tested, and the runs without a verdict.
-    pub fn print_overview(&self, compared: &[String], blames_outages: bool) -> Result<(), Problem> {
+    pub fn print_overview(&self) -> Result<(), Problem> {
+        self.print_overview_with(&[], true)
+    }
+
+    /// Also prints what was `compared`. The outages are omitted unless `blames_outages` is set.
+    pub fn print_overview_with(
+        &self,
+        compared: &[String],
+        blames_outages: bool,
+    ) -> Result<(), Problem> {
         let length =
             Duration(self.runs.values().map(|run| run.length_us).fold(0, u64::saturating_add))
                 .approximate();

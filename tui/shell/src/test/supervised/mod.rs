@@ -463,7 +463,7 @@ impl Search<'_> {
             mark_control(&mut json, control.as_ref());
             return line(&json.to_string()).map(|()| String::new());
         }
-        summary.print_overview(&self.test.comparisons(), control.is_none())?;
+        summary.print_overview_with(&self.test.comparisons(), control.is_none())?;
         let Some((FailureGroup { example, .. }, others)) = groups.split_first() else {
             return Ok(String::new());
         };
