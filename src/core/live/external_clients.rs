@@ -61,9 +61,8 @@ pub struct ExchangeStatus {
     pub is_called: bool,
 }
 
-/// The name of the external client with which Tribunal writes the input of a test.
 #[doc(hidden)]
-pub const TEST_INPUT: &str = "test-input";
+pub use crate::trial::verdict::TEST_INPUT;
 
 /// The step at which a session ends. Step numbers have 32 bits, and the values above this limit are
 /// reserved for events that occur while the session shuts down.

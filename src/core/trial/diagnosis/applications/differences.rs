@@ -6,8 +6,8 @@ use super::traffic::{Attempt, Content, Traffic};
 use super::{Incident, IncidentKind, Mechanism, incident, writes};
 use crate::event::{Event, Fact, WorldFact};
 use crate::ids::{ProcessId, TopicId};
-use crate::live::external_clients::TEST_INPUT;
 use crate::sorted::StableSort;
+use crate::trial::verdict::TEST_INPUT;
 use crate::trial::verdict::{DifferenceKind, OutputDifference};
 
 const STORE_STATE: &str = "Store the state before or with the commit of its inputs, and load it \
