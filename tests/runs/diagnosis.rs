@@ -352,6 +352,7 @@ fn blocker_that_did_not_delay_the_request_is_no_cause() {
         ("unregistered-follower", "waited for b3", "could not register"),
         ("marker-without-leader", "marker", "did not know"),
         ("second-crash", "3.364s", "4.188s"),
+        ("removed-and-cut-off", "network partition", "session.timeout.ms"),
     ] {
         let path = root().join(format!("tests/data/diagnosis/{name}.toml"));
         let scenario = parse_valid(&std::fs::read_to_string(path).expect("the scenario exists"));

@@ -236,9 +236,12 @@ fn unowned_blockers(
                 rebalances::rejections(group)
                     .into_iter()
                     .for_each(|(period, rule)| wait.add(period, |_| rule));
+                // A removed member rejoins immediately unless something keeps it from its coordinator.
+                let cannot_rejoin = !running.is_empty()
+                    && explain(wait.period, |wait| group.coordinator(wait, &running)).is_some();
                 if let Some(cause) = last
                     .and_then(|member| group.removal(member))
-                    .filter(|cause| cause.rule != "member-restart")
+                    .filter(|cause| cause.rule != "member-restart" && !cannot_rejoin)
                 {
                     wait.add(empty, |_| cause);
                 }
