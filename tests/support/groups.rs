@@ -4,6 +4,7 @@
 //! state.
 
 use std::collections::{BTreeMap, BTreeSet};
+use tribunal::coordinator::records::GroupRecord;
 
 use tribunal::config::{BrokerConfig, GroupTimings, Profile};
 use tribunal::coordinator::group::consumer::{
@@ -208,6 +209,18 @@ impl GroupHarness {
     pub fn replay_log(&self) -> ConsumerGroup {
         let mut group = ConsumerGroup::new(self.group.id.clone());
         self.log.iter().for_each(|record| group.apply(record));
+        assert_eq!(self.replay_compacted_log(), group, "compaction must not change the group");
+        group
+    }
+
+    fn replay_compacted_log(&self) -> ConsumerGroup {
+        let key = |record: &ConsumerRecord| {
+            GroupRecord::Consumer(self.group.id.clone(), record.clone()).encode().0
+        };
+        let latest: BTreeMap<_, _> =
+            self.log.iter().map(key).zip(self.log.iter().enumerate()).collect();
+        let mut group = ConsumerGroup::new(self.group.id.clone());
+        BTreeMap::from_iter(latest.into_values()).values().for_each(|record| group.apply(record));
         group
     }
 }

@@ -78,6 +78,10 @@ impl ConsumerGroup {
                 self.targets.remove(member);
             }
             ConsumerRecord::Current(member, current) => {
+                // After compaction, this record can precede the member's metadata.
+                if current.is_some() {
+                    self.members.entry(member.clone()).or_default();
+                }
                 self.apply_current(member, &current.clone().unwrap_or_default());
             }
         }
