@@ -41,6 +41,7 @@ mod commits;
 pub mod context;
 mod errors;
 pub mod group;
+mod invariants;
 mod migration;
 pub mod offsets;
 pub mod producer_ids;

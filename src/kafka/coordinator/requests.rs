@@ -448,6 +448,7 @@ impl GroupCoordinator {
         let after = self.shard_mut(shard_id).groups.get(id).map(Group::status);
         if let Some((kind, state, epoch)) = after.filter(|after| before != Some(*after)) {
             ctx.emit(GroupFact::GroupStateChanged { group: id.clone(), kind, state, epoch });
+            self.assert_invariants(shard_id, id, ctx.mono());
         }
         Ok(end)
     }
@@ -461,10 +462,15 @@ impl GroupCoordinator {
         out: ClassicOutcome,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) {
+        let has_new_state =
+            out.facts.iter().any(|it| matches!(it, GroupFact::GroupStateChanged { .. }));
         for fact in out.facts {
             ctx.emit(fact);
         }
         self.update_classic_timers(id, out.timers, ctx);
+        if has_new_state {
+            self.assert_invariants(shard_id, id, ctx.mono());
+        }
         if !out.writes {
             for (reply_to, response) in out.replies {
                 ctx.reply(reply_to, response);

@@ -390,6 +390,11 @@ impl GroupCoordinator {
         ctx.emit(GroupFact::CoordinatorLoaded { partition: shard_id, epoch, groups, offsets });
         self.emit_loaded_groups(shard_id, ctx);
         self.start_timers(shard_id, ctx);
+        for id in
+            self.runtime.shards.get(&shard_id.partition).iter().flat_map(|it| it.groups.keys())
+        {
+            self.assert_invariants(shard_id, id, ctx.mono());
+        }
     }
 
     fn emit_loaded_groups(&self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {

@@ -14,6 +14,7 @@
 //! Source: `UnifiedLog`, `LocalLog`.
 
 use std::sync::Arc;
+use tribunal_model::sorted::SortedSet;
 
 use bytes::Bytes;
 
@@ -278,6 +279,7 @@ impl PartitionLog {
     pub fn expire_producers(&mut self, oldest: Timestamp, cx: &mut Context<'_>) {
         let expired = self.producers.expired_count(oldest);
         if expired > 0 {
+            self.assert_producer_state();
             Arc::make_mut(&mut self.producers).expire(oldest);
             let producers = u32::try_from(expired).unwrap_or(u32::MAX);
             cx.emit(LogFact::ProducersForgotten { partition: self.partition(), producers });
@@ -304,6 +306,18 @@ impl PartitionLog {
             panic!(
                 "the state of producer {} differs from a rebuild from the log ({mismatch:?})",
                 producer.0
+            );
+        }
+        // A rebuild shares its code with the updates, so also compare the state with the batches
+        // themselves. Compaction changes their timestamps.
+        let batches =
+            self.segments().filter(|_| !self.is_sparse).flat_map(Segment::producer_batches);
+        let mut seen = SortedSet::new();
+        for batch in batches.rev().filter(|batch| seen.insert(batch.id)) {
+            assert!(
+                self.producers.state(batch.id).is_none_or(|state| state.ends_with(batch)),
+                "the state of producer {} differs from its last batch",
+                batch.id.0
             );
         }
     }

@@ -171,6 +171,7 @@ impl Partition {
         if !is_new_epoch {
             return RoleChange::default();
         }
+        self.log.assert_producer_state();
         self.role = Role::Follower(Follower {
             leader: state.leader,
             last_leader: state.leader.or(last_leader),

@@ -77,6 +77,13 @@ impl KafkaConsumer {
         let config = &self.setup.config;
         let Some(group) = &mut self.group else { return };
         let ProtocolMember::Classic(member) = &mut group.member else { return };
+        // A service can assign partitions to its consumer at any time.
+        assert!(
+            owned.is_empty()
+                || (member.generation >= 0 && member.is_cooperative())
+                || self.notifications.is_some(),
+            "only a cooperative member with a generation may keep partitions while it joins"
+        );
         let request = member.join(&group.identity, config, &topics, &owned);
         let timeout = join_timeout(config);
         // A member's session does not expire while it waits for a JoinGroup response, so heartbeats

@@ -286,6 +286,10 @@ impl ClassicMembership {
     }
 
     pub(in crate::client) fn heartbeat(&self, identity: &GroupIdentity) -> HeartbeatRequest {
+        assert!(
+            self.state != JoinState::Stable || self.last_assignment.1 == self.generation,
+            "a stable member must have the assignment of its generation"
+        );
         HeartbeatRequest {
             group: identity.group.clone(),
             generation: self.generation,

@@ -188,6 +188,13 @@ impl ConsumerMember {
             assignor: self.assignor.clone().filter(|_| sends_all_fields),
             owned: Some(owned).filter(|owned| self.sent_fields.owned.as_ref() != Some(owned)),
         };
+        assert!(
+            request.epoch != 0
+                || (request.rebalance_timeout.is_some()
+                    && request.topics.is_some()
+                    && request.owned.is_some()),
+            "a heartbeat that joins the group must contain all fields"
+        );
         if let Some(topics) = &request.topics {
             self.sent_fields.topics = Some(topics.clone());
         }

@@ -57,6 +57,29 @@ fn is_exhausted(epoch: ProducerEpoch) -> bool {
     epoch.0 >= i16::MAX.cast_unsigned() - 1
 }
 
+/// Returns whether the state `to` may follow `from` (Kafka's `TransactionState.validPreviousStates`).
+/// `None` means that the transactional ID does not exist.
+pub(super) fn is_valid_transition(from: Option<&Transaction>, to: Option<&Transaction>) -> bool {
+    use TransactionState::{
+        CompleteAbort, CompleteCommit, Empty, Ongoing, PrepareAbort, PrepareCommit,
+    };
+    let is_idle = |state| matches!(state, Empty | CompleteCommit | CompleteAbort);
+    let (from, to) = match (from, to) {
+        (Some(from), Some(to)) => (&from.facts, &to.facts),
+        (from, to) => return from.or(to).is_some_and(|it| is_idle(it.facts.state)),
+    };
+    let is_allowed = match (from.state, to.state) {
+        (Ongoing, Ongoing | PrepareCommit | PrepareAbort) => {
+            (from.producer.id, from.started) == (to.producer.id, to.started)
+                && from.partitions.iter().all(|it| to.partitions.binary_search(it).is_ok())
+        }
+        (PrepareCommit, CompleteCommit) | (PrepareAbort, CompleteAbort) => to.partitions.is_empty(),
+        (state, Empty | Ongoing | PrepareAbort) => is_idle(state),
+        _ => false,
+    };
+    is_allowed && (from.producer.id != to.producer.id || from.producer.epoch <= to.producer.epoch)
+}
+
 impl Transaction {
     /// Creates the state for a new transactional ID.
     #[must_use]

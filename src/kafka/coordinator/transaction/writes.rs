@@ -178,6 +178,18 @@ impl TransactionCoordinator {
         reply: Option<PendingReply>,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
+        let entry = self.entry(shard, id);
+        assert!(
+            entry.is_none_or(|it| !it.has_pending_transition),
+            "a transactional ID has at most one change in progress"
+        );
+        assert!(
+            super::state::is_valid_transition(
+                entry.and_then(|it| it.current.as_ref()),
+                next.as_ref()
+            ),
+            "a transaction must follow its state diagram and keep its partitions"
+        );
         let end = runtime::append(shard, [records::encode(id, next.as_ref())], ctx)?;
         let shard_state = self
             .runtime

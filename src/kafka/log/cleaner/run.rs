@@ -174,6 +174,18 @@ impl PartitionLog {
             end,
             "the cleaner must retain at least the header of a run's last batch"
         );
+        let last_batches = |segment: &Segment| {
+            segment
+                .producer_batches()
+                .iter()
+                .filter(|it| input.producers.get(&it.id) == Some(&it.last))
+                .count()
+        };
+        assert_eq!(
+            last_batches(&new.segment),
+            segments.iter().map(|old| last_batches(old)).sum::<usize>(),
+            "the cleaner must retain at least the header of each producer's last batch"
+        );
         Ok(new)
     }
 

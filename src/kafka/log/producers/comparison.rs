@@ -1,7 +1,7 @@
 //! Compares the producer state that a log has maintained with a rebuild from the log's batches.
 //!
 //! A replica that fails to update its state goes unnoticed until it accepts a duplicate or exposes
-//! an aborted record. No event contains the state, so a new leader verifies it with an assertion
+//! an aborted record. No event contains the state, so a replica verifies it with an assertion
 //! (see the `assertions-hold` check). The open and the completed transactions determine the first
 //! unstable offset and the list of aborted transactions.
 //!
@@ -43,6 +43,18 @@ pub(in crate::log) enum Mismatch {
     Sequences,
     OpenTransaction,
     CompletedTransaction,
+}
+
+impl ProducerEntry {
+    /// Returns whether this state is possible if `batch` is the producer's last batch.
+    pub(in crate::log) fn ends_with(&self, batch: &BatchMetadata) -> bool {
+        (self.epoch, self.timestamp) == (batch.epoch, batch.timestamp)
+            && (batch.first.is_none() || self.batches.back() == Some(batch))
+            && (!batch.is_transactional || self.open_since.is_some())
+            && batch.marker.is_none_or(|marker| {
+                (self.coordinator_epoch, self.open_since) == (marker.coordinator_epoch, None)
+            })
+    }
 }
 
 impl ProducerStates {

@@ -280,10 +280,12 @@ impl<'a> UpdateDraft<'a> {
                 .records
                 .push(ConsumerRecord::Current(self.id.clone(), Some(Arc::clone(&current))));
             decision.facts.extend(facts::member_reconciled(self.group, &self.id, &current));
-            // A classic member has join and sync timers instead of a revocation timer.
-            if self.metadata.classic.is_none() {
-                decision.timers.push(revocation_timer(&self.id, &current, &self.metadata));
-            }
+        }
+        // A classic member has join and sync timers instead of a revocation timer.
+        if self.metadata.classic.is_none()
+            && (current != self.before.current || self.before.is_classic())
+        {
+            decision.timers.push(revocation_timer(&self.id, &current, &self.metadata));
         }
         decision.with_response(current)
     }
