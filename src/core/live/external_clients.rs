@@ -62,7 +62,7 @@ pub struct ExchangeStatus {
 }
 
 #[doc(hidden)]
-pub use crate::trial::verdict::TEST_INPUT;
+pub use crate::check::client_summary::TEST_INPUT;
 
 /// The step at which a session ends. Step numbers have 32 bits, and the values above this limit are
 /// reserved for events that occur while the session shuts down.

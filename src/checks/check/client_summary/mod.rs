@@ -303,9 +303,22 @@ impl SummaryBuilder {
 
     /// Processes an event after the `Ledger` has applied it. See [`SendTracker`] for the meaning of
     /// `sender`.
+    #[inline(always)]
     pub(super) fn observe(&mut self, event: &Event, state: &SharedState, sender: ConnectionNumber) {
-        let ledger = &state.ledger;
         self.now = event.at;
+        // No client can notice these frequent events of followers.
+        if !matches!(
+            event.fact,
+            Fact::Log(LogFact::RecordsReplicated { .. })
+                | Fact::Replica(ReplicaFact::HighWatermarkLearned { .. })
+        ) {
+            self.apply(event, state, sender);
+        }
+    }
+
+    #[inline(never)]
+    fn apply(&mut self, event: &Event, state: &SharedState, sender: ConnectionNumber) {
+        let ledger = &state.ledger;
         self.activity.observe(event);
         self.health.observe(event, state);
         match &event.fact {
@@ -402,3 +415,7 @@ fn keep_longest(longest: &mut Span, from: Instant, to: Instant) {
 }
 
 crate::former_names::aliases!(check::client_summary);
+
+/// The name of the external client with which Tribunal writes the input of a test.
+#[doc(hidden)]
+pub const TEST_INPUT: &str = "test-input";

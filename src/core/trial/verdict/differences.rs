@@ -57,6 +57,3 @@ impl Field for DifferenceKind {
         })
     }
 }
-
-/// The name of the external client with which Tribunal writes the input of a test.
-pub const TEST_INPUT: &str = "test-input";

@@ -46,7 +46,7 @@ use conclusion::{check_names, lost_clause};
 pub use crate::scenario::Allowance;
 pub use applications::ApplicationEvidence;
 #[doc(hidden)]
-pub use differences::{DifferenceKind, OutputDifference, TEST_INPUT};
+pub use differences::{DifferenceKind, OutputDifference};
 pub(crate) use findings::damage_phrase;
 pub use findings::{Finding, Standing};
 pub use reason::{FailureKind, FailureReason, RULES};

@@ -4,10 +4,10 @@ use super::outputs::{self, Explained};
 use super::reads::{self, Interruption};
 use super::traffic::{Attempt, Content, Traffic};
 use super::{Incident, IncidentKind, Mechanism, incident, writes};
+use crate::check::client_summary::TEST_INPUT;
 use crate::event::{Event, Fact, WorldFact};
 use crate::ids::{ProcessId, TopicId};
 use crate::sorted::StableSort;
-use crate::trial::verdict::TEST_INPUT;
 use crate::trial::verdict::{DifferenceKind, OutputDifference};
 
 const STORE_STATE: &str = "Store the state before or with the commit of its inputs, and load it \
