@@ -93,6 +93,28 @@ impl<'a> CustomCheckSet<'a> {
         self.0.push((check, FirstViolation::default()));
     }
 
+    /// Returns a function that passes each event to `record` and then evaluates it. It is defined
+    /// here because this crate is optimized in every release build.
+    #[doc(hidden)]
+    #[inline(never)]
+    pub fn observer<'b>(
+        &'b mut self,
+        checks: &'b mut Checks,
+        record: &'b mut Observer<'_>,
+    ) -> Box<Observer<'b>> {
+        if self.0.is_empty() {
+            Box::new(move |event, source| {
+                record(event, source);
+                checks.observe(event);
+            })
+        } else {
+            Box::new(move |event, source| {
+                record(event, source);
+                self.observe(event, checks);
+            })
+        }
+    }
+
     pub fn observe(&mut self, event: &Event, checks: &mut Checks) {
         if self.0.is_empty() {
             checks.observe(event);
@@ -165,3 +187,5 @@ impl FirstViolation {
         CheckResult { step, ..CheckResult::new(check.name(), status, detail) }
     }
 }
+
+type Observer<'a> = dyn FnMut(&Event, &'static std::panic::Location<'static>) + 'a;

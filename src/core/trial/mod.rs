@@ -168,11 +168,7 @@ fn run_and_evaluate(
     let mut checks = sampled.checks();
     checks.enable_client_summary();
 
-    let mut observe = |event: &Event, source: &'static Location<'static>| {
-        record(event, source);
-        custom_checks.observe(event, &mut checks);
-    };
-    let summary = host::run(scenario, run, &mut observe);
+    let summary = host::run(scenario, run, &mut *custom_checks.observer(&mut checks, record));
     let (custom_results, client_summary) =
         (custom_checks.finish(&checks), checks.client_summary().unwrap_or_default());
     Outcome::from_checks(
