@@ -173,6 +173,8 @@ export default {
     assert.ok(sections.length > 5);
     for (const id of [...sections, sections[0]]) {
       await run(`document.getElementById("${id}").scrollIntoView()`);
+      // The last headings cannot reach the top of the window, so a reader selects them with their links.
+      await run(`if (scrollY + innerHeight >= document.documentElement.scrollHeight - 1) location.hash = "${id}"`);
       await until(`${marked} === "#${id}" && ${inView("#outline [aria-current]")}`);
     }
     await picture("book-sidebar");
