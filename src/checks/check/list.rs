@@ -53,6 +53,7 @@ use crate::check::durability::weak_isr::WeakIsr;
 use crate::check::quorum::election_safety::ElectionSafety;
 use crate::check::quorum::metadata_log_matching::MetadataLogMatching;
 use crate::check::quorum::one_voter_change::OneVoterChange;
+use crate::check::quorum::quorum_commits::QuorumCommits;
 use crate::check::quorum::replication_quorum_superset::ReplicationQuorumSuperset;
 use crate::check::quorum::single_vote_per_epoch::SingleVotePerEpoch;
 use crate::check::replicas::epoch_cache::EpochCache;
@@ -297,4 +298,5 @@ checks! {
     group_state: ExposedGroupState => Inconsistent [],
     valid_assignment: ValidAssignment => Inconsistent [TwoOwners],
     late_responses: LateResponses => Inconsistent [],
+    quorum_commits: QuorumCommits => Inconsistent [],
 }

@@ -103,6 +103,12 @@ fn detects_quorum_leader_missing_committed_records() {
         why: TruncationReason::DivergingEpoch,
     };
     cluster.push(k(2), truncation);
+    let batch = Cluster::batch(3, LeaderEpoch(2), &[Digest(88)]);
+    cluster.push(
+        k(2),
+        LogFact::EpochStarted { partition: METADATA, epoch: LeaderEpoch(2), start: Offset(3) },
+    );
+    cluster.push(k(2), LogFact::RecordsAppended { partition: METADATA, batch });
     cluster.push(k(3), RaftFact::MetadataCommitted { end: Offset(4), epoch: LeaderEpoch(2) });
     assert_eq!(cluster.violated(), ["committed-kept", "leader-completeness"]);
     let results =
@@ -216,6 +222,7 @@ fn voter_may_forget_its_vote_in_crash_only_after_faulty_fsync() {
 fn voters_must_change_one_at_a_time() {
     let mut cluster = Cluster::new();
     cluster.add_voter();
+    cluster.append_metadata(&[1, 2], 4);
     let three = vec![voter(1, 1), voter(2, 1), voter(4, 1)];
     let mut both = cluster.clone();
     cluster.change_voters(1, 4, LeaderEpoch(1), three.clone());
@@ -223,7 +230,7 @@ fn voters_must_change_one_at_a_time() {
     assert_eq!(cluster.violated(), NO_VIOLATIONS);
     both.change_voters(1, 4, LeaderEpoch(1), vec![voter(1, 1), voter(4, 1)]);
     both.push(k(1), RaftFact::MetadataCommitted { end: Offset(5), epoch: LeaderEpoch(1) });
-    assert_eq!(both.violated(), ["one-voter-change"]);
+    assert_eq!(both.violated(), ["one-voter-change", "quorum-commits"]);
 }
 
 #[test]
@@ -509,6 +516,8 @@ fn convergence_check_retries_are_bounded() {
         cluster.push(PRODUCER, ClientFact::MetadataRefreshed { from: BrokerId(1), topics: 1 });
     };
     let mut late = Cluster::new();
+    (3..9).for_each(|offset| late.append_metadata(&[1, 2, 3], offset));
+    let mut unstable = late.clone();
     late.wait(quiet);
     let end = change(&mut late, 1);
     check_after(&mut late, 200);
@@ -521,7 +530,6 @@ fn convergence_check_retries_are_bounded() {
     check_after(&mut late, 1_100);
     assert_eq!(late.violated(), ["converges"], "brokers must apply metadata within a second");
 
-    let mut unstable = Cluster::new();
     unstable.wait(quiet);
     for extra in 1..=5 {
         change(&mut unstable, extra);
@@ -550,4 +558,22 @@ fn deposed_controller_does_not_fence_broker_again() {
         cluster.violated().contains(&"fenced-not-in-isr")
     };
     assert_eq!([6, 8].map(is_violated), [false, true]);
+}
+
+#[test]
+fn commit_needs_a_majority_and_a_record_of_the_current_epoch() {
+    for (holders, epoch, reason) in [
+        (&[1, 2][..], 1, None),
+        (&[1], 1, Some("only 1 of 3 voters")),
+        (&[1, 2], 2, Some("it was written in")),
+    ] {
+        let mut cluster = Cluster::new();
+        cluster.append_metadata(holders, 3);
+        cluster
+            .push(k(1), RaftFact::MetadataCommitted { end: Offset(4), epoch: LeaderEpoch(epoch) });
+        let results = cluster.evaluate(Guarantees::default());
+        let result = find_result(&results, "quorum-commits");
+        assert_eq!(result.status, reason.map_or(Status::Ok, |_| Status::Violated));
+        assert!(reason.is_none_or(|it| result.detail.contains(it)), "{result:?}");
+    }
 }

@@ -62,6 +62,7 @@ const TESTED_ELSEWHERE: &[&str] = &[
     "group-state",
     "valid-assignment",
     "late-responses",
+    "quorum-commits",
 ];
 
 #[test]

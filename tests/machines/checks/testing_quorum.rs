@@ -75,17 +75,22 @@ impl Cluster {
         );
     }
 
+    /// Makes the controllers append one record in epoch 1.
+    pub(super) fn append_metadata(&mut self, controllers: &[u16], offset: u64) {
+        for number in controllers {
+            let batch = Self::batch(offset, LeaderEpoch(1), &[Digest(1)]);
+            self.push(
+                k(*number),
+                LogFact::RecordsAppended { partition: TopicPartition::METADATA, batch },
+            );
+        }
+    }
+
     /// Makes k1 add k4 as a voter and commit the change.
     pub(super) fn add_voter(&mut self) {
         let voters = (1..=4).map(|number| voter(number, 1)).collect();
         self.change_voters(1, 3, LeaderEpoch(1), voters);
-        for number in 1..=2 {
-            let batch = Self::batch(3, LeaderEpoch(1), &[Digest(1)]);
-            self.push(
-                k(number),
-                LogFact::RecordsAppended { partition: TopicPartition::METADATA, batch },
-            );
-        }
+        self.append_metadata(&[1, 2, 3], 3);
         self.commit_metadata(4);
     }
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use tribunal::event::{ClientFact, Fact, GroupFact, GroupState, ReplicaFact};
+use tribunal::event::{ClientFact, Fact, GroupFact, GroupState, LogFact, ReplicaFact};
 use tribunal_tests::parse_valid;
 
 use super::{run, violations_after};
@@ -115,4 +115,39 @@ fn leader_appends_no_fetched_records() {
         Fact::World(fact) => !fact.is_end_of_process(),
         _ => !matches!(fact, Fact::Replica(ReplicaFact::BecameFollower { .. })),
     });
+}
+
+#[test]
+fn new_coordinator_has_the_members_that_received_the_assignment() {
+    assert_detects(CLASSIC, "forgotten-member", |fact| {
+        if let Fact::Group(GroupFact::GroupLoaded { members, .. }) = fact {
+            Arc::make_mut(members).members.pop();
+        }
+        true
+    });
+}
+
+#[test]
+fn rebalance_restarts_if_a_member_joins_after_the_join_phase() {
+    // The group appears to stay in the sync phase of its first rebalance.
+    assert_detects(CLASSIC, "outdated-members", |fact| match fact {
+        Fact::Group(GroupFact::GroupStateChanged { state, epoch, .. }) => {
+            (*state, *epoch) == (GroupState::CompletingRebalance, 1)
+        }
+        _ => true,
+    });
+}
+
+#[test]
+fn follower_ignores_a_divergence_from_an_earlier_leader_epoch() {
+    let scenario = super::unexpecting("06-lost-ack");
+    let outcome = run(&scenario);
+    assert!(outcome.verdict.violations.iter().all(|it| it.check != "late-responses"));
+    let found = violations_after(scenario.checks(), &outcome, |event| {
+        if let Fact::Log(LogFact::LogTruncated { .. }) = event.fact {
+            event.trail.origin.0 = 0;
+        }
+        true
+    });
+    assert!(found.iter().any(|it| it.kind.0 == "late-truncation"), "{found:?}");
 }

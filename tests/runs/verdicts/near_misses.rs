@@ -396,3 +396,39 @@ fn lower_end_offset_fails_unless_its_own_request_went_to_a_former_leader() {
     });
     assert!(after.iter().any(|it| it.check == "latest-offset" && it.excuse.is_none()));
 }
+
+#[test]
+fn new_partition_may_lack_an_owner_only_if_the_group_leader_restarted() {
+    let scenario = parse_valid(
+        "name = 'restart'
+        cluster = { brokers = 3 }
+        edition = 3
+        profile = 'fast'
+        duration = '30s'
+        topics = [{ name = 't' }]
+        consumers = [{ id = 'c', group = 'g', instance = 'one', topics = ['t'], config = { 'metadata.max.age.ms' = 1000 } }]
+        faults = [{ at = '5s', crash = 'c', restart-after = '1s' }]
+        admin = [{ at = '5.2s', do = 'create-partitions t 2' }]");
+    let reason = ExcuseReason::RestartedGroupLeader;
+    // The partition is not new.
+    assert_near_miss_fails(&scenario, reason, |event| {
+        !matches!(event.fact, Fact::Controller(ControllerFact::PartitionsAdded { .. }))
+    });
+    // The assignment did not come from the member that restarted.
+    assert_near_miss_fails(&scenario, reason, |event| {
+        if let Fact::Group(GroupFact::AssignmentDecided { .. }) = event.fact {
+            event.trail.origin = event.step;
+        }
+        true
+    });
+}
+
+#[test]
+fn rejected_retry_is_stored_twice_only_in_a_new_epoch() {
+    let bug = KnownKafkaBug::StoredTwice;
+    assert_near_miss_fails(
+        &unexpecting(bug.scenario_name()),
+        bug.into(),
+        |event| !matches!(event.fact, Fact::Client(ClientFact::ProducerIdSet { epoch, .. }) if epoch.0 > 0),
+    );
+}

@@ -2,14 +2,17 @@
 //!
 //! A consumer must not get a position or records for a partition that it has revoked, and a fetched
 //! committed offset must not replace a position from after its request. A replica that has
-//! become the leader must not append what it fetched as a follower.
+//! become the leader must not append what it fetched as a follower, and a follower must not truncate
+//! its log because of a request from an earlier leader epoch.
 //!
 //! The check is not exercised if no group member fetched a position and no follower appended records.
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::{CheckInfo, ViolationKind};
-use tribunal_model::event::{ClientFact, Fact, LogFact, PositionReason, ReplicaFact};
+use tribunal_model::event::{
+    ClientFact, Fact, LogFact, PositionReason, ReplicaFact, TruncationReason,
+};
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
 use tribunal_model::sorted::SortedMap;
 
@@ -20,11 +23,12 @@ enum State {
     Positioned,
     Revoked,
     Leading,
+    Following,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct LateResponses {
-    /// The state of each group member and leader, with the step at which it began.
+    /// The state of each group member and replica, with the step at which it began.
     states: SortedMap<(ProcessId, TopicPartition), (State, Step)>,
     finding: Finding,
 }
@@ -53,6 +57,9 @@ impl LateResponses {
         if forbidden.contains(&state) && !is_ambiguous() {
             let (kind, reason) = match state {
                 State::Leading => ("append-as-leader", "it had become the leader"),
+                State::Following => {
+                    ("late-truncation", "its request was from an earlier leader epoch")
+                }
                 State::Revoked => ("revoked-partition", "it no longer owned the partition"),
                 _ => ("replaced-position", "it already had a position"),
             };
@@ -69,6 +76,12 @@ impl LateResponses {
             );
         }
         Some(state)
+    }
+
+    /// Returns whether the event follows from a request that was sent before the current state began.
+    fn is_late(&self, ctx: CheckContext<'_>, partition: TopicPartition) -> bool {
+        let since = self.states.get(&(ctx.event.process, partition)).map(|(_, since)| *since);
+        ctx.event.trail.origin.to_option().is_some_and(|sent| Some(sent) < since)
     }
 
     fn observe_consumer(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, fact: &ClientFact) {
@@ -92,10 +105,7 @@ impl LateResponses {
             ClientFact::PositionSet { partition, why, .. } => {
                 self.finding.count_case();
                 // An application can request the committed offset again, as after an abort.
-                let since =
-                    self.states.get(&(ctx.event.process, *partition)).map(|(_, since)| *since);
-                let is_late =
-                    ctx.event.trail.origin.to_option().is_some_and(|sent| Some(sent) < since);
+                let is_late = self.is_late(ctx, *partition);
                 let rule: (_, &[_]) = if *why == PositionReason::Committed && is_late {
                     ("moved to the committed offset of", &[State::Revoked, State::Positioned])
                 } else {
@@ -134,7 +144,10 @@ impl Check for LateResponses {
                     | ClientFact::PollReturned { .. }
                     | ClientFact::PositionSet { .. }
             ),
-            _ => matches!(fact, Fact::Log(LogFact::RecordsReplicated { .. })),
+            _ => matches!(
+                fact,
+                Fact::Log(LogFact::RecordsReplicated { .. } | LogFact::LogTruncated { .. })
+            ),
         }
     }
 
@@ -146,7 +159,14 @@ impl Check for LateResponses {
                 self.enter(ctx, &[*partition], State::Leading);
             }
             Fact::Replica(ReplicaFact::BecameFollower { partition, .. }) => {
-                _ = self.states.remove(&(process, *partition));
+                self.enter(ctx, &[*partition], State::Following);
+            }
+            Fact::Log(LogFact::LogTruncated {
+                partition,
+                why: TruncationReason::DivergingEpoch,
+                ..
+            }) if self.is_late(ctx, *partition) => {
+                self.evaluate(ctx, shared, *partition, ("truncated", &[State::Following]));
             }
             Fact::Log(LogFact::RecordsReplicated { partition, .. })
                 if *partition != TopicPartition::METADATA =>

@@ -319,17 +319,8 @@ impl ClientSends {
     }
 
     /// Notes that a producer abandoned a record without knowing whether it was stored.
-    pub(in crate::check) fn abandon_send(
-        &mut self,
-        index: &Sends,
-        event: &Event,
-        partition: TopicPartition,
-    ) {
-        let key = (event.process, partition);
-        self.abandoned.insert(key, event.at);
-        if self.out_of_order.contains(&key) {
-            self.resend_pending(index, key, ResendCause::AfterOutOfOrder, event.step);
-        }
+    pub(in crate::check) fn abandon_send(&mut self, event: &Event, partition: TopicPartition) {
+        self.abandoned.insert((event.process, partition), event.at);
     }
 
     /// Notes that a transactional producer abandoned a batch that may still be stored. The
@@ -371,10 +362,16 @@ impl ClientSends {
             }
             // The pending sends can only follow the last acknowledged one.
             let from = acknowledged.last().map_or(Offset::ZERO, |acked| acked.offset.next());
-            if ledger.partition(key.1).is_some_and(|it| is_overtaken(index, oldest, it, from)) {
+            // A leader that has accepted later batches can reject a retry until that batch expires.
+            let is_rejected = self.out_of_order.contains(&key) && self.abandoned.contains_key(&key);
+            if (is_rejected && !later.is_empty())
+                || ledger.partition(key.1).is_some_and(|it| is_overtaken(index, oldest, it, from))
+            {
                 self.resend_pending(index, key, ResendCause::AfterOutOfOrder, event.step);
             } else if self.abandoned.get(&key) == Some(&event.at) {
                 self.resend_pending(index, key, ResendCause::AfterTimeout, event.step);
+            } else if is_rejected {
+                self.resend_pending(index, key, ResendCause::AfterExpiry, event.step);
             } else if let Some(rejected) = self.stale_rejections.get(&(event.trail.origin, key.1)) {
                 for send in index.pending(key.0, key.1) {
                     self.after_stale_rejection.insert((key.0, send.id), *rejected);

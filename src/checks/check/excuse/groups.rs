@@ -26,6 +26,8 @@ const RECREATED_TOPIC_GRACE: Duration = Duration::from_secs(10);
 struct SinceAssignment {
     /// The steps of the latest assignment and of the one before it.
     assignments: [Option<Step>; 2],
+    /// The consumer that computed the latest assignment.
+    leader: Option<ProcessId>,
     /// The static members that have rejoined while the group was Stable, which causes no rebalance.
     rejoined: SortedMap<InstanceId, Step>,
     downgraded: Option<Step>,
@@ -45,6 +47,10 @@ type StalePosition = (Offset, [Step; 2]);
 pub(super) struct GroupEvidence {
     groups: SortedMap<GroupId, SinceAssignment>,
     instances: SortedMap<MemberId, InstanceId>,
+    /// The sender of each SyncGroup request.
+    syncs: SortedMap<Step, ProcessId>,
+    /// The step at which a topic grew to each number of partitions.
+    expansions: SortedMap<(TopicId, u32), Step>,
     /// The members that owned a partition when its topic was deleted, or that received the
     /// partition afterward.
     owners_of_deleted: SortedMap<(GroupId, TopicPartition, MemberId), Step>,
@@ -80,6 +86,9 @@ impl GroupEvidence {
             }
             Fact::Controller(ControllerFact::TopicDeleted { topic }) => {
                 self.observe_deletion(event, *topic, state);
+            }
+            Fact::Controller(ControllerFact::PartitionsAdded { topic, partitions }) => {
+                self.expansions.insert((*topic, *partitions), event.step);
             }
             Fact::Client(ClientFact::GroupJoined { .. }) => {
                 self.joined.insert(event.process, event.step);
@@ -130,6 +139,11 @@ impl GroupEvidence {
                     _ => {}
                 }
             }
+            NetworkFact::MessageSent { message, .. }
+                if message.api == ApiKey::SyncGroup && !message.is_response =>
+            {
+                self.syncs.insert(event.step, event.process);
+            }
             NetworkFact::ConnectionClosed { purpose, .. } if purpose.is_for_coordinator() => {
                 self.abandoned_requests.insert(event.process, event.step);
             }
@@ -158,6 +172,7 @@ impl GroupEvidence {
                 let [latest, _] = group.assignments;
                 *group = SinceAssignment {
                     assignments: [Some(event.step), latest],
+                    leader: self.syncs.get(&event.trail.origin).copied(),
                     ..SinceAssignment::default()
                 };
             }
@@ -363,6 +378,24 @@ impl GroupEvidence {
             recent.find_map(|period| group.rejoined.get(self.instances.get(&period.member)?))?;
         Excuse::citing(KnownKafkaBug::HalfAssigned, &[latest?, *rejoined])
             .filter(|_| case.state.idle_times.is_cooperative(id))
+    }
+
+    /// Excuses a new partition that was never assigned because the static group leader restarted
+    /// before it noticed the partition. After a restart, the leader assumes that the assignment
+    /// covers its current metadata (`ConsumerCoordinator.onLeaderElected`).
+    pub(super) fn restarted_leader(&self, case: Case<'_>) -> Option<Excuse> {
+        let id = case.subject.group.as_ref().filter(|_| case.detection.kind == NO_OWNER)?;
+        let (partition, group) = (case.subject.partition?, self.groups.get(id)?);
+        case.state
+            .groups
+            .group(id)
+            .filter(|it| it.kind() == GroupKind::Classic && !it.is_assigned(partition))?;
+        let larger = (partition.topic, partition.partition.0 + 1)..(partition.topic, u32::MAX);
+        let (_, added) = self.expansions.range(larger).next()?;
+        let leader = &case.state.groups.consumer(group.leader?)?.member;
+        let rejoined = group.rejoined.get(self.instances.get(leader)?).filter(|it| *it > added)?;
+        Excuse::citing(ExcuseReason::RestartedGroupLeader, &[*added, *rejoined])
+            .filter(|_| case.state.ownership.periods(id, partition).is_empty())
     }
 
     /// Excuses the reprocessing of a record over which a retransmitted commit moved the group's

@@ -189,9 +189,10 @@ pub(super) fn classify(
             (Rule::UnansweredMarkers, "unanswered-markers", _) => {
                 progress.unanswered_markers(case, &|_| true)
             }
-            (Rule::Stall, _, Particulars::Stalled(dependencies)) => {
-                groups.unassigned(case).or_else(|| progress.stall(case, dependencies))
-            }
+            (Rule::Stall, _, Particulars::Stalled(dependencies)) => groups
+                .unassigned(case)
+                .or_else(|| groups.restarted_leader(case))
+                .or_else(|| progress.stall(case, dependencies)),
             (Rule::NoEligibleLeader, "no-partition-leader", _) => {
                 progress.no_eligible_leader(case, case.subject.partition?)
             }

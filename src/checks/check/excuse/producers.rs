@@ -12,8 +12,8 @@ use tribunal_model::event::{
     ApiKey, ControllerFact, Event, Fact, LogFact, NetworkFact, ReplicaFact, TransactionFact,
     TransactionalId,
 };
-use tribunal_model::ids::{Digest, LeaderEpoch, Offset, Step, TopicPartition};
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::ids::{Digest, LeaderEpoch, Offset, ProducerId, Step, TopicPartition};
+use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_trace::record_index::StoredRecord;
 
 #[derive(Clone, Debug, Default)]
@@ -26,6 +26,8 @@ pub(super) struct ProducerEvidence {
     fenced_by_former: SortedMap<TransactionalId, Step>,
     /// Whether `transaction.version` has been below 2.
     has_old_version: bool,
+    /// The producer IDs that belong to a transactional ID.
+    transactional: SortedSet<ProducerId>,
     /// The step of each append to a leader's log and of each verification that can precede one, with
     /// the step of the request that caused it.
     requests: Vec<(Step, Step)>,
@@ -55,6 +57,9 @@ impl ProducerEvidence {
             Fact::Controller(ControllerFact::FeatureChanged { feature, level }) => {
                 self.has_old_version |= feature.as_str() == "transaction.version" && *level < 2;
             }
+            Fact::Transaction(TransactionFact::TransactionChanged { now, .. }) => {
+                self.transactional.insert(now.producer.id);
+            }
             Fact::Transaction(TransactionFact::TransactionRefused {
                 id,
                 code: ErrorCode::ProducerFenced,
@@ -76,6 +81,10 @@ impl ProducerEvidence {
         let Fact::Log(LogFact::RecordsAppended { partition, batch }) = &case.event?.fact else {
             return None;
         };
+        // With transaction version 2, a leader requires sequence number 0 from a new producer.
+        if self.transactional.contains(&batch.producer?.id) && !self.shares_epochs(case) {
+            return None;
+        }
         let mut evidence = vec![*self.interruptions.get(partition)?];
         // No event reports the sends of an external application.
         if let Some(producer) = case.subject.process {
@@ -88,6 +97,12 @@ impl ProducerEvidence {
             evidence.push(case.state.sends.queued(oldest).step);
         }
         Excuse::citing(KnownKafkaBug::AnyFirstSequence, &evidence)
+    }
+
+    /// Returns whether consecutive transactions may have the same producer epoch.
+    fn shares_epochs(&self, case: Case<'_>) -> bool {
+        self.has_old_version
+            || case.state.guarantees.variants.transactions != TransactionRules::Version2
     }
 
     pub(super) fn former_coordinator(&self, case: Case<'_>) -> Option<Excuse> {
@@ -131,9 +146,7 @@ impl ProducerEvidence {
     /// Excuses a record that joined the next transaction, if its request arrived after the producer had
     /// stopped waiting for it.
     pub(super) fn shared_epoch(&self, case: Case<'_>) -> Option<Excuse> {
-        let is_shared = self.has_old_version
-            || case.state.guarantees.variants.transactions != TransactionRules::Version2;
-        let position = case.subject.position().filter(|_| is_shared)?;
+        let position = case.subject.position().filter(|_| self.shares_epochs(case))?;
         let (stored, digest, request) = self.append(case, position.offset, None)?;
         let mut ends = case
             .state

@@ -3,7 +3,9 @@
 //!
 //! The check derives the state from the events of the members and compares it with each
 //! `GroupStateChanged` event. A coordinator that loads a group must have the latest epoch that a
-//! consumer has received, unless the group or its log has been deleted or damaged.
+//! consumer has received, unless the group or its log has been deleted or damaged. If it has
+//! that epoch, it must also have the consumer. A classic rebalance must restart if the members change
+//! after its join phase.
 //!
 //! The check is not exercised if no group changed its state.
 
@@ -21,6 +23,10 @@ use tribunal_model::sorted::SortedMap;
 pub(in crate::check) struct ExposedGroupState {
     /// The epoch of each group's latest assignment that has reached a consumer.
     received: SortedMap<GroupId, i32>,
+    /// The epoch of the latest assignment that each member has received.
+    members: SortedMap<(GroupId, MemberId), i32>,
+    /// A member that has joined or left each classic group since the end of the join phase.
+    changed_member: SortedMap<GroupId, MemberId>,
     has_lost_state: bool,
     finding: Finding,
 }
@@ -62,6 +68,7 @@ impl ExposedGroupState {
                 ..
             } => {
                 self.finding.count_case();
+                self.changed_member.remove(id);
                 // An empty group can be replaced by a new one, whose epochs start again.
                 if *state == GroupState::Empty {
                     self.received.remove(id);
@@ -75,7 +82,42 @@ impl ExposedGroupState {
                     ),
                 ))
             }
+            GroupFact::MemberJoined { member, .. } => {
+                self.change_member(shared, id, &member.member)
+            }
+            GroupFact::MemberLeft { member, .. } => self.change_member(shared, id, member),
+            GroupFact::AssignmentDecided { assignment, .. } => {
+                let member = self.changed_member.remove(id).filter(|_| {
+                    shared.groups.group(id).is_some_and(|it| it.kind() == GroupKind::Classic)
+                })?;
+                Some((
+                    "outdated-members",
+                    format!(
+                        "group {id} completed generation {}, although {member} had joined or left after the join phase",
+                        assignment.epoch
+                    ),
+                ))
+            }
             GroupFact::GroupLoaded { members, .. } => {
+                self.changed_member.remove(id);
+                let mut missing = None;
+                self.members.retain(|(group, member), epoch| {
+                    let is_missing =
+                        group == id && members.members.iter().all(|(it, _)| it != member);
+                    if is_missing && *epoch == members.epoch {
+                        missing = Some(member.clone());
+                    }
+                    !is_missing
+                });
+                if let Some(member) = missing.filter(|_| !self.has_lost_state) {
+                    return Some((
+                        "forgotten-member",
+                        format!(
+                            "group {id} was loaded in epoch {} without {member}, which had received that epoch's assignment",
+                            members.epoch
+                        ),
+                    ));
+                }
                 let epoch = self
                     .received
                     .remove(id)
@@ -88,12 +130,30 @@ impl ExposedGroupState {
                     ),
                 ))
             }
+            GroupFact::GroupProtocolChanged { .. } => {
+                self.changed_member.remove(id);
+                None
+            }
             GroupFact::GroupDeleted { .. } => {
                 self.received.remove(id);
                 None
             }
             _ => None,
         }
+    }
+
+    /// Notes that a member has joined or left, which is never a violation by itself.
+    fn change_member<T>(
+        &mut self,
+        shared: Shared<'_>,
+        id: &GroupId,
+        member: &MemberId,
+    ) -> Option<T> {
+        self.members.remove(&(id.clone(), member.clone()));
+        if shared.groups.group(id)?.state() == GroupState::CompletingRebalance {
+            self.changed_member.insert(id.clone(), member.clone());
+        }
+        None
     }
 
     fn receive(&mut self, shared: Shared<'_>, id: &GroupId, member: &MemberId, epoch: i32) {
@@ -103,6 +163,7 @@ impl ExposedGroupState {
             .is_some_and(|it| it.assignment_epoch == epoch && it.has_member(member))
         {
             self.received.insert(id.clone(), epoch);
+            self.members.insert((id.clone(), member.clone()), epoch);
         }
     }
 }

@@ -46,7 +46,7 @@ impl SharedState {
                     .notify_inline(self, ObservedChange::Acknowledged { partition, record, order });
             }
             ClientFact::SendUnknown { partition, .. } => {
-                self.sends.abandon_send(index, event, *partition);
+                self.sends.abandon_send(event, *partition);
                 if self.applications.is_in_transaction(event.process) {
                     self.sends.renumber(index, event, *partition);
                 }

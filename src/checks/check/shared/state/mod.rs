@@ -177,7 +177,10 @@ impl SharedState {
                 self.disruptions.last_message = Some((event.step, *to));
                 if matches!(
                     message.api,
-                    ApiKey::JoinGroup | ApiKey::OffsetFetch | ApiKey::AddPartitionsToTxn
+                    ApiKey::JoinGroup
+                        | ApiKey::SyncGroup
+                        | ApiKey::OffsetFetch
+                        | ApiKey::AddPartitionsToTxn
                 ) {
                     self.apply_coordinator_message(event, message);
                 }
