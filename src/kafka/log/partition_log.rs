@@ -243,18 +243,16 @@ impl PartitionLog {
             self.producers.state(producer).is_some_and(|state| state.open_since.is_some())
         };
         let was_open = producer_batch.is_none_or(|producer_batch| is_open(producer_batch.id));
-        self.write(&header, bytes, LogFact::RecordsAppended { partition, batch: facts }, cx)
-            .map_err(storage_error)?;
-        if let Some(producer_batch) =
-            producer_batch.filter(|producer_batch| producer_batch.is_transactional && !was_open)
-        {
-            cx.emit(LogFact::TransactionBegan {
-                partition,
-                producer: producer_batch.id,
-                epoch: producer_batch.epoch,
-                first: base,
-            });
-        }
+        let began = producer_batch.filter(|it| it.is_transactional && !was_open).map(|it| {
+            LogFact::TransactionBegan { partition, producer: it.id, epoch: it.epoch, first: base }
+        });
+        self.write(
+            &header,
+            bytes,
+            (LogFact::RecordsAppended { partition, batch: facts }, began),
+            cx,
+        )
+        .map_err(storage_error)?;
         self.flush_if_due(cx).map_err(storage_error)?;
         let log_append_time =
             (timestamp_type == TimestampType::LogAppendTime).then_some(max_timestamp);
@@ -351,21 +349,22 @@ impl PartitionLog {
                 self.mark_sparse(cx).map_err(storage_error)?;
             }
             let fact = LogFact::RecordsReplicated { partition: self.partition(), from, batch };
-            self.write(&header, bytes.clone(), fact, cx).map_err(storage_error)?;
+            self.write(&header, bytes.clone(), (fact, None), cx).map_err(storage_error)?;
         }
         self.flush_if_due(cx).map_err(storage_error)
     }
 
     /// Writes a batch and fences the log if the write fails. All appends go through this method.
+    /// The second event reports a transaction that the batch begins or ends.
     pub(super) fn write(
         &mut self,
         header: &BatchHeader,
         bytes: Bytes,
-        fact: LogFact,
+        facts: (LogFact, Option<LogFact>),
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         self.check_fence()?;
-        let written = self.try_write(header, bytes, fact, cx);
+        let written = self.try_write(header, bytes, facts, cx);
         self.fence_on_error(written, cx)
     }
 
@@ -375,7 +374,7 @@ impl PartitionLog {
         &mut self,
         header: &BatchHeader,
         bytes: Bytes,
-        fact: LogFact,
+        (fact, mut transaction): (LogFact, Option<LogFact>),
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         let epoch = header
@@ -400,10 +399,18 @@ impl PartitionLog {
         )?;
         // Emit the event first, because the batch is in the log even if writing the indexes fails.
         cx.emit(fact);
+        if let Some(fact) = transaction.take_if(|_| cx.corrections().server.is_some()) {
+            cx.emit(fact);
+        }
         if let Some(producer_batch) = producer_batch {
             Arc::make_mut(&mut self.producers).update(producer_batch);
         }
-        self.active.append_entries(entries, cx)
+        self.active.append_entries(entries, cx)?;
+        // Editions 1 and 2 keep their traces, in which a failed index write omits this event.
+        if let Some(fact) = transaction {
+            cx.emit(fact);
+        }
+        Ok(())
     }
 
     /// Closes the active segment and creates a new one at the log end offset.

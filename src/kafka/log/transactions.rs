@@ -132,17 +132,18 @@ impl PartitionLog {
         let (header, bytes) = stamp(&header, &batch, fields);
         let facts =
             Arc::new(facts_of(&header, &bytes).expect("a newly built marker is a valid batch"));
-        self.write(&header, bytes, LogFact::RecordsAppended { partition, batch: facts }, cx)
-            .map_err(storage_error)?;
+
         let (ProducerIdentity { id, epoch }, is_committed) = (end.producer, end.is_commit);
-        cx.emit(LogFact::TransactionEnded {
+        let ended = LogFact::TransactionEnded {
             partition,
             producer: id,
             epoch,
             first,
             marker: base,
             is_committed,
-        });
+        };
+        let appended = LogFact::RecordsAppended { partition, batch: facts };
+        self.write(&header, bytes, (appended, Some(ended)), cx).map_err(storage_error)?;
         Ok(Appended { base, last: base, log_append_time: None, is_repeated: false })
     }
 
