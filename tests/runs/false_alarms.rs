@@ -264,3 +264,13 @@ fn rejection_by_a_former_leader_explains_a_duplicate() {
 fn missed_commit_marker_explains_a_record_that_is_removed_as_aborted() {
     assert_seed_passes("transactions", 0x01e8_4803);
 }
+
+#[test]
+fn truncated_batch_stays_lost_after_retention_deletes_its_offset() {
+    assert_seed_passes("producers", 0x01f7_8a7f);
+}
+
+#[test]
+fn marker_is_reported_although_the_leader_crashes_before_it_writes_the_index() {
+    assert_seed_passes("transactions", 0x01f7_8c4a);
+}

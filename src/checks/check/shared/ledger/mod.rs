@@ -327,10 +327,12 @@ impl PartitionLedger {
         let mut transactions = std::mem::take(&mut self.transactions);
         let replica = self.replica(leader);
         let ended = transactions.rebuild_for_leader(epoch, |offset, write_epoch| {
-            // A record that was removed by compaction or retention is not evidence that the logs
-            // diverged.
+            // Compaction and retention remove only committed records, so the committed log shows what
+            // the replica had at a removed offset.
             let is_match = |replica| {
-                self.entry(replica, offset).is_none_or(|entry| entry.epoch == write_epoch)
+                self.entry(replica, offset)
+                    .or_else(|| self.committed(offset))
+                    .is_none_or(|entry| entry.epoch == write_epoch)
             };
             replica.is_some_and(|replica| offset < replica.end() && is_match(replica))
         });
