@@ -159,6 +159,11 @@ impl Bounds<'_> {
         let select_kind =
             |consumer_kind, server_kind| if is_consumer { consumer_kind } else { server_kind };
         let kind = match action {
+            FaultAction::Crash { kind: CrashKind::Process, .. }
+                if !is_consumer && matches!(self.id(victim), ProcessId::Client(_)) =>
+            {
+                ChaosKind::ProducerCrash
+            }
             FaultAction::Crash { kind: CrashKind::Process, .. } => {
                 select_kind(ChaosKind::ClientCrash, ChaosKind::Crash)
             }

@@ -16,7 +16,8 @@ const KINDS: &str = "crash power-off replace-disk pause shutdown cut cut-one-way
                      duplicate clock-jump clock-drift write-fails read-fails sync-fails sync-lies \
                      short-read bit-rot misdirected-write full stalls reassign elect client-crash \
                      client-pause client-close glitch flap jitter recreate-topic add-partitions \
-                     change-setting change-acl delete-records reset-offsets change-protocol";
+                     change-setting change-acl delete-records reset-offsets change-protocol \
+                     cut-brokers reset-connections delay-message producer-crash";
 
 /// Returns the events other than those that describe the scenario or announce a random fault. The
 /// link events at the end of a fault are omitted too, because a flapping link that is due to toggle
