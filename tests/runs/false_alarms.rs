@@ -274,3 +274,8 @@ fn truncated_batch_stays_lost_after_retention_deletes_its_offset() {
 fn marker_is_reported_although_the_leader_crashes_before_it_writes_the_index() {
     assert_seed_passes("transactions", 0x01f7_8c4a);
 }
+
+#[test]
+fn commit_of_a_former_coordinator_is_not_the_latest_commit() {
+    assert_seed_passes("compaction", 0x0206_ccbf);
+}

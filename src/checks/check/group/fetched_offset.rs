@@ -62,8 +62,8 @@ pub(in super::super) struct FetchedOffset {
     /// The step of the latest commit of each group and partition, and the highest offset that the
     /// group has ever committed there.
     commits: SortedMap<(GroupId, TopicPartition), (Step, Offset)>,
-    /// The step at which a coordinator last replaced another one, for each `__consumer_offsets`
-    /// partition.
+    /// The step at which a coordinator last replaced another one, or at which a replaced
+    /// coordinator last reported a commit, for each `__consumer_offsets` partition.
     failovers: SortedMap<PartitionIndex, Step>,
     /// The latest leader epoch and leader of each `__consumer_offsets` partition.
     coordinators: SortedMap<PartitionIndex, (LeaderEpoch, ProcessId)>,
@@ -95,6 +95,11 @@ impl FetchedOffset {
                 // An operator's commit has no member epoch.
                 if *epoch < 0 {
                     self.pending_resets.remove(&offsets_partition(group, self.partitions));
+                }
+                // A former coordinator's commit may be older than what its successor has loaded.
+                let shard = offsets_partition(group, self.partitions);
+                if self.coordinators.get(&shard).is_some_and(|(_, it)| *it != event.process) {
+                    self.failovers.insert(shard, event.step);
                 }
                 for partition in once(*partition).chain(self.namesakes(shared, group, *partition)) {
                     let (step, highest) = self
