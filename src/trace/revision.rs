@@ -8,7 +8,7 @@ use super::PROGRAM;
 
 /// The simulator revision, which increases whenever an existing scenario and seed can produce a
 /// different run.
-pub const REVISION: u32 = 4;
+pub const REVISION: u32 = 5;
 
 const SEPARATOR: &str = "+sim.";
 

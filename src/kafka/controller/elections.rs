@@ -52,6 +52,7 @@ pub(super) struct LeaderElector<'a> {
     image: &'a MetadataImage,
     topic_defaults: TopicConfig,
     has_elr: bool,
+    has_corrections: bool,
     variants: Variants,
     acceptable: BrokerSet,
     unclean_shutdown: Option<BrokerId>,
@@ -106,6 +107,7 @@ impl<'a> LeaderElector<'a> {
             image: context.image,
             topic_defaults: context.election_defaults(),
             has_elr: context.variants().elr.is_on(),
+            has_corrections: context.has_corrections,
             variants: context.variants(),
             acceptable: context.image.active(),
             unclean_shutdown: None,
@@ -149,6 +151,7 @@ impl<'a> LeaderElector<'a> {
         let min_isr = self.topic_settings(partition.topic).min_isr;
         let rule = ElrInputs {
             is_enabled: self.has_elr,
+            has_corrections: self.has_corrections,
             min_isr,
             unclean_shutdown: self.unclean_shutdown,
         };
@@ -178,7 +181,7 @@ impl<'a> LeaderElector<'a> {
             Some(broker) => NewLeader::Broker(broker),
             None => NewLeader::NoLeader,
         };
-        let last_known_elr = elr::last_known(partition_state, leader, isr, replicas, self.has_elr);
+        let last_known_elr = elr::last_known(partition_state, leader, isr, replicas, rule);
         let change = PartitionChange {
             partition,
             leader,

@@ -31,6 +31,8 @@ use tribunal_model::sorted::SortedSet;
 pub(super) struct ElrInputs {
     /// Whether the ELR feature is enabled.
     pub(super) is_enabled: bool,
+    /// Whether the server corrections of edition 3 apply.
+    pub(super) has_corrections: bool,
     /// The topic's `min.insync.replicas` setting.
     pub(super) min_isr: u32,
     /// The broker that is restarting after an unclean shutdown, if any.
@@ -65,21 +67,21 @@ pub(super) fn last_known(
     leader: NewLeader,
     isr: BrokerSet,
     replicas: BrokerSet,
-    is_enabled: bool,
+    rule: ElrInputs,
 ) -> BrokerSet {
     let has_leader = match leader {
         NewLeader::Broker(_) => true,
         NewLeader::Same => partition_state.leader.is_some(),
         NewLeader::NoLeader => false,
     };
-    if !is_enabled || has_leader {
+    if !rule.is_enabled || has_leader {
         return BrokerSet::EMPTY;
     }
     // When the partition becomes leaderless, keep its former leader as the last known leader until
-    // a new leader is elected.
+    // a new leader is elected. Editions 1 and 2 omit a leader that stays in the ISR.
     let previous_leader = partition_state
         .leader
-        .filter(|_| isr.is_empty())
+        .filter(|_| isr.is_empty() || rule.has_corrections)
         .map(|leader| BrokerSet::EMPTY.with(leader));
     let candidates = previous_leader.unwrap_or(partition_state.last_known_elr);
     candidates.iter().filter(|broker| replicas.contains(*broker)).collect()
