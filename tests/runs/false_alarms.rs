@@ -279,3 +279,13 @@ fn marker_is_reported_although_the_leader_crashes_before_it_writes_the_index() {
 fn commit_of_a_former_coordinator_is_not_the_latest_commit() {
     assert_seed_passes("compaction", 0x0206_ccbf);
 }
+
+#[test]
+fn leader_that_stays_in_the_isr_becomes_the_last_known_leader() {
+    assert_seed_passes("operators", 0x0206_cd3e);
+}
+
+#[test]
+fn first_rejection_after_an_expiry_explains_duplicates_of_the_later_batches() {
+    assert_seed_passes("late-batches", 0x0216_0f4d);
+}

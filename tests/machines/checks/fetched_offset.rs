@@ -10,7 +10,7 @@ use tribunal::event::{
     ApiKey, ClientFact, CommitFacts, ControllerFact, GroupFact, OFFSETS_TOPIC, PositionReason,
     TopicFacts,
 };
-use tribunal::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
+use tribunal::ids::{LeaderEpoch, Offset, PartitionIndex, Step, TopicId, TopicPartition};
 
 fn commit(offset: u64) -> Arc<CommitFacts> {
     Arc::new(CommitFacts {
@@ -69,4 +69,30 @@ fn offset_fetch_may_return_earlier_commit_only_if_it_was_unacknowledged() {
         Status::Violated,
         "no commit had this offset"
     );
+}
+
+#[test]
+fn offset_above_the_latest_commit_is_accepted_only_after_a_former_coordinator_committed() {
+    let history = |committers: &[u16]| {
+        let mut cluster = cluster_with_coordinator();
+        let partition = TopicPartition { topic: TopicId(9), partition: PartitionIndex(0) };
+        cluster.push(b(2), GroupFact::CoordinatorLoading { partition, epoch: LeaderEpoch(1) });
+        cluster.push(b(1), GroupFact::CoordinatorLoading { partition, epoch: LeaderEpoch(2) });
+        for committer in committers {
+            let commit = GroupFact::OffsetCommitted {
+                group: g1(),
+                partition: ORDERS,
+                offset: Offset(2),
+                member: member(CONSUMER),
+                epoch: 1,
+                decided: Step(0),
+            };
+            cluster.push(b(*committer), commit);
+        }
+        cluster
+    };
+    assert_eq!(status_after_fetch(history(&[2]), 4), Status::Ok);
+    assert_eq!(status_after_fetch(history(&[2]), 1), Status::Violated);
+    assert_eq!(status_after_fetch(history(&[1]), 4), Status::Violated);
+    assert_eq!(status_after_fetch(history(&[2, 1]), 4), Status::Violated);
 }

@@ -87,6 +87,13 @@ fn stale_rejection_does_not_excuse_a_batch_that_was_always_rejected() {
 }
 
 #[test]
+fn new_epoch_without_a_rejection_does_not_excuse_the_later_batches() {
+    assert_fails_after(&seeded("late-batches", 0x0216_0f4d), "duplicate", |event| {
+        !matches!(event.fact, Fact::Replica(ReplicaFact::RequestRefused { .. }))
+    });
+}
+
+#[test]
 fn leader_with_the_earlier_records_must_not_accept_a_later_batch_first() {
     let mut appended = None;
     let scenario = unexpecting("excused/forgotten-producer");

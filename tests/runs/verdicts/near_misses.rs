@@ -9,9 +9,9 @@ use tribunal::check::{ExcuseReason, KnownKafkaBug};
 use tribunal::error::ErrorCode;
 use tribunal::event::{
     ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupState, NetworkFact,
-    RaftFact, ShareFact, TransactionFact, TransactionState,
+    RaftFact, ShareFact, TransactionFact, TransactionFacts, TransactionState,
 };
-use tribunal::ids::{LeaderEpoch, Offset};
+use tribunal::ids::{LeaderEpoch, Offset, ProducerIdentity};
 use tribunal::{Scenario, WorldFact};
 use tribunal_tests::parse_valid;
 
@@ -431,4 +431,36 @@ fn rejected_retry_is_stored_twice_only_in_a_new_epoch() {
         bug.into(),
         |event| !matches!(event.fact, Fact::Client(ClientFact::ProducerIdSet { epoch, .. }) if epoch.0 > 0),
     );
+}
+
+#[test]
+fn transactional_producer_must_start_at_sequence_zero_in_version_2() {
+    let scenario = unexpecting(KnownKafkaBug::AnyFirstSequence.scenario_name());
+    let mut producer = None;
+    // The network event after a batch now gives the batch's producer a transactional ID.
+    assert_near_miss_fails(&scenario, KnownKafkaBug::AnyFirstSequence.into(), |event| {
+        match &event.fact {
+            Fact::Log(LogFact::RecordsAppended { batch, .. }) => {
+                producer = batch.producer.map(|it| ProducerIdentity { id: it.id, epoch: it.epoch });
+            }
+            Fact::Network(_) => {
+                if let Some(producer) = producer.take() {
+                    let now = Arc::new(TransactionFacts {
+                        producer,
+                        state: TransactionState::Empty,
+                        partitions: Vec::new(),
+                        timeout: Duration::from_secs(60),
+                        started: None,
+                    });
+                    event.fact = TransactionFact::TransactionChanged {
+                        id: Arc::new("shop".to_owned()),
+                        now,
+                    }
+                    .into();
+                }
+            }
+            _ => {}
+        }
+        true
+    });
 }

@@ -39,6 +39,8 @@ pub(in crate::check) struct ClientSends {
     /// The step at which a former leader rejected a batch as out of order, by the step of the
     /// request.
     stale_rejections: SortedMap<(Step, TopicPartition), Step>,
+    /// The requests in which any leader rejected a batch as out of order.
+    rejected_requests: SortedSet<(Step, TopicPartition)>,
     /// The sends that were pending when such a rejection started a new epoch, with its step.
     after_stale_rejection: SortedMap<(ProcessId, SendId), Step>,
     /// The first send of each idempotent batch that was retried after an error other than
@@ -287,6 +289,7 @@ impl ClientSends {
         event: &Event,
         ledger: &PartitionLedger,
     ) {
+        self.rejected_requests.insert((event.trail.origin, ledger.partition));
         let epoch = ledger.replica(event.process).and_then(|replica| replica.leader_epoch);
         if epoch.zip(ledger.facts.as_ref()).is_some_and(|(epoch, facts)| {
             epoch < facts.epoch && facts.leader.map(ProcessId::Broker) != Some(event.process)
@@ -376,6 +379,11 @@ impl ClientSends {
                 for send in index.pending(key.0, key.1) {
                     self.after_stale_rejection.insert((key.0, send.id), *rejected);
                 }
+            } else if self.abandoned.contains_key(&key)
+                && self.rejected_requests.contains(&(event.trail.origin, key.1))
+            {
+                // The first rejection starts the new epoch before any retry reports it.
+                self.resend_pending(index, key, ResendCause::AfterExpiry, event.step);
             }
         }
     }

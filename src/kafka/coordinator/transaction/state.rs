@@ -319,3 +319,32 @@ impl Transaction {
             .map_or(self.producer(), |id| ProducerIdentity { id, epoch: ProducerEpoch::default() })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use TransactionState::{CompleteAbort, CompleteCommit, Empty, Ongoing, PrepareCommit};
+
+    #[test]
+    fn transition_must_keep_the_outcome_and_must_not_lower_the_epoch() {
+        let at = |state, epoch| {
+            let mut it = Transaction::new(ProducerId(7), Duration::from_secs(60), Timestamp(0));
+            (it.facts.state, it.facts.producer.epoch) = (state, ProducerEpoch(epoch));
+            Some(it)
+        };
+        for (from, valid, invalid) in [
+            (None, at(Empty, 0), at(Ongoing, 0)),
+            (at(Empty, 1), at(Ongoing, 1), at(Ongoing, 0)),
+            (at(Ongoing, 1), at(PrepareCommit, 2), at(CompleteCommit, 2)),
+            (at(Ongoing, 1), at(Ongoing, 1), None),
+            (at(PrepareCommit, 1), at(CompleteCommit, 1), at(CompleteAbort, 1)),
+            (at(CompleteCommit, 1), None, at(PrepareCommit, 1)),
+        ] {
+            assert!(is_valid_transition(from.as_ref(), valid.as_ref()), "{from:?} to {valid:?}");
+            assert!(
+                !is_valid_transition(from.as_ref(), invalid.as_ref()),
+                "{from:?} to {invalid:?}"
+            );
+        }
+    }
+}

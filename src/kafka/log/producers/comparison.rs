@@ -191,6 +191,24 @@ mod tests {
     }
 
     #[test]
+    fn detects_state_that_contradicts_the_last_batch() {
+        let mut whole = state(&[0, 1, 2, 3]);
+        let last = *entry(&mut whole).batches.back().expect("the producer has written");
+        assert!(entry(&mut whole).ends_with(&last));
+        let corruptions: [fn(&mut ProducerEntry); 4] = [
+            |it| it.epoch = ProducerEpoch(1),
+            |it| it.timestamp = Timestamp(1),
+            |it| _ = it.batches.pop_back(),
+            |it| it.open_since = None,
+        ];
+        for corrupt in corruptions {
+            let mut corrupted = whole.clone();
+            corrupt(entry(&mut corrupted));
+            assert!(!entry(&mut corrupted).ends_with(&last));
+        }
+    }
+
+    #[test]
     fn detects_state_that_survived_truncation() {
         for remaining in [&[0, 1, 2][..], &[0, 1], &[0], &[]] {
             let log = LogExtent { end: Offset(remaining.len() as u64), ..WHOLE };
