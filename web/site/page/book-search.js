@@ -99,24 +99,6 @@ function bookSearch({ sections, terms, weights, tables }) {
       .flatMap((word) => (Object.hasOwn(terms, word.toLowerCase()) ? word : word.split(/(?<=\p{Ll})(?=\p{Lu})/u)))
       .flatMap((word) => lookUpWord(word.toLowerCase()));
 
-  /** @param {number} section */
-  const pageOf = (section) => sections[section]?.page ?? "";
-
-  /**
-   * @template Key
-   * @param {Map<Key, [number, number]>} totals The sum of the weights and the number of terms.
-   * @param {Key} key
-   * @param {number} weight
-   * @param {number} count
-   */
-  const add = (totals, key, weight, count) => {
-    const [sum, found] = totals.get(key) ?? [0, 0];
-    totals.set(key, [sum + weight, found + count]);
-  };
-
-  /** @param {[number, number]} total */
-  const points = ([sum, found] = [0, 0]) => sum * found;
-
   /**
    * @param {string} text
    * @param {number[]} asked
@@ -131,29 +113,26 @@ function bookSearch({ sections, terms, weights, tables }) {
     const { explanations, nearest } = lookUpMessage(sections, tables, query);
     if (nearest) return nearest.map((section) => ({ ...section, excerpt: "", isGuess: true }));
     const asked = lookUp(query);
-    /** @type {Map<number, [number, number]>} */
+    /** @type {Map<number, [number, number]>} The sum of the weights and the number of terms. */
     const ofSections = new Map();
-    /** @type {Map<string, [number, number]>} */
-    const ofPages = new Map();
     for (const key of new Set([...asked.map(String), ...asked.slice(1).map((second, first) => `${asked[first]} ${second}`)])) {
       const [list, count] = [weights[key] ?? [], key.includes(" ") ? 0 : 1];
-      /** @type {Map<string, number>} */
-      const best = new Map();
       for (let at = 0; at < list.length; at += 2) {
         const [section = 0, weight = 0] = list.slice(at, at + 2);
-        add(ofSections, section, weight, count);
-        best.set(pageOf(section), Math.max(weight, best.get(pageOf(section)) ?? 0));
+        const [sum, found] = ofSections.get(section) ?? [0, 0];
+        ofSections.set(section, [sum + weight, found + count]);
       }
-      best.forEach((weight, page) => add(ofPages, page, weight, count));
     }
+    const subjects = asked.filter((term) => weights[term]?.length);
     const seen = new Set();
     const ranked = [...ofSections]
-      .map(([section, total]) => ({ section, score: 2 * points(total) + points(ofPages.get(pageOf(section))) }))
+      .map(([section, [sum, found]]) => ({ section, score: sum * found }))
+      .filter(({ score }) => score)
       .sort((one, other) => other.score - one.score || one.section - other.section)
       .flatMap(({ section }) => sections[section] ?? []);
     return [...explanations, ...ranked]
       .filter(({ page }) => !seen.has(page) && seen.add(page))
       .slice(0, RESULTS_MAX)
-      .map((section) => ({ ...section, excerpt: excerpt(section.text, asked) }));
+      .map((section) => ({ ...section, excerpt: excerpt(section.text, section.heading.endsWith("?") ? [] : subjects) }));
   };
 }

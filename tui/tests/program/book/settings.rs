@@ -7,7 +7,6 @@ use tribunal_core::config::{ExtraBrokerConfig, GroupTimings, Key, Owner, known};
 use tribunal_serve::limits::HOST_KEYS;
 
 const INTRODUCTION: &str = "# Kafka settings: which ones are simulated
-<!-- keywords: supported configuration keys, default values, config reference, ignored settings -->
 
 This generated page lists every broker, topic, producer, consumer and group setting of Apache \
                             Kafka 4.3.0. A [scenario](scenario-format.md) accepts all of them, \

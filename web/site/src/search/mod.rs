@@ -21,15 +21,19 @@ use tribunal_core::sorted::StableSort;
 
 pub use self::messages::{explanations, is_log_line, nearest_entries};
 pub use self::sections::{Section, section_range};
-use self::words::{SYNONYMS, Term, Vocabulary};
+use self::words::{QUESTION_WORDS, SYNONYMS, Term, Vocabulary};
 use crate::site::{path_of, title_of};
+
+/// The questions that each section answers, in readers' words. A line has the section's address, a
+/// tab and phrases that are separated by commas.
+const KEYWORDS: &str = include_str!("keywords.tsv");
 
 const RESULTS_MAX: usize = 8;
 
 /// The share of a term's weight that its synonyms get.
 const SYNONYM_SHARE: f64 = 0.6;
 /// The share of a term's weight that a pair of adjacent terms gets.
-const PAIR_SHARE: f64 = 0.3;
+const PAIR_SHARE: f64 = 0.5;
 
 /// The places of a section in which a term can occur.
 #[derive(Clone, Copy)]
@@ -59,6 +63,7 @@ pub struct Index {
     vocabulary: Vocabulary,
     occurrences: Vec<Vec<Occurrence>>,
     synonyms: Vec<Vec<Term>>,
+    question_words: Vec<Term>,
     mean_length: f64,
 }
 
@@ -104,11 +109,15 @@ impl Index {
         let (mut vocabulary, mut occurrences, mut total) =
             (Vocabulary::new(), Vec::<Vec<Occurrence>>::new(), 0);
         let synonyms = SYNONYMS.iter().map(|words| vocabulary.add(words)).collect();
+        let question_words = vocabulary.add(QUESTION_WORDS);
+        let keywords: BTreeMap<&str, &str> =
+            KEYWORDS.lines().filter_map(|line| line.split_once('\t')).collect();
         let titles: BTreeMap<&str, &str> =
             PAGES.iter().map(|(name, _)| (*name, title_of(name))).collect();
-        for (section, Section { page, heading, text, keywords, row_names, .. }) in
+        for (section, it @ Section { page, heading, text, row_names, .. }) in
             sections.iter().enumerate()
         {
+            let keywords = keywords.get(&*format!("{page}{}", it.fragment())).unwrap_or(&"");
             let title = titles.get(page).copied().unwrap_or_default();
             let fields = [(Field::Text, &**text), (Field::Heading, heading), (Field::Title, title)]
                 .into_iter();
@@ -137,6 +146,7 @@ impl Index {
             vocabulary,
             occurrences,
             synonyms,
+            question_words,
         }
     }
 
@@ -149,28 +159,30 @@ impl Index {
         let weigh_section = |found: &[Occurrence]| {
             let index = found.first()?.section;
             let section = self.sections.get(index)?;
-            let (mut count, mut row, mut heading, mut title) = (0.0, 0.0_f64, 0.0_f64, 0.0);
+            let [mut count, mut phrases, mut row, mut heading, mut title] = [0.0_f64; 5];
             for Occurrence { field, length, .. } in found {
                 // A word counts for more in a short title, and the title of a page counts most at
                 // its top.
                 let brevity = 0.5 + 1.0 / real(*length);
                 match field {
                     Field::Text => count += 1.0 / (0.6 + 0.4 * real(*length) / self.mean_length),
-                    Field::RowName => row = row.max(0.5 * brevity),
-                    Field::Keyword => heading = heading.max(1.5),
+                    Field::RowName => row = row.max(brevity),
+                    Field::Keyword => phrases += 1.0,
                     Field::Heading => heading = heading.max(1.4 * brevity),
                     Field::Title => {
-                        title = brevity * if section.heading.is_empty() { 2.2 } else { 1.2 }
+                        title = brevity * if section.heading.is_empty() { 2.2 } else { 0.4 }
                     }
                 }
             }
-            let weight = 2.2 * count / (count + 1.2) + row + heading + title;
+            let of_page = 2.2 * count / (count + 1.2) + row + heading + title;
+            // Keywords name what a section answers, so they count fully on any page.
+            let weight = of_page * prominence(section) + 3.75 * phrases / (phrases + 0.5);
             #[allow(
                 clippy::cast_possible_truncation,
                 clippy::cast_sign_loss,
                 reason = "a weight is small and positive"
             )]
-            Some((index, (10.0 * weight * share * rarity * prominence(section)).ceil() as u64))
+            Some((index, (10.0 * weight * share * rarity).ceil() as u64))
         };
         occurrences
             .chunk_by(|one, other| one.section == other.section)
@@ -184,6 +196,9 @@ impl Index {
     }
 
     fn term_weights(&self, term: Term) -> Weights {
+        if self.question_words.contains(&term) {
+            return Weights::new();
+        }
         let rarity = self.rarity(self.occurrences(term));
         let mut weights = self.weigh(self.occurrences(term), 1.0, rarity);
         for synonym in self.synonyms.iter().filter(|group| group.contains(&term)).flatten() {
@@ -224,37 +239,29 @@ impl Index {
                 .collect();
             (0, self.pair_weights(&found))
         });
-        // The sum of the weights and the number of terms, for each section and for each whole page.
-        let (mut sections, mut pages) =
-            (BTreeMap::<usize, (u64, u64)>::new(), BTreeMap::<&str, (u64, u64)>::new());
+        // The sum of the weights and the number of terms for each section.
+        let mut sections = BTreeMap::<usize, (u64, u64)>::new();
         for (count, weights) in
             terms.iter().map(|term| (1, self.term_weights(*term))).chain(pair_weights)
         {
-            let mut best = BTreeMap::<&str, u64>::new();
             for (index, weight) in weights {
                 let (sum, terms) = sections.entry(index).or_default();
                 (*sum, *terms) = (*sum + weight, *terms + count);
-                let of_page = best.entry(self.page_of(index)).or_default();
-                *of_page = weight.max(*of_page);
-            }
-            for (page, weight) in best {
-                let (sum, terms) = pages.entry(page).or_default();
-                (*sum, *terms) = (*sum + weight, *terms + count);
             }
         }
-        let points = |(sum, terms): (u64, u64)| sum * terms;
-        let score = |(index, found)| {
-            let of_page = pages.get(self.page_of(index)).copied().unwrap_or_default();
-            (std::cmp::Reverse(2 * points(found) + points(of_page)), index)
-        };
+        sections.retain(|_, (_, terms)| *terms > 0);
+        let score =
+            |(index, (sum, terms)): (usize, (u64, u64))| (std::cmp::Reverse(sum * terms), index);
         let (ranked, mut seen): (BTreeSet<_>, _) =
             (sections.into_iter().map(score).collect(), BTreeSet::new());
         let ranked = ranked.into_iter().filter_map(|(_, index)| self.sections.get(index));
         ranked.filter(|section| seen.insert(section.page)).take(RESULTS_MAX).collect()
     }
 
-    fn page_of(&self, section: usize) -> &'static str {
-        self.sections.get(section).map_or("", |section| section.page)
+    /// Returns the terms that name the subject of a query.
+    fn subjects(&self, query: &str) -> BTreeSet<Term> {
+        let terms = self.vocabulary.look_up(query).into_iter();
+        terms.filter(|term| !self.question_words.contains(term)).collect()
     }
 
     /// Returns whether the book contains every word of a query.
@@ -267,14 +274,14 @@ impl Index {
     #[must_use]
     pub fn is_title(&self, page: &str, query: &str) -> bool {
         let title = self.vocabulary.look_up(title_of(page));
-        self.has_words(query)
-            && self.vocabulary.look_up(query).iter().all(|term| title.contains(term))
+        self.has_words(query) && self.subjects(query).iter().all(|term| title.contains(term))
     }
 
-    /// Returns the first of a section's sentences that have the most words of a query.
+    /// Returns the first of a section's sentences that have the most words of a query. Under a
+    /// question, the answer is the first sentence.
     #[must_use]
     pub fn excerpt(&self, section: &Section, query: &str) -> String {
-        let asked: BTreeSet<Term> = self.vocabulary.look_up(query).into_iter().collect();
+        let asked = self.subjects(if section.heading.ends_with('?') { "" } else { query });
         let missing = |sentence: &&str| {
             asked.difference(&self.vocabulary.look_up(sentence).into_iter().collect()).count()
         };
@@ -332,6 +339,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn each_line_of_keywords_names_another_section() {
+        let address = |it: &Section| format!("{}{}", it.page, it.fragment());
+        let mut addresses: BTreeSet<_> = Index::of_book().sections.iter().map(address).collect();
+        for line in KEYWORDS.lines() {
+            assert!(line.split_once('\t').is_some_and(|(it, _)| addresses.remove(it)), "{line}");
+        }
+    }
+
+    #[test]
     fn ordinary_look_ups_find_their_page() {
         let index = Index::of_book();
         for (query, page) in [
@@ -341,12 +357,16 @@ mod tests {
             ("CommitFailedException", "error-messages"),
             ("tombstones", "12-compaction"),
             ("pytest fixtures", "kit-python"),
+            ("can I run this in CI", "test-your-app"),
+            ("how do I make a failing case smaller", "searching-and-shrinking"),
+            ("how can two services both get every message", "short-answers"),
         ] {
             let found: Vec<&str> =
                 index.search(query).iter().take(3).map(|section| section.page).collect();
             assert!(found.contains(&page), "{query}: {found:?}");
         }
-        for query in ["", "how do I", "qqqq", "\u{1b}[2J", "ßİ 日本語"] {
+        for query in ["", "how do I", "qqqq", "what happens to qqqq", "\u{1b}[2J", "ßİ 日本語"]
+        {
             assert_eq!(index.search(query).len(), 0, "{query}");
         }
     }

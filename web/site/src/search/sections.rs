@@ -6,8 +6,6 @@ use pulldown_cmark::{Event, HeadingLevel, Options, Parser, Tag, TagEnd};
 
 use crate::site::anchor;
 
-/// The start of a comment that lists further words under which readers look for a section.
-const KEYWORDS: &str = "<!-- keywords:";
 /// The starts of the comments that list fragments of log messages, from specific to general.
 const MESSAGES: [&str; 3] = ["<!-- messages:", "<!-- generic messages:", "<!-- fallback messages:"];
 
@@ -19,7 +17,6 @@ pub struct Section {
     pub heading: String,
     /// The prose, without code blocks and hidden answers.
     pub text: String,
-    pub(super) keywords: String,
     /// For each of `MESSAGES`, the fragments that the section explains, each followed by `|`.
     pub(super) messages: [String; 3],
     /// The first cell of each table row, which usually names the row's subject.
@@ -70,7 +67,6 @@ pub(super) fn sections(page: &'static str, markdown: &str) -> Vec<Section> {
                 is_hidden = line.starts_with("<details><summary>Answer")
                     || (is_hidden && !line.starts_with("</details>"));
                 let comment = line.trim_end().trim_end_matches("-->");
-                open.keywords += comment.strip_prefix(KEYWORDS).unwrap_or_default();
                 for (start, known) in MESSAGES.into_iter().zip(&mut open.messages) {
                     if let Some(fragments) = comment.strip_prefix(start) {
                         known.extend([fragments, "|"]);
@@ -134,15 +130,11 @@ mod tests {
     #[test]
     fn sections_omit_run_output_and_hidden_answers() {
         let page = "# Title\n\nOne\nline.\n\n<details><summary>Answer</summary>\n\nSecret.\n\n\
-                    </details>\n\n## The `why`\n<!-- keywords: reason -->\n\n```text\nrun\n```\n\
+                    </details>\n\n## The `why`\n\n```text\nrun\n```\n\
                     \nTwo.\n";
         let found = sections("page", page);
-        let found: Vec<_> =
-            found.iter().map(|it| (it.fragment(), it.keywords.trim(), it.text.trim())).collect();
-        assert_eq!(
-            found,
-            [(String::new(), "", "One line."), ("#the-why".to_owned(), "reason", "Two.")]
-        );
+        let found: Vec<_> = found.iter().map(|it| (it.fragment(), it.text.trim())).collect();
+        assert_eq!(found, [(String::new(), "One line."), ("#the-why".to_owned(), "Two.")]);
     }
 
     #[test]

@@ -5,11 +5,15 @@ use std::collections::BTreeMap;
 use rust_stemmers::{Algorithm, Stemmer};
 
 /// The words of a question that say nothing about its subject.
-pub(super) const STOP_WORDS: &str = "a about after am an and are as at be between by difference differences goes still \
-     can could did do does don doesn for from get gets \
-     getting got happen happens has have how i if in into is isn it its keep keeps make me mean \
-     meaning means my need of on or our s should so t that the their there this to use using \
-     versus vs was way we what when where which while who why will with work works would you your";
+pub(super) const STOP_WORDS: &str = "a about actually after am an and anyway are as at be between \
+    by can could did difference differences do does doesn don even ever for from get gets getting \
+    goes got has have how i if in into is isn it its just me mean meaning means my need of on or \
+    our please really s should so something still t that the their there this to use using versus \
+    vs was way we when which while who why will with work works would you your";
+
+/// The words that distinguish two questions about one subject, such as "what is a broker" and "what
+/// happens to a broker". They count only in a pair.
+pub(super) const QUESTION_WORDS: &str = "happen keep make what where";
 
 /// Words that readers use for the same thing. A synonym counts for less than the word that the
 /// reader typed.
@@ -20,7 +24,7 @@ pub(super) const SYNONYMS: &[&str] = &[
     "lost lose loss missing disappear",
     "record message",
     "broker node server",
-    "crash kill die down",
+    "crash kill die died dead down",
     "stuck hang stall frozen",
     "delete remove purge",
     "simulated modeled supported implemented",
@@ -46,6 +50,9 @@ pub(super) const SYNONYMS: &[&str] = &[
     "javascript js typescript nodejs",
     "slow latency delay",
     "save export",
+    "big large huge",
+    "fast faster quick speed",
+    "color colour",
 ];
 
 /// The shortest prefix of an unknown word that may stand for it.
