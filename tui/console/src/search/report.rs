@@ -175,7 +175,7 @@ impl SearchReport<'_> {
                 (counted(batch.spared.disks, "disk"), counted(batch.spared.runs, "run"));
             let text = format!(
                 "To protect a partition's last in-sync replica, random faults left {disks} intact \
-                 in {runs}. To inject disk faults into topics with a single replica, set \
+                 in {runs}. To test the loss of that replica too, set \
                  `protect = \"none\"` in [chaos]."
             );
             add(text, first);
