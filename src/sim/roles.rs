@@ -29,6 +29,8 @@ pub(super) struct Roles {
     /// The latest committed voter set. While a voter change is uncommitted, either the old or the
     /// new set may end up as the quorum.
     committed_voters: Arc<VoterSetFacts>,
+    /// The latest voter set in each server's log.
+    voters_by_server: SortedMap<ProcessId, Arc<VoterSetFacts>>,
     unfenced: BrokerSet,
     /// The most recent owner of each partition in each consumer group.
     owners: SortedMap<GroupId, SortedMap<TopicPartition, ProcessId>>,
@@ -46,6 +48,7 @@ impl Roles {
             controller: None,
             committed_voters: Arc::new(voters.clone()),
             voters: Arc::new(voters),
+            voters_by_server: SortedMap::new(),
             unfenced: BrokerSet::EMPTY,
             owners: SortedMap::new(),
             transactional_ids: BTreeSet::new(),
@@ -86,6 +89,7 @@ impl Roles {
     /// Notes that a server has this voter set in its log. The quorum leader's voter set always
     /// takes precedence, because the leader's log determines what is committed.
     pub(super) fn change_voters(&mut self, server: ProcessId, voters: &Arc<VoterSetFacts>) {
+        self.voters_by_server.insert(server, Arc::clone(voters));
         let is_newer = (voters.epoch, voters.offset) > (self.voters.epoch, self.voters.offset);
         if is_newer || self.controller() == Some(server) {
             self.voters = Arc::clone(voters);
@@ -157,8 +161,17 @@ impl Roles {
         self.leader(name, offsets_partition(key, u32::try_from(count).ok()?))
     }
 
-    /// Marks the latest voter set as committed if its record is below the high watermark `end`.
-    pub(super) fn commit_voters(&mut self, end: Offset) {
+    /// Marks the latest voter set as committed if its record is below the high watermark `end` of
+    /// `server`. If the leader commits without that record, the record will be truncated.
+    pub(super) fn commit_voters(&mut self, server: ProcessId, end: Offset) {
+        if let Some(own) = self.voters_by_server.get(&server)
+            && own.voters != self.voters.voters
+        {
+            if self.controller() != Some(server) {
+                return;
+            }
+            self.voters = Arc::clone(own);
+        }
         if self.voters.offset < end && !Arc::ptr_eq(&self.committed_voters, &self.voters) {
             self.committed_voters = Arc::clone(&self.voters);
         }
@@ -269,18 +282,30 @@ mod tests {
     }
 
     #[test]
+    fn voter_change_is_abandoned_if_the_next_leader_lacks_it() {
+        let [k2, k3] = [2, 3].map(ProcessId::Controller);
+        let mut roles = Roles::new(voters(0, &[1, 2, 3, 4]));
+        roles.change_voters(k3, &Arc::new(voters(0, &[1, 2, 3, 4])));
+        roles.change_voters(k2, &Arc::new(voters(13, &[2, 3, 4])));
+        roles.controller = Some((LeaderEpoch(2), k3));
+        roles.commit_voters(k3, Offset(14));
+        assert_eq!(roles.voter_sets().map(<[VoterKey]>::len), [4, 4]);
+        assert!(!roles.is_voter_change_pending());
+    }
+
+    #[test]
     fn old_and_new_voter_sets_are_kept_until_change_commits() {
         let mut roles = Roles::new(voters(0, &[2, 3]));
         roles.change_voters(ProcessId::Controller(2), &Arc::new(voters(483, &[1, 2, 3])));
         let counts = |roles: &Roles| roles.voter_sets().map(<[VoterKey]>::len);
         assert_eq!(counts(&roles), [2, 3]);
-        roles.commit_voters(Offset(483));
+        roles.commit_voters(ProcessId::Controller(2), Offset(483));
         assert_eq!(
             counts(&roles),
             [2, 3],
             "everything below the change is committed, but not the change"
         );
-        roles.commit_voters(Offset(484));
+        roles.commit_voters(ProcessId::Controller(2), Offset(484));
         assert_eq!(counts(&roles), [3, 3]);
         assert!(!roles.is_voter_change_pending());
     }

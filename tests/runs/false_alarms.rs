@@ -289,3 +289,8 @@ fn leader_that_stays_in_the_isr_becomes_the_last_known_leader() {
 fn first_rejection_after_an_expiry_explains_duplicates_of_the_later_batches() {
     assert_seed_passes("late-batches", 0x0216_0f4d);
 }
+
+#[test]
+fn random_faults_keep_a_majority_after_a_voter_change_is_truncated() {
+    assert_seed_passes("quorum-aimed", 0x0216_0ef2);
+}

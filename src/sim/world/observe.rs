@@ -137,7 +137,7 @@ impl World {
                 // Avoid calling `make_mut` when possible. Metadata commits are frequent, and
                 // `make_mut` copies `roles` whenever it is shared with a clone of the simulation.
                 if self.env.roles.is_voter_change_pending() {
-                    Arc::make_mut(&mut self.env.roles).commit_voters(*end);
+                    Arc::make_mut(&mut self.env.roles).commit_voters(process, *end);
                 }
             }
             _ => {}

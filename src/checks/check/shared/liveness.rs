@@ -28,6 +28,8 @@ pub(in crate::check) struct Liveness {
     /// `BrokerLifecycleManager` recovers only through a restart.
     stale_registrations: BrokerSet,
     voters: Vec<VoterKey>,
+    /// Every key that has been a voter. A removed voter returns if its removal is truncated.
+    known_voters: Vec<VoterKey>,
     /// The voter keys that are no longer in use because the node's disk was replaced.
     replaced_voters: Vec<VoterKey>,
     /// The latest quorum leader that removed itself from the voters, and the offset and step of
@@ -184,13 +186,15 @@ impl Liveness {
             self.self_removed = Some((server, offset, step));
         }
         voters.clone_into(&mut self.voters);
+        self.known_voters.retain(|key| !voters.contains(key));
+        self.known_voters.extend(voters);
     }
 
     /// Notes that a node's disk was replaced. If voters are identified by directory ID, the node is
     /// no longer a voter.
     pub(in crate::check) fn replace_disk(&mut self, process: ProcessId) {
         let is_same_node = |voter: &&VoterKey| voter.voter == process && voter.directory.is_some();
-        self.replaced_voters.extend(self.voters.iter().filter(is_same_node));
+        self.replaced_voters.extend(self.known_voters.iter().filter(is_same_node));
     }
 
     /// Returns whether more than half of the known voters are running.
@@ -270,5 +274,26 @@ fn broker_of(process: ProcessId) -> Option<BrokerId> {
     match process {
         ProcessId::Broker(broker) if broker.0 <= BrokerId::MAX => Some(broker),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tribunal_model::ids::DirectoryId;
+
+    #[test]
+    fn voter_that_lost_its_disk_during_a_truncated_removal_cannot_vote() {
+        let servers = [1, 2, 3].map(ProcessId::Controller);
+        let [k1, k2, k3] = servers;
+        let key = |voter| VoterKey { voter, directory: Some(DirectoryId(1)) };
+        let mut liveness = Liveness { alive: servers.into_iter().collect(), ..Liveness::default() };
+        liveness.change_voters(k2, &servers.map(key), Offset(0), Step(1));
+        liveness.change_voters(k2, &[k2, k3].map(key), Offset(13), Step(2));
+        liveness.replace_disk(k1);
+        liveness.change_voters(k2, &servers.map(key), Offset(0), Step(3));
+        assert!(liveness.has_voter_majority());
+        liveness.replace_disk(k3);
+        assert!(!liveness.has_voter_majority());
     }
 }
