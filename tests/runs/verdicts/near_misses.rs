@@ -9,7 +9,7 @@ use tribunal::check::{ExcuseReason, KnownKafkaBug};
 use tribunal::error::ErrorCode;
 use tribunal::event::{
     ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupState, NetworkFact,
-    RaftFact, ShareFact, TransactionFact, TransactionFacts, TransactionState,
+    RaftFact, ReplicaFact, ShareFact, TransactionFact, TransactionFacts, TransactionState,
 };
 use tribunal::ids::{LeaderEpoch, Offset, ProducerIdentity};
 use tribunal::{Scenario, WorldFact};
@@ -63,6 +63,7 @@ fn remove_precondition(bug: KnownKafkaBug, event: &mut Event) -> bool {
             return seconds != 10;
         }
         // The broker stored an ordinary retry twice.
+        (Bug::StoredTwice, Fact::Replica(ReplicaFact::RequestRefused { .. })) => return false,
         (Bug::StoredTwice, Fact::Client(ClientFact::SendRetried { code, .. })) => {
             *code = ErrorCode::RequestTimedOut;
         }
