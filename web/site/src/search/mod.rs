@@ -357,6 +357,7 @@ mod tests {
             ("CommitFailedException", "error-messages"),
             ("tombstones", "12-compaction"),
             ("pytest fixtures", "kit-python"),
+            ("how do I start", "introduction"),
             ("can I run this in CI", "test-your-app"),
             ("how do I make a failing case smaller", "searching-and-shrinking"),
             ("how can two services both get every message", "short-answers"),

@@ -39,6 +39,8 @@ pub(super) fn sections(page: &'static str, markdown: &str) -> Vec<Section> {
     let (mut done, mut open) = (Vec::new(), Section { page, ..Section::default() });
     let (mut is_heading, mut is_hidden, mut is_block, mut is_row_name) =
         (false, false, false, false);
+    // The heading of the current table's first column.
+    let mut column = "";
     let figures = crate::chapter::declarations(markdown);
     let folds = markdown.find("\n<details>").filter(|_| !figures.is_empty());
     for (event, range) in Parser::new_ext(markdown, Options::ENABLE_TABLES).into_offset_iter() {
@@ -73,6 +75,10 @@ pub(super) fn sections(page: &'static str, markdown: &str) -> Vec<Section> {
                     }
                 }
             }
+            Event::Start(Tag::TableHead) => {
+                column =
+                    markdown.get(range).and_then(|it| it.split('|').nth(1)).unwrap_or_default();
+            }
             Event::Start(Tag::TableRow) => is_row_name = true,
             Event::Text(text) | Event::Code(text) if is_heading => {
                 open.heading.extend(open.level.map(|_| &*text));
@@ -83,13 +89,20 @@ pub(super) fn sections(page: &'static str, markdown: &str) -> Vec<Section> {
                 open.row_names.extend(is_row_name.then_some(&*text));
             }
             Event::End(TagEnd::TableCell) if is_row_name => {
+                // Without its column's heading, a statement such as outdated advice reads as a fact.
+                if let Some(statement) = open.text.strip_suffix('.') {
+                    open.text = format!("{statement} ({})", column.trim().to_lowercase());
+                }
                 open.text += ": ";
                 open.row_names += ", ";
                 is_row_name = false;
             }
-            Event::End(TagEnd::TableRow | TagEnd::TableHead) if !open.text.ends_with(". ") => {
-                open.text = format!("{}. ", open.text.trim_end());
+            Event::End(TagEnd::TableRow | TagEnd::TableHead | TagEnd::Item)
+                if !open.text.ends_with(". ") =>
+            {
+                open.text = format!("{}. ", open.text.trim_end_matches([' ', ';', '.']));
             }
+            Event::End(TagEnd::TableCell) if !open.text.ends_with(['.', ' ']) => open.text += "; ",
             Event::SoftBreak
             | Event::HardBreak
             | Event::End(TagEnd::Paragraph | TagEnd::Item | TagEnd::TableCell) => {
@@ -135,6 +148,15 @@ mod tests {
         let found = sections("page", page);
         let found: Vec<_> = found.iter().map(|it| (it.fragment(), it.text.trim())).collect();
         assert_eq!(found, [(String::new(), "One line."), ("#the-why".to_owned(), "Two.")]);
+    }
+
+    #[test]
+    fn rows_and_list_items_become_sentences() {
+        let page = "| Myth | a | b |\n|---|---|---|\n| It is so. | no | never |\n\n* one\n* Two.\n";
+        assert_eq!(
+            sections("page", page).remove(0).text,
+            "Myth; a; b. It is so (myth): no; never. one. Two. "
+        );
     }
 
     #[test]

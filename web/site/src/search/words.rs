@@ -7,13 +7,13 @@ use rust_stemmers::{Algorithm, Stemmer};
 /// The words of a question that say nothing about its subject.
 pub(super) const STOP_WORDS: &str = "a about actually after am an and anyway are as at be between \
     by can could did difference differences do does doesn don even ever for from get gets getting \
-    goes got has have how i if in into is isn it its just me mean meaning means my need of on or \
+    goes got has have i if in into is isn it its just me mean meaning means my need of on or \
     our please really s should so something still t that the their there this to use using versus \
     vs was way we when which while who why will with work works would you your";
 
 /// The words that distinguish two questions about one subject, such as "what is a broker" and "what
 /// happens to a broker". They count only in a pair.
-pub(super) const QUESTION_WORDS: &str = "happen keep make what where";
+pub(super) const QUESTION_WORDS: &str = "happen how keep make what where";
 
 /// Words that readers use for the same thing. A synonym counts for less than the word that the
 /// reader typed.
