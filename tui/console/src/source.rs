@@ -37,8 +37,8 @@ pub struct ScenarioOptions {
 /// The command-line options that modify a scenario.
 #[derive(Args, Debug, Clone, Default)]
 pub struct Changes {
-    /// Override a setting, such as `producer.p1.acks=all`, `topic.orders.min.insync.replicas=2` or
-    /// `truncation=high-watermark`.
+    /// Override a setting, such as `producer.shop.acks=all`, `topic.orders.min.insync.replicas=2`
+    /// or `truncation=high-watermark`.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = setting)]
     pub settings: Vec<(String, String)>,
     /// Add a fault in the syntax of `[[faults]]`, such as

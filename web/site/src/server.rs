@@ -72,10 +72,8 @@ pub fn show(
         "The server stops when you press Ctrl-C, or after {IDLE_MINUTES} minutes without a \
          request."
     ))?;
-    if !no_browser && let Err(error) = open::that_detached(&address) {
-        output::line(&format!(
-            "Could not start a browser ({error}). Open the URL above manually."
-        ))?;
+    if !no_browser && open::that_detached(&address).is_err() {
+        output::line("Could not start a browser. Open the URL above manually.")?;
     }
     serve(listener, Site { host, html: html(public) }, page)?;
     output::print("The server stopped because it was idle.")
