@@ -294,3 +294,23 @@ fn first_rejection_after_an_expiry_explains_duplicates_of_the_later_batches() {
 fn random_faults_keep_a_majority_after_a_voter_change_is_truncated() {
     assert_seed_passes("quorum-aimed", 0x0216_0ef2);
 }
+
+#[test]
+fn two_conversions_of_a_group_explain_two_owners() {
+    assert_seed_passes("admin-actions", 0x0225_51b5);
+}
+
+#[test]
+fn new_coordinator_may_load_a_late_copy_of_an_acknowledged_commit() {
+    assert_seed_passes("operators", 0x0225_5122);
+}
+
+#[test]
+fn delayed_commit_explains_reprocessing() {
+    assert_seed_passes("readers", 0x0225_51c7);
+}
+
+#[test]
+fn late_heartbeat_explains_two_owners_after_a_delayed_assignment() {
+    assert_seed_passes("transactions", 0x0225_52c7);
+}

@@ -7,7 +7,7 @@ use tribunal::Scenario;
 use tribunal::check::{KnownKafkaBug, Violation};
 use tribunal::error::ErrorCode;
 use tribunal::event::{
-    ApiKey, CleaningReason, ClientFact, ControllerFact, Event, Fact, GroupFact, LogFact,
+    ApiKey, CleaningReason, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupKind, LogFact,
     NetworkFact, ReplicaFact,
 };
 use tribunal::ids::{BrokerId, Offset, ProcessId};
@@ -90,6 +90,43 @@ fn stale_rejection_does_not_excuse_a_batch_that_was_always_rejected() {
 fn new_epoch_without_a_rejection_does_not_excuse_the_later_batches() {
     assert_fails_after(&seeded("late-batches", 0x0216_0f4d), "duplicate", |event| {
         !matches!(event.fact, Fact::Replica(ReplicaFact::RequestRefused { .. }))
+    });
+}
+
+#[test]
+fn one_conversion_of_a_group_does_not_excuse_two_owners() {
+    assert_fails_after(&seeded("admin-actions", 0x0225_51b5), "two-owners", |event| {
+        !matches!(
+            event.fact,
+            Fact::Group(GroupFact::GroupProtocolChanged { to: GroupKind::Classic, .. })
+        )
+    });
+}
+
+#[test]
+fn new_coordinator_must_not_return_a_late_commit_that_was_never_appended() {
+    assert_fails_after(&seeded("operators", 0x0225_5122), "stale-offset", |event| {
+        if let Fact::Log(LogFact::RecordsAppended { .. }) = event.fact {
+            event.trail.origin = event.step;
+        }
+        true
+    });
+}
+
+#[test]
+fn commit_that_was_not_delayed_does_not_excuse_reprocessing() {
+    assert_fails_after(&seeded("readers", 0x0225_51c7), "reprocessed", |event| {
+        !matches!(event.fact, Fact::Network(NetworkFact::MessageDelayed { .. }))
+    });
+}
+
+#[test]
+fn timely_heartbeat_does_not_excuse_two_owners_after_a_delayed_assignment() {
+    assert_fails_after(&seeded("transactions", 0x0225_52c7), "two-owners", |event| {
+        if let Fact::Group(GroupFact::MemberReconciled { .. }) = event.fact {
+            event.trail.origin = event.step;
+        }
+        true
     });
 }
 

@@ -13,7 +13,7 @@ use tribunal_model::event::{
     InstanceId, MemberId, NetworkFact, PositionReason,
 };
 use tribunal_model::ids::{Offset, ProcessId, Step, TopicId, TopicPartition};
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::Duration;
 
 /// How long group members that use the consumer protocol may keep reading a recreated topic, which
@@ -62,13 +62,16 @@ pub(super) struct GroupEvidence {
     /// The latest step at which each consumer lost control of its requests to the coordinator,
     /// which can then arrive at any time.
     abandoned_requests: SortedMap<ProcessId, Step>,
-    /// The partitions that a late heartbeat released, by the step at which their owner received
-    /// them. Each value holds the steps of the heartbeat and of the release.
-    late_releases: SortedMap<(TopicPartition, Step), [Step; 2]>,
-    /// The requests of clients that were retransmitted, each with the step of the loss.
-    retransmitted: SortedMap<Step, Step>,
-    /// The latest committed offset of each group and partition.
-    committed: SortedMap<(GroupId, TopicPartition), Offset>,
+    /// The partitions that a late heartbeat took from each consumer, with the steps of the
+    /// heartbeat and of the release.
+    late_releases: SortedMap<(ProcessId, TopicPartition), [Step; 2]>,
+    /// The partitions that each consumer still had to revoke when its group was converted to the
+    /// classic protocol and back, with the steps of both conversions.
+    unrevoked: SortedMap<(ProcessId, TopicPartition), [Step; 2]>,
+    /// The requests of clients that were retransmitted or delayed.
+    late_requests: SortedSet<Step>,
+    /// The latest committed offset of each group and partition, and the step of its request.
+    committed: SortedMap<(GroupId, TopicPartition), (Offset, Step)>,
     late_commits: SortedMap<(GroupId, TopicPartition), Vec<Rewind>>,
     /// The consumers whose latest OffsetFetch response came from a replaced coordinator.
     stale_responses: SortedMap<ProcessId, Step>,
@@ -93,6 +96,7 @@ impl GroupEvidence {
             Fact::Client(ClientFact::GroupJoined { .. }) => {
                 self.joined.insert(event.process, event.step);
                 self.joined_late.remove(&event.process);
+                self.unrevoked.retain(|(owner, _), _| *owner != event.process);
             }
             Fact::Client(ClientFact::PositionSet {
                 partition,
@@ -150,11 +154,11 @@ impl GroupEvidence {
             NetworkFact::MessageDuplicated { .. } => {
                 self.abandoned_requests.insert(event.process, event.step);
             }
-            NetworkFact::MessageHeld { sent, .. }
+            NetworkFact::MessageHeld { sent, .. } | NetworkFact::MessageDelayed { sent, .. }
                 if is_client(event.process)
                     && state.guarantees.processing_of(event.process).is_some() =>
             {
-                self.retransmitted.insert(*sent, event.step);
+                self.late_requests.insert(*sent);
             }
             _ => {}
         }
@@ -190,6 +194,11 @@ impl GroupEvidence {
             GroupFact::GroupProtocolChanged { to: GroupKind::Classic, .. } => {
                 group.downgraded = Some(event.step);
             }
+            GroupFact::GroupProtocolChanged { to: GroupKind::Consumer, .. } => {
+                if let Some(downgraded) = group.downgraded {
+                    self.observe_reconversion(id, [downgraded, event.step], state);
+                }
+            }
             GroupFact::GroupStateChanged { state: GroupState::PreparingRebalance, .. }
                 if group.downgraded.is_some() =>
             {
@@ -210,12 +219,12 @@ impl GroupEvidence {
                 }
             }
             GroupFact::OffsetCommitted { partition, offset, .. } => {
-                let before = self
-                    .committed
-                    .insert((id.clone(), *partition), *offset)
-                    .filter(|before| offset < before);
-                if let Some(before) =
-                    before.filter(|_| self.retransmitted.contains_key(&event.trail.origin))
+                let sent = event.trail.origin;
+                if let Some((before, overtook)) =
+                    self.committed.insert((id.clone(), *partition), (*offset, sent))
+                    && *offset < before
+                    && sent < overtook
+                    && self.late_requests.contains(&sent)
                 {
                     self.late_commits
                         .entry((id.clone(), *partition))
@@ -241,21 +250,40 @@ impl GroupEvidence {
             return;
         };
         for (process, consumer) in state.groups.consumers_of(id) {
-            if consumer.member != *member
-                || self.abandoned_requests.get(&process).is_none_or(|abandoned| *abandoned < sent)
-            {
+            if consumer.member != *member {
                 continue;
             }
-            for partition in consumer.owned.iter().filter(|owned| !kept.contains(owned)) {
-                let mut periods = state.ownership.periods(id, *partition).iter();
-                if let Some(period) = periods.rfind(|period| period.consumer == process)
-                    && sent < period.assigned
-                    && group.owner(*partition) == Some(member)
-                {
-                    self.late_releases.insert((*partition, period.assigned), [sent, event.step]);
+            self.late_releases.retain(|(owner, it), _| *owner != process || !kept.contains(it));
+            if self.abandoned_requests.get(&process).is_none_or(|abandoned| *abandoned < sent) {
+                continue;
+            }
+            // A busy consumer applies an assignment only at its next poll, which can follow the release.
+            for partition in state.ledger.data_partitions().map(|ledger| ledger.partition) {
+                if !kept.contains(&partition) && group.owner(partition) == Some(member) {
+                    self.late_releases.insert((process, partition), [sent, event.step]);
                 }
             }
         }
+    }
+
+    /// Notes the revocations that two conversions forget. The first stores each member's target as
+    /// its assignment (`ClassicGroup.fromConsumerGroup`), and the second assumes that the member
+    /// owns nothing else (`ConsumerGroup.fromClassicGroup`).
+    fn observe_reconversion(&mut self, id: &GroupId, steps: [Step; 2], state: Shared<'_>) {
+        let Some(group) = state.groups.group(id) else { return };
+        for (process, consumer) in state.groups.consumers_of(id) {
+            for partition in
+                consumer.owned.iter().filter(|it| group.owner(**it) != Some(&consumer.member))
+            {
+                self.unrevoked.insert((process, *partition), steps);
+            }
+        }
+    }
+
+    /// Excuses a second owner of a partition whose revocation by `owner` was forgotten.
+    pub(super) fn reconverted(&self, case: Case<'_>, owner: ProcessId) -> Option<Excuse> {
+        let partition = case.subject.partition.filter(|_| case.detection.kind.0 == "two-owners")?;
+        Excuse::citing(ExcuseReason::ReconvertedGroup, self.unrevoked.get(&(owner, partition))?)
     }
 
     /// Excuses a second owner of a partition that a late heartbeat of `owner` released.
@@ -263,8 +291,9 @@ impl GroupEvidence {
         let partition = case.subject.partition.filter(|_| case.detection.kind.0 == "two-owners")?;
         let periods = case.state.ownership.periods(case.subject.group.as_ref()?, partition);
         let assigned = periods.iter().rfind(|period| period.consumer == owner)?.assigned;
-        let [sent, released] = *self.late_releases.get(&(partition, assigned))?;
+        let [sent, released] = *self.late_releases.get(&(owner, partition))?;
         Excuse::citing(ExcuseReason::LateHeartbeat, &[sent, assigned, released])
+            .filter(|_| sent < assigned)
     }
 
     fn observe_deletion(&mut self, event: &Event, topic: TopicId, state: Shared<'_>) {
@@ -398,8 +427,8 @@ impl GroupEvidence {
             .filter(|_| case.state.ownership.periods(id, partition).is_empty())
     }
 
-    /// Excuses the reprocessing of a record over which a retransmitted commit moved the group's
-    /// offset backward.
+    /// Excuses the reprocessing of a record over which a late commit moved the group's offset
+    /// backward.
     pub(super) fn late_commit(&self, case: Case<'_>) -> Option<Excuse> {
         let position = case.subject.position()?;
         let rewinds = self.late_commits.get(&(case.subject.group.clone()?, position.partition))?;

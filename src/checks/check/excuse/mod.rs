@@ -52,10 +52,7 @@ impl Evidence {
             Fact::Client(fact) => {
                 matches!(fact, ClientFact::GroupJoined { .. } | ClientFact::PositionSet { .. })
             }
-            Fact::Network(fact) => !matches!(
-                fact,
-                NetworkFact::MessageDelayed { .. } | NetworkFact::ConnectionOpened { .. }
-            ),
+            Fact::Network(fact) => !matches!(fact, NetworkFact::ConnectionOpened { .. }),
             Fact::Log(fact) => matches!(fact, LogFact::RecordsAppended { .. }),
             Fact::Raft(_) | Fact::Share(_) | Fact::Fault(_) => false,
             Fact::Controller(_) | Fact::Group(_) | Fact::Transaction(_) | Fact::World(_) => true,
@@ -65,6 +62,9 @@ impl Evidence {
     pub(super) fn observe(&mut self, event: &Event, state: Shared<'_>) {
         if let Fact::Log(_) = event.fact {
             return self.producers.observe(event, state);
+        }
+        if let Fact::Network(NetworkFact::MessageDelayed { .. }) = event.fact {
+            return self.groups.observe(event, state);
         }
         self.data_loss.observe(event, state);
         self.groups.observe(event, state);
@@ -174,9 +174,10 @@ pub(super) fn classify(
             }
             (Rule::FormerCoordinator, ..) => producers.former_coordinator(case),
             (Rule::SharedEpoch, "mixed-transactions", _) => producers.shared_epoch(case),
-            (Rule::TwoOwners, _, Particulars::OtherOwner(other)) => {
-                groups.two_owners(case, *other).or_else(|| groups.late_heartbeat(case, *other))
-            }
+            (Rule::TwoOwners, _, Particulars::OtherOwner(other)) => groups
+                .two_owners(case, *other)
+                .or_else(|| groups.late_heartbeat(case, *other))
+                .or_else(|| groups.reconverted(case, *other)),
             (Rule::FormerOwner, "not-the-owner", _) => groups.commit_by_former_owner(case),
             (Rule::InheritedPosition, _, Particulars::InheritedPosition) => {
                 groups::inherited_position(case)

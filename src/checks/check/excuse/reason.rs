@@ -75,6 +75,7 @@ reasons! {
     StaleRejection "stale-rejection" "a former leader rejected a batch as out of order, so the producer resent its batches in a new epoch (KIP-360)",
     MissedMarker "missed-marker" "a replica lagged for longer than delete.retention.ms, so compaction removed a commit marker before the replica fetched it",
     RestartedGroupLeader "restarted-group-leader" "the static group leader restarted after the partition was added, and kept the old assignment (KIP-814)",
+    ReconvertedGroup "reconverted-group" "the group was converted to the classic protocol and back before a member had revoked the partition (KIP-848)",
 }
 
 impl ExcuseReason {

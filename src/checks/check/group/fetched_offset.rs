@@ -10,7 +10,8 @@
 //! lowest. A commit that was never acknowledged may have been stored at any later time, even after
 //! newer commits, so its offset is also a valid response. If the coordinator moves after it has
 //! appended an operator's offset reset but before it has confirmed the reset, the offsets of its
-//! groups are unknown until their next commits.
+//! groups are unknown until their next commits. Likewise, the new coordinator may load a late copy
+//! of an acknowledged commit that its predecessor appended but never reported.
 //!
 //! The check fails at the `PositionSet` event at which a consumer uses the stale offset. Responses
 //! from a former coordinator are ignored, because Kafka lets a coordinator respond until it learns
@@ -20,6 +21,7 @@
 //! an open transaction. The check is not exercised if no consumer fetched a committed offset.
 
 use std::iter::once;
+use std::sync::Arc;
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -49,9 +51,14 @@ pub(in super::super) struct FetchedOffset {
     requests: SortedMap<ProcessId, LatestOffsetFetch>,
     /// The number of unacknowledged commit requests for each offset.
     pending: SortedMap<(GroupId, TopicPartition, Offset), u32>,
-    /// The consumers that have called commit. An OffsetCommit request from any other client is an
+    /// The latest commit of each consumer. An OffsetCommit request from any other client is an
     /// operator's offset reset.
-    committers: SortedSet<ProcessId>,
+    committers: SortedMap<ProcessId, Arc<CommitFacts>>,
+    /// The commit in each request that no coordinator has appended yet.
+    sent_commits: SortedMap<Step, Arc<CommitFacts>>,
+    /// The offsets that were appended after the latest reported commit was accepted, each with the
+    /// step of its append.
+    appended: SortedMap<(GroupId, TopicPartition), Vec<(Step, Offset)>>,
     /// The steps at which the offset resets were sent that no coordinator has appended yet.
     sent_resets: SortedSet<Step>,
     /// The partitions of `__consumer_offsets` that contain an offset reset whose commit has not
@@ -91,7 +98,10 @@ impl FetchedOffset {
                     }
                 }
             }
-            GroupFact::OffsetCommitted { group, partition, offset, epoch, .. } => {
+            GroupFact::OffsetCommitted { group, partition, offset, epoch, decided, .. } => {
+                if let Some(appended) = self.appended.get_mut(&(group.clone(), *partition)) {
+                    appended.retain(|(step, _)| step > decided);
+                }
                 // An operator's commit has no member epoch.
                 if *epoch < 0 {
                     self.pending_resets.remove(&offsets_partition(group, self.partitions));
@@ -186,11 +196,11 @@ impl FetchedOffset {
 
     fn observe_message(&mut self, event: &Event, fact: &NetworkFact) {
         let NetworkFact::MessageSent { to, message } = fact else { return };
-        if message.api == ApiKey::OffsetCommit
-            && !message.is_response
-            && !self.committers.contains(&event.process)
-        {
-            self.sent_resets.insert(event.step);
+        if message.api == ApiKey::OffsetCommit && !message.is_response {
+            match self.committers.get(&event.process) {
+                Some(commit) => _ = self.sent_commits.insert(event.step, Arc::clone(commit)),
+                None => _ = self.sent_resets.insert(event.step),
+            }
         }
         if message.api != ApiKey::OffsetFetch {
             return;
@@ -255,7 +265,10 @@ impl FetchedOffset {
                 id == group && *pending == offset && has_same_name(shared, *other, partition)
             })
         };
-        if response < lowest && !response.is_some_and(is_pending) {
+        let mut appended = self.appended.get(&(group.clone(), partition)).into_iter().flatten();
+        let is_unreported =
+            appended.any(|(step, offset)| Some(*step) < failover && Some(*offset) == response);
+        if response < lowest && !response.is_some_and(is_pending) && !is_unreported {
             let response = response
                 .map_or_else(|| "no offset".to_owned(), |offset| format!("offset {offset}"));
             let detail = format!(
@@ -319,13 +332,24 @@ impl Check for FetchedOffset {
             {
                 self.pending_resets.insert(partition.partition);
             }
+            Fact::Log(LogFact::RecordsAppended { .. }) => {
+                let Some(commit) = self.sent_commits.remove(&ctx.event.trail.origin) else {
+                    return;
+                };
+                for (partition, offset) in &commit.offsets {
+                    self.appended
+                        .entry((commit.group.clone(), *partition))
+                        .or_default()
+                        .push((ctx.event.step, *offset));
+                }
+            }
             Fact::Controller(ControllerFact::TopicCreated { topic })
                 if topic.name == OFFSETS_TOPIC =>
             {
                 self.partitions = topic.partitions;
             }
             Fact::Client(ClientFact::CommitInvoked { commit }) => {
-                self.committers.insert(ctx.event.process);
+                self.committers.insert(ctx.event.process, Arc::clone(commit));
                 self.count_pending(commit, true);
             }
             Fact::Client(ClientFact::CommitAnswered { commit, code: None }) => {
