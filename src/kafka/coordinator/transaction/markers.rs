@@ -63,6 +63,26 @@ impl TransactionCoordinator {
         self.send_markers(id, ctx);
     }
 
+    /// Writes the record that completes a transaction again after a timeout, as Kafka's
+    /// `txnLogAppendRetryQueue` does. Editions 1 and 2 also resend the markers, which can end the
+    /// producer's next transaction if this coordinator has been replaced.
+    pub(super) fn retry_completion(
+        &mut self,
+        shard: TopicPartition,
+        id: &TransactionalId,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
+        if ctx.corrections().server.is_none() {
+            return self.begin_markers(shard, id, ctx);
+        }
+        let Some(epoch) = self.runtime.shards.get(&shard.partition).map(|shard| shard.epoch) else {
+            return;
+        };
+        let (missing, unsent) = (SortedSet::new(), SortedSet::new());
+        self.pending_markers.insert(id.clone(), PendingMarkers { epoch, shard, missing, unsent });
+        self.complete(shard, id, ctx);
+    }
+
     /// Sends the markers that are not already in flight, or completes the transaction if no markers
     /// are missing.
     pub(super) fn send_markers(

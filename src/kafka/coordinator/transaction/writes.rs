@@ -279,7 +279,7 @@ impl TransactionCoordinator {
         // If the timed-out write would have marked a transaction as complete, try to complete the
         // transaction again.
         if reply.is_none() && next.is_some() {
-            self.begin_markers(partition, &id, ctx);
+            self.retry_completion(partition, &id, ctx);
         }
         reject(reply, causal_context, ErrorCode::CoordinatorNotAvailable, ctx);
     }
