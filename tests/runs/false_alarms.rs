@@ -314,3 +314,23 @@ fn delayed_commit_explains_reprocessing() {
 fn late_heartbeat_explains_two_owners_after_a_delayed_assignment() {
     assert_seed_passes("transactions", 0x0225_52c7);
 }
+
+#[test]
+fn claim_from_a_former_coordinators_generation_wins() {
+    assert_seed_passes("late-messages", 0x0234_9349);
+}
+
+#[test]
+fn copy_of_a_request_can_overtake_the_first_batch() {
+    assert_seed_passes("shares", 0x0234_93dc);
+}
+
+#[test]
+fn former_coordinator_resends_no_marker_of_a_completed_transaction() {
+    assert_seed_passes("transactions", 0x0234_95b1);
+}
+
+#[test]
+fn offset_reset_applies_to_the_earlier_id_of_a_recreated_topic() {
+    assert_seed_passes("admin-actions", 0x0243_d60b);
+}

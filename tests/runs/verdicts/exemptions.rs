@@ -131,6 +131,25 @@ fn timely_heartbeat_does_not_excuse_two_owners_after_a_delayed_assignment() {
 }
 
 #[test]
+fn claim_without_a_higher_generation_must_not_win() {
+    assert_fails_after(&seeded("late-messages", 0x0234_9349), "ignored-claim", |event| {
+        if let (B1, Fact::Group(GroupFact::GroupStateChanged { epoch: epoch @ 9, .. })) =
+            (event.process, &mut event.fact)
+        {
+            *epoch = 8;
+        }
+        true
+    });
+}
+
+#[test]
+fn request_without_a_copy_must_not_overtake_the_first_batch() {
+    assert_fails_after(&seeded("shares", 0x0234_93dc), "wrong-first-sequence", |event| {
+        !matches!(event.fact, Fact::Network(NetworkFact::MessageDuplicated { .. }))
+    });
+}
+
+#[test]
 fn leader_with_the_earlier_records_must_not_accept_a_later_batch_first() {
     let mut appended = None;
     let scenario = unexpecting("excused/forgotten-producer");

@@ -67,11 +67,15 @@ impl Check for PollOrder {
         )
     }
 
-    fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
+    fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         let consumer = ctx.event.process;
         match &ctx.event.fact {
             Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => {
                 self.positions.insert((consumer, *partition), *offset);
+                // A position belongs to a topic's name, and stale metadata can return an earlier ID.
+                for earlier in shared.deleted_namesakes(*partition) {
+                    self.positions.insert((consumer, earlier), *offset);
+                }
             }
             Fact::Client(ClientFact::PollReturned { poll }) => self.evaluate(ctx, poll),
             // A restarted consumer starts with new positions.

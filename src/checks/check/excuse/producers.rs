@@ -18,9 +18,11 @@ use tribunal_trace::record_index::StoredRecord;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ProducerEvidence {
-    /// The latest change of leader epoch or rejected Produce request of each partition. Only after
-    /// such an event can a batch overtake an earlier batch of the same producer.
+    /// The latest change of leader epoch or rejected Produce request of each partition. After such
+    /// an event, a batch can overtake an earlier batch of the same producer.
     interruptions: SortedMap<TopicPartition, Step>,
+    /// The step at which the network duplicated each request of a client. The copy can overtake too.
+    copies: SortedMap<Step, Step>,
     /// The transactional IDs whose producers were last fenced by a coordinator that had been
     /// replaced.
     fenced_by_former: SortedMap<TransactionalId, Step>,
@@ -40,6 +42,11 @@ impl ProducerEvidence {
                 if message.api == ApiKey::AddPartitionsToTxn && !message.is_response =>
             {
                 self.requests.push((event.step, event.trail.origin));
+            }
+            Fact::Network(NetworkFact::MessageDuplicated { sent, .. })
+                if super::is_client(event.process) =>
+            {
+                self.copies.insert(*sent, event.step);
             }
             Fact::Log(LogFact::RecordsAppended { .. }) => {
                 self.requests.push((event.step, event.trail.origin));
@@ -85,7 +92,8 @@ impl ProducerEvidence {
         if self.transactional.contains(&batch.producer?.id) && !self.shares_epochs(case) {
             return None;
         }
-        let mut evidence = vec![*self.interruptions.get(partition)?];
+        let copy = self.copies.get(&case.event?.trail.origin);
+        let mut evidence = vec![*self.interruptions.get(partition).or(copy)?];
         // No event reports the sends of an external application.
         if let Some(producer) = case.subject.process {
             let sends = &case.state.index.sends;

@@ -5,6 +5,9 @@
 //! partition from the owner in the previous generation in a single rebalance (KIP-429). Under
 //! KIP-848, a member may receive a partition only after its previous owner has released it.
 //!
+//! The assignor prefers the claim with the higher generation. A member can have received that
+//! generation from a former coordinator, and then keeps a partition that it never revoked.
+//!
 //! These errors are violations even if the next rebalance corrects them before two consumers
 //! process the partition. The check is not exercised if no group received an assignment.
 
@@ -12,8 +15,10 @@ use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::violation::Particulars;
 use crate::check::{CheckInfo, ViolationKind};
-use tribunal_model::event::{AssignmentFacts, Fact, GroupFact, GroupId, GroupKind, MemberId};
-use tribunal_model::ids::TopicPartition;
+use tribunal_model::event::{
+    ApiKey, AssignmentFacts, Fact, GroupFact, GroupId, GroupKind, GroupState, MemberId, NetworkFact,
+};
+use tribunal_model::ids::{ProcessId, TopicPartition};
 use tribunal_model::sorted::SortedMap;
 
 /// Kafka's own assignors. A custom assignor may assign a partition to several members on purpose.
@@ -21,6 +26,11 @@ const EXCLUSIVE: [&str; 5] = ["range", "roundrobin", "sticky", "cooperative-stic
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct ValidAssignment {
+    /// The latest generation that each coordinator has started in each group.
+    started: SortedMap<(ProcessId, GroupId), i32>,
+    /// The generations in each consumer's last two JoinGroup responses. The first is the generation
+    /// of its claim in the current rebalance.
+    received: SortedMap<ProcessId, [i32; 2]>,
     finding: Finding,
 }
 
@@ -74,6 +84,14 @@ impl ValidAssignment {
                 consumer.owned.iter().filter(|it| group.owner(**it) == Some(&consumer.member))
             {
                 if let Some(new) = owners.get(partition).filter(|it| ***it != consumer.member) {
+                    let claim = |it| self.received.get(&it).map(|[claim, _]| *claim);
+                    if shared.groups.consumers_of(id).any(|(other, it)| {
+                        it.member == **new
+                            && it.owned.contains(partition)
+                            && claim(other) > claim(process)
+                    }) {
+                        continue;
+                    }
                     let detail = format!(
                         "group {id} assigned {} to {new} before {} had revoked it",
                         ctx.names.partition(*partition),
@@ -98,6 +116,37 @@ impl Check for ValidAssignment {
         unexercised: "no group received an assignment",
         advisory: false,
     };
+
+    #[inline(always)]
+    fn observes(fact: &Fact) -> bool {
+        match fact {
+            Fact::Network(NetworkFact::MessageSent { message, .. }) => {
+                message.api == ApiKey::JoinGroup && message.is_response && message.error.is_none()
+            }
+            _ => matches!(fact, Fact::Group(GroupFact::GroupStateChanged { .. })),
+        }
+    }
+
+    fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
+        match &ctx.event.fact {
+            Fact::Group(GroupFact::GroupStateChanged {
+                group,
+                state: GroupState::CompletingRebalance,
+                epoch,
+                ..
+            }) => _ = self.started.insert((ctx.event.process, group.clone()), *epoch),
+            Fact::Network(NetworkFact::MessageSent { to, .. }) => {
+                if let Some(consumer) = shared.groups.consumer(*to)
+                    && let Some(generation) =
+                        self.started.get(&(ctx.event.process, consumer.group.clone()))
+                {
+                    let [claim, latest] = self.received.entry(*to).or_default();
+                    *claim = std::mem::replace(latest, *generation);
+                }
+            }
+            _ => {}
+        }
+    }
 
     fn observes_before(fact: &Fact) -> bool {
         matches!(
