@@ -72,6 +72,9 @@ impl Check for PollOrder {
         match &ctx.event.fact {
             Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => {
                 self.positions.insert((consumer, *partition), *offset);
+                if shared.recreated_topics.is_empty() {
+                    return;
+                }
                 // A position belongs to a topic's name, and stale metadata can return an earlier ID.
                 for earlier in shared.deleted_namesakes(*partition) {
                     self.positions.insert((consumer, earlier), *offset);
