@@ -21,7 +21,7 @@ pub(super) struct ProducerEvidence {
     /// The latest change of leader epoch or rejected Produce request of each partition. After such
     /// an event, a batch can overtake an earlier batch of the same producer.
     interruptions: SortedMap<TopicPartition, Step>,
-    /// The step at which the network duplicated each request of a client. The copy can overtake too.
+    /// The step at which the network duplicated each client request. A duplicate can overtake too.
     copies: SortedMap<Step, Step>,
     /// The transactional IDs whose producers were last fenced by a coordinator that had been
     /// replaced.

@@ -10,7 +10,7 @@
 //! lowest. A commit that was never acknowledged may have been stored at any later time, even after
 //! newer commits, so its offset is also a valid response. If the coordinator moves after it has
 //! appended an operator's offset reset but before it has confirmed the reset, the offsets of its
-//! groups are unknown until their next commits. Likewise, the new coordinator may load a late copy
+//! groups are unknown until their next commits. Likewise, the new coordinator may load a duplicate
 //! of an acknowledged commit that its predecessor appended but never reported.
 //!
 //! The check fails at the `PositionSet` event at which a consumer uses the stale offset. Responses
