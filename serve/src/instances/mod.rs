@@ -22,7 +22,9 @@ use application::Application;
 use instance::{Change, Context};
 
 pub use application::ApplicationOptions;
-pub(crate) use application::{RUN_TOKEN_VARIABLE, prepend_variable};
+pub(crate) use application::RUN_TOKEN_VARIABLE;
+#[cfg(target_os = "linux")]
+pub(crate) use application::prepend_variable;
 pub use instance::InstanceDescription;
 pub(crate) use instance::{GRACE_PERIOD, Instance, RESTART_DELAY_MAX};
 #[doc(hidden)]
