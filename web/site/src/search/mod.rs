@@ -119,7 +119,8 @@ impl Index {
         {
             let keywords = keywords.get(&*format!("{page}{}", it.fragment())).unwrap_or(&"");
             let title = titles.get(page).copied().unwrap_or_default();
-            let fields = [(Field::Text, &**text), (Field::Heading, heading), (Field::Title, title)]
+            let text = format!("{text}{}", it.column_names);
+            let fields = [(Field::Text, &*text), (Field::Heading, heading), (Field::Title, title)]
                 .into_iter();
             let rows = row_names.split(',').map(|name| (Field::RowName, name));
             for (field, text) in

@@ -21,6 +21,8 @@ pub struct Section {
     pub(super) messages: [String; 3],
     /// The first cell of each table row, which usually names the row's subject.
     pub(super) row_names: String,
+    /// The headings of the tables' columns, which are searched but are never an excerpt.
+    pub(super) column_names: String,
     /// Whether the section is among the details at the end of a chapter.
     pub(super) is_folded: bool,
     level: Option<HeadingLevel>,
@@ -41,6 +43,7 @@ pub(super) fn sections(page: &'static str, markdown: &str) -> Vec<Section> {
         (false, false, false, false);
     // The heading of the current table's first column.
     let mut column = "";
+    let mut table_start = 0;
     let figures = crate::chapter::declarations(markdown);
     let folds = markdown.find("\n<details>").filter(|_| !figures.is_empty());
     for (event, range) in Parser::new_ext(markdown, Options::ENABLE_TABLES).into_offset_iter() {
@@ -76,8 +79,12 @@ pub(super) fn sections(page: &'static str, markdown: &str) -> Vec<Section> {
                 }
             }
             Event::Start(Tag::TableHead) => {
+                table_start = open.text.len();
                 column =
                     markdown.get(range).and_then(|it| it.split('|').nth(1)).unwrap_or_default();
+            }
+            Event::End(TagEnd::TableHead) => {
+                open.column_names.extend(open.text.drain(table_start..));
             }
             Event::Start(Tag::TableRow) => is_row_name = true,
             Event::Text(text) | Event::Code(text) if is_heading => {
@@ -97,9 +104,7 @@ pub(super) fn sections(page: &'static str, markdown: &str) -> Vec<Section> {
                 open.row_names += ", ";
                 is_row_name = false;
             }
-            Event::End(TagEnd::TableRow | TagEnd::TableHead | TagEnd::Item)
-                if !open.text.ends_with(". ") =>
-            {
+            Event::End(TagEnd::TableRow | TagEnd::Item) if !open.text.ends_with(". ") => {
                 open.text = format!("{}. ", open.text.trim_end_matches([' ', ';', '.']));
             }
             Event::End(TagEnd::TableCell) if !open.text.ends_with(['.', ' ']) => open.text += "; ",
@@ -153,10 +158,9 @@ mod tests {
     #[test]
     fn rows_and_list_items_become_sentences() {
         let page = "| Myth | a | b |\n|---|---|---|\n| It is so. | no | never |\n\n* one\n* Two.\n";
-        assert_eq!(
-            sections("page", page).remove(0).text,
-            "Myth; a; b. It is so (myth): no; never. one. Two. "
-        );
+        let section = sections("page", page).remove(0);
+        assert_eq!(section.text, "It is so (myth): no; never. one. Two. ");
+        assert_eq!(section.column_names, "Myth; a; b; ");
     }
 
     #[test]
