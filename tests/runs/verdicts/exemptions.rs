@@ -53,6 +53,13 @@ fn offset_of_a_recreated_topic_must_not_be_below_the_latest_commit() {
 }
 
 #[test]
+fn recreated_topic_does_not_excuse_a_rewind_without_a_new_position() {
+    assert_fails_after(&seeded("admin-actions", 0x0243_d60b), "read-before-position", |event| {
+        !matches!(event.fact, Fact::Client(ClientFact::PositionSet { .. }))
+    });
+}
+
+#[test]
 fn current_heartbeat_does_not_excuse_two_owners() {
     assert_fails_after(&seeded("groups", 0x01e8_490d), "two-owners", |event| {
         if let Fact::Group(GroupFact::MemberReconciled { .. }) = event.fact {
