@@ -13,6 +13,8 @@ pub mod event;
 pub mod files;
 mod former_names;
 pub mod ids;
+#[doc(hidden)]
+pub mod internal;
 pub mod pattern;
 pub mod protocol;
 pub mod record;

@@ -65,8 +65,8 @@ fn module_imports_only_from_lower_layers() {
     let mut violations = Vec::new();
     for file in rust_files(SOURCE).into_iter().filter(|file| !file.starts_with(WIRE)) {
         let module = top_module(&file);
-        // The macros in `renames` expand in other modules.
-        if ["former_names", "renames"].contains(&module.as_str())
+        // The macros in `renames` expand in other modules, and `internal` only re-exports items.
+        if ["former_names", "internal", "renames"].contains(&module.as_str())
             || SINGLE_LAYER_CRATES.contains(&module.as_str())
         {
             continue;

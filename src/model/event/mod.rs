@@ -13,6 +13,7 @@ mod client;
 mod controller;
 mod facts;
 mod fault;
+pub(crate) mod fault_notation;
 mod group;
 mod group_key;
 #[doc(hidden)]

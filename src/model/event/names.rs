@@ -6,6 +6,7 @@
 use crate::sorted::SortedMap;
 use std::borrow::Cow;
 
+use super::fault_notation::FaultNotation;
 use super::keys::{KeyEncoding, one_line};
 use super::{ControllerFact, Event, Fact, FaultFact, FaultIndex, WorldFact};
 use crate::ids::{BrokerSet, Offset, ProcessId, TopicId, TopicPartition};
@@ -125,22 +126,10 @@ impl Names {
     /// Returns the text of a fault without its start time and duration, such as `cut b1 | b2`.
     #[must_use]
     pub fn fault_summary(&self, fault: FaultIndex) -> String {
-        let text = self.fault(fault);
-        // The text looks like `1.180s cut b1 | b2, heal after 400ms` or
-        // `after p1 ack 2: crash b1, restart after 1s`.
-        let text = match text.strip_prefix("after ").and_then(|after| after.split_once(": ")) {
-            Some((_, action)) => action,
-            None => text
-                .split_once("s ")
-                .filter(|(time, _)| time.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.'))
-                .map_or(&*text, |(_, action)| action),
-        };
-        let suffixes = [", heal after ", ", restart after ", ", resume after "];
-        suffixes
-            .iter()
-            .find_map(|end| text.split_once(end))
-            .map_or(text, |(action, _)| action)
-            .to_owned()
+        match self.faults.get(&fault) {
+            Some(notation) => one_line(FaultNotation::decode(notation).action).into_owned(),
+            None => self.fault(fault).into_owned(),
+        }
     }
 
     /// Returns every named process, ordered by ID.

@@ -7,14 +7,13 @@
 //!
 //! Tests: `tests/runs/fault_sentences.rs`.
 
-mod names;
 mod templates;
 
 use tribunal_model::event::{Event, EventText, Fact, FaultFact, Names, NetworkFact};
+use tribunal_model::internal::{FaultNotation, mask_names};
 use tribunal_model::protocol::APIS_BY_WORD;
 use tribunal_model::time::Duration;
 
-use self::names::{mask_names, split_trigger};
 use self::templates::{
     DISK_FAULTS, FLAPS, OTHERS, PLURAL_ROLES, SINGULAR_ROLES, STOPS, SYNONYMS, TRIGGERS, Table,
 };
@@ -22,9 +21,6 @@ use super::join_names;
 
 /// The maximum number of targets that a sentence lists.
 const TARGETS_MAX: usize = 6;
-const TIME_UNITS: [&str; 7] = ["us", "ms", "s", "min", "m", "h", "d"];
-const ENDINGS: [&str; 5] =
-    [", heal after ", ", restart after ", ", resume after ", ", back after ", ", for "];
 
 /// The parts of a sentence about one fault.
 #[derive(Clone, Debug)]
@@ -44,14 +40,8 @@ impl FaultSentence {
     /// process is known.
     #[must_use]
     pub fn new(notation: &str, target: Option<&str>) -> Self {
-        let (start, rest) = split_start(notation);
-        let rest = rest.trim_end_matches(", never healed").trim_end_matches(", never resumed");
-        let masked = mask_names(rest);
-        let ending = ENDINGS.iter().find_map(|ending| {
-            let (action, end) = rest.split_at(masked.rfind(ending)?);
-            Some((action, end.strip_prefix(ending)?))
-        });
-        let rest = ending.map_or(rest, |(action, _)| action);
+        let notation = FaultNotation::decode(notation);
+        let rest = notation.action;
         let pause = rest.strip_suffix(" between two").and_then(|rest| rest.rsplit_once(", pause "));
         let rest = pause.map_or(rest, |(action, _)| action);
         let synonym = rest
@@ -65,12 +55,12 @@ impl FaultSentence {
         let (mut action, is_plural) = known.unwrap_or_else(|| (other_action(rest), false));
         action.extend(pause.map(|(_, time)| format!(", {} apart", duration(time))));
         Self {
-            start,
+            start: start(&notation),
             action,
             is_plural,
             stops_process,
             is_flapping,
-            duration: ending.map(|(_, time)| duration(time)),
+            duration: notation.duration.map(duration),
         }
     }
 
@@ -139,29 +129,17 @@ pub fn event_text(event: &Event, names: &Names, events: &[Event]) -> EventText {
     EventText { words, ..event.text(names, events) }
 }
 
-/// Separates the time or the trigger from the rest of the notation.
-fn split_start(notation: &str) -> (Option<String>, &str) {
-    let is_time = |word: &&str| {
-        word.starts_with(|first: char| first.is_ascii_digit() || first == '.')
-            || TIME_UNITS.contains(&word.trim())
+/// Describes the time or the trigger of a fault.
+fn start(notation: &FaultNotation<'_>) -> Option<String> {
+    let Some(trigger) = notation.trigger else {
+        return notation.time.map(|time| format!("At {}", to_milliseconds(time)));
     };
-    let (time, rest) =
-        notation.split_at(notation.split_inclusive(' ').take_while(is_time).map(str::len).sum());
-    let time = Some(time.trim()).filter(|time| !time.is_empty());
-    if let Some((trigger, action)) = rest.strip_prefix("after ").and_then(split_trigger) {
-        let trigger =
-            translate(TRIGGERS, trigger, None).map_or_else(|| trigger.to_owned(), |(text, _)| text);
-        let after =
-            time.map_or_else(|| "After".to_owned(), |time| format!("{} after", duration(time)));
-        return (Some(format!("{after} {trigger}")), action);
-    }
-    // A random fault can begin with the reason for which it was generated.
-    let reason =
-        rest.split_once(", ").filter(|_| rest.starts_with("after ") || rest.starts_with("before "));
-    (
-        time.map(|time| format!("At {}", to_milliseconds(time))),
-        reason.map_or(rest, |(_, action)| action),
-    )
+    let trigger =
+        translate(TRIGGERS, trigger, None).map_or_else(|| trigger.to_owned(), |(text, _)| text);
+    Some(match notation.time {
+        Some(delay) => format!("{} after {trigger}", duration(delay)),
+        None => format!("After {trigger}"),
+    })
 }
 
 /// Describes a response fault or an admin command that has no template.

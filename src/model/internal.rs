@@ -1,0 +1,4 @@
+//! The items that this crate shares with Tribunal's other crates. They are not part of any API, and
+//! can change in any release.
+
+pub use crate::event::fault_notation::{FaultNotation, mask_names};
