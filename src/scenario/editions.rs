@@ -54,7 +54,8 @@ impl Scenario {
             format!("in edition {edition}, {clause}; set edition = 3 for Kafka's behavior")
         });
         let invalid = self
-            .releases
+            .resolved()
+            .options
             .invalid_setting
             .iter()
             .map(|reason| format!("Kafka and edition 3 reject this setting: {reason}"));
@@ -73,7 +74,7 @@ fn server_configs(scenario: &Scenario) -> impl Iterator<Item = &BrokerConfig> {
 }
 
 fn extra_configs(scenario: &Scenario) -> impl Iterator<Item = &ExtraBrokerConfig> {
-    scenario.releases.extra_configs.iter().map(|(_, config)| config)
+    scenario.resolved().options.extra_configs.iter().map(|(_, config)| config)
 }
 
 fn share_consumers(scenario: &Scenario) -> impl Iterator<Item = &ConsumerSpec> {

@@ -1,6 +1,7 @@
 //! The former names of renamed items, kept so that existing programs still compile. Do not use them
 //! in new code.
 
+use crate::resolved::{OnFailure, Resolved};
 use crate::{
     CountSpec, Document, Expectation, FaultAction, Geography, Literal, Omissions, ResponseFault,
     Role, Scenario, ScenarioError, UserSpec, Validity,
@@ -132,4 +133,21 @@ impl Scenario {
             &self, randomness: tribunal_model::choice::Randomness
         ) -> Result<Self, ScenarioError> = with_randomness;
     }
+}
+
+#[doc(hidden)]
+impl Scenario {
+    /// Returns the users who authenticate with tokens in the run with `seed`.
+    pub fn tokens(&self, seed: u64) -> Vec<crate::TokenSpec> {
+        self.for_seed(seed).resolved().tokens().to_vec()
+    }
+}
+
+/// Returns the value of `MixedReleases::restarting_consumers`.
+pub(crate) fn restarting_consumers(
+    resolved: &Resolved,
+    consumers: &[crate::ConsumerSpec],
+) -> Vec<String> {
+    let names = consumers.iter().map(|consumer| &consumer.setup.name);
+    names.filter(|name| resolved.consumer(name).on_failure == OnFailure::Restart).cloned().collect()
 }

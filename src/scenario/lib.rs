@@ -12,6 +12,7 @@
 //! | `fault_kinds` | Lists every kind of fault with its key, its targets and its ending. |
 //! | `parser` | Parses the tables in order, with one file per table. `scope` holds the names that the tables can refer to. |
 //! | `model` | Contains the parsed data types, and derives the guarantees that the checks enforce. |
+//! | `resolved` | Contains the private part of a scenario: the values that the public types have no field for, and the keys that it was read from. |
 //! | `changes` | Applies `--set`, `--fault`, `--choose` and the settings in `[[rules]]`. |
 //! | `value` | Contains [`Document`], in which programs build scenarios and faults without formatting TOML. |
 //! | `edit` | Reads and edits the nested values of a [`Document`]. |
@@ -32,8 +33,11 @@ mod error;
 pub mod fault_kinds;
 mod format;
 mod former_names;
+#[doc(hidden)]
+pub mod internal;
 mod model;
 mod parser;
+mod resolved;
 mod value;
 
 #[doc(hidden)]

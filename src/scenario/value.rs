@@ -17,7 +17,7 @@ use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::format::canonical::normalized;
 use crate::format::document::{descendants, parse, syntax_error};
 use crate::model::types::Scenario;
-use crate::parser::read::read_document;
+use crate::parser::read::Reader;
 use crate::parser::units::format_time;
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Duration;
@@ -298,7 +298,7 @@ impl Document {
     /// giving a line number.
     #[doc(hidden)]
     pub fn read_generated(&self, file: &str) -> ParseResult<Scenario> {
-        read_document(self, file, &[]).map_err(ScenarioError::in_generated_text)
+        Reader::new(file).read(&self.clone().into()).map_err(ScenarioError::in_generated_text)
     }
 }
 

@@ -23,6 +23,7 @@ use tribunal_model::protocol::{
 };
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::{Duration, Instant};
+use tribunal_scenario::internal::{OnFailure, Resolved, resolved};
 use tribunal_scenario::{
     Chaos, ClockSpec, DiskSpec, Functions, ReleaseInstaller, Scenario, run_text,
 };
@@ -59,8 +60,7 @@ pub(super) struct Setup {
     pub chaos_plan: ChaosPlan,
     pub protects_single_replicas: bool,
     functions: Functions,
-    /// The consumers that crash at a record that they cannot process.
-    restarting_consumers: Vec<String>,
+    resolved: Arc<Resolved>,
     pub installer: ReleaseInstaller,
     pub corrections: CorrectionSetup,
     /// Whether a client overrides `connections.max.idle.ms`.
@@ -132,7 +132,7 @@ impl Setup {
             chaos_plan: ChaosPlan::new(scenario),
             protects_single_replicas: scenario.spares_single_copies,
             functions: scenario.functions,
-            restarting_consumers: scenario.releases.restarting_consumers.clone(),
+            resolved: Arc::clone(resolved(scenario)),
             bootstrap_records: Arc::new(super::transport::bootstrap_records(&scenario.security)),
             admin_setup_timeouts: {
                 let config = ProducerConfig::of(scenario.profile);
@@ -298,7 +298,8 @@ impl Setup {
         match setup.build(self.functions) {
             Process::Node(node) => Process::Node(node.formatted_with(&self.bootstrap_records)),
             Process::Consumer(mut consumer) if let ProcessSetup::Consumer(setup) = &setup => {
-                consumer.crashes_at_failure = self.restarting_consumers.contains(&setup.name);
+                consumer.crashes_at_failure =
+                    self.resolved.consumer(&setup.name).on_failure == OnFailure::Restart;
                 Process::Consumer(consumer)
             }
             client => client,

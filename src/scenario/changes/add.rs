@@ -10,7 +10,7 @@ use crate::format::document::{KeyItem, ValidatedTable, syntax_error};
 use crate::format::fault_tables::FAULT;
 use crate::model::types::Scenario;
 use crate::parser::faults::fault;
-use crate::parser::read::read_document;
+use crate::parser::read::Reader;
 use crate::parser::scope::NamesInScope;
 use crate::value::{Document, Literal};
 use tribunal_model::choice::Randomness;
@@ -21,26 +21,7 @@ impl Scenario {
     ///
     /// If the fault is invalid, returns an error with the location of the problem in `text`.
     pub fn with_fault(&self, text: &str) -> Result<Self, ScenarioError> {
-        let inline = format!("{{{text}}}");
-        let source = SourceText { file: "--fault", text, prefix_length: 1 };
-        let value = DeValue::parse(&inline).map_err(|error| syntax_error(source, &error))?;
-        let item = KeyItem {
-            source,
-            key: "fault",
-            value: value.get_ref(),
-            span: value.span(),
-            is_list_element: false,
-        };
-        fault(&item.table(&FAULT)?, &NamesInScope::from_scenario(self))?;
-        // Copy the values verbatim. Reformatting a value could change the scenario text, and
-        // therefore the trace hash.
-        let to_literal = |item: &KeyItem<'_>| {
-            Literal::from_source(&inline, &Spanned::new(item.span.clone(), item.value.clone()))
-        };
-        let fault = item.entries()?.iter().fold(Document::default(), |fault, entry| {
-            fault.with(entry.item.key, to_literal(&entry.item))
-        });
-        self.with_entries([("faults", fault)])
+        self.with_entries([("faults", fault_keys(text, &NamesInScope::from_scenario(self))?)])
     }
 
     /// Parses the keys of one fault without adding the fault to the scenario.
@@ -58,8 +39,7 @@ impl Scenario {
     ///
     /// If the choice is invalid, returns an error with the location of the problem in `text`.
     pub fn with_pin(&self, text: &str) -> Result<Self, ScenarioError> {
-        let pin = self.pin(text)?;
-        self.with_entries([("choices", Document::from_entry("pin", self.pin_text(&pin)))])
+        self.with_entries([("choices", pin_keys(text, self)?)])
     }
 
     /// Returns a copy of the scenario with a different value for `randomness`.
@@ -111,14 +91,14 @@ impl Scenario {
         former: Option<&str>,
         value: Literal,
     ) -> ParseResult<Self> {
-        let mut document = Document::parse(&self.text, &self.file)?;
+        let mut document = Document::clone(&self.definition()?.document);
         match document.root.get(key).or_else(|| document.root.get(former?)) {
             Some(old) => document.replace(old.span(), &value),
             // Insert the key at the start of the file, because a key that follows a table header
             // belongs to that table.
             None => document = Document::from_entry(key, value).concat(document),
         }
-        Ok(self.copy_edits_to(read_document(&document, &self.file, &self.settings)?))
+        Ok(self.copy_edits_to(self.reader().read(&document.into())?))
     }
 
     /// Returns a copy of the scenario with more entries in lists such as `[[faults]]`.
@@ -135,7 +115,7 @@ impl Scenario {
         entries: impl IntoIterator<Item = (&'l str, Document)>,
         settings: &[(String, String)],
     ) -> ParseResult<Self> {
-        let mut document = Document::parse(&self.text, &self.file)?;
+        let mut document = Document::clone(&self.definition()?.document);
         let original_length = document.text.len();
         for (list, entry) in entries {
             if let Some(inline) = document.inline_list(list) {
@@ -147,7 +127,8 @@ impl Scenario {
             }
             document.push(list, entry);
         }
-        Ok(self.copy_edits_to(read_extended(&document, original_length, &self.file, settings)?))
+        let reader = Reader { settings, ..self.reader() };
+        Ok(self.copy_edits_to(read_extended(document, original_length, reader)?))
     }
 
     /// Returns the scenario's keys as a table. A seed that exceeds the range of `toml`'s integers
@@ -158,14 +139,71 @@ impl Scenario {
     }
 }
 
+/// Applies `--set`, `--fault`, `--choose` and `--randomness`. The result is the same as if each option
+/// were applied separately, but all faults and choices are resolved in one pass.
+pub fn with_options(
+    scenario: &Scenario,
+    settings: &[(String, String)],
+    faults: &[String],
+    choices: &[String],
+    randomness: Option<Randomness>,
+) -> Result<Scenario, ScenarioError> {
+    let mut scenario =
+        if settings.is_empty() { scenario.clone() } else { scenario.with_settings(settings)? };
+    if !faults.is_empty() || !choices.is_empty() {
+        let scope = NamesInScope::from_scenario(&scenario);
+        let mut entries = Vec::new();
+        for fault in faults {
+            entries.push(("faults", fault_keys(fault, &scope)?));
+        }
+        for choice in choices {
+            entries.push(("choices", pin_keys(choice, &scenario)?));
+        }
+        scenario = scenario.with_entries(entries)?;
+    }
+    match randomness {
+        Some(randomness) => scenario.with_randomness(randomness),
+        None => Ok(scenario),
+    }
+}
+
+/// Validates the argument of `--fault`, and returns its table.
+fn fault_keys(text: &str, scope: &NamesInScope) -> ParseResult<Document> {
+    let inline = format!("{{{text}}}");
+    let source = SourceText { file: "--fault", text, prefix_length: 1 };
+    let value = DeValue::parse(&inline).map_err(|error| syntax_error(source, &error))?;
+    let item = KeyItem {
+        source,
+        key: "fault",
+        value: value.get_ref(),
+        span: value.span(),
+        is_list_element: false,
+    };
+    fault(&item.table(&FAULT)?, scope)?;
+    // Copy the values verbatim. Reformatting a value could change the scenario text, and
+    // therefore the trace hash.
+    let to_literal = |item: &KeyItem<'_>| {
+        Literal::from_source(&inline, &Spanned::new(item.span.clone(), item.value.clone()))
+    };
+    Ok(item.entries()?.iter().fold(Document::default(), |fault, entry| {
+        fault.with(entry.item.key, to_literal(&entry.item))
+    }))
+}
+
+/// Validates the argument of `--choose`, and returns its table.
+fn pin_keys(text: &str, scenario: &Scenario) -> ParseResult<Document> {
+    Ok(Document::from_entry("pin", scenario.pin_text(&scenario.pin(text)?)))
+}
+
 /// Reads a document of which the user wrote only the first `original_length` bytes.
 pub(crate) fn read_extended(
-    document: &Document,
+    document: Document,
     original_length: usize,
-    file: &str,
-    settings: &[(String, String)],
+    reader: Reader<'_>,
 ) -> ParseResult<Scenario> {
-    let is_added = |error: &ScenarioError| error.file == file && error.span.0 >= original_length;
-    read_document(document, file, settings)
+    let is_added =
+        |error: &ScenarioError| error.file == reader.file && error.span.0 >= original_length;
+    reader
+        .read(&document.into())
         .map_err(|error| if is_added(&error) { error.in_generated_text() } else { error })
 }

@@ -1,11 +1,21 @@
 //! Keeps the changes that a program has made to the public fields of a [`Scenario`].
 //!
-//! A run uses the fields, but settings and added faults are applied to the text, which is then read
-//! again. A field that differs from what the text defines has been edited, so it is copied to the
-//! new scenario.
+//! A run uses the fields, but settings and added faults are applied to the scenario's keys, which are
+//! then resolved again. A field that differs from what the keys define has been edited, so it is
+//! copied to the new scenario.
 
+use crate::model::releases::MixedReleases;
 use crate::model::types::Scenario;
-use crate::parser::read::read_sampled;
+
+/// Like [`Scenario::matches_text`], but ignores `seed`. A run takes its seed as an argument, so a
+/// scenario with another seed can still be written as text.
+#[must_use]
+pub fn matches_text_with_any_seed(scenario: &Scenario) -> bool {
+    let Ok(definition) = scenario.definition() else { return false };
+    definition
+        .scenario()
+        .is_some_and(|defined| *defined == Scenario { seed: defined.seed, ..scenario.clone() })
+}
 
 impl Scenario {
     /// Returns whether `text` and `settings` define exactly this scenario. If a program has edited
@@ -13,7 +23,12 @@ impl Scenario {
     /// [`functions`](Self::functions) are not compared.
     #[must_use]
     pub fn matches_text(&self) -> bool {
-        read_sampled(&self.text, &self.file, &self.settings).is_ok_and(|parsed| parsed == *self)
+        self.definition().is_ok_and(|definition| definition.scenario() == Some(self))
+    }
+
+    /// Returns whether [`Scenario::for_seed`] has derived this scenario from `defined`.
+    pub(crate) fn is_sample_of(&self, defined: &Self) -> bool {
+        defined.vary != self.vary || defined.is_swarm != self.is_swarm || self.strategy.is_drawn
     }
 
     /// Copies this scenario's edited fields to `new`, which was read from changed text or settings.
@@ -22,10 +37,15 @@ impl Scenario {
     #[doc(hidden)]
     pub fn copy_edits_to(&self, mut new: Self) -> Self {
         new.functions = self.functions;
-        let Ok(parsed) = read_sampled(&self.text, &self.file, &self.settings) else { return new };
-        // The differences in a result of `drawn` belong to one seed, and the next run derives them
-        // again.
-        if parsed.vary != self.vary || parsed.is_swarm != self.is_swarm || self.strategy.is_drawn {
+        new.resolved_mut().context = self.resolved().context;
+        let Ok(definition) = self.definition() else { return new };
+        let Some(parsed) = definition.scenario() else { return new };
+        if new.seed == parsed.seed {
+            new.seed = self.seed;
+        }
+        // The other differences in a result of `for_seed` belong to one seed, and the next run
+        // derives them again.
+        if self.is_sample_of(parsed) {
             return new;
         }
         if self.faults != parsed.faults {
@@ -35,6 +55,9 @@ impl Scenario {
         if self.pins != parsed.pins {
             new.pins.splice(..parsed.pins.len().min(new.pins.len()), self.pins.iter().cloned());
         }
+        if new.releases == parsed.releases {
+            new.releases = MixedReleases { link: new.releases.link, ..self.releases.clone() };
+        }
         macro_rules! copy_edited {
             ($($field:ident)+) => {
                 // This pattern stops compiling if a field is missing from the list.
@@ -42,6 +65,8 @@ impl Scenario {
                     $($field,)+ functions: _,
                     faults: _,
                     pins: _,
+                    seed: _,
+                    releases: _,
                     vary: _,
                     is_swarm: _,
                     text: _,
@@ -55,9 +80,9 @@ impl Scenario {
             };
         }
         copy_edited! {
-            name kind story fixed_by sources seed duration edition profile luck heal_time cluster variants network geography disk
+            name kind story fixed_by sources duration edition profile luck heal_time cluster variants network geography disk
             topics admin admin_commands producers consumers services security clocks chaos spares_single_copies strategy expect rules
-            guide no_effect notes releases
+            guide no_effect notes
         }
         new
     }

@@ -2,7 +2,7 @@
 //! settings in `[[rules]]`.
 
 pub(super) mod add;
-mod edits;
+pub(super) mod edits;
 pub(super) mod overlay;
 pub(super) mod settings;
 mod values;

@@ -7,6 +7,7 @@
 //! releases belongs to the binary, so it applies to each process separately.
 
 use crate::Scenario;
+use crate::resolved::ResolvedLink;
 use tribunal_model::config::{
     BrokerConfig, ExtraBrokerConfig, Owner, Release, TopicConfig, TransactionRules, Variants,
 };
@@ -33,13 +34,12 @@ pub struct MixedReleases {
     /// servers.
     #[doc(hidden)]
     pub explicit_keys: Vec<(Option<ProcessId>, String)>,
-    /// The additional configuration of individual servers, followed by that of all other servers.
-    pub(crate) extra_configs: Vec<(Option<ProcessId>, ExtraBrokerConfig)>,
-    /// The reason why Kafka would reject the settings of a scenario whose edition accepts them.
-    pub(crate) invalid_setting: Option<String>,
-    /// The consumers with `on-failure = "restart"`, whose own types cannot gain a field.
+    /// The consumers with `on-failure = "restart"`. Editing this list does not affect a run.
     #[doc(hidden)]
     pub restarting_consumers: Vec<String>,
+    /// The private part of the scenario. A private field in [`Scenario`] itself would break the
+    /// programs that write `Scenario { seed, ..other }`.
+    pub(crate) link: ResolvedLink,
 }
 
 impl MixedReleases {
@@ -74,7 +74,8 @@ impl Scenario {
     #[doc(hidden)]
     pub fn extra_config(&self, server: ProcessId) -> Option<&ExtraBrokerConfig> {
         let found = self
-            .releases
+            .resolved()
+            .options
             .extra_configs
             .iter()
             .find(|(scope, _)| scope.is_none_or(|scope| scope == server));

@@ -35,8 +35,6 @@ pub struct SearchStrategy {
     /// The number of faults that can overlap (`overlap`). This limit replaces the limits that keep
     /// faults within Kafka's tolerance.
     pub overlap: Option<u32>,
-    /// Whether idle time is simulated although the edition would skip it (`skip-idle = false`).
-    pub(crate) simulates_idle_time: bool,
     /// Whether a seed has already shortened the run or its faults.
     #[doc(hidden)]
     pub is_drawn: bool,
@@ -160,6 +158,8 @@ impl Scenario {
     /// service are not visible to the simulator.
     #[must_use]
     pub fn skips_idle_time(&self) -> bool {
-        self.edition >= 3 && !self.strategy.simulates_idle_time && self.services.is_empty()
+        self.edition >= 3
+            && !self.resolved().options.simulates_idle_time
+            && self.services.is_empty()
     }
 }

@@ -7,11 +7,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::changes::settings::names;
-use crate::error::{ParseResult, SourceText};
-use crate::format::document::{KeyItem, ValidatedTable, parse};
+use crate::error::ParseResult;
+use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::shape::{Shape, TableSpec, optional};
-use crate::format::tables::SCENARIO;
 use crate::model::types::Scenario;
+use crate::value::Document;
 use tribunal_model::event::RunFacts;
 
 const KEY: &str = "former-names";
@@ -33,11 +33,10 @@ pub(crate) const FORMER_NAMES: TableSpec = TableSpec {
     ],
 };
 
-/// Maps former names to current names.
+/// Maps the former names of clients to their current names.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Aliases {
     clients: BTreeMap<String, String>,
-    keys: BTreeMap<String, String>,
 }
 
 impl Aliases {
@@ -57,25 +56,9 @@ impl Aliases {
             clients.insert(former, current);
         }
         clients.retain(|former, current| ids.contains(current) && !ids.contains(former));
-        Ok(Self { clients, keys: table.get_or("keys", BTreeMap::new(), pairs)? })
-    }
-
-    /// Reads the aliases of a scenario that has already been validated. `Scenario` has no field for
-    /// them.
-    pub(crate) fn from_text(text: &str) -> Self {
-        let read = || {
-            let source = SourceText::new(KEY, text);
-            let document = parse(source)?;
-            Self::parse(&ValidatedTable::open(
-                source,
-                document.get_ref(),
-                document.span(),
-                &SCENARIO,
-            )?)
-        };
-        // Few scenarios have the table, and parsing a long session again for each of its faults
-        // would be slow.
-        if text.contains(KEY) { read().unwrap_or_default() } else { Self::default() }
+        // The record keys are only validated here, because `renamed_record` takes them from a trace.
+        table.get_or("keys", BTreeMap::new(), pairs)?;
+        Ok(Self { clients })
     }
 
     /// Returns the current name of a client. Any other name is returned unchanged.
@@ -101,7 +84,7 @@ impl Scenario {
     #[must_use]
     #[doc(hidden)]
     pub fn former_client_names(&self) -> Vec<String> {
-        Aliases::from_text(&self.text).clients.into_keys().collect()
+        self.resolved().aliases.clients.keys().cloned().collect()
     }
 }
 
@@ -111,7 +94,8 @@ impl Scenario {
 #[doc(hidden)]
 pub fn renamed_record(run: &RunFacts, reference: &str) -> Option<String> {
     let former = reference.strip_prefix("key=")?;
-    Aliases::from_text(&run.text).keys.get(former).map(|key| format!("key={key}"))
+    let keys = Document::parse(&run.text, KEY).ok()?.table(KEY)?.table("keys")?;
+    keys.string(former).map(|key| format!("key={key}"))
 }
 
 fn pairs(item: &KeyItem<'_>) -> ParseResult<BTreeMap<String, String>> {

@@ -17,7 +17,7 @@ use crate::format::document::{KeyItem, ValidatedTable, descendants, parse};
 use crate::format::shape::Shape;
 use crate::format::tables::SCENARIO;
 use crate::model::types::Scenario;
-use crate::parser::read::read_root;
+use crate::parser::read::{Reader, read_root};
 use crate::parser::units;
 use tribunal_model::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use tribunal_model::sorted::StableSort;
@@ -170,7 +170,7 @@ fn check_tables(
     let creates_topics =
         descendants(&root).iter().any(|(key, _)| key.get_ref() == "auto.create.topics.enable");
     let mut names: Vec<String> = Vec::new();
-    while let Err(mut error) = read_root(source, &root, &[], true) {
+    while let Err(mut error) = read_root(Reader::new(source.file), source.text, &root) {
         let position = error.span.0;
         // A suggestion could list the known names, which no longer include the removed ones.
         error.help = error.help.filter(|_| names.is_empty());

@@ -52,6 +52,8 @@ pub(crate) struct ClientNames {
     /// The process of each client name.
     pub by_name: NamedList<ProcessId>,
     pub aliases: Aliases,
+    /// The IDs of the `[[producers]]` tables that set `count`.
+    pub counted_producers: BTreeSet<String>,
     pub producers: Vec<ProcessId>,
     pub consumers: Vec<ProcessId>,
     pub services: Vec<ProcessId>,
@@ -141,20 +143,10 @@ impl ClientNames {
 
     /// Collects the clients of a scenario that has already been parsed.
     pub(crate) fn from_scenario(scenario: &Scenario) -> Self {
-        let mut clients = Self { aliases: Aliases::from_text(&scenario.text), ..Self::default() };
-        // `ProducerSpec` has no field for the ID of its table. Only a producer whose name ends in
-        // `-1` can start such a table.
-        let may_be_counted =
-            scenario.producers.iter().any(|producer| producer.setup.name.ends_with("-1"));
-        let counted =
-            if may_be_counted { counted_producers(&scenario.text) } else { BTreeSet::new() };
+        let resolved = scenario.resolved();
+        let mut clients = Self { aliases: resolved.aliases.clone(), ..Self::default() };
         for producer in &scenario.producers {
-            let table = producer
-                .setup
-                .name
-                .rsplit_once('-')
-                .map(|(id, _)| id)
-                .filter(|id| counted.contains(*id));
+            let table = resolved.producer_table(&producer.setup.name);
             clients.add_producer(&producer.setup.name, producer.setup.process, table);
         }
         for consumer in &scenario.consumers {
@@ -188,6 +180,7 @@ impl ClientNames {
         self.producers.push(process);
         if let Some(table) = table.filter(|table| *table != name) {
             push_to(&mut self.tables, table, process);
+            self.counted_producers.insert(table.to_owned());
         }
     }
 
@@ -275,19 +268,6 @@ pub(crate) fn members_of<'t>(table: &ValidatedTable<'t>) -> ParseResult<Vec<Tabl
         .zip(names_of(table, id)?)
         .map(|(index, name)| TableMember { id, name, index, table_id: table_id.clone() })
         .collect())
-}
-
-/// Returns the IDs of the `[[producers]]` tables that set `count`.
-fn counted_producers(text: &str) -> BTreeSet<String> {
-    let Ok(root) = toml::de::DeTable::parse(text) else { return BTreeSet::new() };
-    let tables = root
-        .get_ref()
-        .get("producers")
-        .and_then(|list| list.get_ref().as_array())
-        .into_iter()
-        .flatten();
-    let counted = tables.map(toml::Spanned::get_ref).filter(|table| table.get("count").is_some());
-    counted.filter_map(|table| Some(table.get("id")?.get_ref().as_str()?.to_owned())).collect()
 }
 
 /// Returns the group ID of a consumer. A `--set` option overrides the `config` table, which in turn

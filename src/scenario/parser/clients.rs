@@ -20,6 +20,7 @@ use crate::parser::client_names::{TableMember, explicit_number, members_of};
 use crate::parser::releases::release;
 use crate::parser::scope::NamesInScope;
 use crate::parser::units;
+use crate::resolved::Options;
 use tribunal_kafka::client::application::WriteSetup;
 use tribunal_kafka::client::calls::TransactionPlan;
 use tribunal_kafka::client::producer::ProducerSetup;
@@ -48,8 +49,7 @@ pub(crate) struct ClientParser<'r, 'a> {
     pub variants: Variants,
     pub settings: &'r Settings<'a>,
     pub ignored_keys: &'r mut Vec<String>,
-    /// The consumers that crash at a record and restart.
-    pub restarting: &'r mut Vec<String>,
+    pub options: &'r mut Options,
 }
 
 impl<'a> ClientParser<'_, 'a> {

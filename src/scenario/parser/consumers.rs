@@ -13,6 +13,7 @@ use crate::parser::clients::ClientParser;
 use crate::parser::releases::release;
 use crate::parser::scope::NamesInScope;
 use crate::parser::share_consumers::{SHARE_GROUPS_RELEASE, UNSUPPORTED_KEYS, check_group};
+use crate::resolved::{ConsumerOptions, OnFailure};
 use tribunal_kafka::client::consumer::{ConsumerSetup, StartFrom};
 use tribunal_model::config::{
     AutoOffsetReset, BrokerConfig, ConfigError, ConsumerConfig, GroupProtocol, Owner, Release,
@@ -84,7 +85,8 @@ impl ClientParser<'_, '_> {
                 sets_auto_commit,
                 writes,
             )?;
-        self.restarting.extend(restarts.then(|| member.name.clone()));
+        let on_failure = if restarts { OnFailure::Restart } else { OnFailure::Retry };
+        self.options.consumers.insert(member.name.clone(), ConsumerOptions { on_failure });
         // The `security` module parses the `user` key. The key is read here only so that
         // `ValidatedTable::assert_all_read` sees it as used.
         table.get("user");

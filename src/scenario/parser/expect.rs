@@ -9,7 +9,6 @@ use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::tables::{EXPECT, RULE};
 use crate::model::allowance::Allowance;
 use crate::model::types::{Expectation, RuleBlock, Scenario};
-use crate::parser::aliases::Aliases;
 use crate::parser::counts::counts;
 use tribunal_checks::check::CLAIMS;
 
@@ -40,7 +39,7 @@ impl Scenario {
         if settings.is_empty() {
             return Some(&self.expect);
         }
-        self.find_rule(&Aliases::from_text(&self.text).settings(settings)).map(|rule| &rule.expect)
+        self.find_rule(&self.resolved().aliases.settings(settings)).map(|rule| &rule.expect)
     }
 
     /// Returns the `[[rules]]` entry whose `set` table equals the scenario's current settings.

@@ -160,7 +160,7 @@ pub(super) fn apply<'a>(
     if scenario.edition >= 3 {
         return result;
     }
-    scenario.releases.invalid_setting = result.err().map(|error| error.message);
+    scenario.resolved_mut().options.invalid_setting = result.err().map(|error| error.message);
     Ok(())
 }
 
@@ -215,9 +215,9 @@ fn read_servers(
         applied.extend(
             ExtraBrokerConfig::KEYS.iter().map(|key| format!("{}.{}", id.raw_text(), key.name)),
         );
-        scenario.releases.extra_configs.push((Some(server), extra));
+        scenario.resolved_mut().options.extra_configs.push((Some(server), extra));
     }
-    scenario.releases.extra_configs.push((None, shared));
+    scenario.resolved_mut().options.extra_configs.push((None, shared));
     if scenario.edition >= 3 {
         scenario.no_effect.retain(|key| !applied.contains(key));
     }

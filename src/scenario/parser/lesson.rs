@@ -4,7 +4,7 @@
 //! in a trace.
 
 use crate::error::{ParseResult, SourceText};
-use crate::format::document::{KeyItem, ValidatedTable, parse};
+use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::shape::{KeySpec, Shape, TableSpec, optional};
 use crate::format::tables::SCENARIO;
 use crate::model::lesson_model::{FigureKind, FlowSpec, Layer, LessonSpec, Reference, StoredFix};
@@ -92,17 +92,16 @@ pub(crate) const LESSON: TableSpec = TableSpec {
 impl Scenario {
     /// Returns the scenario's title and what the Flow view shows.
     ///
-    /// These values are parsed on demand, because only views need them. They were validated when
-    /// the scenario was read.
+    /// These values are resolved on demand, because only views need them. They were validated
+    /// when the scenario was read.
     #[must_use]
     pub fn lesson(&self) -> LessonSpec {
         let try_parse = || -> ParseResult<LessonSpec> {
             let source = SourceText::new(&self.file, &self.text);
-            let document = parse(source)?;
-            let (root, scope) = (
-                ValidatedTable::open(source, document.get_ref(), document.span(), &SCENARIO)?,
-                NamesInScope::from_scenario(self),
-            );
+            let definition = self.definition()?;
+            let values = definition.document.values();
+            let root = ValidatedTable::open(source, &values, 0..0, &SCENARIO)?;
+            let scope = NamesInScope::from_scenario(self);
             let (stops, _) = guide(&root, &scope, true)?;
             let (stops, questions) =
                 stops.into_iter().map(|stop| (stop.flow, (stop.spec.line, stop.options))).unzip();

@@ -15,7 +15,7 @@ use crate::format::region_tables::CLUSTER_LINK;
 use crate::format::tables::SCENARIO;
 use crate::model::geography::ClusterLink;
 use crate::model::types::Scenario;
-use crate::parser::read::check_size;
+use crate::parser::read::{Reader, check_size};
 use crate::parser::regions::location_name;
 use crate::value::Document;
 use tribunal_model::event::FaultIndex;
@@ -125,7 +125,7 @@ fn read_linked(file: &ScenarioFile, other: &str) -> ParseResult<Scenario> {
     } else {
         document.with_table("line", Document::from_entry("to", other))
     };
-    read_extended(&document, original_length, &file.name, &[])
+    read_extended(document, original_length, Reader::new(&file.name))
 }
 
 fn distance_to_other(scenario: &Scenario) -> Option<Duration> {

@@ -4,6 +4,7 @@
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
+use std::sync::Arc;
 
 use crate::model::releases::MixedReleases;
 use toml::de::DeTable;
@@ -12,13 +13,12 @@ use crate::changes::settings::{KeyValue, Settings};
 use crate::encoding::read_text;
 use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::format::audit_tables::{AUDIT, DEFECT, GAP};
-use crate::format::canonical::normalized;
-use crate::format::document::{KeyItem, ValidatedTable, parse};
+use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::limits;
 use crate::format::passwords::hide_passwords;
 use crate::format::tables::{EDITION_MAX, SCENARIO};
+use crate::former_names::restarting_consumers;
 use crate::model::geography::Geography;
-use crate::model::security_model::TokenSpec;
 use crate::model::tolerances::default_heal_time;
 use crate::model::types::{Expectation, Functions, Scenario, ScenarioKind};
 use crate::parser::admin::{admin, ignored_keys, max_partition_counts};
@@ -41,6 +41,9 @@ use crate::parser::services::services;
 use crate::parser::timing::{clocks, disk, network};
 use crate::parser::topics::{auto_created, topics};
 use crate::parser::vary::vary;
+use crate::resolved::context::RunContext;
+use crate::resolved::definition::Definition;
+use crate::resolved::{Options, Resolved, ResolvedLink};
 use crate::value::Document;
 use tribunal_kafka::client::admin::AdminSetup;
 use tribunal_model::choice::Randomness;
@@ -94,33 +97,8 @@ impl Scenario {
     /// Returns an error that points into `KEY=VALUE` if a setting is invalid.
     pub fn with_settings(&self, settings: &[(String, String)]) -> Result<Self, ScenarioError> {
         let merged: Vec<_> = self.settings.iter().chain(settings).cloned().collect();
-        Ok(self.copy_edits_to(read_with(&self.text, &self.file, &merged)?))
-    }
-
-    /// Returns the users who authenticate with tokens in the run with `seed`.
-    ///
-    /// These values are parsed on demand, because the public types have no field for them. They
-    /// were validated when the scenario was read.
-    #[doc(hidden)]
-    pub fn tokens(&self, seed: u64) -> Vec<TokenSpec> {
-        let read = || -> ParseResult<Vec<TokenSpec>> {
-            let source = SourceText::new(&self.file, &self.text);
-            let document = parse(source)?;
-            let root =
-                ValidatedTable::open(source, document.get_ref(), document.span(), &SCENARIO)?;
-            // The scenario of a run does not keep the settings that `[[vary]]` selected, so select
-            // them again.
-            let settings = self.settings.iter().cloned().chain(self.pick(&vary(&root)?.0, seed));
-            let settings: Vec<_> =
-                settings.map(|(key, value)| (format!("{key}={value}"), key, value)).collect();
-            let overrides: Vec<KeyValue<'_>> = settings
-                .iter()
-                .map(|(text, key, value)| command_line_setting(key, value, text))
-                .collect();
-            Ok(users(&root, &Settings::new(&overrides, &root)?, &mut self.cluster.config.clone())?
-                .1)
-        };
-        if self.security.users.is_empty() { Vec::new() } else { read().unwrap_or_default() }
+        let reader = Reader { settings: &merged, ..self.reader() };
+        Ok(self.copy_edits_to(reader.read(&self.definition()?.document)?))
     }
 }
 
@@ -175,50 +153,52 @@ pub(crate) fn read_with(
     settings: &[(String, String)],
 ) -> ParseResult<Scenario> {
     check_size(text, file)?;
-    read_parts(&normalized(text), file, settings, true)
+    Reader { settings, ..Reader::new(file) }.read(&Arc::new(Document::parse(text, file)?))
 }
 
-/// Reparses a validated scenario with the settings that were randomly chosen for a run.
-pub(crate) fn read_sampled(
-    text: &str,
-    file: &str,
-    settings: &[(String, String)],
-) -> ParseResult<Scenario> {
-    read_parts(text, file, settings, false)
+/// The parts of a scenario that a [`Reader`] validates.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Validation {
+    /// Everything, including the limits and the alternative settings that this run does not use.
+    Full,
+    /// Only what this run uses, because the document has been validated before.
+    Run,
 }
 
-/// Parses a scenario. If `validates_alternatives` is true, the parser also validates the
-/// alternative settings that this run does not use.
-fn read_parts(
-    text: &str,
-    file: &str,
-    settings: &[(String, String)],
-    validates_alternatives: bool,
-) -> ParseResult<Scenario> {
-    let source = SourceText::new(file, text);
-    read_root(source, parse(source)?.get_ref(), settings, validates_alternatives)
+/// Resolves the keys of a document to a scenario.
+#[derive(Clone, Copy)]
+pub(crate) struct Reader<'a> {
+    pub file: &'a str,
+    pub settings: &'a [(String, String)],
+    pub context: RunContext,
+    pub validation: Validation,
 }
 
-pub(crate) fn read_document(
-    document: &Document,
-    file: &str,
-    settings: &[(String, String)],
-) -> ParseResult<Scenario> {
-    check_size(&document.text, file)?;
-    read_root(SourceText::new(file, &document.text), &document.values(), settings, true)
-}
-
-/// Reads the values of a scenario, which come either from a file or from a [`Document`].
-pub(super) fn read_root(
-    source: SourceText<'_>,
-    table: &DeTable<'_>,
-    settings: &[(String, String)],
-    validates_alternatives: bool,
-) -> ParseResult<Scenario> {
-    let SourceText { text, file, .. } = source;
-    if let Some(redacted) = hide_passwords(text, table) {
-        return read_parts(&redacted, file, settings, validates_alternatives);
+impl<'a> Reader<'a> {
+    pub(crate) fn new(file: &'a str) -> Self {
+        Self { file, settings: &[], context: RunContext::default(), validation: Validation::Full }
     }
+
+    pub(crate) fn read(self, document: &Arc<Document>) -> ParseResult<Scenario> {
+        check_size(document.text(), self.file)?;
+        let values = document.values();
+        if let Some(redacted) = hide_passwords(document.text(), &values) {
+            return self.read(&Arc::new(Document::parse(&redacted, self.file)?));
+        }
+        let mut scenario = read_root(self, document.text(), &values)?;
+        scenario.resolved_mut().definition = Some(Definition::new(Arc::clone(document), &scenario));
+        Ok(scenario)
+    }
+}
+
+/// Reads the values of a scenario, whose locations refer to `text`.
+pub(super) fn read_root(
+    reader: Reader<'_>,
+    text: &str,
+    table: &DeTable<'_>,
+) -> ParseResult<Scenario> {
+    let Reader { file, settings, context, validation } = reader;
+    let source = SourceText::new(file, text);
     let redacted = |(key, value): &(String, String)| {
         (key.clone(), if is_password(key) { HIDDEN.to_owned() } else { value.clone() })
     };
@@ -233,12 +213,12 @@ pub(super) fn read_root(
         .map(|((key, value), text)| command_line_setting(key, value, text))
         .collect();
     let rules = rules(&root)?;
-    let mut scenario = assemble(&root, &Settings::new(&overrides, &root)?)?;
+    let mut scenario = assemble(&root, &Settings::new(&overrides, &root)?, context)?;
     scenario.rules = rules.iter().map(|rule| rule.block.clone()).collect();
     let (vary, values) = vary(&root)?;
-    if validates_alternatives {
+    if validation == Validation::Full {
         limits::check(&root, &scenario)?;
-        validate_alternatives(&root, &rules, &values)?;
+        validate_alternatives(&root, &rules, &values, context)?;
     } else {
         settings_to_try(&root)?;
     }
@@ -260,17 +240,18 @@ fn validate_alternatives<'a>(
     root: &ValidatedTable<'a>,
     rules: &[RuleTable<'a>],
     values: &[KeyValue<'a>],
+    context: RunContext,
 ) -> ParseResult<()> {
     // A `[[rules]]` entry applies only to a run with matching settings, but errors in the entry
     // should be reported for every run.
     for rule in rules {
-        assemble(root, &Settings::new(&rule.set, root)?)?;
+        assemble(root, &Settings::new(&rule.set, root)?, context)?;
     }
     for settings in settings_to_try(root)? {
-        assemble(root, &Settings::new(&settings, root)?)?;
+        assemble(root, &Settings::new(&settings, root)?, context)?;
     }
     for value in values {
-        assemble(root, &Settings::new(std::slice::from_ref(value), root)?)?;
+        assemble(root, &Settings::new(std::slice::from_ref(value), root)?, context)?;
     }
     Ok(())
 }
@@ -327,7 +308,11 @@ fn is_skipping_disabled(root: &ValidatedTable<'_>, edition: u32) -> ParseResult<
 }
 
 /// Parses the parts of a scenario in dependency order.
-fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<Scenario> {
+fn assemble(
+    root: &ValidatedTable<'_>,
+    settings: &Settings<'_>,
+    context: RunContext,
+) -> ParseResult<Scenario> {
     let (edition, profile) = edition_and_profile(root)?;
     let duration = duration(root)?;
     let end = Instant::ZERO.plus(duration);
@@ -371,13 +356,13 @@ fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<S
     let variants = variants(root, cluster.release, settings)?;
     let releases = releases(root, &scope, settings)?;
     let (release, mixed) = (cluster.release, &releases);
-    let mut restarting_consumers = Vec::new();
+    let mut options = Options { tokens: scope.tokens.clone(), ..Options::default() };
     let mut client_parser = ClientParser {
         root,
         profile,
         release,
         mixed_releases: mixed,
-        restarting: &mut restarting_consumers,
+        options: &mut options,
         edition,
         variants,
         settings,
@@ -390,6 +375,13 @@ fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<S
     let expect = expectation(root.get("expect").as_ref())?;
     let ParsedChaos { chaos, protects_single_replicas: spares_single_copies, is_swarm, strategy } =
         chaos(root, &scope)?;
+    let resolved = Resolved {
+        options,
+        aliases: scope.clients.aliases.clone(),
+        counted_producers: scope.clients.counted_producers.clone(),
+        context,
+        definition: None,
+    };
     let mut scenario = Scenario {
         name: name(root)?,
         kind: kind(root, &expect)?,
@@ -405,7 +397,11 @@ fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<S
         luck: root.get_or("randomness", Randomness::Seeded, randomness)?,
         heal_time: root.get_or("heal-time", default_heal_time(profile), KeyItem::time)?,
         variants,
-        releases: MixedReleases { restarting_consumers, ..releases },
+        releases: MixedReleases {
+            restarting_consumers: restarting_consumers(&resolved, &consumers),
+            link: ResolvedLink::new(resolved),
+            ..releases
+        },
         functions: Functions::default(),
         cluster,
         network: network(root, &scope)?,
@@ -437,7 +433,7 @@ fn assemble(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<S
     };
     super::kafka_rules::apply(root, settings, &scope, &mut scenario)?;
     complete_chaos(root, &mut scenario)?;
-    scenario.strategy.simulates_idle_time = is_skipping_disabled(root, edition)?;
+    scenario.resolved_mut().options.simulates_idle_time = is_skipping_disabled(root, edition)?;
     // The guide is parsed last, so that errors affecting the run are reported first.
     with_guide(scenario, root, &scope, !settings.is_empty())
 }

@@ -12,7 +12,7 @@ use crate::error::ParseResult;
 use crate::format::document::ValidatedTable;
 use crate::format::tables::VARY;
 use crate::model::types::{Scenario, Vary};
-use crate::parser::read::read_sampled;
+use crate::parser::read::{Reader, Validation};
 
 /// Parses `[[vary]]`. Also returns each possible value as a setting, so that the caller can
 /// validate it.
@@ -70,11 +70,14 @@ impl Scenario {
         if self.vary.is_empty() {
             return None;
         }
+        let definition = self.definition().ok()?;
         let read = |sampled: &[(String, String)]| {
             let settings: Vec<_> = self.settings.iter().chain(sampled).cloned().collect();
-            read_sampled(&self.text, &self.file, &settings).ok()
+            let reader =
+                Reader { settings: &settings, validation: Validation::Run, ..self.reader() };
+            reader.read(&definition.document).ok()
         };
-        let mut sampled = self.pick(&self.vary, seed);
+        let mut sampled = self.pick(seed);
         let combined = read(&sampled);
         if combined.is_none() {
             for setting in std::mem::take(&mut sampled) {
@@ -84,26 +87,22 @@ impl Scenario {
                 }
             }
         }
-        let scenario = combined.or_else(|| read(&sampled))?;
+        let mut scenario = self.copy_edits_to(combined.or_else(|| read(&sampled))?);
         // Keep the randomly chosen settings separate from the user's settings. The random settings
         // can be derived again from the seed, and only the user's settings determine which expected
         // result applies.
-        Some((
-            Self {
-                settings: self.settings.clone(),
-                vary: Vec::new(),
-                ..self.copy_edits_to(scenario)
-            },
-            sampled,
-        ))
+        scenario.settings.clone_from(&self.settings);
+        scenario.vary.clear();
+        scenario.resolved_mut().definition = Some(definition);
+        Some((scenario, sampled))
     }
 
     /// Selects one value for each setting that the user has not specified.
-    pub(super) fn pick(&self, vary: &[Vary], seed: u64) -> Vec<(String, String)> {
+    fn pick(&self, seed: u64) -> Vec<(String, String)> {
         let is_explicit = |setting: &str| self.settings.iter().any(|(key, _)| key == setting);
         let mut state = seed;
         let mut picked = Vec::new();
-        for vary in vary.iter().filter(|vary| !is_explicit(&vary.setting)) {
+        for vary in self.vary.iter().filter(|vary| !is_explicit(&vary.setting)) {
             let count = u64::try_from(vary.values.len()).unwrap_or(1);
             let index = usize::try_from(splitmix64(&mut state) % count.max(1)).unwrap_or(0);
             picked

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::menu::FaultMenu;
 use super::{SearchError, SearchTotals};
+use crate::scenario::internal::matches_text_with_any_seed;
 use crate::scenario::{FaultModel, Scenario};
 use crate::trial::options::CheckSource;
 use crate::trial::simulation::checked_run::CheckedRun;
@@ -30,7 +31,7 @@ impl Baseline {
         if scenario.chaos.is_some() && scenario.fault_model().is_none() {
             return Err(SearchError::RandomFaults);
         }
-        if !scenario.matches_text() {
+        if !matches_text_with_any_seed(scenario) {
             return Err(SearchError::NotInText);
         }
         let setup =

@@ -50,6 +50,7 @@ use super::batch::{COUNTS, Failure};
 use super::explore::Plan;
 use crate::check::Status;
 use crate::scenario::Scenario;
+use crate::scenario::internal::matches_text_with_any_seed;
 use crate::time::Duration;
 
 /// The behavior that the shrunk scenario must still reproduce.
@@ -306,7 +307,8 @@ pub fn shrink_until(
 /// Returns an error if the scenario cannot be expressed as text.
 pub fn script_random_faults(scenario: &Scenario, seed: u64) -> Result<Scenario, ShrinkError> {
     let script = || {
-        let draft = Draft::for_seed(scenario, seed).filter(|_| scenario.matches_text())?;
+        let draft =
+            Draft::for_seed(scenario, seed).filter(|_| matches_text_with_any_seed(scenario))?;
         let mut scripted = scripted::with_scripted_faults(&draft, &draft.to_scenario()?)?;
         scripted.0.extend(Draft::parse(scenario)?.0.into_iter().filter(|(key, _)| key == "expect"));
         scripted.to_scenario_ordered(&scenario.for_seed(seed).topics)

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::checked_run::{CheckedRun, FinishedRun};
 use super::setup::RunSetup;
+use crate::scenario::internal::matches_text_with_any_seed;
 use crate::scenario::{FaultSpec, Scenario};
 use crate::time::Instant;
 use crate::trial::options::CheckSource;
@@ -42,8 +43,9 @@ pub(in crate::trial) fn extended(scenario: &Scenario, seed: u64) -> (Cow<'_, Sce
     let is_settled = run.settle(Instant::ZERO);
     let schedule = Schedule { end: run.driver.now(), ..run.driver.schedule };
     // A trace contains the text of its scenario, so the text is extended too if that is possible.
-    let is_text =
-        scenario.chaos.is_none() && scenario.settings.is_empty() && scenario.matches_text();
+    let is_text = scenario.chaos.is_none()
+        && scenario.settings.is_empty()
+        && matches_text_with_any_seed(scenario);
     let longer = is_text.then(|| schedule.add_to(scenario)).flatten().unwrap_or_else(|| {
         let mut longer =
             Scenario { duration: schedule.end.since(Instant::ZERO), ..setup.scenario.clone() };

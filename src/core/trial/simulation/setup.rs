@@ -2,6 +2,7 @@
 
 use crate::check::Harm;
 use crate::ids::ProcessId;
+use crate::scenario::internal::resolved;
 use crate::scenario::{
     DURATION_MAX, FailureTimeouts, FaultAction, FaultSpec, ProducerSpec, Scenario,
 };
@@ -64,15 +65,7 @@ impl RunSetup {
             .heal_time
             .plus(scenario.heal_time.max(scenario.tolerances().longest()))
             .plus(POSTPONEMENT);
-        let is_numbered = |name: &str| {
-            name.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok())
-        };
-        let has_table = |name: &String| {
-            !is_numbered(name)
-                || original
-                    .document()
-                    .is_some_and(|keys| keys.names("producers", "id").contains(name))
-        };
+        let has_table = |name: &str| resolved(original).producer_table(name).is_none();
         let senders = scenario
             .producers
             .iter()

@@ -1,0 +1,9 @@
+//! The items that this crate shares with Tribunal's other crates. This module is not an API, and
+//! any release may change it.
+
+pub use crate::changes::add::with_options;
+pub use crate::changes::edits::matches_text_with_any_seed;
+pub use crate::resolved::context::{
+    followed_check, following, has_added_faults, revision, with_added_faults, with_revision,
+};
+pub use crate::resolved::{ConsumerOptions, OnFailure, Resolved, resolved};
