@@ -37,6 +37,8 @@ pub mod coordinator;
 mod former_names;
 
 mod handler;
+#[doc(hidden)]
+pub mod internal;
 pub mod log;
 pub mod node;
 pub mod raft;

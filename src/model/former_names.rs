@@ -3,7 +3,8 @@
 
 use crate::choice::{Choices, Pin, Subject};
 use crate::config::{
-    BrokerConfig, ConfigError, Owner, ProducerConfig, Ratio, Release, ThrottledReplicas,
+    BrokerConfig, ConfigError, ExtraBrokerConfig, Owner, ProducerConfig, Profile, Rack, Ratio,
+    Release, ThrottledReplicas,
 };
 use crate::context::{Context, ReplyTo, ServiceReply};
 use crate::error::ErrorCode;
@@ -12,6 +13,7 @@ use crate::files::{FileName, SegmentFile};
 use crate::ids::{
     BrokerId, BrokerSet, Offset, PartitionIndex, ProcessId, Sequence, Step, TopicPartition,
 };
+use crate::internal::{Rule, RuleSetup, Rules};
 use crate::pattern::Pattern;
 use crate::protocol::{FetchedPartition, ItemResults, LeaderIdAndEpoch};
 use crate::renamed_methods;
@@ -306,3 +308,58 @@ impl crate::protocol::Request {
 #[deprecated(note = "renamed to `StorageError`")]
 #[doc(hidden)]
 pub type Fault = crate::error::StorageError;
+
+/// The settings of a process that depend on the edition. The default value selects the behavior of
+/// editions 1 and 2.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Corrections<'a> {
+    /// The additional configuration of a server, which also selects the rules of edition 3.
+    pub server: Option<&'a ExtraBrokerConfig>,
+    /// The racks of the brokers, for rack-aware assignment (KIP-881).
+    pub racks: &'a [(BrokerId, Rack)],
+    /// Whether group coordinators select their errors as Kafka does.
+    pub has_kafka_group_errors: bool,
+    /// Whether clients wait as long as Kafka's do, which they do not in the `fast` profile.
+    pub has_kafka_timing: bool,
+}
+
+impl<'a> Context<'a> {
+    /// Selects the rules of an edition, apart from those that [`Corrections`] selects.
+    pub fn set_edition(&mut self, edition: u32) {
+        self.edition = edition;
+        self.set_corrections(self.corrections());
+    }
+
+    /// Returns the value of [`Context::set_edition`]. The default is 1.
+    #[must_use]
+    pub fn edition(&self) -> u32 {
+        self.edition
+    }
+
+    /// Selects the rules that `corrections` stands for.
+    pub fn set_corrections(&mut self, corrections: Corrections<'a>) {
+        let Corrections { server, racks, has_kafka_group_errors, has_kafka_timing } = corrections;
+        let rules = match server {
+            Some(server) if server.has_kafka_timing => Rules::latest(3, Profile::Kafka),
+            Some(_) => Rules::latest(3, Profile::Fast),
+            None => Rules::latest(self.edition, Profile::Fast),
+        };
+        let rules = rules
+            .with(Rule::RackAwareAssignment, !racks.is_empty())
+            .with(Rule::GroupErrors, has_kafka_group_errors)
+            .with(Rule::SleepInPoll, has_kafka_timing);
+        self.set_rule_setup(RuleSetup::new(rules, server, racks));
+    }
+
+    /// Returns the settings that depend on the edition.
+    #[must_use]
+    pub fn corrections(&self) -> Corrections<'a> {
+        Corrections {
+            server: self.rule_setup().server,
+            racks: self.rule_setup().racks,
+            has_kafka_group_errors: self.follows(Rule::GroupErrors),
+            has_kafka_timing: self.follows(Rule::SleepInPoll),
+        }
+    }
+}

@@ -19,6 +19,7 @@ pub mod pattern;
 pub mod protocol;
 pub mod record;
 mod renames;
+mod rules;
 pub mod security;
 pub mod sorted;
 pub mod time;

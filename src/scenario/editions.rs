@@ -1,5 +1,5 @@
-//! Warns if a scenario of edition 1 or 2 uses a feature that only edition 3 simulates as Kafka
-//! behaves.
+//! Selects the rules that a scenario follows, and warns if the scenario uses a feature that only a
+//! later edition simulates as Kafka behaves.
 //!
 //! Invariant: these warnings never affect a verdict or an exit status, even with `--strict`.
 
@@ -9,36 +9,46 @@ use tribunal_model::config::{
     BrokerConfig, ExtraBrokerConfig, GroupProtocol, Profile, Release, Strategy,
 };
 use tribunal_model::context::Command;
+use tribunal_model::internal::{Rule, Rules};
 use tribunal_model::protocol::{QuotaEntity, Request};
 use tribunal_model::time::Duration;
 
 /// The duration from which simulating an idle cluster takes several seconds.
 const LONG_RUN: Duration = Duration::from_secs(12 * 3_600);
 
-/// A test of whether a scenario is affected, and a clause that describes the behavior of the
-/// earlier editions.
-type Difference = (fn(&Scenario) -> bool, &'static str);
+/// A rule, and a test of whether a scenario uses the feature that the rule corrects.
+type Difference = (Rule, fn(&Scenario) -> bool);
 
 const DIFFERENCES: &[Difference] = &[
-    (has_clock_jump, "a clock jump affects no session or request timeout"),
-    (
-        has_long_partition,
-        "a producer can stall after a network partition that outlasts delivery.timeout.ms",
-    ),
-    (has_slow_share_consumer, "share consumers ignore max.poll.interval.ms"),
-    (has_share_quota, "consumer_byte_rate does not limit share consumers"),
-    (has_rack_aware_group, "partition assignors ignore client.rack"),
-    (has_only_flush_scheduler, "log.flush.scheduler.interval.ms is not the default of flush.ms"),
-    (has_idle_timeout, "brokers do not close the idle connections of simulated clients"),
-    (disables_controlled_shutdown, "brokers ignore controlled.shutdown.enable"),
-    (has_impossible_upgrade, "Kafka 4 starts with a metadata.version below 3.3"),
-    (upgrades_timestamp_limit, "an upgrade to Kafka 4 does not limit timestamps in the future"),
-    (
-        changes_quorum_fetch_wait,
-        "a quorum fetch waits for a quarter of controller.quorum.fetch.timeout.ms instead of 500 \
-         ms",
-    ),
+    (Rule::WallClockTimeouts, has_clock_jump),
+    (Rule::ReleaseUnsentSequences, has_long_partition),
+    (Rule::SharePollInterval, has_slow_share_consumer),
+    (Rule::ShareFetchQuota, has_share_quota),
+    (Rule::RackAwareAssignment, has_rack_aware_group),
+    (Rule::SchedulerFlushInterval, has_only_flush_scheduler),
+    (Rule::CloseIdleConnections, has_idle_timeout),
+    (Rule::UncontrolledShutdown, disables_controlled_shutdown),
+    (Rule::MinimumMetadataVersion, has_impossible_upgrade),
+    (Rule::ReleaseTopicDefaults, upgrades_timestamp_limit),
+    (Rule::FixedQuorumFetchWait, changes_quorum_fetch_wait),
 ];
+
+/// Returns the rules that the runs of a scenario follow.
+#[must_use]
+pub fn rules(scenario: &Scenario) -> Rules {
+    let context = scenario.resolved().context;
+    let mut rules = Rules::latest(scenario.edition, scenario.profile);
+    if let Some(revision) = context.revision {
+        rules = rules.until_revision(revision);
+    }
+    context.exception.map_or(rules, |(rule, is_followed)| rules.with(rule, is_followed))
+}
+
+/// Returns whether the runs of a scenario have the corrected behavior that `rule` names.
+#[must_use]
+pub fn follows(scenario: &Scenario, rule: Rule) -> bool {
+    rules(scenario).contains(rule)
+}
 
 impl Scenario {
     /// Returns one warning for each difference from Kafka that affects this scenario and that a
@@ -46,11 +56,11 @@ impl Scenario {
     #[doc(hidden)]
     pub fn edition_warnings(&self) -> Vec<String> {
         let edition = self.edition;
-        if edition >= 3 {
-            return Vec::new();
-        }
-        let relevant = DIFFERENCES.iter().filter(|(is_affected, _)| is_affected(self));
-        let behavior = relevant.map(|(_, clause)| {
+        let lacks = |rule: Rule| edition < rule.info().edition;
+        let relevant =
+            DIFFERENCES.iter().filter(|(rule, is_affected)| lacks(*rule) && is_affected(self));
+        let behavior = relevant.map(|(rule, _)| {
+            let clause = rule.former_behavior();
             format!("in edition {edition}, {clause}; set edition = 3 for Kafka's behavior")
         });
         let invalid = self
@@ -59,7 +69,8 @@ impl Scenario {
             .invalid_setting
             .iter()
             .map(|reason| format!("Kafka and edition 3 reject this setting: {reason}"));
-        let speed = (self.duration >= LONG_RUN && self.services.is_empty()).then(|| {
+        let is_long = self.duration >= LONG_RUN && self.services.is_empty();
+        let speed = (is_long && lacks(Rule::SkipIdleTime)).then(|| {
             format!(
                 "edition {edition} simulates every heartbeat of an idle cluster; set edition = 3 \
                  to skip idle time"

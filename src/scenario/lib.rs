@@ -16,7 +16,7 @@
 //! | `changes` | Applies `--set`, `--fault`, `--choose` and the settings in `[[rules]]`. |
 //! | `value` | Contains [`Document`], in which programs build scenarios and faults without formatting TOML. |
 //! | `edit` | Reads and edits the nested values of a [`Document`]. |
-//! | `editions` | Warns about the differences from Kafka that a later edition corrects. |
+//! | `editions` | Selects the rules of a run, and warns about those that its edition lacks. |
 //! | `builder` | Contains the builder. |
 //!
 //! Clients always use the same Kafka release as the cluster. Mixed releases are not modeled.

@@ -2,7 +2,7 @@
 //!
 //! The monotonic clock (`mono`) is used for deadlines and reads 0 when the process starts. This
 //! clock can drift, but it never jumps. The wall clock (`wall`) can both drift and jump, and is
-//! used for record timestamps, retention and segment rolling. From edition 3, a jump also moves the
+//! used for record timestamps, retention and segment rolling. A jump also moves the
 //! deadlines that Kafka measures with the wall clock (see `context::clock`). Both clocks are
 //! derived from *true time*, which is the simulator's global time.
 //!

@@ -18,6 +18,7 @@ use tribunal_model::config::{
 use tribunal_model::context::Command;
 use tribunal_model::event::{Purpose, RunFacts, VoterSetFacts};
 use tribunal_model::ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     ConfigChange, ConfigResource, CreateTopicsRequest, IncrementalAlterConfigsRequest,
 };
@@ -53,7 +54,6 @@ pub(super) struct Setup {
     pub is_voter_uuid_on: bool,
     pub topic_defaults: TopicConfig,
     pub end: Instant,
-    pub edition: u32,
     pub latencies: Latencies,
     pub disk: DiskSpec,
     pub chaos: Option<Chaos>,
@@ -126,7 +126,6 @@ impl Setup {
             is_voter_uuid_on: scenario.variants.voter_uuid.is_on(),
             topic_defaults: scenario.cluster.topic_defaults.clone(),
             end: Instant::ZERO.plus(scenario.duration),
-            edition: scenario.edition,
             disk: scenario.disk,
             chaos: scenario.chaos.clone().filter(|chaos| !chaos.kinds.is_empty()),
             chaos_plan: ChaosPlan::new(scenario),
@@ -171,7 +170,8 @@ impl Setup {
     /// Returns whether a jump of the wall clock moves a process's deadlines. Services use
     /// librdkafka, whose timers are monotonic.
     pub(super) fn has_wall_clock_timers(&self, index: ProcessIndex) -> bool {
-        self.edition >= 3 && !matches!(self.process(index).setup, ProcessSetup::Service(_))
+        self.corrections.rules.contains(Rule::WallClockTimeouts)
+            && !matches!(self.process(index).setup, ProcessSetup::Service(_))
     }
 
     pub(super) fn ids(&self) -> Arc<[ProcessId]> {

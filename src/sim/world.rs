@@ -48,6 +48,7 @@ use tribunal_model::context::{
 };
 use tribunal_model::event::{Event, FaultIndex, WorldFact};
 use tribunal_model::ids::{BrokerId, ProcessId};
+use tribunal_model::internal::Rules;
 use tribunal_model::protocol::Response;
 use tribunal_model::time::{CausalContext, Duration, Instant};
 use tribunal_scenario::{FaultSpec, Scenario, When};
@@ -74,9 +75,8 @@ pub struct World {
     startup: Startup,
     skip: Option<skipping::Skip>,
     owns_processes: bool,
-    /// Whether group coordinators select their errors as Kafka does (see
-    /// [`World::use_kafka_group_errors`]).
-    has_kafka_group_errors: bool,
+    /// The rules of the scenario, and the one that [`World::use_kafka_group_errors`] adds.
+    rules: Rules,
     process_changes: Vec<ProcessChange>,
     turns: u64,
     spare_turn: SpareTurn,
@@ -193,7 +193,7 @@ impl World {
             startup: Startup::new(scenario),
             skip: None,
             owns_processes,
-            has_kafka_group_errors: scenario.edition >= 3,
+            rules: setup.corrections.rules,
             process_changes: Vec::new(),
             turns: 0,
             spare_turn: SpareTurn(None),
@@ -323,7 +323,6 @@ impl World {
         let clock_jumps = self.slots[turn.index].clock_jumps;
         let disk = Arc::make_mut(&mut self.slots[turn.index].disk);
         let mut context = Context::new(turn.step_info, disk, &mut self.env.choices, &mut turn.out);
-        context.set_edition(self.env.setup.edition);
         context.set_clock_jumps(clock_jumps);
         context.set_batch_cache(&mut turn.batch_cache);
         match input {
@@ -339,9 +338,7 @@ impl World {
             }
             _ => context.set_throttle_time(turn.throttle),
         }
-        context.set_corrections(
-            self.env.setup.corrections.for_process(turn.index, self.has_kafka_group_errors),
-        );
+        context.set_rule_setup(self.env.setup.corrections.for_process(turn.index, self.rules));
         let outcome = catch_assertion(|| {
             let Some(input) = turn.input.take() else { return };
             process.step(input, &mut context);

@@ -24,6 +24,7 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC, offsets_partition};
 use tribunal_model::ids::{BrokerId, TopicId, TopicPartition};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{CoordinatorType, FindCoordinatorRequest, FindCoordinatorResponse};
 
 impl Handler<FindCoordinatorRequest> for Broker {
@@ -51,9 +52,7 @@ impl Broker {
         };
         // Kafka differs: Kafka returns a coordinator even for an empty transactional ID, and that
         // coordinator rejects every request.
-        if id.is_empty()
-            && !(key_type == CoordinatorType::Group && cx.corrections().has_kafka_group_errors)
-        {
+        if id.is_empty() && !(key_type == CoordinatorType::Group && cx.follows(Rule::GroupErrors)) {
             return Err(empty_id_error);
         }
         if internal_topic(name, &self.core.image).is_none() {

@@ -23,6 +23,7 @@
 //! list the offline replicas instead of directory IDs.
 
 use std::sync::Arc;
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::{SortedMap, StableSort};
 
 use bytes::Bytes;
@@ -443,7 +444,7 @@ impl Broker {
         }
         // Remove a deleted log from the cleaner checkpoint (`LogManager.asyncDelete`).
         let is_deleted = |fact: &Fact| matches!(fact, Fact::Log(LogFact::LogDeleted { .. }));
-        if cx.corrections().server.is_some() && cx.has_emitted(is_deleted) {
+        if cx.follows(Rule::CheckpointDeletedLog) && cx.has_emitted(is_deleted) {
             self.core.write_checkpoint(CheckpointFile::Cleaner, cx);
         }
         if cx.has_disk_failures() {

@@ -13,6 +13,7 @@ use crate::coordinator::producer_ids::ProducerIds;
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{CorrelationId, ProducerEpoch, ProducerIdentity};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, InitProducerIdResponse,
 };
@@ -84,15 +85,15 @@ impl Broker {
         if self.producer_ids.in_flight.take_if(|(sent, _)| *sent == correlation).is_none() {
             return;
         }
-        let is_corrected = cx.corrections().server.is_some();
+        let validates = cx.follows(Rule::ValidateProducerIdBlocks);
         match response.result {
             // A block that overlaps an earlier block would give two producers the same ID
             // (`RPCProducerIdManager.sanityCheckResponse`).
-            Ok((first, count)) if !is_corrected || first.0 >= self.producer_ids.block_end => {
+            Ok((first, count)) if !validates || first.0 >= self.producer_ids.block_end => {
                 self.producer_ids.free.refill(first, count);
                 self.producer_ids.block_end = first.0 + u64::from(count);
             }
-            _ if is_corrected => self.producer_ids.retry_at = cx.mono().plus(RETRY_BACKOFF),
+            _ if validates => self.producer_ids.retry_at = cx.mono().plus(RETRY_BACKOFF),
             _ => {}
         }
     }

@@ -5,8 +5,8 @@
 //! takes the rate above the quota, the broker computes how long the client must pause for the rate
 //! to return to the quota. The broker sends this throttle time in the response and reads no further
 //! request from the connection in the meantime (KIP-219). A throttled Produce request is still
-//! appended. A throttled Fetch request gets an empty response, and its bytes do not count. From
-//! edition 3, ShareFetch requests count toward the same quota. The records that a throttled
+//! appended. A throttled Fetch request gets an empty response, and its bytes do not count.
+//! ShareFetch requests count toward the same quota. The records that a throttled
 //! ShareFetch request has acquired stay locked until their locks expire.
 //!
 //! The most specific quota applies (KIP-55). All clients with the same values for the components of
@@ -27,6 +27,7 @@ use crate::controller::image::MetadataImage;
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::event::{Acks, ApiKey, ConnectionNumber, NetworkFact};
 use tribunal_model::ids::ProcessId;
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{ConfigResource, QuotaEntity, QuotaName, Request, Response};
 use tribunal_model::security::ANONYMOUS;
 use tribunal_model::sorted::SortedMap;
@@ -113,7 +114,7 @@ impl Quotas {
         cx: &mut Context<'_>,
     ) {
         let api = match request.api() {
-            ApiKey::ShareFetch if cx.edition() >= 3 => ApiKey::Fetch,
+            ApiKey::ShareFetch if cx.follows(Rule::ShareFetchQuota) => ApiKey::Fetch,
             api => api,
         };
         let is_metered = matches!(api, ApiKey::Produce | ApiKey::Fetch)

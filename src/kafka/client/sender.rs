@@ -25,6 +25,7 @@ mod transaction;
 
 use super::timers;
 use std::sync::Arc;
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedSet;
 
 use super::accumulator::{Accumulator, BatchAppend, BufferExhausted, Readiness};
@@ -324,9 +325,7 @@ impl Sender {
     /// Kafka differs: a transactional producer, an application's output producer and every producer
     /// in the `fast` profile detect a timeout on time.
     fn sleeps_in_poll(&self, cx: &Context<'_>) -> bool {
-        cx.corrections().has_kafka_timing
-            && self.transactions.is_none()
-            && !self.reports_completions()
+        cx.follows(Rule::SleepInPoll) && self.transactions.is_none() && !self.reports_completions()
     }
 
     /// Restores the request timers that `send_ready` postponed, so that overdue requests time out.
@@ -342,7 +341,8 @@ impl Sender {
             ClientTimer::Request(broker) => {
                 let (server, purpose) = (ProcessId::Broker(broker), self.connections.purpose());
                 // A request that is still waiting for its connection does not count as an attempt.
-                let is_unsent = cx.edition() >= 3 && cx.is_connecting(server, purpose);
+                let is_unsent =
+                    cx.follows(Rule::ReleaseUnsentSequences) && cx.is_connecting(server, purpose);
                 cx.close(server, purpose);
                 if is_unsent {
                     self.handle_connect_failure(broker, cx);
@@ -425,7 +425,9 @@ impl Sender {
                     batch.attempts = batch.attempts.saturating_sub(1);
                     self.accumulator.reenqueue(key);
                 }
-                if let Some(sequences) = self.sequences.as_mut().filter(|_| cx.edition() >= 3) {
+                if let Some(sequences) =
+                    self.sequences.as_mut().filter(|_| cx.follows(Rule::ReleaseUnsentSequences))
+                {
                     sequences.release_unsent(queue, key, &mut self.accumulator);
                 }
                 self.update_readiness(queue, cx);

@@ -43,6 +43,7 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::ControllerFact;
 use tribunal_model::ids::{LeaderEpoch, Offset};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{Rejectable, Response};
 use tribunal_model::time::{CausalContext, Timers};
 
@@ -111,11 +112,7 @@ impl Controller {
     }
 
     pub(super) fn decision_context(&self) -> DecisionContext<'_> {
-        DecisionContext {
-            image: &self.written,
-            setup: &self.setup,
-            has_corrections: self.has_corrections,
-        }
+        DecisionContext { image: &self.written, setup: &self.setup, rules: self.rules }
     }
 
     pub(super) fn start(&mut self, cx: &mut Context<'_>) {
@@ -253,7 +250,7 @@ impl Controller {
                 self.catch_up(commit.end, cx);
                 // A controller that cannot read the records halts without emitting their events. It
                 // must not expose the commit, or its successor would not emit them either.
-                if self.applied < commit.end && cx.edition() >= 3 {
+                if self.applied < commit.end && cx.follows(Rule::HideUnappliedCommit) {
                     return;
                 }
                 // Wait until the records from all earlier leaders are applied, because a new

@@ -17,6 +17,7 @@
 //! The simulator does not model policies, client configurations, or the APPEND and SUBTRACT
 //! operations on list values.
 
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::admin::ItemDecision;
@@ -58,11 +59,13 @@ impl Handler<IncrementalAlterConfigsRequest> for Controller {
         reply_to: ReplyTo,
         cx: &mut Context<'_>,
     ) {
-        if cx.edition() >= 3 {
+        if cx.follows(Rule::NormalizeConfigValues) {
             request.changes.iter_mut().for_each(use_standard_spelling);
         }
         let mut items = decide_changes(&self.decision_context(), &request);
-        if let Some(server) = cx.corrections().server.filter(|server| server.has_kafka_timing) {
+        if cx.follows(Rule::ConfigConstraints)
+            && let Some(server) = cx.rule_setup().server
+        {
             for (change, item) in request.changes.iter().zip(&mut items) {
                 if item.result.is_ok()
                     && !is_within_bounds(
@@ -206,7 +209,7 @@ pub(super) fn decide_changes(
 fn validate_change(context: &DecisionContext<'_>, change: &ConfigChange) -> Result<(), ErrorCode> {
     let ConfigChange { resource, key, value } = change;
     let is_too_long = |value: &str| value.encode_utf16().count() > MAX_VALUE_LENGTH;
-    if context.has_corrections && value.as_deref().is_some_and(is_too_long) {
+    if context.follows(Rule::LimitConfigValueLength) && value.as_deref().is_some_and(is_too_long) {
         return Err(ErrorCode::InvalidConfig);
     }
     match resource {

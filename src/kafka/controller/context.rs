@@ -4,6 +4,7 @@ use super::image::MetadataImage;
 use super::setup::ControllerSetup;
 use tribunal_model::config::{TopicConfig, Variants};
 use tribunal_model::ids::BrokerId;
+use tribunal_model::internal::{Rule, Rules};
 
 /// The state that a decision depends on, apart from the request itself.
 #[derive(Clone, Copy)]
@@ -11,11 +12,14 @@ pub(super) struct DecisionContext<'a> {
     /// The latest metadata, including uncommitted changes.
     pub(super) image: &'a MetadataImage,
     pub(super) setup: &'a ControllerSetup,
-    /// Whether the server corrections of edition 3 apply.
-    pub(super) has_corrections: bool,
+    pub(super) rules: Rules,
 }
 
 impl DecisionContext<'_> {
+    pub(super) fn follows(&self, rule: Rule) -> bool {
+        self.rules.contains(rule)
+    }
+
     /// Returns the behavior variants in effect. Variants that are implemented as feature levels are
     /// read from the metadata, and all other variants are read from the controller's configuration.
     pub(super) fn variants(&self) -> Variants {
@@ -32,7 +36,7 @@ impl DecisionContext<'_> {
     /// (`ConfigurationControlManager.getTopicConfig`).
     pub(super) fn election_defaults(&self) -> TopicConfig {
         let mut defaults = self.topic_defaults();
-        if self.has_corrections {
+        if self.follows(Rule::NodeUncleanElection) {
             let node = BrokerId::from_process(self.setup.me);
             defaults.unclean_leader_election =
                 self.image.topic_defaults(&self.setup.topic_defaults, node).unclean_leader_election;
@@ -45,6 +49,7 @@ impl DecisionContext<'_> {
     pub(super) fn is_configurable(&self, node: BrokerId) -> bool {
         let process = node.process();
         let is_controller = process == self.setup.me || self.setup.voters.contains(&process);
-        self.image.broker(node).is_some() || (self.has_corrections && is_controller)
+        self.image.broker(node).is_some()
+            || (self.follows(Rule::ConfigureControllerNodes) && is_controller)
     }
 }

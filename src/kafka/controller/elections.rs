@@ -23,6 +23,7 @@ use super::records::{NewLeader, PartitionChange};
 use tribunal_model::config::{IsrShrinkEpoch, ReassignmentEnd, TopicConfig, Variants};
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{BrokerId, BrokerSet, TopicId, TopicPartition};
+use tribunal_model::internal::Rules;
 
 /// The target state of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +53,7 @@ pub(super) struct LeaderElector<'a> {
     image: &'a MetadataImage,
     topic_defaults: TopicConfig,
     has_elr: bool,
-    has_corrections: bool,
+    rules: Rules,
     variants: Variants,
     acceptable: BrokerSet,
     unclean_shutdown: Option<BrokerId>,
@@ -107,7 +108,7 @@ impl<'a> LeaderElector<'a> {
             image: context.image,
             topic_defaults: context.election_defaults(),
             has_elr: context.variants().elr.is_on(),
-            has_corrections: context.has_corrections,
+            rules: context.rules,
             variants: context.variants(),
             acceptable: context.image.active(),
             unclean_shutdown: None,
@@ -151,7 +152,7 @@ impl<'a> LeaderElector<'a> {
         let min_isr = self.topic_settings(partition.topic).min_isr;
         let rule = ElrInputs {
             is_enabled: self.has_elr,
-            has_corrections: self.has_corrections,
+            rules: self.rules,
             min_isr,
             unclean_shutdown: self.unclean_shutdown,
         };

@@ -23,6 +23,7 @@ use super::image::MetadataImage;
 use super::records::{MetadataRecord, NewLeader, PartitionChange};
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{BrokerId, BrokerSet, TopicPartition};
+use tribunal_model::internal::{Rule, Rules};
 use tribunal_model::protocol::ConfigResource;
 use tribunal_model::sorted::SortedSet;
 
@@ -31,8 +32,7 @@ use tribunal_model::sorted::SortedSet;
 pub(super) struct ElrInputs {
     /// Whether the ELR feature is enabled.
     pub(super) is_enabled: bool,
-    /// Whether the server corrections of edition 3 apply.
-    pub(super) has_corrections: bool,
+    pub(super) rules: Rules,
     /// The topic's `min.insync.replicas` setting.
     pub(super) min_isr: u32,
     /// The broker that is restarting after an unclean shutdown, if any.
@@ -44,19 +44,19 @@ pub(super) fn compute_elr(
     partition_state: &PartitionFacts,
     isr: BrokerSet,
     replicas: BrokerSet,
-    rule: ElrInputs,
+    inputs: ElrInputs,
 ) -> BrokerSet {
     // Cap `min.insync.replicas` at the replication factor, as the high watermark calculation does
     // (KAFKA-15583).
-    let min_isr = usize::try_from(rule.min_isr).unwrap_or(usize::MAX).min(replicas.len());
-    if !rule.is_enabled || isr.len() >= min_isr {
+    let min_isr = usize::try_from(inputs.min_isr).unwrap_or(usize::MAX).min(replicas.len());
+    if !inputs.is_enabled || isr.len() >= min_isr {
         return BrokerSet::EMPTY;
     }
     // After an unclean shutdown, a replica may have lost committed records that it had not flushed.
     let is_retained = |broker: &BrokerId| {
         !isr.contains(*broker)
             && replicas.contains(*broker)
-            && rule.unclean_shutdown != Some(*broker)
+            && inputs.unclean_shutdown != Some(*broker)
     };
     partition_state.elr.union(partition_state.isr).iter().filter(is_retained).collect()
 }
@@ -67,21 +67,21 @@ pub(super) fn last_known(
     leader: NewLeader,
     isr: BrokerSet,
     replicas: BrokerSet,
-    rule: ElrInputs,
+    inputs: ElrInputs,
 ) -> BrokerSet {
     let has_leader = match leader {
         NewLeader::Broker(_) => true,
         NewLeader::Same => partition_state.leader.is_some(),
         NewLeader::NoLeader => false,
     };
-    if !rule.is_enabled || has_leader {
+    if !inputs.is_enabled || has_leader {
         return BrokerSet::EMPTY;
     }
     // When the partition becomes leaderless, keep its former leader as the last known leader until
-    // a new leader is elected. Editions 1 and 2 omit a leader that stays in the ISR.
+    // a new leader is elected.
     let previous_leader = partition_state
         .leader
-        .filter(|_| isr.is_empty() || rule.has_corrections)
+        .filter(|_| isr.is_empty() || inputs.rules.contains(Rule::LastKnownLeaderInIsr))
         .map(|leader| BrokerSet::EMPTY.with(leader));
     let candidates = previous_leader.unwrap_or(partition_state.last_known_elr);
     candidates.iter().filter(|broker| replicas.contains(*broker)).collect()

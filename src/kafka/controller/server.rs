@@ -26,6 +26,7 @@ use tribunal_model::dispatch;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{Offset, ProcessId};
+use tribunal_model::internal::Rules;
 use tribunal_model::protocol::{Request, Responder};
 use tribunal_model::time::{Instant, Timers};
 
@@ -53,8 +54,8 @@ pub struct Controller {
     pub(super) tasks: Timers<ControllerTask>,
     pub(super) pending: VecDeque<PendingDecision>,
     pub(super) authorizer: Authorizer,
-    /// Whether the server corrections of edition 3 apply.
-    pub(super) has_corrections: bool,
+    /// The rules of the run, for the decisions that are made without a `Context`.
+    pub(super) rules: Rules,
     /// The records to write after the feature levels when bootstrapping a new cluster (compare
     /// `kafka-storage.sh format --add-scram`).
     pub(crate) bootstrap_records: Arc<Vec<MetadataRecord>>,
@@ -62,7 +63,7 @@ pub struct Controller {
 
 impl Machine for Controller {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
-        self.has_corrections = cx.corrections().server.is_some();
+        self.rules = cx.rule_setup().rules;
         match input {
             Input::Started => self.start(cx),
             Input::Message(Message::Request { from, reply_to, request }) => {
@@ -159,7 +160,7 @@ impl Controller {
             tasks: Timers::default(),
             pending: VecDeque::new(),
             authorizer: Authorizer::default(),
-            has_corrections: false,
+            rules: Rules::default(),
             bootstrap_records: Arc::default(),
         }
     }

@@ -16,6 +16,7 @@ use super::setup::ControllerSetup;
 use super::{configs, features, topics};
 use tribunal_model::choice::Distribution;
 use tribunal_model::error::ErrorCode;
+use tribunal_model::internal::Rules;
 use tribunal_model::protocol::{
     CreatePartitionsRequest, CreateTopicsRequest, CreatedTopic, IncrementalAlterConfigsRequest,
     ItemResults, UpdateFeaturesRequest,
@@ -29,8 +30,8 @@ pub struct Preview<'a> {
 
 impl Preview<'_> {
     fn context(&self) -> DecisionContext<'_> {
-        // A preview cannot change a run, so it always follows the current edition.
-        DecisionContext { image: self.image, setup: self.setup, has_corrections: true }
+        // A preview cannot change a run, so it always follows the latest rules.
+        DecisionContext { image: self.image, setup: self.setup, rules: Rules::ALL }
     }
 
     #[must_use]

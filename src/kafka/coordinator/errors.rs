@@ -4,7 +4,7 @@
 //! error from every broker. For compatibility with old clients, the empty group ID can commit and
 //! fetch offsets and can be described and deleted.
 //!
-//! These rules apply from edition 3, and in every run with external clients.
+//! A run with external clients follows [`Rule::GroupErrors`] in every edition.
 //!
 //! Source: Kafka's `GroupCoordinatorService`.
 
@@ -14,6 +14,7 @@ use super::group::consumer::{JOIN_GROUP_MEMBER_EPOCH, validate_heartbeat};
 use super::shard::Group;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::GroupId;
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{HeartbeatResponse, Request, Response};
 
 /// Performs the checks that precede the lookup of the group.
@@ -21,7 +22,7 @@ pub(super) fn validate(
     request: &Request,
     ctx: &CoordinatorContext<'_, '_>,
 ) -> Result<(), ErrorCode> {
-    if !ctx.corrections().has_kafka_group_errors {
+    if !ctx.follows(Rule::GroupErrors) {
         return Ok(());
     }
     match request {
@@ -56,7 +57,7 @@ pub(super) fn validate_offset_deletion(
     group: Option<&Group>,
     ctx: &CoordinatorContext<'_, '_>,
 ) -> Result<(), ErrorCode> {
-    match group.filter(|_| ctx.corrections().has_kafka_group_errors) {
+    match group.filter(|_| ctx.follows(Rule::GroupErrors)) {
         Some(Group::Share(_)) => Err(ErrorCode::GroupIdNotFound),
         // The protocol of a group that does not consist of consumers, such as a Connect cluster,
         // has its type as a prefix.
@@ -80,7 +81,7 @@ pub(super) fn response(
         // Classic clients do not expect this error in a heartbeat. The member's session restarts
         // when the group has been loaded.
         (Request::Heartbeat(_), ErrorCode::CoordinatorLoadInProgress)
-            if ctx.corrections().has_kafka_group_errors =>
+            if ctx.follows(Rule::GroupErrors) =>
         {
             HeartbeatResponse { error: None }.into()
         }

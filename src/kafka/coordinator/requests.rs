@@ -25,6 +25,7 @@ use tribunal_model::dispatch;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupId, GroupState, LeaveReason, MemberId};
 use tribunal_model::ids::{Offset, TopicPartition};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     ConsumerGroupHeartbeatRequest, HeartbeatRequest, HeartbeatResponse, JoinGroupRequest,
     LeaveGroupRequest, LeaveGroupResponse, Request, Response, SyncGroupRequest,
@@ -234,7 +235,7 @@ impl GroupCoordinator {
         match self.shard_mut(shard_id).groups.get_mut(&id).ok_or(ErrorCode::UnknownMemberId)? {
             Group::Classic(group) => {
                 // Only dynamic members are pending, so Kafka fails with an internal error.
-                if ctx.corrections().server.is_some()
+                if ctx.follows(Rule::RejectPendingStaticMember)
                     && request.instance.is_some()
                     && group.pending_members().contains(&request.member)
                 {
@@ -250,7 +251,7 @@ impl GroupCoordinator {
             }
             Group::Share(_) => Err(ErrorCode::InconsistentGroupProtocol),
             Group::Consumer(group) => {
-                group.is_corrected = ctx.corrections().server.is_some();
+                group.rules = ctx.rule_setup().rules;
                 let (decision, response) =
                     group.join(&request, &new_member_id, ctx.environment(&id))?.split();
                 let reply = PendingReply { reply_to, response, request: request.into() };
@@ -308,7 +309,7 @@ impl GroupCoordinator {
             }
             Group::Share(_) => Err(ErrorCode::UnknownMemberId),
             Group::Consumer(group) => {
-                group.is_corrected = ctx.corrections().server.is_some();
+                group.rules = ctx.rule_setup().rules;
                 let environment = ctx.environment(id);
                 let (decision, response) = match request {
                     MemberRequest::Sync(request) => group.sync(request, environment)?.split(),
@@ -333,9 +334,9 @@ impl GroupCoordinator {
         let shard_id = self.shard_of(id, ctx)?;
         let environment = ctx.environment(id);
         let is_joining = request.epoch == JOIN_GROUP_MEMBER_EPOCH;
-        let is_corrected = ctx.corrections().server.is_some();
+        let rules = ctx.rule_setup().rules;
         if let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get_mut(id) {
-            group.is_corrected = is_corrected;
+            group.rules = rules;
         }
         let decision = match self.shard_mut(shard_id).groups.get(id) {
             Some(Group::Consumer(group)) => group.heartbeat(request, environment)?,
@@ -350,7 +351,7 @@ impl GroupCoordinator {
                 &snapshot_classic_group(group, ctx),
                 request,
                 environment,
-                is_corrected,
+                rules,
             )?,
             None | Some(Group::Classic(_) | Group::Share(_)) => {
                 return Err(ErrorCode::GroupIdNotFound);

@@ -21,6 +21,7 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupId, MemberId};
 use tribunal_model::ids::{LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicPartition};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{JoinGroupResponse, Response};
 use tribunal_model::record::BatchBuilder;
 use tribunal_model::time::Instant;
@@ -147,7 +148,7 @@ impl GroupCoordinator {
         group: &GroupId,
         ctx: &CoordinatorContext<'_, '_>,
     ) -> Result<TopicPartition, ErrorCode> {
-        if !ctx.corrections().has_kafka_group_errors {
+        if !ctx.follows(Rule::GroupErrors) {
             super::errors::require_id(group)?;
             ctx.offsets_topic.ok_or(ErrorCode::CoordinatorNotAvailable)?;
         }

@@ -14,6 +14,7 @@
 //! Source: `UnifiedLog`, `LocalLog`.
 
 use std::sync::Arc;
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedSet;
 
 use bytes::Bytes;
@@ -399,14 +400,14 @@ impl PartitionLog {
         )?;
         // Emit the event first, because the batch is in the log even if writing the indexes fails.
         cx.emit(fact);
-        if let Some(fact) = transaction.take_if(|_| cx.corrections().server.is_some()) {
+        if let Some(fact) = transaction.take_if(|_| cx.follows(Rule::TransactionEventWithBatch)) {
             cx.emit(fact);
         }
         if let Some(producer_batch) = producer_batch {
             Arc::make_mut(&mut self.producers).update(producer_batch);
         }
         self.active.append_entries(entries, cx)?;
-        // Editions 1 and 2 keep their traces, in which a failed index write omits this event.
+        // Without the rule above, a failed index write omits this event.
         if let Some(fact) = transaction {
             cx.emit(fact);
         }

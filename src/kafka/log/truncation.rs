@@ -24,6 +24,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::StorageError;
 use tribunal_model::event::{LogFact, TruncationReason};
 use tribunal_model::ids::Offset;
+use tribunal_model::internal::Rule;
 
 impl PartitionLog {
     /// Removes every batch that contains an offset at or above `to`, and every epoch that starts at
@@ -98,7 +99,7 @@ impl PartitionLog {
         self.on_truncated(end);
         // Truncation removes whole batches, even one that contains the log start offset.
         self.start = self.start.min(end);
-        if cx.corrections().server.is_some() {
+        if cx.follows(Rule::TruncateProducerSnapshots) {
             self.truncate_producer_snapshots(cx)?;
         }
         Ok(())

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use tribunal_model::config::{TimestampType, TopicConfig};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
+use tribunal_model::internal::Rule;
 use tribunal_model::record::{BatchHeader, decompress_batch, each_record, verify_body};
 use tribunal_model::time::{Duration, Timestamp};
 
@@ -46,7 +47,7 @@ pub(super) struct ValidatedBatch {
 /// * `INVALID_RECORD` if the records, offsets or attributes are not valid for a client, or if a
 ///   record for a compacted topic has no key.
 /// * `INVALID_TIMESTAMP` if a `CreateTime` timestamp is further from the clock than the topic
-///   allows. Since edition 3, this error takes precedence over another record's missing key.
+///   allows. This error takes precedence over another record's missing key.
 pub(super) fn validate(
     batch: &Bytes,
     config: &TopicConfig,
@@ -113,7 +114,7 @@ fn check_records(
     });
     match read {
         // One invalid timestamp determines the batch's error (`LogValidator.processRecordErrors`).
-        Ok(()) if !has_valid_timestamps && cx.corrections().server.is_some() => {
+        Ok(()) if !has_valid_timestamps && cx.follows(Rule::InvalidTimestampFirst) => {
             Err(ErrorCode::InvalidTimestamp)
         }
         // If every record was read, the batch has no offset gaps: its offsets are increasing, and

@@ -24,6 +24,7 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::RaftFact;
 use tribunal_model::ids::{LeaderEpoch, ProcessId, VoterKey};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     BeginQuorumEpochRequest, BeginQuorumEpochResponse, EndQuorumEpochRequest,
     EndQuorumEpochResponse, QuorumEpochResponse, Request, VoteRequest, VoteResponse,
@@ -157,7 +158,7 @@ impl QuorumMember {
         // (`unattachedOrProspectiveCanGrantVote`).
         let node_only = VoterKey { directory: None, ..candidate };
         let is_repeat =
-            cx.corrections().server.is_some() && self.state.voted_for == Some(node_only);
+            cx.follows(Rule::RepeatVoteWithoutDirectory) && self.state.voted_for == Some(node_only);
         let candidate = if is_repeat { node_only } else { candidate };
         let granted = error.is_none() && self.can_grant_vote(candidate, is_up_to_date, pre_vote);
         if granted && !pre_vote {

@@ -12,7 +12,7 @@
 //!
 //! See KIP-595, KIP-630 and Kafka's `KafkaRaftClient.handleFetchResponse`.
 //!
-//! Kafka differs: in the `fast` profile and before edition 3, the leader holds a fetch for up to a
+//! Kafka differs: in the `fast` profile, the leader holds a fetch for up to a
 //! quarter of `controller.quorum.fetch.timeout.ms` instead of 500 ms.
 
 use super::download::{DownloadStep, SnapshotDownload};

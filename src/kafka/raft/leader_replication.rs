@@ -12,6 +12,7 @@
 //!
 //! See KIP-595 and KIP-630.
 
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedSet;
 
 use bytes::Bytes;
@@ -353,7 +354,7 @@ impl QuorumMember {
         }
         // A replica with an empty log catches up faster from a snapshot than from the records
         // (`KafkaRaftClient.tryCompleteFetchRequest`).
-        if cx.corrections().server.is_some()
+        if cx.follows(Rule::SnapshotForEmptyLog)
             && item.fetch_offset == Offset::ZERO
             && let Some(id) = self.log.newest_snapshot().filter(|id| id.end > Offset::ZERO)
         {
@@ -418,7 +419,7 @@ impl QuorumMember {
             high_watermark,
             log_start_offset: self.log.start(),
             diverging_epoch: None,
-            current_leader: self.leader_hint().filter(|_| cx.corrections().server.is_some()),
+            current_leader: self.leader_hint().filter(|_| cx.follows(Rule::LeaderInFetchResponse)),
             snapshot: None,
             preferred_read_replica: None,
             batches: Vec::new(),

@@ -39,6 +39,7 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::{RaftFact, ResignReason};
 use tribunal_model::ids::{Offset, Step, VoterKey};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     AddRaftVoterRequest, AddRaftVoterResponse, RemoveRaftVoterRequest, RemoveRaftVoterResponse,
     Response, UpdateRaftVoterRequest, UpdateRaftVoterResponse, VoterChangeResponse,
@@ -161,7 +162,7 @@ impl QuorumMember {
     /// Handles an UpdateRaftVoter request, in which a voter reports its previously unknown
     /// directory ID. The request can fail with FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
     /// NOT_LEADER_OR_FOLLOWER or VOTER_NOT_FOUND, or with REQUEST_TIMED_OUT if another change is in
-    /// progress. Since edition 3, a request without a directory ID fails with INVALID_REQUEST.
+    /// progress. A request without a directory ID fails with INVALID_REQUEST.
     pub(super) fn handle_update_voter(
         &mut self,
         reply_to: ReplyTo,
@@ -170,7 +171,8 @@ impl QuorumMember {
     ) -> Result<(), StorageError> {
         let voters = &self.log.voters().voters;
         let existing = voters.get(request.voter.voter).filter(|key| refers_to(request.voter, *key));
-        let is_invalid = cx.corrections().server.is_some() && request.voter.directory.is_none();
+        let is_invalid =
+            cx.follows(Rule::RequireVoterDirectory) && request.voter.directory.is_none();
         let rejection = self
             .check_leadership(Some(request.current_leader_epoch))
             .or(is_invalid.then_some(ErrorCode::InvalidRequest))

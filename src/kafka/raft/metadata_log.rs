@@ -32,6 +32,7 @@ use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::{LogFact, RaftFact, TruncationReason};
 use tribunal_model::files::DirectoryPath;
 use tribunal_model::ids::{LeaderEpoch, LogDirectory, Offset, ProcessId, TopicPartition};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     DivergingEpoch, FetchPartition, FetchRequest, ReplicaState, Request, SnapshotId,
 };
@@ -212,8 +213,7 @@ impl MetadataLog {
             partition_max_bytes: max_bytes,
         }];
         // Kafka's wait is fixed (`KafkaRaftClient.MAX_FETCH_WAIT_MS`).
-        let is_fixed = cx.corrections().server.is_some_and(|server| server.has_kafka_timing);
-        let max_wait = if is_fixed {
+        let max_wait = if cx.follows(Rule::FixedQuorumFetchWait) {
             Duration::from_millis(500)
         } else {
             Duration(config.quorum_fetch_timeout.0 / 4)

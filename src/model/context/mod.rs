@@ -10,12 +10,12 @@
 
 mod batch_cache;
 mod clock;
-mod corrections;
 mod idle;
 mod input;
 mod outbox;
 mod peer;
 mod quota;
+pub(crate) mod rules;
 mod service;
 
 use std::ops::Range;
@@ -37,7 +37,7 @@ pub use self::{
     clock::{ClockJump, ClockJumps, JumpDetector},
     idle::{IdleSkip, LastActivity},
 };
-pub use corrections::Corrections;
+pub use crate::former_names::Corrections;
 pub use input::{
     Command, ConsumedOffsets, ConsumerCommand, GroupAdminCommand, Input, Message, NewRecord,
     ReplyTo, SeekTo, TransactionAdminCommand,
@@ -163,10 +163,11 @@ pub struct Context<'a> {
     choices: &'a mut Choices,
     out: &'a mut Outbox,
     disk_failures: Vec<(LogDirectory, StorageError)>,
-    corrections: Corrections<'a>,
+    rule_setup: rules::RuleSetup<'a>,
     client_id: &'a str,
     throttle_time: Duration,
-    edition: u32,
+    /// The value of [`Context::set_edition`]. State machines read only the rules.
+    pub(crate) edition: u32,
     clock_jumps: ClockJumps,
     batch_cache: Option<&'a mut BatchCache>,
 }
@@ -187,26 +188,13 @@ impl<'a> Context<'a> {
             choices,
             out,
             disk_failures: Vec::new(),
-            corrections: Corrections::default(),
+            rule_setup: rules::RuleSetup::default(),
             client_id: "",
             throttle_time: Duration::ZERO,
             edition: 1,
-
             clock_jumps: ClockJumps::default(),
             batch_cache: None,
         }
-    }
-
-    /// Sets the edition of the scenario. The default is 1.
-    pub fn set_edition(&mut self, edition: u32) {
-        self.edition = edition;
-    }
-
-    /// Returns the edition of the scenario. A correction that would change existing runs applies
-    /// only from a later edition.
-    #[must_use]
-    pub fn edition(&self) -> u32 {
-        self.edition
     }
 
     /// Returns the id of the current process.

@@ -12,6 +12,7 @@ use tribunal_model::config::{
     BrokerConfig, ExtraBrokerConfig, Owner, Release, TopicConfig, TransactionRules, Variants,
 };
 use tribunal_model::ids::ProcessId;
+use tribunal_model::internal::{Rule, Rules};
 
 /// The variants that depend on `metadata.version`, `kraft.version` or
 /// `eligible.leader.replicas.version`.
@@ -112,7 +113,7 @@ impl Scenario {
 pub struct ReleaseInstaller {
     releases: MixedReleases,
     profile: tribunal_model::config::Profile,
-    edition: u32,
+    rules: Rules,
     pub cluster_release: Release,
 }
 
@@ -121,7 +122,7 @@ impl ReleaseInstaller {
         Self {
             releases: scenario.releases.clone(),
             profile: scenario.profile,
-            edition: scenario.edition,
+            rules: crate::editions::rules(scenario),
             cluster_release: scenario.cluster_release(),
         }
     }
@@ -138,13 +139,13 @@ impl ReleaseInstaller {
     /// Returns whether a server with `release` supports the cluster's `metadata.version`.
     pub fn can_start(&self, release: Release) -> bool {
         release >= self.cluster_release
-            && !(self.edition >= 3 && is_too_new(release, self.cluster_release))
+            && !(self.rules.contains(Rule::MinimumMetadataVersion)
+                && is_too_new(release, self.cluster_release))
     }
 
-    /// Applies the topic defaults in which `release` differs from the cluster's release. Does
-    /// nothing before edition 3.
+    /// Applies the topic defaults in which `release` differs from the cluster's release.
     pub fn install_topic_defaults(&self, release: Release, defaults: &mut TopicConfig) {
-        if self.edition < 3
+        if !self.rules.contains(Rule::ReleaseTopicDefaults)
             || self.releases.explicit_keys.iter().any(|(_, key)| key == FUTURE_TIMESTAMP_LIMIT)
         {
             return;

@@ -1,8 +1,10 @@
 //! The options of `[chaos]` that help a search to find bugs sooner, and the part of them that each
 //! seed decides.
 
+use crate::editions::follows;
 use crate::model::types::Scenario;
 use crate::parser::vary::splitmix64;
+use tribunal_model::internal::Rule;
 use tribunal_model::time::{Duration, Instant};
 
 /// With `tail = "short"`, the seeds that are divisible by this number run the quiet period.
@@ -158,7 +160,7 @@ impl Scenario {
     /// service are not visible to the simulator.
     #[must_use]
     pub fn skips_idle_time(&self) -> bool {
-        self.edition >= 3
+        follows(self, Rule::SkipIdleTime)
             && !self.resolved().options.simulates_idle_time
             && self.services.is_empty()
     }

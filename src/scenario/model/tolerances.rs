@@ -4,12 +4,14 @@
 //! recovers. With the default timeouts, no sum exceeds the default `heal-time`.
 
 use crate::Scenario;
+use crate::editions::follows;
 use crate::model::data_loss;
 use tribunal_checks::check::Harm;
 use tribunal_checks::check::{Checks, Deadline, Tolerances};
 use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::config::{BrokerConfig, Profile};
 use tribunal_model::ids::ProcessId;
+use tribunal_model::internal::Rule;
 use tribunal_model::time::Duration;
 
 pub(crate) fn default_heal_time(profile: Profile) -> Duration {
@@ -32,14 +34,14 @@ impl Scenario {
     #[must_use]
     pub fn tolerances(&self) -> Tolerances {
         let mut tolerances = Tolerances::default();
-        tolerances.has_wall_clock_timers = self.edition >= 3;
+        tolerances.has_wall_clock_timers = follows(self, Rule::WallClockTimeouts);
         tolerances.has_scripted_disk_loss = data_loss::servers_at_risk(self)
             .iter()
             .any(|server| matches!(server, ProcessId::Broker(_)));
         // A fault model does not protect any disk.
         tolerances.has_scripted_disk_loss |= self.strategy.overlap.is_some();
         for setup in self.consumers.iter().map(|consumer| &consumer.setup) {
-            if self.edition >= 3 && setup.config.client_rack.is_some() {
+            if setup.config.client_rack.is_some() && follows(self, Rule::RackAwareAssignment) {
                 tolerances.rack_refresh.insert(setup.process, setup.config.metadata_max_age);
             }
         }

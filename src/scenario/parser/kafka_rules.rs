@@ -8,6 +8,7 @@
 //! Tests: `tests/runs/setting_validity.rs`.
 
 use crate::changes::settings::{AppliedConfig, KeyValue, Settings};
+use crate::editions::follows;
 use crate::error::{ParseResult, ScenarioError};
 use crate::format::client_tables::{CONSUMER, PRODUCER};
 use crate::format::document::ValidatedTable;
@@ -19,6 +20,7 @@ use tribunal_model::config::{
     BrokerConfig, ConfigError, ConsumerConfig, ExtraBrokerConfig, GroupProtocol, Owner, Profile,
     TopicConfig,
 };
+use tribunal_model::internal::Rule;
 use tribunal_model::time::Duration;
 
 const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
@@ -147,8 +149,11 @@ pub(super) fn apply<'a>(
         topic.config.iter().for_each(|(key, value)| _ = config.set(key, value));
         validity = validity.and_then(|()| check_compaction_lags(&stated, &config));
     }
-    if scenario.edition >= 3 {
-        enable_server_keys(&cluster, scenario);
+    if follows(scenario, Rule::SchedulerFlushInterval) {
+        set_default_flush_interval(&cluster, scenario);
+    }
+    if follows(scenario, Rule::AssignorClassNames) {
+        shorten_assignor_names(scenario);
     }
     let mut result = read_servers(root, &cluster, scope, scenario);
     if scenario.profile == Profile::Kafka {
@@ -164,8 +169,7 @@ pub(super) fn apply<'a>(
     Ok(())
 }
 
-/// Gives an effect to the server settings that editions 1 and 2 ignore.
-fn enable_server_keys(stated: &Stated<'_>, scenario: &mut Scenario) {
+fn set_default_flush_interval(stated: &Stated<'_>, scenario: &mut Scenario) {
     let cluster = &mut scenario.cluster;
     // The scheduler's interval is also the default of `flush.ms`
     // (`KafkaConfig.logFlushIntervalMs`).
@@ -176,6 +180,10 @@ fn enable_server_keys(stated: &Stated<'_>, scenario: &mut Scenario) {
         cluster.topic_defaults.flush_interval =
             configs.map(|config| config.flush_scheduler_interval).min().unwrap_or(Duration::MAX);
     }
+}
+
+fn shorten_assignor_names(scenario: &mut Scenario) {
+    let cluster = &mut scenario.cluster;
     for config in
         cluster.servers.iter_mut().map(|server| &mut server.config).chain([&mut cluster.config])
     {

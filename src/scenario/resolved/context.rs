@@ -5,10 +5,13 @@
 
 use crate::model::types::Scenario;
 use crate::parser::read::{Reader, Validation};
+use tribunal_model::internal::Rule;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RunContext {
     pub revision: Option<u32>,
+    /// A rule that is followed or omitted regardless of the edition and the revision.
+    pub exception: Option<(Rule, bool)>,
     pub has_added_faults: bool,
     pub followed_check: Option<&'static str>,
 }
@@ -33,6 +36,25 @@ impl Scenario {
 #[must_use]
 pub fn with_revision(scenario: &Scenario, revision: u32) -> Scenario {
     scenario.with_rules(RunContext { revision: Some(revision), ..scenario.resolved().context })
+}
+
+/// Returns a copy of a scenario that follows or omits one rule, which shows whether that rule
+/// matters to a run. The exception replaces any earlier one.
+#[must_use]
+pub fn with_rule(scenario: &Scenario, rule: Rule, is_followed: bool) -> Scenario {
+    let exception = Some((rule, is_followed));
+    scenario.with_rules(RunContext { exception, ..scenario.resolved().context })
+}
+
+/// Makes a scenario that was parsed from text select its rules as `original` does.
+#[must_use]
+pub fn with_rules_of(scenario: Scenario, original: &Scenario) -> Scenario {
+    let RunContext { revision, exception, .. } = original.resolved().context;
+    let own = scenario.resolved().context;
+    if own.revision == revision && own.exception == exception {
+        return scenario;
+    }
+    scenario.with_rules(RunContext { revision, exception, ..own })
 }
 
 /// Returns the revision whose rules the runs of a scenario follow, or `None` for the latest rules.

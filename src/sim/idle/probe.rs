@@ -96,8 +96,8 @@ impl Probe<'_> {
         let mut out = Outbox { last_effect: Some(0), ..Outbox::default() };
         let mut choices = Choices::new(0, Randomness::None, &[]);
         let mut context = Context::new(info, disk, &mut choices, &mut out);
-        context.set_edition(self.setup.edition);
-        context.set_corrections(self.setup.corrections.for_process(*index, true));
+        let corrections = &self.setup.corrections;
+        context.set_rule_setup(corrections.for_process(*index, corrections.rules));
         context.set_clock_jumps(*clock_jumps);
         let outcome = catch_assertion(|| copy.step(Input::Deadline, &mut context));
         disk.take_calls();

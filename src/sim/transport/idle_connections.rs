@@ -7,7 +7,7 @@
 //! request times out, and a producer with `acks=0` keeps writing until TCP times out.
 //!
 //! A client avoids an idle timeout if its `connections.max.idle.ms` is shorter, because it then
-//! closes the connection first. From edition 3, the same setting on the server has the same effect.
+//! closes the connection first. The same setting on the server has the same effect.
 //!
 //! Kafka differs: Kafka closes a connection when either end's `connections.max.idle.ms` expires,
 //! whereas a simulated client closes it when it has the next request to send. The default values

@@ -9,6 +9,7 @@ use crate::external_clients::{Arrival, ExternalChange, Reachable};
 use crate::inputs::{InputLog, WorldInput};
 use tribunal_model::event::{ClientFact, ConnectionNumber, CrashKind, RunFacts, WorldFact};
 use tribunal_model::ids::{CorrelationId, ProcessId};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::Request;
 use tribunal_model::security::{Authentication, Identity, Peer, Secret};
 use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
@@ -64,7 +65,8 @@ impl World {
     /// keeps its events.
     #[doc(hidden)]
     pub fn use_kafka_group_errors(&mut self) {
-        if !std::mem::replace(&mut self.has_kafka_group_errors, true) {
+        if !self.rules.contains(Rule::GroupErrors) {
+            self.rules = self.rules.with(Rule::GroupErrors, true);
             self.inputs.record(|| WorldInput::KafkaGroupErrors);
         }
     }

@@ -2,11 +2,12 @@
 
 use crate::check::Harm;
 use crate::ids::ProcessId;
-use crate::scenario::internal::resolved;
+use crate::scenario::internal::{follows, resolved};
 use crate::scenario::{
     DURATION_MAX, FailureTimeouts, FaultAction, FaultSpec, ProducerSpec, Scenario,
 };
 use crate::time::{Duration, Instant};
+use tribunal_model::internal::Rule;
 
 /// The time by which the liveness checks can postpone their evaluation.
 const POSTPONEMENT: Duration = Duration::from_secs(4);
@@ -135,7 +136,7 @@ pub(super) fn clock_effects_end(scenario: &Scenario, fault: &FaultSpec) -> Optio
     let (size, config) = (Duration(by_us.unsigned_abs()), &scenario.cluster.config);
     let mut wait = Duration::ZERO;
     // The last move of the clock postpones the timers if it goes backward.
-    if (by_us < 0) == fault.lasts.is_none() && scenario.edition >= 3 {
+    if (by_us < 0) == fault.lasts.is_none() && follows(scenario, Rule::WallClockTimeouts) {
         wait = size.min(scenario.failure_timeouts().longest());
     }
     if scenario.retention_periods().iter().any(|period| period.0 / 2 <= size.0) {

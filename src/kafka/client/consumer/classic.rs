@@ -10,6 +10,7 @@
 //! KIP-429.
 
 use crate::client::consumer::commits::CommitId;
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedMap;
 
 use super::KafkaConsumer;
@@ -223,7 +224,10 @@ impl KafkaConsumer {
     /// Stores the racks of the replicas. As in Kafka, only a group leader with a `client.rack`
     /// rebalances when they change.
     pub(super) fn update_replica_racks(&mut self, response: &MetadataResponse, cx: &Context<'_>) {
-        let changed = self.replica_racks.update(response, cx.corrections().racks);
+        if !cx.follows(Rule::RackAwareAssignment) {
+            return;
+        }
+        let changed = self.replica_racks.update(response, cx.rule_setup().racks);
         if self.setup.config.client_rack.is_some()
             && let Some(member) = self.classic()
         {

@@ -6,7 +6,7 @@
 //! then polls again, which sends the acknowledgments.
 //!
 //! Heartbeats continue while the application is busy, so a slow application stays in the group. Its
-//! locks expire instead, unless the application renews them. From edition 3, the consumer leaves
+//! locks expire instead, unless the application renews them. The consumer leaves
 //! the group if the application does not poll for `max.poll.interval.ms`, and rejoins at the next
 //! poll.
 //!

@@ -8,7 +8,7 @@
 //! Source: Kafka's server-side `RangeAssignor`; KIP-848.
 //!
 //! Kafka differs: Kafka's assignor ignores the previous assignment and puts static members first.
-//! Since edition 3, the coordinator prepares this assignor's input to get the same result.
+//! The coordinator prepares this assignor's input to get the same result.
 
 use tribunal_model::sorted::{SortedSet, StableSort};
 

@@ -8,6 +8,7 @@
 //! Source: Kafka's `TransactionMarkerChannelManager` and
 //! `TransactionMarkerRequestCompletionHandler`.
 
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::writes::TransactionTimer;
@@ -64,7 +65,7 @@ impl TransactionCoordinator {
     }
 
     /// Writes the record that completes a transaction again after a timeout, as Kafka's
-    /// `txnLogAppendRetryQueue` does. Editions 1 and 2 also resend the markers, which can end the
+    /// `txnLogAppendRetryQueue` does. Resending the markers as well could end the
     /// producer's next transaction if this coordinator has been replaced.
     pub(super) fn retry_completion(
         &mut self,
@@ -72,7 +73,7 @@ impl TransactionCoordinator {
         id: &TransactionalId,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) {
-        if ctx.corrections().server.is_none() {
+        if !ctx.follows(Rule::RetryOnlyFinalWrite) {
             return self.begin_markers(shard, id, ctx);
         }
         let Some(epoch) = self.runtime.shards.get(&shard.partition).map(|shard| shard.epoch) else {

@@ -16,6 +16,7 @@
 //! the target epoch immediately, even if reconciliation is not complete. The simulator reconciles
 //! such a member like any other member.
 
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
 
 use super::Environment;
@@ -214,13 +215,15 @@ impl ConsumerGroup {
         Ok(decision)
     }
 
-    /// Returns the epoch that classic members must reach by rejoining. Since edition 3, this is the
-    /// target epoch, so that no member rejoins while the next assignment is delayed.
+    /// Returns the epoch that classic members must reach by rejoining. This is the target epoch,
+    /// so that no member rejoins while the next assignment is delayed.
     ///
     /// Kafka differs: Kafka always uses the target epoch. The simulator uses the group epoch if all
     /// members are classic, because only a rejoin can then trigger the next assignment.
     fn rejoin_epoch(&self) -> i32 {
-        if self.is_corrected && !self.members.values().all(Member::is_classic) {
+        if self.rules.contains(Rule::RejoinAtTargetEpoch)
+            && !self.members.values().all(Member::is_classic)
+        {
             self.target_epoch
         } else {
             self.epoch()

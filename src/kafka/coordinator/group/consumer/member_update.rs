@@ -13,6 +13,7 @@
 //! Source: Kafka's `GroupMetadataManager` and `TargetAssignmentBuilder`.
 
 use std::sync::Arc;
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
 
 use super::member::{
@@ -197,11 +198,12 @@ impl<'a> UpdateDraft<'a> {
         let preferred = members.values().map(|metadata| metadata.assignor.as_deref());
         let assignor =
             Assignor::most_preferred(&self.environment.config.group_consumer_assignors, preferred);
-        let assignment = if self.group.is_corrected && assignor == Assignor::Range {
-            assign_consecutive_ranges(&assignment_spec, &members)
-        } else {
-            assignor.assign(&assignment_spec)
-        };
+        let assignment =
+            if self.group.rules.contains(Rule::ConsecutiveRanges) && assignor == Assignor::Range {
+                assign_consecutive_ranges(&assignment_spec, &members)
+            } else {
+                assignor.assign(&assignment_spec)
+            };
         let mut member_target = Arc::default();
         let mut assigned = Vec::with_capacity(assignment.len());
         for (member, target) in assignment_spec.members.into_iter().zip(assignment) {

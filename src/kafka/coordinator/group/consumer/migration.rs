@@ -27,6 +27,7 @@ use tribunal_model::config::MigrationPolicy;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupId, GroupKind};
 use tribunal_model::ids::TopicPartition;
+use tribunal_model::internal::{Rule, Rules};
 use tribunal_model::protocol::ConsumerGroupHeartbeatRequest;
 use tribunal_model::sorted::StableSort;
 
@@ -52,16 +53,16 @@ impl ConsumerGroup {
         request: &ConsumerGroupHeartbeatRequest,
         environment: Environment<'_>,
     ) -> Result<HeartbeatDecision, ErrorCode> {
-        Self::upgrade_with(id, classic, request, environment, false)
+        Self::upgrade_with(id, classic, request, environment, Rules::default())
     }
 
-    /// Like [`Self::upgrade`], but selects whether the corrections of edition 3 apply.
-    pub(in crate::coordinator) fn upgrade_with(
+    /// Like [`Self::upgrade`], for a group that follows `rules`.
+    pub(crate) fn upgrade_with(
         id: &GroupId,
         classic: &ClassicHandover,
         request: &ConsumerGroupHeartbeatRequest,
         environment: Environment<'_>,
-        is_corrected: bool,
+        rules: Rules,
     ) -> Result<HeartbeatDecision, ErrorCode> {
         let is_allowed = match environment.config.group_consumer_migration {
             MigrationPolicy::Upgrade | MigrationPolicy::Bidirectional => true,
@@ -74,7 +75,7 @@ impl ConsumerGroup {
             return Err(ErrorCode::GroupIdNotFound);
         }
         let mut group = Self::new(id.clone());
-        group.is_corrected = is_corrected;
+        group.rules = rules;
         // Build the group by applying its records, so that a coordinator that replays the log
         // arrives at the same state.
         let mut records = upgrade_records(classic);
@@ -217,7 +218,8 @@ pub(super) fn maybe_downgrade<A>(
     let mut classic = handover(&left, cause);
     // The members' assignments are outdated if the group epoch is ahead of the target that existed
     // before this request (`classicGroupJoinToConsumerGroup`).
-    classic.rebalances |= group.is_corrected && left.epoch() > group.target_epoch;
+    classic.rebalances |=
+        group.rules.contains(Rule::RebalanceAfterDowngrade) && left.epoch() > group.target_epoch;
     decision.downgrade = Some(classic);
 }
 

@@ -9,6 +9,7 @@
 //! At most one member holds each partition.
 
 use std::sync::Arc;
+use tribunal_model::internal::Rules;
 use tribunal_model::sorted::{SortedMap, StableSort};
 
 use super::Environment;
@@ -39,9 +40,9 @@ pub struct ConsumerGroup {
     pub(in crate::coordinator) assigned_at: Option<Instant>,
     /// The partitions that each member most recently reported to this coordinator, in sorted order.
     reported: SortedMap<MemberId, Vec<TopicPartition>>,
-    /// Whether the corrections of edition 3 apply. The flag is not persisted, so the coordinator
-    /// sets it before each request from a member.
-    pub(in crate::coordinator) is_corrected: bool,
+    /// The rules of the run. They are not persisted, so the coordinator sets them before each
+    /// request from a member.
+    pub(crate) rules: Rules,
 }
 
 impl ConsumerGroup {
@@ -60,7 +61,7 @@ impl ConsumerGroup {
             metadata_version: None,
             assigned_at: None,
             reported: SortedMap::new(),
-            is_corrected: false,
+            rules: Rules::default(),
         }
     }
 

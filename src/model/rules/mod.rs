@@ -1,0 +1,110 @@
+//! The named rules of the simulator.
+//!
+//! A correction of the simulator changes runs that users have saved as a seed. Each correction is
+//! therefore a [`Rule`], and the former behavior stays as a short branch behind
+//! [`Context::follows`](crate::context::Context::follows). A run follows the rules of its
+//! scenario's edition. A replay that names a simulator revision omits the rules of later revisions.
+//!
+//! The historical behaviors of Kafka itself are not rules, but [`Variants`](crate::config::Variants).
+//!
+//! Tests: `tests/machines/former_rules.rs`.
+
+mod table;
+
+use std::fmt;
+
+use crate::config::Profile;
+pub use table::Rule;
+
+/// A row of the table of rules.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct RuleInfo {
+    /// The first scenario edition that follows the rule.
+    pub edition: u32,
+    /// The simulator revision that added the rule.
+    pub revision: u32,
+    /// The only profile that follows the rule, if there is such a limit. Kafka's bounds and fixed
+    /// times do not fit the short timeouts of the `fast` profile.
+    pub profile: Option<Profile>,
+    /// The code in Kafka that has the behavior, or `None` if the rule concerns only the simulator.
+    pub source: Option<&'static str>,
+    /// A clause in Markdown that describes the behavior without the rule.
+    pub former: &'static str,
+}
+
+impl Rule {
+    /// Returns a clause in plain text that describes the behavior without the rule.
+    #[must_use]
+    pub fn former_behavior(self) -> String {
+        self.info().former.replace('`', "")
+    }
+
+    const fn bit(self) -> u128 {
+        1 << self as u32
+    }
+}
+
+const _: () = assert!(Rule::ALL.len() <= u128::BITS as usize, "each rule needs a bit in `Rules`");
+
+/// A set of rules. The default set is empty.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub struct Rules(u128);
+
+impl Rules {
+    /// Every rule in the table.
+    pub const ALL: Self = Self(u128::MAX >> (u128::BITS as usize - Rule::ALL.len()));
+
+    /// Returns the latest rules of an edition and a profile.
+    #[must_use]
+    pub fn latest(edition: u32, profile: Profile) -> Self {
+        Self::ALL.filter(|info| {
+            info.edition <= edition && info.profile.is_none_or(|only| only == profile)
+        })
+    }
+
+    /// Removes the rules that were added after `revision`.
+    #[must_use]
+    pub fn until_revision(self, revision: u32) -> Self {
+        self.filter(|info| info.revision <= revision)
+    }
+
+    #[inline]
+    #[must_use]
+    pub fn contains(self, rule: Rule) -> bool {
+        self.0 & rule.bit() != 0
+    }
+
+    /// Adds `rule` if `is_followed` is true, and removes it otherwise.
+    #[must_use]
+    pub fn with(self, rule: Rule, is_followed: bool) -> Self {
+        Self(if is_followed { self.0 | rule.bit() } else { self.0 & !rule.bit() })
+    }
+
+    /// Removes the rules in `other`.
+    #[must_use]
+    pub fn without(self, other: Self) -> Self {
+        Self(self.0 & !other.0)
+    }
+
+    /// Returns the rules in the order of the table.
+    pub fn iter(self) -> impl Iterator<Item = Rule> {
+        Rule::ALL.iter().copied().filter(move |rule| self.contains(*rule))
+    }
+
+    fn filter(self, is_kept: impl Fn(RuleInfo) -> bool) -> Self {
+        self.iter().filter(|rule| is_kept(rule.info())).collect()
+    }
+}
+
+impl FromIterator<Rule> for Rules {
+    fn from_iter<I: IntoIterator<Item = Rule>>(rules: I) -> Self {
+        rules.into_iter().fold(Self::default(), |set, rule| set.with(rule, true))
+    }
+}
+
+impl fmt::Debug for Rules {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(self.iter()).finish()
+    }
+}
