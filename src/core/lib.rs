@@ -10,8 +10,11 @@ mod former_names;
 #[doc(hidden)]
 pub mod guide;
 pub mod history;
+#[doc(hidden)]
+pub mod internal;
 pub mod live;
 pub mod prelude;
+mod revisions;
 pub mod trial;
 
 /// The deterministic simulator that runs Kafka's state machines on a simulated network, disks and

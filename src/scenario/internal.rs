@@ -4,6 +4,7 @@
 pub use crate::changes::add::with_options;
 pub use crate::changes::edits::matches_text_with_any_seed;
 pub use crate::editions::{follows, rules};
+pub use crate::former::{former_versions, shipped_text};
 pub use crate::resolved::context::{
     followed_check, following, has_added_faults, revision, with_added_faults, with_revision,
     with_rule, with_rules_of,

@@ -32,6 +32,7 @@ mod error;
 #[doc(hidden)]
 pub mod fault_kinds;
 mod format;
+mod former;
 mod former_names;
 #[doc(hidden)]
 pub mod internal;

@@ -456,7 +456,8 @@ impl ServiceTrial {
         // the service functions.
         let outcome = Outcome {
             hash: recorder.hash(),
-            trace: keep_trace.then(|| recorder.into_trace()),
+            trace: keep_trace
+                .then(|| tribunal_core::internal::stamp(recorder.into_trace(), original)),
             ..outcome.with_verdict(verdict)
         };
         ServiceOutcome { outcome, findings, failures, failure_kinds }

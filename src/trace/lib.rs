@@ -41,6 +41,8 @@ mod former_names;
 #[doc(hidden)]
 pub mod groups;
 #[doc(hidden)]
+pub mod internal;
+#[doc(hidden)]
 pub mod metrics;
 pub mod narration;
 #[doc(hidden)]

@@ -4,18 +4,16 @@
 //! metadata of the version, so earlier releases can read the header. No event contains the
 //! revision, so a new revision does not change the hashes of unaffected runs.
 
-use super::PROGRAM;
-
 /// The simulator revision, which increases whenever an existing scenario and seed can produce a
 /// different run.
 pub const REVISION: u32 = 5;
 
-const SEPARATOR: &str = "+sim.";
+pub(crate) const SEPARATOR: &str = "+sim.";
 
 /// Returns the text that identifies this program in the header of a file.
 #[must_use]
 pub fn writer() -> String {
-    format!("{PROGRAM}{SEPARATOR}{REVISION}")
+    crate::internal::writer_at(REVISION)
 }
 
 /// Splits the writer of a file into its version and its revision. Files from earlier releases have

@@ -18,6 +18,9 @@ use super::session_file::{BYTES_MAX, FORMAT_1, FORMAT_2, KIND, SessionEntry, eve
 use crate::event::canonical::Field as _;
 use crate::event::{Event, Fact, LogFact, ReplicaFact, RunFacts, WorldFact};
 use crate::ids::Step;
+use crate::revisions::later::LaterCorrections;
+use crate::revisions::{at_revision, stamp};
+use crate::scenario::internal::with_rules_of;
 use crate::scenario::{self, Scenario, ScenarioError};
 use crate::sim::assertion::catch_assertion;
 use crate::sim::inputs::WorldInput;
@@ -25,7 +28,7 @@ use crate::sim::world::{LocatedEvent, World};
 use crate::time::Instant;
 use crate::trace::container::{self, CHECKSUM_BYTES, ContainerError, Kind};
 use crate::trace::stream::boundary_events;
-use crate::trace::{PROGRAM, Recorder, Source, Trace};
+use crate::trace::{PROGRAM, Recorder, Source, Trace, revision};
 
 /// An error from reading or replaying a session file.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -49,8 +52,8 @@ pub enum SessionError {
 /// A recorded session that can be replayed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionFile {
-    /// The version and the simulator revision that recorded the session. Another revision may
-    /// replay it with different events.
+    /// The version and the simulator revision that recorded the session. A replay follows the rules
+    /// of that revision if this release has them, and may otherwise produce different events.
     pub written_by: String,
     kind: Kind,
     body: Bytes,
@@ -203,27 +206,46 @@ impl SessionFile {
         }
     }
 
-    fn run(&self) -> Result<Replay, String> {
+    fn start(&self) -> Result<SessionStart, String> {
         let Some(WorldInput::New { text, seed }) = self.inputs().next() else {
             return Err("the recording does not start with a scenario".to_owned());
         };
-        let mut replayer = Replayer::new(&text, seed, self.kind)?;
+        let scenario = parse_scenario(&text)?;
+        // The session of a newer revision may not depend on the newer rules, which the comparison
+        // of the events reveals.
+        let (_, revision) = revision::split(&self.written_by);
+        let scenario = at_revision(&scenario, revision).unwrap_or(scenario);
+        Ok(SessionStart { scenario, text, seed })
+    }
+
+    /// Returns the later corrections that change the events of the session.
+    pub(crate) fn later_corrections(&self) -> Option<LaterCorrections> {
+        let start = self.start().ok()?;
+        LaterCorrections::find(&start.scenario, |scenario| {
+            let start = SessionStart { scenario: scenario.clone(), ..start.clone() };
+            self.compare(&mut Replayer::new(start, self.kind))
+        })
+    }
+
+    fn run(&self) -> Result<Replay, String> {
+        let start = self.start()?;
+        let mut replayer = Replayer::new(start.clone(), self.kind);
         let (difference, final_text) = self.compare(&mut replayer)?;
         if let Some(step) = difference {
             // The events follow their inputs in the file, so some inputs after the divergence have
             // been applied unchanged.
-            replayer = Replayer::new(&text, seed, self.kind)?;
+            replayer = Replayer::new(start.clone(), self.kind);
             self.apply_diverging(&mut replayer, step);
         }
         replayer.checked.extend(replayer.unchecked);
-        let mut trace = build_trace(&replayer.checked, final_run_facts(&final_text, seed)?)?;
+        let mut trace = build_trace(&replayer.checked, final_run_facts(&final_text, start.seed)?)?;
         // The verdict of a test applies only to the events that it recorded.
         trace.sources.extend(
             replayer
                 .last_source
                 .filter(|source| difference.is_none() && source.verdict().is_some()),
         );
-        Ok(Replay { trace, difference })
+        Ok(Replay { trace: stamp(trace, &start.scenario), difference })
     }
 
     /// Applies the inputs until the replay differs from the recording. Returns the step of that
@@ -323,13 +345,21 @@ fn event_hashes(entry: SessionEntry) -> Result<Vec<u32>, String> {
 /// from the recording.
 const EXTRA_EVENTS: usize = 100_000;
 
+/// The scenario and the seed with which a session began.
+#[derive(Clone)]
+struct SessionStart {
+    scenario: Scenario,
+    /// The scenario's text as it was recorded.
+    text: String,
+    seed: u64,
+}
+
 /// A replay in progress.
 struct Replayer {
     world: World,
     /// The time beyond which the current input must not advance the simulation.
     time_limit: Instant,
-    /// The scenario text at the start of the recording.
-    text: String,
+    start: SessionStart,
     /// A reusable buffer for new events.
     events: Vec<LocatedEvent>,
     /// The replayed events that have not yet been compared with their recorded hashes.
@@ -341,23 +371,21 @@ struct Replayer {
 }
 
 impl Replayer {
-    fn new(text: &str, seed: u64, kind: Kind) -> Result<Self, String> {
-        let scenario = parse_scenario(text)?;
-        let mut world = World::new(&scenario, seed, &[], true);
+    fn new(start: SessionStart, kind: Kind) -> Self {
+        let mut world = World::new(&start.scenario, start.seed, &[], true);
         if kind == FORMAT_1 {
-            world.use_format_1_startup(&scenario);
+            world.use_format_1_startup(&start.scenario);
         }
-        let (text, time_limit) = (text.to_owned(), Instant(u64::MAX));
-        Ok(Self {
+        Self {
             world,
-            time_limit,
-            text,
+            time_limit: Instant(u64::MAX),
+            start,
             events: Vec::new(),
             unchecked: VecDeque::new(),
             checked: Vec::new(),
             last_source: None,
             buffer: Vec::new(),
-        })
+        }
     }
 
     /// Applies a recorded input to the simulator. Fails if more than `events_max` events are
@@ -402,7 +430,10 @@ impl Replayer {
                 self.world.begin_call(connection, api);
             }
             WorldInput::Call { connection, api: None } => drop(self.world.end_call(connection)),
-            WorldInput::Grow { text, from } => self.world.extend(&parse_scenario(&text)?, from),
+            WorldInput::Grow { text, from } => {
+                let scenario = with_rules_of(parse_scenario(&text)?, &self.start.scenario);
+                self.world.extend(&scenario, from);
+            }
             WorldInput::EndFault { fault, at } => self.world.end_fault(usize::from(fault.0), at),
             WorldInput::Tell { .. } | WorldInput::New { .. } => {
                 return Err("the recording contains an input at an invalid position".to_owned());
@@ -455,7 +486,7 @@ impl Replayer {
     /// parser hides.
     fn with_recorded_text(&self, event: &Event) -> Option<Event> {
         let Fact::World(WorldFact::RunStarted { run }) = &event.fact else { return None };
-        let run = RunFacts { text: scenario::run_text(&self.text), ..RunFacts::clone(run) };
+        let run = RunFacts { text: scenario::run_text(&self.start.text), ..RunFacts::clone(run) };
         Some(Event {
             fact: Fact::World(WorldFact::RunStarted { run: run.into() }),
             ..event.clone()

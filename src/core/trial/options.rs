@@ -12,6 +12,7 @@ use super::{Outcome, run_and_evaluate};
 use crate::check::{CustomCheck, CustomCheckSet, KnownKafkaBug, RunState};
 use crate::coverage::Coverage;
 use crate::event::Event;
+use crate::revisions::stamp;
 use crate::scenario::Scenario;
 use crate::sim::host::{HostKind, RunOptions};
 use crate::trace::Recorder;
@@ -411,7 +412,7 @@ impl<'a> Trial<'a> {
         Outcome {
             hash: recorder.hash(),
             account: outcome.account.filter(|_| self.keeps_client_summary),
-            trace: self.keeps_trace.then(|| recorder.into_trace()),
+            trace: self.keeps_trace.then(|| stamp(recorder.into_trace(), self.scenario)),
             scenario: self.keeps_trace.then(|| Box::new(self.scenario.clone())),
             ..outcome
         }

@@ -1,0 +1,16 @@
+//! The items that this crate shares with Tribunal's other crates. This module is not an API, and
+//! any release may change it.
+
+pub use crate::revisions::later::{LaterCorrections, later_corrections};
+pub use crate::revisions::{
+    FIRST_REPLAYABLE, NewerRevision, at_revision, earlier_revision, is_replayable,
+    recorded_version, run_revision, stamp, trace_scenario,
+};
+pub use crate::scenario::internal::shipped_text;
+pub use tribunal_model::internal::Rule;
+
+/// Returns the later corrections that change the events of a session whose replay has succeeded.
+#[must_use]
+pub fn session_corrections(session: &crate::live::replay::SessionFile) -> Option<LaterCorrections> {
+    session.later_corrections()
+}
