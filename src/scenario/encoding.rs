@@ -7,7 +7,7 @@
 //!
 //! Invariant: decoded text never starts with the byte order mark. Line endings are left unchanged.
 //!
-//! Tests: `tests/runs/encodings.rs`.
+//! Tests: `tests/runs/scenarios/encodings.rs`.
 
 use std::io::{self, BufReader, Chain, Cursor, ErrorKind, Read};
 

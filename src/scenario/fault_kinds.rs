@@ -2,7 +2,7 @@
 //!
 //! The scenario parser, served clusters, the control API, the shell and the shrinker all read this
 //! table. A new fault needs a row here, a key in `format/fault_tables.rs`, a parser in
-//! `parser/faults.rs` and an example in `tui/tests/program/fault_kinds.rs`.
+//! `parser/faults.rs` and an example in `tui/tests/program/commands/fault_kinds.rs`.
 
 use toml::Spanned;
 use toml::de::DeValue;

@@ -40,12 +40,12 @@ fn layers() -> BTreeMap<&'static str, u32> {
         let layer: u32 = cells.next()?.trim().parse().ok()?;
         Some(cells.next()?.split('`').skip(1).step_by(2).map(move |module| (module, layer)))
     };
-    // Any module may declare its former names.
+    // Any module may declare its former names, and use the items that the crates share.
     include_str!("../../book/src/architecture.md")
         .lines()
         .filter_map(row)
         .flatten()
-        .chain([("former_names", 0)])
+        .chain([("former_names", 0), ("internal", 0)])
         .collect()
 }
 
@@ -65,7 +65,8 @@ fn module_imports_only_from_lower_layers() {
     let mut violations = Vec::new();
     for file in rust_files(SOURCE).into_iter().filter(|file| !file.starts_with(WIRE)) {
         let module = top_module(&file);
-        // The macros in `renames` expand in other modules, and `internal` only re-exports items.
+        // The macros in `renames` expand in other modules, and `internal` exports items of any
+        // layer to the other crates.
         if ["former_names", "internal", "renames"].contains(&module.as_str())
             || SINGLE_LAYER_CRATES.contains(&module.as_str())
         {

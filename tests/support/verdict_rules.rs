@@ -1,8 +1,8 @@
 //! The table of verdict rules that every front end must apply.
 //!
 //! Each row is a test that must not pass, apart from the control rows.
-//! `tui/tests/program/verdicts.rs` runs the table through the commands, the library and `Served`.
-//! `rdkafka/tests/services/verdicts.rs` runs it through services and `tribunal::testing`.
+//! `tui/tests/program/verdicts/mod.rs` runs the table through the commands, the library and
+//! `Served`. `rdkafka/tests/services/verdicts.rs` runs it through services and `tribunal::testing`.
 
 /// What the clients do. Each kind of front end implements the workloads with its own kind of
 /// client.

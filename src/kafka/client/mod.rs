@@ -28,7 +28,7 @@
 //!
 //! Tests: golden scripts in `tests/machines/golden/client`; property tests in
 //! `tests/machines/properties/producer.rs` and `tests/machines/properties/consumer.rs`; comparisons
-//! with Apache Kafka in `tests/machines/partitioner.rs` and `tests/runs/kafka_parity.rs`.
+//! with Apache Kafka in `tests/machines/partitioner.rs` and `tests/runs/parity/kafka_parity.rs`.
 
 mod accumulator;
 pub mod admin;

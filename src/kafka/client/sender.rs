@@ -15,8 +15,8 @@
 //! the partitioner.
 //!
 //! Tests: golden scripts in `tests/machines/golden/client`; property tests in
-//! `tests/machines/properties/producer.rs`; transaction tests in `tests/runs/transaction_parity.rs`
-//! and `tests/runs/rejected_batch.rs`.
+//! `tests/machines/properties/producer.rs`; transaction tests in
+//! `tests/runs/parity/transaction_parity.rs` and `tests/runs/clients/rejected_batch.rs`.
 
 mod load;
 mod outcome;

@@ -5,7 +5,7 @@
 //! settings. Earlier editions get a warning instead (see `editions`). The `fast` profile is exempt,
 //! because its defaults are already outside Kafka's bounds.
 //!
-//! Tests: `tests/runs/setting_validity.rs`.
+//! Tests: `tests/runs/parity/setting_validity.rs`.
 
 use crate::changes::settings::{AppliedConfig, KeyValue, Settings};
 use crate::editions::follows;

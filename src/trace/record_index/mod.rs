@@ -15,7 +15,7 @@
 //! Invariant: the index reads only events that an [`Excerpt`](crate::excerpt::Excerpt) retains.
 //! Retention and compaction are not losses, so they do not remove a record from the index.
 //!
-//! Tests: `tests/runs/loss_diagnosis.rs`, `tests/runs/record_history.rs`,
+//! Tests: `tests/runs/diagnosis/losses.rs`, `tests/runs/reports/record_history.rs`,
 //! `tui/screen/src/flow/count_tests.rs`.
 
 mod log;

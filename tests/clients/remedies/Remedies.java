@@ -17,7 +17,7 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.apache.kafka.storage.internals.log.LogConfig;
 
-/** Validates the remedies that tests/runs/remedies.rs exports with Kafka's own classes. */
+/** Validates the remedies that tests/runs/diagnosis/remedies.rs exports with Kafka's own classes. */
 public final class Remedies {
     private static final String BROKER = "process.roles=broker,controller node.id=1 controller.listener.names=CONTROLLER"
         + " listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093 controller.quorum.voters=1@127.0.0.1:9093";

@@ -1,4 +1,4 @@
-"""Validates the client remedies that tests/runs/remedies.rs exports with librdkafka."""
+"""Validates the client remedies that tests/runs/diagnosis/remedies.rs exports with librdkafka."""
 
 import sys
 from pathlib import Path

@@ -37,8 +37,8 @@ pub(super) fn valid_history() -> Cluster {
     cluster
 }
 
-/// The checks that are tested elsewhere, either by full scenarios in `tests/runs/broken_rules.rs`
-/// or in dedicated tests.
+/// The checks that are tested elsewhere, either by full scenarios in
+/// `tests/runs/verdicts/broken_rules.rs` or in dedicated tests.
 const TESTED_ELSEWHERE: &[&str] = &[
     "fetched-offset",
     "latest-offset",

@@ -1,10 +1,12 @@
 //! Tests the random faults that a search uses, and the failures that searches have found.
 
+mod coverage;
 mod export;
 mod findings;
 mod late_messages;
 mod operators;
 mod recovery;
+mod shrink;
 mod strategies;
 
 use tribunal::{Outcome, Scenario};

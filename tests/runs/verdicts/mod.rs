@@ -1,7 +1,12 @@
 //! Tests that a verdict reports every violation that has no excuse, and nothing else.
 
+mod admin_results;
+mod broken_rules;
 mod conclusions;
+mod consumer_kinds;
+mod custom_checks;
 mod exemptions;
+mod false_alarms;
 mod findings;
 mod group_violations;
 mod near_misses;

@@ -1,7 +1,7 @@
 //! Turns each loss of records into an incident. The client summary supplies the losses and their
 //! causes.
 //!
-//! Tests: `tests/runs/loss_diagnosis.rs`.
+//! Tests: `tests/runs/diagnosis/losses.rs`.
 
 mod faults;
 

@@ -12,7 +12,7 @@
 //! Invariant: a mechanism is reported only together with the events or the experiment that show it.
 //! Otherwise, the cause is unknown.
 //!
-//! Tests: `tests/runs/diagnosis.rs`.
+//! Tests: `tests/runs/diagnosis/known_causes.rs`.
 
 mod applications;
 mod cases;

@@ -3,7 +3,7 @@
 //! Invariant: a repair is confirmed only if applying it during the run ends the incident earlier
 //! than the run itself did. A repair that fails this test is not reported.
 //!
-//! Tests: `tests/runs/repairs.rs`.
+//! Tests: `tests/runs/diagnosis/repairs.rs`.
 
 use super::run::{Run, is_end, within};
 use super::waits::Period;

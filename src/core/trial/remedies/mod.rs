@@ -4,8 +4,8 @@
 //! changes that are already in effect, `bounds` adds the settings without which Kafka would reject
 //! the rest, and `text` spells the result as a Kafka user would apply it.
 //!
-//! Tests: `tests/runs/remedies.rs`. The `remedies` stage of `.ci/full` validates every entry with
-//! Kafka and librdkafka.
+//! Tests: `tests/runs/diagnosis/remedies.rs`. The `remedies` stage of `.ci/full` validates every
+//! entry with Kafka and librdkafka.
 
 mod bounds;
 pub mod catalog;

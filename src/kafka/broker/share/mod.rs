@@ -23,7 +23,7 @@
 //!
 //! Not modeled: fetch quotas for share groups, and tiered storage.
 //!
-//! Tests: `tests/runs/share_groups.rs`; the results of real Kafka in `tests/clients/share`.
+//! Tests: `tests/runs/clients/share_groups.rs`; the results of real Kafka in `tests/clients/share`.
 
 mod acquire;
 mod calls;

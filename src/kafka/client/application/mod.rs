@@ -17,7 +17,7 @@
 //! | Writing output records | `output`, then `producer` in the parent directory |
 //!
 //! Tests: golden scripts in `tests/machines/golden/client` (`group_application_*`) and scenarios in
-//! `tests/runs/scenario_groups.rs`. The simulator also checks the invariants when
+//! `tests/runs/scenarios/groups.rs`. The simulator also checks the invariants when
 //! `scenarios/chaos/groups.toml` and `scenarios/chaos/transactions.toml` run.
 
 pub(super) mod consumer_process;

@@ -16,7 +16,7 @@
 //! Kafka differs: a poll returns the records of one ShareFetch response, and a failed
 //! acknowledgment is never retried.
 //!
-//! Tests: `tests/runs/share_groups.rs`.
+//! Tests: `tests/runs/clients/share_groups.rs`.
 
 mod application;
 mod membership;

@@ -15,7 +15,7 @@
 //!
 //! See Kafka's `KafkaApis`, `ControllerApis` and `AuthHelper`.
 //!
-//! Tests: `tests/runs/security.rs`; the errors that real clients receive in
+//! Tests: `tests/runs/cluster/security.rs`; the errors that real clients receive in
 //! `tests/clients/security`.
 
 mod requests;

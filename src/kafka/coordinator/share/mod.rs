@@ -17,8 +17,8 @@
 //! Kafka differs: Kafka periodically writes snapshots and deletes the records before them. This
 //! coordinator keeps all records, so the topic grows with the number of acknowledgments.
 //!
-//! Tests: simulated runs in `tests/runs/share_groups.rs`; behavior recorded from Apache Kafka in
-//! `tests/clients/share`.
+//! Tests: simulated runs in `tests/runs/clients/share_groups.rs`; behavior recorded from Apache
+//! Kafka in `tests/clients/share`.
 
 mod state;
 

@@ -36,8 +36,8 @@
 //! | Stored records | [`records`] |
 //!
 //! Tests: state transitions in `tests/machines/units/coordinator_transaction_state.rs`; behavior
-//! recorded from Apache Kafka in `tests/runs/transaction_parity.rs`. The simulator also checks the
-//! invariants when `scenarios/chaos/transactions.toml` runs.
+//! recorded from Apache Kafka in `tests/runs/parity/transaction_parity.rs`. The simulator also
+//! checks the invariants when `scenarios/chaos/transactions.toml` runs.
 
 mod markers;
 pub mod records;

@@ -5,7 +5,7 @@
 //! so it is a stable storage format. This module decodes that format, and therefore also works for
 //! saved traces and for random faults, which no scenario lists.
 //!
-//! Tests: `tests/runs/fault_sentences.rs`.
+//! Tests: `tests/runs/faults/sentences.rs`.
 
 mod templates;
 

@@ -11,9 +11,9 @@ use std::net::TcpListener;
 use tribunal_wire::messages::metadata::{MetadataRequest, MetadataResponse};
 
 use super::{book, compare, links, report, root, sample, split_command, text, tidy, tribunal};
-use crate::environment::program;
-use crate::process::{PipedProcess, run_with_stdin};
-use crate::serve::Client;
+use crate::serve::protocol::Client;
+use crate::support::environment::program;
+use crate::support::process::{PipedProcess, run_with_stdin};
 
 const PAGES: [&str; 2] = ["questions.md", "error-messages.md"];
 

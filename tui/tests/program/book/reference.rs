@@ -6,8 +6,8 @@ use std::fs;
 use tribunal_core::check::CLAIMS;
 
 use super::{book, code_spans, compare, files_below, links, report, root, text};
-use crate::environment::program;
-use crate::files::Directory;
+use crate::support::directory::Directory;
+use crate::support::environment::program;
 
 #[test]
 fn checks_page_lists_every_check() {

@@ -6,7 +6,7 @@ use tribunal_core::event::Acks;
 use tribunal_core::scenario::Scenario;
 
 use super::SECRET;
-use crate::files::Directory;
+use crate::support::directory::Directory;
 
 const BROKER: &str = "services:\n  k: { image: apache/kafka }\n";
 

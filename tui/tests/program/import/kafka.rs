@@ -6,7 +6,7 @@ use tribunal_core::config::Release;
 use tribunal_core::scenario::Scenario;
 
 use super::SECRET;
-use crate::files::Directory;
+use crate::support::directory::Directory;
 
 const BROKER: &str = "node.id=1;process.roles=broker;controller.quorum.voters=7@a:1,8@b:1,9@c:1";
 const CONTROLLER: &str =

@@ -12,7 +12,7 @@ use tribunal_core::event::Acks;
 use tribunal_core::scenario::Scenario;
 use tribunal_tests::{first_or_all, sample};
 
-use crate::files::Directory;
+use crate::support::directory::Directory;
 
 const SECRET: &str = "hunter2";
 

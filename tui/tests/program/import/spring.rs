@@ -4,7 +4,7 @@ use tribunal_audit::import::{ImportOptions, Imported};
 use tribunal_core::scenario::Scenario;
 use tribunal_tests::sample;
 
-use crate::files::Directory;
+use crate::support::directory::Directory;
 
 const LAYOUTS: &str = include_str!("../../data/import/spring/layouts.txt");
 const KEYS: &str = "acks retries enable.idempotence linger.ms batch.size enable.auto.commit \

@@ -6,7 +6,7 @@ use tribunal_core::event::Acks;
 use tribunal_core::scenario::Scenario;
 
 use super::ids;
-use crate::files::Directory;
+use crate::support::directory::Directory;
 
 const KAFKA: &str = "kind: Kafka
 metadata: { name: shop, namespace: prod }

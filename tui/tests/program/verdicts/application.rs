@@ -26,7 +26,7 @@ use tribunal_wire::messages::offset_commit::{
     OffsetCommitResponse,
 };
 
-use crate::serve::Client;
+use crate::serve::protocol::Client;
 
 const GROUP: &str = "packers";
 const MEMBER: &str = "packer";

@@ -8,7 +8,7 @@
 //! `traffic` collects the requests, `writes` and `reads` explain them, and `outputs` relates an
 //! output topic to its input topic. `differences` explains a comparison with a baseline.
 //!
-//! Tests: `tests/runs/application_diagnosis.rs`.
+//! Tests: `tests/runs/diagnosis/applications.rs`.
 
 mod differences;
 mod outputs;

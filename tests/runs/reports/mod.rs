@@ -1,0 +1,8 @@
+//! Tests the summaries, timelines, explanations and metrics of a run.
+
+mod client_summary;
+mod collapsed_timeline;
+mod excerpts;
+mod explanations;
+mod metrics;
+mod record_history;

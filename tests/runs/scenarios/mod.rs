@@ -1,0 +1,12 @@
+//! Tests the scenario format and the bundled scenarios.
+
+mod encodings;
+mod errors;
+mod expectations;
+mod features;
+mod format;
+mod groups;
+mod guides;
+mod museum;
+mod settings;
+mod values;

@@ -1,0 +1,4 @@
+//! Tests `tribunal audit`.
+
+mod inputs;
+mod known_results;

@@ -1,0 +1,15 @@
+//! Tests the options, output and files of the commands that run, check or export a scenario.
+
+mod command_line;
+mod fault_kinds;
+mod files;
+mod former_names;
+mod histories;
+mod open;
+mod outcomes;
+mod passwords;
+mod regions;
+mod run_report;
+#[cfg(target_os = "linux")]
+mod shutdown;
+mod user_text;

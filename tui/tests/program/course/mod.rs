@@ -1,0 +1,7 @@
+//! Tests the exercises, packs, labs and grades.
+
+mod grades;
+#[cfg(unix)]
+mod labs;
+mod learn;
+mod packs;

@@ -1,0 +1,4 @@
+//! Tests that the program repeats a run from a printed command, and reports its revision.
+
+mod fingerprints;
+mod revision;

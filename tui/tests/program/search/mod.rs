@@ -1,0 +1,5 @@
+//! Tests `tribunal explore` and `tribunal merge`.
+
+mod diagnosis;
+mod exhaustive;
+mod results_files;
