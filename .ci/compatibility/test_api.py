@@ -7,7 +7,9 @@ import tempfile
 import unittest
 from pathlib import Path
 
-API = runpy.run_path(str(Path(__file__).with_name("api")))
+from .rustdoc_api import Api, document_workspace, load
+
+API = runpy.run_path(str(Path(__file__).parents[1] / "api"))
 MANIFEST = '[package]\nname = "lib"\nedition = "2024"\n[lib]\npath = "lib.rs"\n[workspace]\n[features]\n'
 
 # Each row has the earlier library, the later library, and the body of a program for the earlier one.
@@ -115,6 +117,22 @@ class ApiTest(unittest.TestCase):
         new = self.library("new", "", "default = []\na = []\nc = []\n")
         self.assertEqual(self.changes(old, new), ["removed feature: lib/b", "removed feature: lib/default/a"])
 
+    def test_ignores_internal_module(self):
+        old = self.library("old", "#[doc(hidden)] pub mod internal { pub fn f() {} pub enum E { A } }")
+        new = self.library("new", "#[doc(hidden)] pub mod internal { pub enum E { A, B } }")
+        self.assertEqual(self.changes(old, new), [])
 
-if __name__ == "__main__":
-    unittest.main()
+    def test_compares_reexported_items_and_nested_internal_modules(self):
+        source = """
+            #[doc(hidden)] pub mod internal { pub enum E { A } }
+            pub use internal::E;
+            pub mod topics { pub mod internal { pub enum E { A } } }
+        """
+        changes = self.changes(self.library("old", source), self.library("new", source.replace("{ A }", "{ A, B }")))
+        paths = ["lib::E::B", "lib::topics::internal::E::B"]
+        self.assertEqual(changes, [f"added to an exhaustive list: {path} variant" for path in paths])
+
+    def test_stable_list_omits_internal_module(self):
+        library = self.library("lib", "pub mod internal { pub fn f() {} } pub fn g() {}")
+        api = Api(load(document_workspace(library, "")), ["lib"], ())
+        self.assertEqual(api.lines(), ["lib module", "lib::g fn()"])

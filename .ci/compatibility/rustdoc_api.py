@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 STABLE_LIST = "tests/stable-api.txt"
 # The default feature of tribunal-rdkafka compiles librdkafka, so default features are disabled.
 FEATURES = "madsim,service,testing,simulation"
@@ -109,7 +109,13 @@ class Api:
             if key[0] == "module":
                 queue.extend((f"{path}::{name}", child) for name, child in sorted(set(self.exports(key))))
 
-    def exports(self, parent: Key, globs: tuple[Key, ...] = ()) -> Iterator[tuple[str, Key]]:
+    def exports(self, parent: Key) -> Iterator[tuple[str, Key]]:
+        """Yields the names in a module that belong to the API, which excludes the `internal` module of a crate."""
+        for name, key in self.visible_names(parent):
+            if key[:1] != ("module",) or key[2:] != ("internal",):
+                yield name, key
+
+    def visible_names(self, parent: Key, globs: tuple[Key, ...] = ()) -> Iterator[tuple[str, Key]]:
         """Yields the visible names in a module or an enum. `globs` prevents cycles of glob imports."""
         crate, definition = self.definitions[parent]
         kind, data = variant_of(definition["inner"])
@@ -125,7 +131,7 @@ class Api:
                 yield "*" if use["is_glob"] else use["name"], key
             elif use["is_glob"]:
                 if key not in globs:
-                    yield from self.exports(key, (*globs, key))
+                    yield from self.visible_names(key, (*globs, key))
             elif has_doc_attribute(item, "inline") or not crate.hides(self.definitions[key][1]):
                 yield use["name"], key
 
