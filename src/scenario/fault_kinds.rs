@@ -1,8 +1,7 @@
 //! The table of faults, which gives the key, the targets and the ending of each kind of fault.
 //!
 //! The scenario parser, served clusters, the control API, the shell and the shrinker all read this
-//! table. A new fault needs a row here, a key in `format/fault_tables.rs`, a parser in
-//! `parser/faults.rs` and an example in `tui/tests/program/commands/fault_kinds.rs`.
+//! table, which is derived from `src/trace/fault_declarations.rs`.
 
 use toml::Spanned;
 use toml::de::DeValue;
@@ -11,62 +10,13 @@ use tribunal_model::sorted::StableSort;
 use crate::format::fault_tables::FAULT;
 use crate::{Document, ResponseFault};
 
-macro_rules! fault_kinds {
-    (
-        $(
-            $key:literal,
-            $syntax:ident $(($field:literal))?,
-            $allowed:ident,
-            $client_ids:ident,
-            $ending:ident,
-            $bounds:ident;
-        )+
-    ) => {
-        &[$(FaultKind {
-            key: $key,
-            targets: TargetSyntax::$syntax $(($field))?,
-            allowed: AllowedTargets::$allowed,
-            client_ids: ClientIds::$client_ids,
-            ending: Ending::$ending,
-            bounds: Bounds::$bounds,
-        }),+]
-    };
-}
-
 /// Every kind of fault, in the order in which error messages list them.
-pub const FAULT_KINDS: &[FaultKind] = fault_kinds! {
-    // key                targets           allowed   client IDs  ending   bounds
-    "crash",              Value,            Any,      Any,        Restart, Limited;
-    "power-off",          Value,            Server,   Never,      Restart, Limited;
-    "replace-disk",       Value,            Server,   Never,      Restart, Limited;
-    "shutdown",           Value,            Closable, Never,      Restart, Limited;
-    "rolling-restart",    None,             Server,   Never,      None,    Rejected;
-    "restart",            Value,            Down,     Known,      None,    Rejected;
-    "pause",              Value,            Any,      Any,        Resume,  Limited;
-    "cut",                Pair,             Any,      Any,        Heal,    Ordered;
-    "loss",               FromTo,           Any,      Any,        Heal,    Ordered;
-    "delay",              FromTo,           Any,      Any,        Heal,    Ordered;
-    "duplicate",          FromTo,           Any,      Any,        Heal,    Ordered;
-    "response",           None,             Any,      Never,      Heal,    Rejected;
-    "clock-jump",         Field("process"), One,      Never,      Undo,    Ordered;
-    "clock-drift",        Field("process"), One,      Never,      Heal,    Ordered;
-    "disk",               Field("of"),      Server,   Never,      Heal,    Limited;
-    "lose-file",          Field("of"),      Named,    Never,      None,    Rejected;
-    "revoke",             None,             Any,      Never,      Heal,    Ordered;
-    "change-password",    None,             Any,      Never,      Heal,    Rejected;
-    "renew-certificate",  None,             Any,      Never,      None,    Rejected;
-    "token-outage",       None,             Any,      Never,      Heal,    Rejected;
-    "admin",              None,             Any,      Never,      None,    Ordered;
-    "switch-protocol",    Value,            Closable, Never,      None,    Ordered;
-    "rolling-upgrade",    Field("of"),      Server,   Never,      None,    Rejected;
-    "forget-connections", Pair,             Any,      Any,        None,    Rejected;
-    "reset-connections",  Pair,             Any,      Any,        None,    Ordered;
-};
+pub const FAULT_KINDS: &[FaultKind] = crate::fault::effect::KINDS;
 
 /// The keys that specify when a fault fires.
 pub const START_KEYS: [&str; 3] = ["at", "after", "delay-after"];
 /// The keys for the two ends of a link in [`TargetSyntax::FromTo`].
-const LINK_KEYS: [&str; 2] = ["from", "to"];
+pub(crate) const LINK_KEYS: [&str; 2] = ["from", "to"];
 
 /// One row of the table of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,16 @@
 //! The items that this crate shares with Tribunal's other crates. This module is not an API, and
 //! any release may change it.
 
+pub use crate::changes::add::read_fault;
 pub use crate::changes::add::with_options;
 pub use crate::changes::edits::matches_text_with_any_seed;
 pub use crate::editions::{follows, rules};
+pub use crate::fault::keys::NamedFault;
+pub use crate::fault::notation::RandomOrigin;
+pub use crate::fault::view::typed_faults;
+pub use crate::fault::{
+    Action, ClockOffset, DEFAULT_STALL, Effect, Fault, Rate, Selector, Size, User,
+};
 pub use crate::former::{former_versions, shipped_text};
 pub use crate::resolved::context::{
     followed_check, following, has_added_faults, revision, with_added_faults, with_revision,

@@ -9,6 +9,7 @@
 //! | module | content |
 //! |---|---|
 //! | `format` | Defines every key and the type of its value. The parser rejects other keys, and [`schema`] generates the JSON Schema. |
+//! | `fault` | Contains the typed fault, which is derived from the declarations of all kinds of fault. |
 //! | `fault_kinds` | Lists every kind of fault with its key, its targets and its ending. |
 //! | `parser` | Parses the tables in order, with one file per table. `scope` holds the names that the tables can refer to. |
 //! | `model` | Contains the parsed data types, and derives the guarantees that the checks enforce. |
@@ -29,6 +30,7 @@ mod embedded;
 #[doc(hidden)]
 pub mod encoding;
 mod error;
+mod fault;
 #[doc(hidden)]
 pub mod fault_kinds;
 mod format;

@@ -48,6 +48,8 @@ mod idle;
 pub mod impact;
 #[doc(hidden)]
 pub mod inputs;
+#[doc(hidden)]
+pub mod internal;
 mod latencies;
 mod lifecycle;
 mod process;

@@ -9,8 +9,10 @@
 //! simulates the start of the run, which the later faults cannot change.
 
 use tribunal_console::problem::Problem;
+use tribunal_core::event::ApiKey;
 use tribunal_core::ids::{BrokerId, ProcessId};
-use tribunal_core::scenario::{ConsumerSpec, Document, Literal, format_time};
+use tribunal_core::scenario::internal::{Effect, NamedFault, Rate};
+use tribunal_core::scenario::{ConsumerSpec, Document, Literal, MessageSpec, format_time};
 use tribunal_core::sorted::{SortedMap, StableSort};
 use tribunal_core::time::Duration;
 
@@ -67,20 +69,14 @@ fn names<T: ToString>(processes: impl IntoIterator<Item = T>) -> Vec<String> {
     processes.into_iter().map(|process| process.to_string()).collect()
 }
 
-fn timed(at: Duration) -> Document {
-    Document::from_entry("at", format_time(at))
+fn stop(effect: Effect, victims: impl Into<Literal>, at: Duration, outage: Duration) -> NamedFault {
+    NamedFault::on(effect, victims).at(at).lasting(outage)
 }
 
-fn stop(kind: &str, victims: impl Into<Literal>, at: Duration, outage: Duration) -> Document {
-    timed(at).with(kind, victims).with("restart-after", format_time(outage))
-}
-
-fn lost_fetches(from: Vec<String>, to: BrokerId, at: Duration, until: Duration) -> Document {
-    let loss = Document::from_entry("from", from)
-        .with("to", to.to_string())
-        .with("percent", 100)
-        .with("api", "fetch");
-    timed(at).with("loss", loss).with("heal-after", format_time(Duration(until.0 - at.0)))
+fn lost_fetches(from: Vec<String>, to: BrokerId, at: Duration, until: Duration) -> NamedFault {
+    let only = Some(MessageSpec { api: ApiKey::Fetch, is_response: false });
+    let loss = Effect::Loss { rate: Rate::from_percent(100), only };
+    NamedFault::between(loss, from, to.to_string()).at(at).lasting(Duration(until.0 - at.0))
 }
 
 /// Returns whether a consumer can commit the offset of a record that it is still processing, as
@@ -168,7 +164,7 @@ impl AuditedCluster {
             for (number, at) in (0_u64..).zip(times) {
                 let partition = i64::try_from(number % partitions).unwrap_or(0);
                 records.push(
-                    timed(at)
+                    Document::from_entry("at", at)
                         .with("key", format!("r{number}"))
                         .with("value", id)
                         .with("partition", partition),
@@ -403,7 +399,7 @@ impl RunPlan<'_> {
             if self.cluster.commits_on_assignment(consumer.string("id").unwrap_or_default(), member)
             {
                 let at = Duration(crash.0 - self.cluster.seconds(1).0 / 2);
-                commits.push(timed(at).with("commit", true));
+                commits.push(Document::from_entry("at", at).with("commit", true));
             }
         }
         if !commits.is_empty() {
@@ -425,7 +421,8 @@ impl RunPlan<'_> {
         table.set(
             "admin",
             vec![
-                timed(probes).with("do", format!("set topic {topic} delete.retention.ms=86400001")),
+                Document::from_entry("at", probes)
+                    .with("do", format!("set topic {topic} delete.retention.ms=86400001")),
             ],
         );
         if self.empty_restart().is_some() {
@@ -457,38 +454,32 @@ impl RunPlan<'_> {
         if self.target == Target::GroupCoordinator && Lag::of_seed(self.seed) != Lag::None {
             let consumers =
                 names(cluster.scenario.consumers.iter().map(|consumer| &consumer.setup.name));
-            let delay =
-                Document::from_entry("from", names(cluster.scenario.cluster.initial_broker_ids()))
-                    .with("to", consumers);
-            let delay = delay
-                .with("api", "fetch")
-                .with("responses", true)
-                .with("by", format_time(cluster.seconds(2)));
-            faults.push(
-                timed(self.at)
-                    .with("delay", delay)
-                    .with("heal-after", format_time(Duration(self.probe_time(5).0 - self.at.0))),
-            );
+            let brokers = names(cluster.scenario.cluster.initial_broker_ids());
+            let only = Some(MessageSpec { api: ApiKey::Fetch, is_response: true });
+            let delay = Effect::Delay { only, by: cluster.seconds(2), up_to: None };
+            let duration = Duration(self.probe_time(5).0 - self.at.0);
+            faults
+                .push(NamedFault::between(delay, brokers, consumers).at(self.at).lasting(duration));
         }
-        table.set("faults", faults);
+        table.set("faults", Vec::from_iter(faults.into_iter().map(NamedFault::into_keys)));
         table
     }
 
     /// Returns the faults of the failure. The first fault must have an effect for the run to count.
-    fn faults(&self) -> Vec<Document> {
+    fn faults(&self) -> Vec<NamedFault> {
         let (scenario, servers) = (&self.cluster.scenario, self.cluster.servers());
         let (victim, at, outage) = (self.victim.to_string(), self.at, self.outage());
         match self.failure {
             Failure::None => Vec::new(),
-            Failure::BrokerCrash => vec![stop("crash", victim, at, outage)],
-            Failure::DiskLoss => vec![stop("replace-disk", victim, at, outage)],
+            Failure::BrokerCrash => vec![stop(Effect::Crash, victim, at, outage)],
+            Failure::DiskLoss => vec![stop(Effect::ReplaceDisk, victim, at, outage)],
             Failure::RackLoss => {
                 let rack = scenario.cluster.rack_of(self.victim);
                 let is_lost = |server: &&ProcessId| {
                     **server == self.victim
                         || rack.is_some() && scenario.cluster.rack_of(**server) == rack
                 };
-                vec![stop("replace-disk", names(servers.iter().filter(is_lost)), at, outage)]
+                vec![stop(Effect::ReplaceDisk, names(servers.iter().filter(is_lost)), at, outage)]
             }
             Failure::LeaderPartition => {
                 // The clients still reach the leader, which keeps acknowledging records that need
@@ -497,27 +488,22 @@ impl RunPlan<'_> {
                 if others.is_empty() {
                     others = names(scenario.producers.iter().map(|producer| &producer.setup.name));
                 }
-                vec![
-                    timed(at)
-                        .with("cut", vec![Literal::from(victim), others.into()])
-                        .with("heal-after", format_time(outage)),
-                ]
+                vec![NamedFault::between(Effect::PARTITION, victim, others).at(at).lasting(outage)]
             }
             Failure::ConsumerCrash | Failure::NewConsumerCrash => self
                 .consumer_crashes
                 .iter()
-                .map(|(name, at)| stop("crash", name, *at, outage))
+                .map(|(name, at)| stop(Effect::Crash, name, *at, outage))
                 .collect(),
             Failure::RollingRestart if self.cluster.ephemeral.is_empty() => {
                 // A rolling restart has a fixed order, so the target restarts once before it,
                 // during the burst.
-                let rolling = timed(self.after_failure(10))
-                    .with("rolling-restart", true)
-                    .with("pause-between", format_time(self.cluster.seconds(2)));
-                vec![rolling, stop("shutdown", victim, at, Duration::from_millis(10))]
+                let rolling = Effect::RollingRestart { between: self.cluster.seconds(2) };
+                let rolling = NamedFault::new(rolling).at(self.after_failure(10));
+                vec![rolling, stop(Effect::ShutDown, victim, at, Duration::from_millis(10))]
             }
             Failure::RollingRestart if servers.len() == 1 => {
-                vec![stop("replace-disk", victim, at, outage)]
+                vec![stop(Effect::ReplaceDisk, victim, at, outage)]
             }
             Failure::RollingRestart => self.replacements(servers),
             Failure::PowerLoss => self.power_loss(&servers),
@@ -528,13 +514,13 @@ impl RunPlan<'_> {
     /// Replaces the servers one at a time, as Kubernetes does when it drains nodes. Kubernetes
     /// waits until a broker is ready, but not until it has copied its replicas. In a run with
     /// followers outside the ISR, the copying takes longer than the replacements.
-    fn replacements(&self, mut servers: Vec<ProcessId>) -> Vec<Document> {
+    fn replacements(&self, mut servers: Vec<ProcessId>) -> Vec<NamedFault> {
         servers.stable_sort_by_key(|server| *server != self.victim);
         let mut faults = Vec::new();
         for (number, server) in (0..).zip(&servers) {
             let start = number * REPLACEMENT_INTERVAL;
             faults.push(stop(
-                "shutdown",
+                Effect::ShutDown,
                 server.to_string(),
                 self.after_failure(start),
                 self.cluster.seconds(6),
@@ -543,7 +529,8 @@ impl RunPlan<'_> {
                 continue;
             }
             faults.push(
-                timed(self.after_failure(start + 5)).with("replace-disk", server.to_string()),
+                NamedFault::on(Effect::ReplaceDisk, server.to_string())
+                    .at(self.after_failure(start + 5)),
             );
             if self.lag == Lag::OutOfIsr && matches!(server, ProcessId::Broker(_)) {
                 for leader in self
@@ -566,29 +553,27 @@ impl RunPlan<'_> {
 
     /// Powers off all servers. Followers that left the ISR return before the other brokers, which
     /// invites an unclean election.
-    fn power_loss(&self, servers: &[ProcessId]) -> Vec<Document> {
-        let mut groups: SortedMap<(Duration, &str), Vec<String>> = SortedMap::new();
+    fn power_loss(&self, servers: &[ProcessId]) -> Vec<NamedFault> {
+        let mut groups: SortedMap<(Duration, bool), Vec<String>> = SortedMap::new();
         for server in servers {
             let is_late = self.lag == Lag::OutOfIsr
                 && self.empty_restart().is_none()
                 && matches!(server, ProcessId::Broker(id) if !self.lagging.contains(id));
             let outage = if is_late { self.outage() } else { self.cluster.seconds(POWER_OUTAGE) };
-            let kind = if self.cluster.ephemeral.contains(&server.to_string()) {
-                "replace-disk"
-            } else {
-                "power-off"
-            };
-            groups.entry((outage, kind)).or_default().push(server.to_string());
+            let is_ephemeral = self.cluster.ephemeral.contains(&server.to_string());
+            groups.entry((outage, is_ephemeral)).or_default().push(server.to_string());
         }
-        groups
-            .into_iter()
-            .map(|((outage, kind), group)| stop(kind, group, self.at, outage))
-            .collect()
+        let mut faults = Vec::new();
+        for ((outage, is_ephemeral), group) in groups {
+            let effect = if is_ephemeral { Effect::ReplaceDisk } else { Effect::PowerOff };
+            faults.push(stop(effect, group, self.at, outage));
+        }
+        faults
     }
 
     /// Crashes an in-sync replica and then the target. The replica returns first, without the
     /// records that it missed.
-    fn overlapping_crashes(&self, servers: &[ProcessId]) -> Vec<Document> {
+    fn overlapping_crashes(&self, servers: &[ProcessId]) -> Vec<NamedFault> {
         let mut replicas = self.replicas.brokers.clone();
         replicas.stable_sort_by_key(|broker| self.lagging.contains(broker));
         let mut candidates =
@@ -596,9 +581,9 @@ impl RunPlan<'_> {
         let first = candidates.find(|server| *server != self.victim).unwrap_or(self.victim);
         let failover = self.cluster.failover_time();
         vec![
-            stop("crash", first.to_string(), self.at, failover.plus(self.cluster.seconds(5))),
+            stop(Effect::Crash, first.to_string(), self.at, failover.plus(self.cluster.seconds(5))),
             stop(
-                "crash",
+                Effect::Crash,
                 self.victim.to_string(),
                 self.at.plus(failover),
                 Duration(self.outage().0 - failover.0),

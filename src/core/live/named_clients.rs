@@ -6,10 +6,9 @@
 
 use crate::ids::ProcessId;
 use crate::scenario::fault_kinds::{ClientIds, FaultKind, change_sides};
-use crate::scenario::{
-    Document, FaultAction, FaultSpec, Role, Scenario, ScenarioError, Target, Trigger, When,
-};
+use crate::scenario::{Document, Role, Scenario, ScenarioError, Trigger, When};
 use crate::sorted::SortedSet;
+use tribunal_scenario::internal::{Effect, Fault, Selector, typed_faults};
 
 /// The name of the first instance that `tribunal test` starts.
 const FIRST_INSTANCE: &str = "app1";
@@ -38,13 +37,11 @@ pub(super) fn resolve(faults: &mut [Document], scenario: &Scenario) -> SortedSet
     }
     // These faults are accepted only for instances.
     let has_process_fault = |process: ProcessId| {
-        scenario.faults.iter().any(|fault| match &fault.action {
-            FaultAction::ClockJump { target, .. } | FaultAction::ClockDrift { target, .. } => {
-                *target == Target::Process(process)
-            }
-            FaultAction::ShutDown { targets } | FaultAction::Pause { targets } => {
-                targets.contains(&Target::Process(process))
-            }
+        typed_faults(scenario).any(|fault| match fault.action.effect {
+            Effect::ClockJump { .. }
+            | Effect::ClockDrift { .. }
+            | Effect::ShutDown
+            | Effect::Pause => fault.action.targets.contains(&Selector::Process(process)),
             _ => false,
         })
     };
@@ -96,14 +93,12 @@ pub(super) fn check(
     scenario: &Scenario,
     is_instance: &dyn Fn(&str) -> bool,
 ) -> Result<(), ScenarioError> {
-    let Some((fault, (problem, help))) = scenario
-        .faults
-        .iter()
-        .find_map(|fault| Some((fault, unsupported_reason(fault, scenario, is_instance)?)))
+    let Some(((problem, help), fault)) = typed_faults(scenario)
+        .find_map(|fault| Some((unsupported_reason(&fault, scenario, is_instance)?, fault)))
     else {
         return Ok(());
     };
-    let message = format!("the fault on line {} ({}) {problem}", fault.line, fault.text);
+    let message = format!("the fault on line {} ({}) {problem}", fault.line, fault.notation);
     Err(ScenarioError {
         file: scenario.file.clone(),
         ..super::limits::session_error(message, Some(help.to_owned()))
@@ -112,7 +107,7 @@ pub(super) fn check(
 
 /// Returns the reason why a fault cannot work with external applications, and an alternative.
 fn unsupported_reason(
-    fault: &FaultSpec,
+    fault: &Fault,
     scenario: &Scenario,
     is_instance: &dyn Fn(&str) -> bool,
 ) -> Option<(&'static str, &'static str)> {
@@ -120,37 +115,35 @@ fn unsupported_reason(
         is_application(*process, scenario)
             && !scenario.processes().iter().any(|(id, name)| id == process && is_instance(name))
     };
-    let is_client = |target: &Target| match target {
-        Target::Process(process) => is_external(process),
-        Target::Role(Role::Clients(clients)) => clients.iter().any(is_external),
-        Target::Role(role) => role.external_group().is_some() && !is_instance(FIRST_INSTANCE),
+    let is_client = |target: &Selector| match target {
+        Selector::Process(process) => is_external(process),
+        Selector::Role(Role::Clients(clients)) => clients.iter().any(is_external),
+        Selector::Role(_) => false,
+        Selector::ExternalMembers(_) => !is_instance(FIRST_INSTANCE),
     };
-    match (&fault.when, &fault.action) {
+    let has_client = fault.action.targets.iter().any(is_client);
+    match (&fault.when, &fault.action.effect) {
         (When::After(Trigger::Done { .. } | Trigger::Given { .. }, _), _) => Some((
             "waits for an event inside a client, which the cluster cannot observe in an external \
              application",
             "use a trigger such as \"100 records in orders\" or \"group packers is Stable\", or \
              an outage such as `--inject application-killed,at=after-commit`",
         )),
-        (_, FaultAction::ClockJump { target, .. } | FaultAction::ClockDrift { target, .. })
-            if is_client(target) =>
-        {
-            Some((
-                "cannot change the clock of an external application",
-                "use --simulated-time, or change the clock of a broker instead",
-            ))
-        }
-        (_, FaultAction::ShutDown { targets }) if targets.iter().any(is_client) => Some((
+        (_, Effect::ClockJump { .. } | Effect::ClockDrift { .. }) if has_client => Some((
+            "cannot change the clock of an external application",
+            "use --simulated-time, or change the clock of a broker instead",
+        )),
+        (_, Effect::ShutDown) if has_client => Some((
             "cannot shut down an external application",
             "use --instances and name an instance such as app1, or use `crash` to close the \
              application's connections",
         )),
-        (_, FaultAction::Pause { targets }) if targets.iter().any(is_client) => Some((
+        (_, Effect::Pause) if has_client => Some((
             "cannot pause an external application",
             "use --instances and name an instance such as app1, or use `cut` to block the \
              application's traffic",
         )),
-        (_, FaultAction::SwitchProtocol { targets }) if targets.iter().any(is_client) => Some((
+        (_, Effect::SwitchProtocol) if has_client => Some((
             "cannot switch the group protocol of an external application",
             "set `group.protocol` in the application",
         )),

@@ -6,6 +6,7 @@ use toml::de::DeValue;
 use toml::{Spanned, Table};
 
 use crate::error::{ParseResult, ScenarioError, SourceText};
+use crate::fault::Fault;
 use crate::format::document::{KeyItem, ValidatedTable, syntax_error};
 use crate::format::fault_tables::FAULT;
 use crate::model::types::Scenario;
@@ -27,11 +28,7 @@ impl Scenario {
     /// Parses the keys of one fault without adding the fault to the scenario.
     #[doc(hidden)]
     pub fn read_fault(&self, keys: &Document) -> ParseResult<FaultSpec> {
-        let source = SourceText::new("fault", keys.text());
-        fault(
-            &ValidatedTable::open(source, &keys.root, 0..keys.text().len(), &FAULT)?,
-            &NamesInScope::from_scenario(self),
-        )
+        Ok(read_fault(self, keys)?.to_spec())
     }
 
     /// Returns a copy of the scenario with one more pinned choice, written in the syntax of
@@ -206,4 +203,13 @@ pub(crate) fn read_extended(
     reader
         .read(&document.into())
         .map_err(|error| if is_added(&error) { error.in_generated_text() } else { error })
+}
+
+/// Like [`Scenario::read_fault`], but returns the typed fault.
+pub fn read_fault(scenario: &Scenario, keys: &Document) -> ParseResult<Fault> {
+    let source = SourceText::new("fault", keys.text());
+    fault(
+        &ValidatedTable::open(source, &keys.root, 0..keys.text().len(), &FAULT)?,
+        &NamesInScope::from_scenario(scenario),
+    )
 }

@@ -37,6 +37,23 @@ pub fn admin_command_text(command: &Command) -> Option<String> {
     }
 }
 
+/// Returns the stored notation of a random admin command, which is part of the trace hash.
+pub(crate) fn random_command_notation(command: &Command) -> Option<String> {
+    let Command::Ask(request) = command else { return admin_command_text(command) };
+    match request {
+        Request::ElectLeaders(_) => Some("elect".to_owned()),
+        Request::AddRaftVoter(request) => Some(format!("voter {} joins", request.voter.voter)),
+        Request::RemoveRaftVoter(request) => Some(format!("voter {} leaves", request.voter.voter)),
+        Request::AlterPartitionReassignments(request)
+            if request.partitions.first()?.replicas.is_none() =>
+        {
+            let NamedPartition { topic, partition } = &request.partitions.first()?.partition;
+            Some(format!("reassign {topic}-{} back", partition.0))
+        }
+        _ => request_text(request),
+    }
+}
+
 fn request_text(request: &Request) -> Option<String> {
     let partition_name =
         |partition: &NamedPartition| format!("{}-{}", partition.topic, partition.partition.0);

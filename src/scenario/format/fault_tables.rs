@@ -1,8 +1,8 @@
 //! The tables that define faults: `[[faults]]`, `[chaos]` and `[[choices]]`.
+//! The keys of each kind of fault come from its declaration.
 
-use crate::format::shape::{Shape, TableSpec, optional, required};
-use crate::parser::disk_faults::{DISK_FAULT_NAMES, FILE_SYNTAX};
-use crate::parser::messages::MESSAGE_WORDS;
+use crate::fault::effect::ACTION_KEYS;
+use crate::format::shape::{KeySpec, Shape, TableSpec, optional, required};
 
 /// The maximum clock drift in parts per million.
 pub(crate) const DRIFT_MAX: i64 = 500_000;
@@ -12,290 +12,82 @@ pub(crate) const TIMES_MAX: i64 = 1_000_000;
 pub(crate) const FAULT: TableSpec = TableSpec {
     title: "[[faults]]",
     doc: "A fault, which consists of a trigger, exactly one action and an optional duration.",
-    keys: &[
-        optional("at", Shape::Time, "The time at which the fault fires."),
-        optional("after", Shape::Text, crate::parser::trigger::FORMS),
-        optional(
-            "delay-after",
-            Shape::Time,
-            "The delay between the `after` event and the fault. Default: 0s.",
-        ),
-        optional(
-            "crash",
-            Shape::Targets,
-            "Kills these processes. Data already written to disk is not lost.",
-        ),
-        optional(
-            "power-off",
-            Shape::Targets,
-            "Powers off these servers. Data that was not synced is lost.",
-        ),
-        optional(
-            "replace-disk",
-            Shape::Targets,
-            "Powers off these servers and replaces their disks.",
-        ),
-        optional(
-            "shutdown",
-            Shape::Targets,
-            "Starts a controlled shutdown of these servers, or closes these consumers.",
-        ),
-        optional(
-            "restart-after",
-            Shape::Time,
-            "The time to wait before restarting a stopped process. Default: the process is never \
-             restarted.",
-        ),
-        optional(
-            "rolling-restart",
-            Shape::Bool,
-            "Restarts all servers one at a time, using controlled shutdowns.",
-        ),
-        optional(
-            "rolling-upgrade",
-            Shape::Table(&UPGRADE),
-            "Restarts servers one at a time, each with a newer or older Kafka release.",
-        ),
-        optional(
-            "pause-between",
-            Shape::Time,
-            "The delay between servers in a rolling restart or upgrade. Default: 0s.",
-        ),
-        optional(
-            "forget-connections",
-            Shape::Pair(&Shape::Targets),
-            "Silently drops all traffic of the open connections between two sets of processes. \
-             New connections work.",
-        ),
-        optional(
-            "idle-timeout",
-            Shape::Time,
-            "With `forget-connections`, forgets each connection after it has been idle for this \
-             long.",
-        ),
-        optional(
-            "reset-connections",
-            Shape::Pair(&Shape::Targets),
-            "Resets the open connections between two sets of processes.",
-        ),
-        optional("restart", Shape::Targets, "Restarts these processes if they are down."),
-        optional("pause", Shape::Targets, "Pauses these processes."),
-        optional("resume-after", Shape::Time, "The time after which the paused processes resume."),
-        optional(
-            "cut",
-            Shape::Pair(&Shape::Targets),
-            "Creates a network partition that drops all messages between two sets of processes.",
-        ),
-        optional(
-            "one-way",
-            Shape::Bool,
-            "Whether `cut` drops only the messages from the first set of processes to the second \
-             set. Default: false.",
-        ),
-        optional(
-            "flap-every",
-            Shape::Time,
-            "Makes the network partition intermittent: the links go down and come back up at this \
-             interval.",
-        ),
-        optional("loss", Shape::Table(&LINK_PERCENT), "Drops a percentage of messages."),
-        optional("delay", Shape::Table(&LINK_DELAY), "Delays messages."),
-        optional(
-            "duplicate",
-            Shape::Table(&LINK_PERCENT),
-            "Delivers a percentage of requests twice.",
-        ),
-        optional("response", Shape::Text, crate::parser::response_faults::SYNTAX)
-            .formerly("answer"),
-        optional(
-            "clock-jump",
-            Shape::Table(&CLOCK_JUMP),
-            "Moves a process's wall clock forward or backward.",
-        ),
-        optional("clock-drift", Shape::Table(&DRIFT), "Changes the rate of a process's clocks."),
-        optional("disk", Shape::Table(&DISK_FAULT), "Injects disk failures."),
-        optional(
-            "lose-file",
-            Shape::Table(&LOSE_FILE),
-            "Deletes files from the disk of a server that is down.",
-        ),
-        optional(
-            "revoke",
-            Shape::Text,
-            "Revokes a permission granted in [[users]], such as \"shop write topic orders\". The \
-             permission is restored when the fault ends.",
-        ),
-        optional(
-            "change-password",
-            Shape::Text,
-            "Changes this user's password in the cluster. The user's clients receive the new \
-             password when the fault ends.",
-        ),
-        optional(
-            "renew-certificate",
-            Shape::Text,
-            "Issues new certificates that are valid from the time of the fault. The value names \
-             the certificate holders, in the same syntax as the `of` key in [[certificates]].",
-        ),
-        optional(
-            "token-outage",
-            Shape::Text,
-            "Prevents this user's clients from refreshing their token until the fault ends. The \
-             user must have a `token-lifetime`.",
-        ),
-        optional(
-            "admin",
-            Shape::Text,
-            "Sends an admin command, in the syntax of `do` in [[admin]].",
-        ),
-        optional(
-            "switch-protocol",
-            Shape::Targets,
-            "Changes the `group.protocol` of these consumers to the other protocol, starting with \
-             their next restart.",
-        ),
-        optional(
-            "bounded",
-            Shape::Bool,
-            "Whether the limits of random faults apply. The fault is then skipped if it would \
-             exceed what Kafka tolerates, and a server that lost data restarts only when that is \
-             safe. Default: false.",
-        ),
-        optional(
-            "heal-after",
-            Shape::Time,
-            "The duration of the fault. This key applies to network partitions, message loss, \
-             delay and duplication, and clock jumps and drift, and to disk, response, permission, \
-             password and token faults.",
-        ),
-        optional(
-            "heal",
-            Shape::Keywords(&["never"]),
-            "Declares that the fault or pause never ends.",
-        ),
-    ],
+    keys: FAULT_KEYS.keys.split_at(FAULT_KEYS.len).0,
 };
 
-pub(crate) const LINK_PERCENT: TableSpec = TableSpec {
-    title: "`loss` or `duplicate`",
-    doc: "The messages that the fault affects, selected by sender, receiver and percentage.",
-    keys: &[
-        required("from", Shape::Targets, "The processes that send the messages."),
-        required("to", Shape::Targets, "The processes that receive the messages."),
-        required("percent", Shape::Percent, "The percentage of messages to affect."),
-        optional(
-            "api",
-            Shape::Keywords(MESSAGE_WORDS),
-            "Restricts the fault to the messages of this API. Default: all APIs.",
-        ),
-        optional(
-            "responses",
-            Shape::Bool,
-            "Whether to affect the responses of `api` instead of its requests. Default: false.",
-        ),
-    ],
-};
+const FAULT_KEYS: &KeyList = &KeyList::EMPTY.with(&[START]).with(ACTION_KEYS).with(&[END]);
 
-pub(crate) const LINK_DELAY: TableSpec = TableSpec {
-    title: "`delay`",
-    doc: "A delay for messages, which are selected by sender and receiver.",
-    keys: &[
-        required("from", Shape::Targets, "The processes that send the messages."),
-        required("to", Shape::Targets, "The processes that receive the messages."),
-        required("by", Shape::Time, "The delay to add to each message."),
-        optional(
-            "up-to",
-            Shape::Time,
-            "Delays each message by a random time between `by` and this value. Default: every \
-             message is delayed by `by`.",
-        ),
-        optional(
-            "api",
-            Shape::Keywords(MESSAGE_WORDS),
-            "Restricts the fault to the messages of this API. Default: all APIs.",
-        ),
-        optional(
-            "responses",
-            Shape::Bool,
-            "Whether to affect the responses of `api` instead of its requests. Default: false.",
-        ),
-    ],
-};
+const START: &[KeySpec] = &[
+    optional("at", Shape::Time, "The time at which the fault fires."),
+    optional("after", Shape::Text, crate::parser::trigger::FORMS),
+    optional(
+        "delay-after",
+        Shape::Time,
+        "The delay between the `after` event and the fault. Default: 0s.",
+    ),
+    optional(
+        "bounded",
+        Shape::Bool,
+        "Whether the limits of random faults apply. The fault is then skipped if it would exceed \
+         what Kafka tolerates, and a server that lost data restarts only when that is safe. \
+         Default: false.",
+    ),
+];
 
-pub(crate) const CLOCK_JUMP: TableSpec = TableSpec {
-    title: "`clock-jump`",
-    doc: "A sudden change of a process's wall clock.",
-    keys: &[
-        required("process", Shape::Target, "The process whose clock jumps."),
-        required(
-            "by",
-            Shape::SignedTime,
-            "The amount by which the clock jumps, such as \"2h\" or \"-2h\".",
-        ),
-    ],
-};
+const END: &[KeySpec] = &[
+    optional(
+        "restart-after",
+        Shape::Time,
+        "The time to wait before restarting a stopped process. Default: the process is never \
+         restarted.",
+    ),
+    optional("resume-after", Shape::Time, "The time after which the paused processes resume."),
+    optional(
+        "heal-after",
+        Shape::Time,
+        "The duration of the fault. This key applies to network partitions, message loss, delay \
+         and duplication, and clock jumps and drift, and to disk, response, permission, password \
+         and token faults.",
+    ),
+    optional("heal", Shape::Keywords(&["never"]), "Declares that the fault or pause never ends."),
+];
 
-pub(crate) const DRIFT: TableSpec = TableSpec {
-    title: "`clock-drift`",
-    doc: "Makes a process's clocks run too fast or too slow.",
-    keys: &[
-        required("process", Shape::Target, "The process whose clocks drift."),
-        required(
-            "ppm",
-            Shape::Integer(-DRIFT_MAX, DRIFT_MAX),
-            "The drift in parts per million. A positive value makes the clocks run fast.",
-        ),
-    ],
-};
+/// A list of distinct keys that is assembled at compile time.
+struct KeyList {
+    /// The capacity is the number of keys that a `ValidatedTable` can track.
+    keys: [KeySpec; 64],
+    len: usize,
+}
 
-pub(crate) const DISK_FAULT: TableSpec = TableSpec {
-    title: "`disk`",
-    doc: "A disk failure on one or more servers.",
-    keys: &[
-        required("of", Shape::Targets, "The servers whose disks fail."),
-        required("fault", Shape::Keywords(DISK_FAULT_NAMES), "The kind of failure."),
-        optional("file", Shape::Text, FILE_SYNTAX),
-        optional(
-            "times",
-            Shape::Integer(1, TIMES_MAX),
-            "The number of disk operations that fail. Default: all operations until `heal-after`.",
-        ),
-        optional(
-            "stall",
-            Shape::Time,
-            "The extra latency of a stalled disk operation. Default: 500ms.",
-        ),
-        optional(
-            "capacity",
-            Shape::Size,
-            "With `fault = \"full\"`, the total size of the files at which the disk is full. \
-             Default: 0.",
-        ),
-    ],
-};
+#[allow(clippy::indexing_slicing, reason = "an invalid index fails at compile time")]
+impl KeyList {
+    const EMPTY: Self = Self { keys: [optional("", Shape::Bool, ""); 64], len: 0 };
 
-pub(crate) const UPGRADE: TableSpec = TableSpec {
-    title: "`rolling-upgrade`",
-    doc: "The release to install, and the servers that get it.",
-    keys: &[
-        required("to", Shape::Release, "The Kafka release that each server restarts with."),
-        optional(
-            "of",
-            Shape::Targets,
-            "The servers, in the order in which they restart. Default: all brokers, then all \
-             controllers.",
-        ),
-    ],
-};
+    const fn with(mut self, mut groups: &[&[KeySpec]]) -> Self {
+        while let [group, rest @ ..] = groups {
+            let mut index = 0;
+            while index < group.len() {
+                self.insert(group[index]);
+                index += 1;
+            }
+            groups = rest;
+        }
+        self
+    }
 
-pub(crate) const LOSE_FILE: TableSpec = TableSpec {
-    title: "`lose-file`",
-    doc: "The files to delete from a server's disk before the server restarts.",
-    keys: &[
-        required("of", Shape::Target, "The server that loses the files."),
-        required("file", Shape::Text, FILE_SYNTAX),
-    ],
-};
+    const fn insert(&mut self, key: KeySpec) {
+        let mut index = 0;
+        while index < self.len {
+            // `==` cannot compare strings in a constant.
+            if self.keys[index].name.eq_ignore_ascii_case(key.name) {
+                return;
+            }
+            index += 1;
+        }
+        self.keys[self.len] = key;
+        self.len += 1;
+    }
+}
 
 pub(crate) const CHAOS: TableSpec = TableSpec {
     title: "[chaos]",

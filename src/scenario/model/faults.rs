@@ -1,4 +1,5 @@
-//! The data types for scripted faults, their targets and triggers, and random faults.
+//! The public data types for scripted faults, their targets and triggers, and random faults.
+//! [`FaultSpec`], [`FaultAction`] and [`Target`] are views of the types in `fault`.
 
 use crate::Scenario;
 use crate::model::response_fault_model::ResponseFault;
@@ -105,6 +106,8 @@ pub enum ClientAction {
     Commit,
 }
 
+/// The action of a fault. This enum never gains a variant, so a newer kind of fault appears as the
+/// most similar action.
 #[derive(Clone, Debug, PartialEq)]
 pub enum FaultAction {
     /// Kills processes. The processes restart when the fault ends.
@@ -336,11 +339,6 @@ pub enum Role {
 }
 
 impl Role {
-    /// Returns the role for `members(GROUP)` if no simulated consumer belongs to the group.
-    pub(crate) fn external_members(group: String) -> Self {
-        Self::Owner(group, String::new(), PartitionIndex(0))
-    }
-
     /// Returns the group whose external members this role selects.
     #[doc(hidden)]
     #[must_use]

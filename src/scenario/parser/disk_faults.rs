@@ -1,17 +1,15 @@
-//! Parses the `disk` and `lose-file` actions of `[[faults]]`.
+//! Parses the values of the `disk` and `lose-file` actions of `[[faults]]`.
 
 use crate::error::ParseResult;
+use crate::fault::{Action, Effect};
 use crate::format::document::KeyItem;
-use crate::format::fault_tables::{DISK_FAULT, LOSE_FILE, TIMES_MAX};
-use crate::model::faults::{FaultAction, FileKind, FileSpec};
+use crate::model::faults::{FileKind, FileSpec};
+use crate::parser::action::ActionKeys;
 use crate::parser::scope::NamesInScope;
-use crate::parser::target::{allowed_targets, target, target_list, targets_text};
-use crate::parser::units;
 use tribunal_model::config::nearest;
 use tribunal_model::event::DiskFault;
 use tribunal_model::files::FileName;
 use tribunal_model::ids::{LogDirectory, PartitionIndex};
-use tribunal_model::time::Duration;
 
 /// The description of the file syntax, for the schema.
 pub(crate) const FILE_SYNTAX: &str = "The affected files, given as a partition (orders-0), a file name (quorum-state) or a log \
@@ -56,93 +54,56 @@ const FILES: [(&str, FileKind); 10] = [
     (".kafka_cleanshutdown", FileKind::Named(FileName::CleanShutdown)),
 ];
 
-/// The default value of `stall`.
-const DEFAULT_STALL: Duration = Duration::from_millis(500);
 /// The name of the metadata log.
 pub(crate) const METADATA: &str = "__cluster_metadata";
 
-/// Parses `disk = { of = …, fault = …, file = …, times = … }`.
-pub(crate) fn disk(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<(FaultAction, String)> {
-    let table = item.table(&DISK_FAULT)?;
-    let target_item = table.required("of");
-    let targets = target_list(scope, &target_item, allowed_targets(item))?;
-    let fault_item = table.required("fault");
-    let index = DISK_FAULT_NAMES.iter().position(|other| *other == fault_item.raw_text());
-    let fault = index
-        .and_then(|index| FAULTS.get(index).copied())
-        .expect("the value was already validated against the schema");
-    let file_item = table.get("file");
-    let file = file_item.as_ref().map(|item| fault_scope(item, scope)).transpose()?;
-    let stall = table.get_or("stall", DEFAULT_STALL, KeyItem::time)?;
-    if let Some(item) = table.get("stall").filter(|_| fault != DiskFault::Stalled) {
-        return Err(item.error(format!(
-            "`stall` requires `fault = \"stalls\"`, not \"{}\"",
-            fault_item.raw_text()
-        )));
+/// Parses the `fault` key of `disk`.
+pub(crate) fn disk_failure(item: &KeyItem<'_>) -> DiskFault {
+    let failure = FAULTS.into_iter().find(|fault| disk_fault_name(*fault) == item.raw_text());
+    failure.expect("the value was already validated against the schema")
+}
+
+/// Rejects the keys of `disk` that do not apply to its kind of failure.
+pub(crate) fn check_disk_fault(action: &Action, keys: &ActionKeys<'_, '_>) -> ParseResult<()> {
+    let Effect::Disk { failure, file, stall, times, capacity } = &action.effect else {
+        return Ok(());
+    };
+    // A disk fault on a partition affects only the partition's segments.
+    if let Some(FileSpec::InPartition(..)) = file {
+        return Err(keys
+            .error("file", "a disk fault can target a partition or a file name, but not both")
+            .help("use a value such as `orders-0` or `leader-epoch-checkpoint`"));
     }
-    let times = table.get("times").map(|item| item.number(1, TIMES_MAX)).transpose()?;
-    let capacity = table.get("capacity");
-    table.assert_all_read();
-    if let Some(item) = capacity {
-        if fault != DiskFault::Full || file.is_some() || times.is_some() {
-            return Err(item.error(
-                "`capacity` requires `fault = \"full\"`, and cannot be combined with `file` or \
-                 `times`",
-            ));
-        }
-        let bytes = units::size(&item)?;
-        return Ok((
-            FaultAction::DiskCapacity { targets, bytes },
-            format!("disk of {}: full at {bytes} bytes", targets_text(&target_item)?),
+    if stall.is_some() && *failure != DiskFault::Stalled {
+        let name = disk_fault_name(*failure);
+        let message = format!("`stall` requires `fault = \"stalls\"`, not \"{name}\"");
+        return Err(keys.error("stall", &message));
+    }
+    if capacity.is_some() && (*failure != DiskFault::Full || file.is_some() || times.is_some()) {
+        return Err(keys.error(
+            "capacity",
+            "`capacity` requires `fault = \"full\"`, and cannot be combined with `file` or `times`",
         ));
     }
-    let file_text = file_item.map(|item| format!(" on {}", item.raw_text())).unwrap_or_default();
-    let times_text = match times {
-        None => String::new(),
-        Some(1) => " once".to_owned(),
-        Some(times) => format!(" {times} times"),
-    };
-    let text = format!(
-        "disk of {}: {}{file_text}{times_text}",
-        targets_text(&target_item)?,
-        fault_item.raw_text()
-    );
-    Ok((FaultAction::Disk { targets, fault, file, times, stall }, text))
+    Ok(())
 }
 
-/// Parses the `file` key of `disk`, which names a partition, a file or a log directory.
-fn fault_scope(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<FileSpec> {
-    match file(item, scope)? {
-        // A disk fault on a partition affects only the partition's segments.
-        FileSpec::InPartition(..) => {
-            let error =
-                item.error("a disk fault can target a partition or a file name, but not both");
-            Err(error.help("use a value such as `orders-0` or `leader-epoch-checkpoint`"))
+/// Returns the text that [`file()`] parses, or `None` if a scenario cannot name the file.
+pub(crate) fn file_text(file: &FileSpec) -> Option<String> {
+    let name = |kind| FILES.iter().find(|(_, other)| *other == kind).map(|(name, _)| *name);
+    Some(match file {
+        FileSpec::Partition(topic, partition) => format!("{topic}-{}", partition.0),
+        FileSpec::InPartition(topic, partition, kind) => {
+            format!("{topic}-{}/{}", partition.0, name(*kind)?)
         }
-        file @ (FileSpec::Partition(..) | FileSpec::Named(_) | FileSpec::Directory(_)) => Ok(file),
-    }
-}
-
-/// Parses `lose-file = { of = …, file = … }`.
-pub(crate) fn lose_file(
-    item: &KeyItem<'_>,
-    scope: &NamesInScope,
-) -> ParseResult<(FaultAction, String)> {
-    let table = item.table(&LOSE_FILE)?;
-    let target_item = table.required("of");
-    let target = target(scope, &target_item, allowed_targets(item))?;
-    let file_item = table.required("file");
-    let file = file(&file_item, scope)?;
-    table.assert_all_read();
-    Ok((
-        FaultAction::LoseFile { target, file },
-        format!("lose {} of {}", file_item.raw_text(), target_item.raw_text()),
-    ))
+        FileSpec::Named(file) => name(FileKind::Named(*file))?.to_owned(),
+        FileSpec::Directory(directory) => format!("d{}", directory.0),
+    })
 }
 
 /// Parses a file selector such as `orders-0`, `leader-epoch-checkpoint`,
 /// `orders-0/leader-epoch-checkpoint` or `d1`.
-fn file(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<FileSpec> {
+pub(crate) fn file(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<FileSpec> {
     let text = item.text()?;
     if let Some((directory, name)) = text.split_once('/') {
         let (topic, partition) = partition(item, scope, directory)?;

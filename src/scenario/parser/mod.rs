@@ -1,6 +1,7 @@
 //! The scenario parser, with one module for each table of the format. [`read`] parses the tables in
 //! order.
 
+pub(super) mod action;
 pub(super) mod admin;
 pub(super) mod aliases;
 mod all_errors;
@@ -17,7 +18,6 @@ pub(super) mod faults;
 pub(super) mod guide;
 pub(super) mod kafka_rules;
 pub(super) mod lesson;
-pub(super) mod links;
 pub(super) mod locations;
 pub(super) mod measure;
 pub(super) mod messages;

@@ -380,7 +380,7 @@ fn assemble(
         aliases: scope.clients.aliases.clone(),
         counted_producers: scope.clients.counted_producers.clone(),
         context,
-        definition: None,
+        ..Resolved::default()
     };
     let mut scenario = Scenario {
         name: name(root)?,
@@ -415,12 +415,12 @@ fn assemble(
         services,
         security: security(root, &scope, settings)?,
         clocks: clocks(root, &scope)?,
-        faults: faults(root, &scope)?,
+        faults: Vec::new(),
         chaos,
         spares_single_copies,
         is_swarm,
         strategy,
-        pins: choices(root, &scope)?,
+        pins: Vec::new(),
         vary: Vec::new(),
         expect,
         rules: Vec::new(),
@@ -431,6 +431,8 @@ fn assemble(
         file: String::new(),
         settings: Vec::new(),
     };
+    scenario.set_faults(faults(root, &scope)?);
+    scenario.pins = choices(root, &scope)?;
     super::kafka_rules::apply(root, settings, &scope, &mut scenario)?;
     complete_chaos(root, &mut scenario)?;
     scenario.resolved_mut().options.simulates_idle_time = is_skipping_disabled(root, edition)?;

@@ -1,17 +1,12 @@
-//! Parses the `kafka` keys of individual servers and clients, and the `rolling-upgrade` action of
-//! `[[faults]]`.
+//! Parses the `kafka` keys of individual servers and clients.
 
 use crate::changes::settings::Settings;
 use crate::error::ParseResult;
 use crate::format::document::{KeyItem, ValidatedTable};
-use crate::format::fault_tables::UPGRADE;
 use crate::format::tables::SERVER;
-use crate::model::faults::{FaultAction, Target};
 use crate::model::releases::{FUTURE_TIMESTAMP_LIMIT, MixedReleases};
 use crate::parser::scope::NamesInScope;
-use crate::parser::target::{allowed_targets, target_list, targets_text};
 use tribunal_model::config::{Owner, Release, Variants};
-use tribunal_model::time::Duration;
 
 pub(crate) fn release(item: &KeyItem<'_>) -> ParseResult<Release> {
     Release::from_name(item.text()?)
@@ -72,28 +67,4 @@ pub(crate) fn releases(
     };
     releases.explicit_keys.retain(|(_, key)| varies(key) || key == FUTURE_TIMESTAMP_LIMIT);
     Ok(releases)
-}
-
-/// Parses `rolling-upgrade = { to = …, of = … }`.
-pub(crate) fn rolling_upgrade(
-    item: &KeyItem<'_>,
-    interval: Duration,
-    scope: &NamesInScope,
-) -> ParseResult<(FaultAction, String)> {
-    let table = item.table(&UPGRADE)?;
-    let to = table.required("to");
-    let (targets, target_text) = match table.get("of") {
-        Some(target_item) => {
-            (target_list(scope, &target_item, allowed_targets(item))?, targets_text(&target_item)?)
-        }
-        None => (scope.servers().map(Target::Process).collect(), "all servers".to_owned()),
-    };
-    table.assert_all_read();
-    let pause = if interval == Duration::ZERO {
-        String::new()
-    } else {
-        format!(", pause {interval} between two")
-    };
-    let text = format!("restart {target_text} in turn with Kafka {}{pause}", to.raw_text());
-    Ok((FaultAction::Upgrade { targets, between: interval, release: release(&to)? }, text))
 }

@@ -3,7 +3,6 @@
 
 use crate::error::ParseResult;
 use crate::format::document::KeyItem;
-use crate::model::faults::FaultAction;
 use crate::model::response_fault_model::{ResponseFault, ResponseFaultEffect};
 use crate::parser::scope::NamesInScope;
 use crate::parser::units;
@@ -281,7 +280,7 @@ fn validate_filter(
 pub(crate) fn response_fault(
     item: &KeyItem<'_>,
     scope: &NamesInScope,
-) -> ParseResult<(FaultAction, String)> {
+) -> ParseResult<ResponseFault> {
     let text = item.text()?;
     let mut spec = ResponseFault::parse(text)
         .map_err(|SyntaxError(message, help)| item.error(message).help(help))?;
@@ -311,7 +310,34 @@ pub(crate) fn response_fault(
             scope.group_in(item, group)?;
         }
     }
-    Ok((FaultAction::Answer(spec), format!("answer {text}")))
+    Ok(spec)
+}
+
+/// Returns the text that [`response_fault`] parses, or `None` if the syntax cannot express `fault`.
+pub(crate) fn response_fault_text(fault: &ResponseFault) -> Option<String> {
+    let (api, _) = response_fault_apis().find(|(_, number)| *number == fault.api)?;
+    let effect = match fault.harm {
+        ResponseFaultEffect::Drop => "drop".to_owned(),
+        ResponseFaultEffect::Hold(delay) => units::format_time(delay),
+        ResponseFaultEffect::Refuse(code) => code.name().to_owned(),
+    };
+    let mut text = format!("{api}={effect}");
+    if fault.from != 1 {
+        text += &format!(",from={}", fault.from);
+    }
+    match fault.times {
+        Some(1) => {}
+        Some(times) => text += &format!(",times={times}"),
+        None => text += ",times=always",
+    }
+    match fault.clients.as_slice() {
+        [] => {}
+        [client] => text += &format!(",client={client}"),
+        _ => return None,
+    }
+    text.extend(fault.topic.as_ref().map(|topic| format!(",topic={topic}")));
+    text.extend(fault.group.as_ref().map(|group| format!(",group={group}")));
+    Some(text)
 }
 
 #[cfg(test)]

@@ -6,13 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::changes::overlay::TableOverlay;
 use crate::changes::settings::{KeyValue, Settings};
 use crate::error::{ParseResult, ScenarioError};
+use crate::fault::{Action, Effect};
 use crate::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::security_tables::{CERTIFICATE, USER};
-use crate::model::faults::FaultAction;
-use crate::model::security_model::{
-    Holder, Security, SecurityFault, TokenSpec, UserSpec, Validity,
-};
+use crate::model::security_model::{Holder, Security, TokenSpec, UserSpec, Validity};
+use crate::parser::action::ActionKeys;
 use crate::parser::client_names::names_of;
 use crate::parser::scope::NamesInScope;
 use tribunal_model::config::{BrokerConfig, Owner, nearest};
@@ -226,7 +225,7 @@ impl NamesInScope {
         self.users.values().filter(|user| user.can_authenticate()).map(|user| user.name.as_str())
     }
 
-    fn user(&self, item: &KeyItem<'_>) -> ParseResult<String> {
+    pub(crate) fn user(&self, item: &KeyItem<'_>) -> ParseResult<String> {
         let name = item.text()?;
         let user = self.users.get(name).filter(|user| user.can_authenticate());
         user.map(|user| user.name.clone())
@@ -237,7 +236,7 @@ impl NamesInScope {
         self.tokens.iter().any(|token| token.user == user)
     }
 
-    fn holders(&self, item: &KeyItem<'_>) -> ParseResult<Vec<Holder>> {
+    pub(crate) fn holders(&self, item: &KeyItem<'_>) -> ParseResult<Vec<Holder>> {
         let token = item.text()?;
         let is_match = |server: &ProcessId| match token {
             "servers" => true,
@@ -352,56 +351,35 @@ fn client_users(
     Ok(clients)
 }
 
-/// Parses the fault actions `revoke`, `change-password`, `renew-certificate` and `token-outage`.
-pub(crate) fn fault(
-    item: &KeyItem<'_>,
-    scope: &NamesInScope,
-) -> ParseResult<(FaultAction, String)> {
-    let raw_text = item.text()?;
-    let (fault, text) = match item.key {
-        "change-password" => (
-            SecurityFault::ChangePassword(scope.user(item)?),
-            format!("change the password of {raw_text}"),
-        ),
-        "token-outage" => {
-            let user = scope.user(item)?;
-            if !scope.has_token(&user) {
-                let error = item.error(format!("user `{user}` does not authenticate with a token"));
-                return Err(error.help(
-                    "add a key such as token-lifetime = \"10s\" to the user's [[users]] table",
-                ));
-            }
-            (SecurityFault::TokenOutage(user), format!("stop issuing tokens to {raw_text}"))
-        }
-        "renew-certificate" => (
-            SecurityFault::RenewCertificates(scope.holders(item)?),
-            format!("renew the certificate of {raw_text}"),
-        ),
-        _ => {
-            let tokens: Vec<&str> = raw_text.split_whitespace().collect();
-            let Some((user, tokens)) = tokens.split_first().filter(|(_, tokens)| tokens.len() > 1)
-            else {
-                return Err(item
-                    .error("`revoke` requires a user and a permission")
-                    .help("use a value such as revoke = \"shop write topic orders\""));
-            };
-            let acls = parse_permission(item, tokens, user_name(item, user)?, true)?;
-            // The ACL must exist. Otherwise, the fault would delete nothing, and restoring the ACL
-            // when the fault ends would grant a new permission.
-            let is_granted =
-                |acl: &Acl| scope.users.get(user).is_some_and(|user| user.acls.contains(acl));
-            if let Some(missing) = acls.iter().find(|acl| !is_granted(acl)) {
-                let help = "write the permission exactly as it appears in `acls`, or use \
-                            [[admin]] to delete any ACL or to create a deny ACL";
-                return Err(item.error(format!("[[users]] has no ACL \"{missing}\"")).help(help));
-            }
-            (
-                SecurityFault::Revoke(acls),
-                format!("revoke the right of {user} to {}", tokens.join(" ")),
-            )
-        }
+/// Rejects a token outage of a user who has no token.
+pub(crate) fn check_token_outage(action: &Action, keys: &ActionKeys<'_, '_>) -> ParseResult<()> {
+    match &action.effect {
+        Effect::TokenOutage { user } if !keys.scope.has_token(&user.name) => Err(keys
+            .item
+            .error(format!("user `{}` does not authenticate with a token", user.name))
+            .help("add a key such as token-lifetime = \"10s\" to the user's [[users]] table")),
+        _ => Ok(()),
+    }
+}
+
+/// Parses the value of `revoke`.
+pub(crate) fn revoked_acls(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<Vec<Acl>> {
+    let tokens: Vec<&str> = item.text()?.split_whitespace().collect();
+    let Some((user, tokens)) = tokens.split_first().filter(|(_, tokens)| tokens.len() > 1) else {
+        return Err(item
+            .error("`revoke` requires a user and a permission")
+            .help("use a value such as revoke = \"shop write topic orders\""));
     };
-    Ok((FaultAction::Security(fault), text))
+    let acls = parse_permission(item, tokens, user_name(item, user)?, true)?;
+    // The ACL must exist. Otherwise, the fault would delete nothing, and restoring the ACL
+    // when the fault ends would grant a new permission.
+    let is_granted = |acl: &Acl| scope.users.get(user).is_some_and(|user| user.acls.contains(acl));
+    if let Some(missing) = acls.iter().find(|acl| !is_granted(acl)) {
+        let help = "write the permission exactly as it appears in `acls`, or use \
+                    [[admin]] to delete any ACL or to create a deny ACL";
+        return Err(item.error(format!("[[users]] has no ACL \"{missing}\"")).help(help));
+    }
+    Ok(acls)
 }
 
 /// Parses a security-related `[[admin]]` command. Returns `None` for any other command.

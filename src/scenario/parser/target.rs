@@ -1,9 +1,10 @@
 //! Parses fault targets, which select processes by name or by role.
 
 use crate::error::ParseResult;
-use crate::fault_kinds::{AllowedTargets, FaultKind};
+use crate::fault::Selector;
+use crate::fault_kinds::AllowedTargets;
 use crate::format::document::KeyItem;
-use crate::model::faults::{Role, Target};
+use crate::model::faults::Role;
 use crate::parser::locations::{resolve_location, strip_cluster_prefix};
 use crate::parser::scope::NamesInScope;
 use tribunal_model::config::nearest;
@@ -25,16 +26,11 @@ const ROLES: &str = "the valid roles are leader(…), follower(…), followers(�
                      controllers, voters-but-leader, rack(…), region(…), coordinator(…), \
                      transaction-coordinator(…), members(…) and owner(…)";
 
-/// Returns the kinds of target that a fault's action accepts.
-pub(crate) fn allowed_targets(action: &KeyItem<'_>) -> AllowedTargets {
-    FaultKind::from_key(action.key).expect("the action is in the table of faults").allowed
-}
-
-pub(crate) fn target(
+fn target(
     scope: &NamesInScope,
     item: &KeyItem<'_>,
     allowed: AllowedTargets,
-) -> ParseResult<Target> {
+) -> ParseResult<Selector> {
     let text = item.text()?;
     let target = match resolve_location(scope, item, text, allowed)? {
         Some(members) if matches!(allowed, AllowedTargets::One | AllowedTargets::Named) => {
@@ -46,29 +42,33 @@ pub(crate) fn target(
             ));
             return Err(error.help(format!("choose one of {}", names.join(", "))));
         }
-        Some(members) => return Ok(Target::Role(Role::Region(members))),
+        Some(members) => return Ok(Selector::Role(Role::Region(members))),
         None => parse_target(scope, item, strip_cluster_prefix(scope, item, text)?)?,
     };
     let error = match (allowed, &target) {
-        (AllowedTargets::Named | AllowedTargets::Down, Target::Role(_)) => Some((
+        (
+            AllowedTargets::Named | AllowedTargets::Down,
+            Selector::Role(_) | Selector::ExternalMembers(_),
+        ) => Some((
             format!("`{text}` is a role, and a role cannot select a process that is down"),
             "use the name of the process",
         )),
-        (AllowedTargets::One, Target::Role(role)) if role.selects_multiple() => Some((
+        (AllowedTargets::One, _) if target.selects_multiple() => Some((
             format!("`{}` must be a single process, but `{text}` may select several", item.key),
             "use a process name or a role that selects one process, such as `follower(…)`",
         )),
-        (AllowedTargets::Server | AllowedTargets::Named, Target::Process(ProcessId::Client(_))) => {
-            Some((
-                format!("`{text}` is a client and has no disk"),
-                "use `crash`, which works for any process",
-            ))
-        }
-        (AllowedTargets::Server, Target::Role(role)) if !role.selects_servers() => Some((
+        (
+            AllowedTargets::Server | AllowedTargets::Named,
+            Selector::Process(ProcessId::Client(_)),
+        ) => Some((
+            format!("`{text}` is a client and has no disk"),
+            "use `crash`, which works for any process",
+        )),
+        (AllowedTargets::Server, _) if !target.selects_servers() => Some((
             format!("`{text}` selects clients, which have no disks"),
             "use `crash`, which works for any process",
         )),
-        (AllowedTargets::Closable, Target::Process(client @ ProcessId::Client(_)))
+        (AllowedTargets::Closable, Selector::Process(client @ ProcessId::Client(_)))
             if !scope.clients.consumers.contains(client)
                 && !scope.clients.services.contains(client) =>
         {
@@ -97,7 +97,7 @@ pub(crate) fn target_list(
     scope: &NamesInScope,
     item: &KeyItem<'_>,
     allowed: AllowedTargets,
-) -> ParseResult<Vec<Target>> {
+) -> ParseResult<Vec<Selector>> {
     let items = if item.is_text() { vec![item.clone()] } else { item.items()? };
     if items.is_empty() {
         return Err(item.error(format!("`{}` contains an empty list of targets", item.key)));
@@ -122,18 +122,18 @@ pub(crate) fn targets_text(item: &KeyItem<'_>) -> ParseResult<String> {
     Ok(names.join("+"))
 }
 
-fn parse_target(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> ParseResult<Target> {
+fn parse_target(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> ParseResult<Selector> {
     // A process cannot have the name of a role (see `client_names::RESERVED`).
     if let Some(process) = scope.process_named(text) {
-        return Ok(Target::Process(process));
+        return Ok(Selector::Process(process));
     }
     // The ID of a table that defines several clients never collides with a client's name (see
     // `ClientNames::parse`).
     if let Some(table_clients) = scope.clients_of_table(text) {
-        return Ok(Target::Role(Role::Clients(table_clients.to_vec())));
+        return Ok(Selector::Role(Role::Clients(table_clients.to_vec())));
     }
     if let Some((_, role)) = SIMPLE_ROLES.iter().find(|(token, _)| *token == text) {
-        return Ok(Target::Role(role.clone()));
+        return Ok(Selector::Role(role.clone()));
     }
     let Some((role, rest)) = text.split_once('(') else {
         if PARTITION_ROLES.contains(&text) {
@@ -172,7 +172,7 @@ fn parse_target(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> ParseRe
                 .error(format!("the role `{role}` requires a transactional ID"))
                 .help(format!("use a target such as `{role}(job-0)`")));
         }
-        return Ok(Target::Role(Role::TransactionCoordinator(argument.to_owned())));
+        return Ok(Selector::Role(Role::TransactionCoordinator(argument.to_owned())));
     }
     if GROUP_ROLES.contains(&role) {
         return group_role(scope, item, role, argument);
@@ -185,7 +185,7 @@ fn parse_target(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> ParseRe
         return Err(error.help(suggestion.unwrap_or_else(|| ROLES.to_owned())));
     }
     let (topic, partition) = scope.partition_in(item, argument)?;
-    Ok(Target::Role(match role {
+    Ok(Selector::Role(match role {
         "leader" => Role::Leader(topic, partition),
         "follower" => Role::Follower(topic, partition),
         _ => Role::Followers(topic, partition),
@@ -198,7 +198,7 @@ fn group_role(
     item: &KeyItem<'_>,
     role: &str,
     argument: &str,
-) -> ParseResult<Target> {
+) -> ParseResult<Selector> {
     if role == "owner" {
         let Some((group, partition)) = argument.split_once([' ', ',']) else {
             return Err(item
@@ -207,23 +207,23 @@ fn group_role(
         };
         let group = scope.group_in(item, group)?;
         let (topic, partition) = scope.partition_in(item, partition.trim())?;
-        return Ok(Target::Role(Role::Owner(group, topic, partition)));
+        return Ok(Selector::Role(Role::Owner(group, topic, partition)));
     }
     let group = scope.group_in(item, argument)?;
     if role == "coordinator" {
-        return Ok(Target::Role(Role::Coordinator(group)));
+        return Ok(Selector::Role(Role::Coordinator(group)));
     }
     // The `members` role selects every consumer that is configured with the group ID, including
     // consumers that have not joined the group.
-    Ok(Target::Role(scope.members(&group).map_or_else(
-        || Role::external_members(group.clone()),
-        |members| Role::Clients(members.to_vec()),
-    )))
+    Ok(match scope.members(&group) {
+        Some(members) => Selector::Role(Role::Clients(members.to_vec())),
+        None => Selector::ExternalMembers(group),
+    })
 }
 
-fn rack(scope: &NamesInScope, item: &KeyItem<'_>, name: &str) -> ParseResult<Target> {
+fn rack(scope: &NamesInScope, item: &KeyItem<'_>, name: &str) -> ParseResult<Selector> {
     if scope.racks.iter().any(|rack| rack == name) {
-        return Ok(Target::Role(Role::Rack(name.to_owned())));
+        return Ok(Selector::Role(Role::Rack(name.to_owned())));
     }
     let error = item.error(format!("unknown rack `{name}`"));
     Err(if scope.racks.is_empty() {

@@ -59,7 +59,8 @@ use tribunal_model::config::TopicConfig;
 use tribunal_model::event::{CrashKind, PartitionFacts};
 use tribunal_model::ids::{BrokerId, BrokerSet, DirectoryId, ProcessId, TopicPartition, VoterKey};
 use tribunal_model::time::Instant;
-use tribunal_scenario::{ChaosKind, FaultAction};
+use tribunal_scenario::ChaosKind;
+use tribunal_scenario::internal::Effect;
 
 /// Whether a broker may restart after losing data in a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,27 +155,21 @@ impl Bounds<'_> {
 
     /// Returns whether a scripted fault with `bounded = true` can be injected into one of its
     /// targets now.
-    pub fn tolerates(&self, action: &FaultAction, victim: ProcessIndex) -> bool {
+    pub fn tolerates(&self, effect: &Effect, victim: ProcessIndex) -> bool {
         let is_consumer = self.setup.is_consumer(victim) || self.slots[victim].is_supervised;
         let select_kind =
             |consumer_kind, server_kind| if is_consumer { consumer_kind } else { server_kind };
-        let kind = match action {
-            FaultAction::Crash { kind: CrashKind::Process, .. }
-                if !is_consumer && matches!(self.id(victim), ProcessId::Client(_)) =>
-            {
+        let kind = match effect {
+            Effect::Crash if !is_consumer && matches!(self.id(victim), ProcessId::Client(_)) => {
                 ChaosKind::ProducerCrash
             }
-            FaultAction::Crash { kind: CrashKind::Process, .. } => {
-                select_kind(ChaosKind::ClientCrash, ChaosKind::Crash)
-            }
-            FaultAction::Crash { kind: CrashKind::Power, .. } => ChaosKind::Power,
-            FaultAction::Crash { kind: CrashKind::DiskReplaced, .. } => ChaosKind::DiskReplaced,
-            FaultAction::Pause { .. } => select_kind(ChaosKind::ClientPause, ChaosKind::Pause),
-            FaultAction::ShutDown { .. } => {
-                select_kind(ChaosKind::ClientClose, ChaosKind::ShutDown)
-            }
-            FaultAction::ClockJump { .. } | FaultAction::ClockDrift { .. } => ChaosKind::ClockJump,
-            FaultAction::Disk { fault, .. } => super::generator::chaos_kind(*fault),
+            Effect::Crash => select_kind(ChaosKind::ClientCrash, ChaosKind::Crash),
+            Effect::PowerOff => ChaosKind::Power,
+            Effect::ReplaceDisk => ChaosKind::DiskReplaced,
+            Effect::Pause => select_kind(ChaosKind::ClientPause, ChaosKind::Pause),
+            Effect::ShutDown => select_kind(ChaosKind::ClientClose, ChaosKind::ShutDown),
+            Effect::ClockJump { .. } | Effect::ClockDrift { .. } => ChaosKind::ClockJump,
+            Effect::Disk { failure, capacity: None, .. } => super::generator::chaos_kind(*failure),
             _ => return true,
         };
         self.may_inject(kind, victim)

@@ -3,13 +3,15 @@
 use std::ops::RangeInclusive;
 
 use super::bounds::Bounds;
-use super::describe::describe;
 use crate::process::ProcessIndex;
 use tribunal_model::choice::{ChoiceKind, Choices, Distribution, Subject};
-use tribunal_model::event::{CrashKind, DiskFault};
+use tribunal_model::event::DiskFault;
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::{Duration, Instant};
-use tribunal_scenario::{Chaos, ChaosKind, FaultAction, FaultSpec, Target, When};
+use tribunal_scenario::internal::{
+    Action, ClockOffset, Effect, Fault, RandomOrigin, Rate, Selector,
+};
+use tribunal_scenario::{Chaos, ChaosKind};
 
 /// The range of random message delays.
 const DELAY: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_millis(200);
@@ -26,8 +28,6 @@ const STALLED_CALLS: u32 = 20;
 const LOSS_PERCENT: RangeInclusive<u64> = 1..=15;
 /// The range of random request duplication rates, as a percentage.
 const DUPLICATE_PERCENT: RangeInclusive<u64> = 5..=50;
-/// One percent, expressed in parts per million.
-pub(super) const PERCENT: u32 = 10_000;
 /// The maximum random wall clock jump in either direction, in milliseconds.
 const JUMP_MS: u64 = 5_000;
 /// The maximum random clock drift in either direction, in parts per million.
@@ -35,9 +35,9 @@ const DRIFT_PPM: u64 = 50_000;
 
 /// The result of generating a random fault.
 pub(super) enum GeneratedFault {
-    Inject(FaultSpec, Option<FollowUp>),
+    Inject(Fault, Option<FollowUp>),
     /// No process is currently an eligible target for this kind of fault.
-    NoTarget(FaultSpec),
+    NoTarget(Fault),
 }
 
 /// The second step of an operator action.
@@ -45,7 +45,7 @@ pub(super) enum GeneratedFault {
 pub(super) struct FollowUp {
     pub at: Instant,
     pub kind: ChaosKind,
-    pub action: FaultAction,
+    pub action: Action,
 }
 
 /// Generates random faults that stay within Kafka's fault tolerance. Apart from making random
@@ -69,11 +69,11 @@ impl FaultGenerator<'_> {
         };
         Some(match generated {
             // These operator actions begin by closing consumers.
-            Some((action @ FaultAction::ShutDown { .. }, Some(follow_up))) => {
-                GeneratedFault::Inject(
-                    self.spec(&format!("before {}, client-close", kind.word()), action, duration),
-                    Some(follow_up),
-                )
+            Some((action, Some(follow_up))) if action.effect == Effect::ShutDown => {
+                let reason = format!("before {}", kind.word());
+                let close = ChaosKind::ClientClose.word();
+                let fault = self.spec_with_reason(Some(&reason), close, action, duration);
+                GeneratedFault::Inject(fault, Some(follow_up))
             }
             Some((action, follow_up)) => {
                 GeneratedFault::Inject(self.spec(kind.word(), action, duration), follow_up)
@@ -88,30 +88,24 @@ impl FaultGenerator<'_> {
         GeneratedFault::Inject(self.spec(kind.word(), action.clone(), Duration::ZERO), None)
     }
 
-    /// Completes a fault that starts now. `name` is the first word of its description.
-    pub(super) fn spec(&self, name: &str, action: FaultAction, duration: Duration) -> FaultSpec {
-        let now = self.bounds.now;
-        // An instantaneous action has no duration, but it still gets an end event like every other
-        // fault.
-        let (duration, span) = match action {
-            FaultAction::Order(_)
-            | FaultAction::SwitchProtocol { .. }
-            | FaultAction::ResetConnections { .. } => (Duration::ZERO, String::new()),
-            FaultAction::ShutDown { .. } => (duration, format!(", back after {duration}")),
-            _ => (duration, format!(", for {duration}")),
-        };
-        let text = format!("{now} {}{span}", describe(self.bounds.setup, name, &action));
-        timed_fault(now, Some(duration), action, text)
+    /// Completes a fault that starts now. `kind` is the first word of its notation.
+    pub(super) fn spec(&self, kind: &str, action: Action, duration: Duration) -> Fault {
+        self.spec_with_reason(None, kind, action, duration)
     }
 
-    pub(super) fn no_target(&self, name: &str) -> GeneratedFault {
-        let now = self.bounds.now;
-        GeneratedFault::NoTarget(timed_fault(
-            now,
-            None,
-            no_op_action(),
-            format!("{now} {name}: no eligible target"),
-        ))
+    pub(super) fn spec_with_reason(
+        &self,
+        reason: Option<&str>,
+        kind: &str,
+        action: Action,
+        duration: Duration,
+    ) -> Fault {
+        let origin = RandomOrigin { at: self.bounds.now, kind, reason };
+        Fault::random(origin, action, duration, &|process| self.bounds.setup.name(process))
+    }
+
+    pub(super) fn no_target(&self, description: &str) -> GeneratedFault {
+        GeneratedFault::NoTarget(Fault::without_target(self.bounds.now, description))
     }
 
     pub(super) fn sample_kind(&mut self, kinds: &[ChaosKind]) -> Option<ChaosKind> {
@@ -138,22 +132,19 @@ impl FaultGenerator<'_> {
         &mut self,
         kind: ChaosKind,
         victim: ProcessIndex,
-    ) -> Option<FaultAction> {
-        let target = Target::Process(self.bounds.id(victim));
-        let from = vec![target.clone()];
+    ) -> Option<Action> {
+        let from = vec![Selector::Process(self.bounds.id(victim))];
         let intensity_id = kind as u64 * 2 + 1;
         Some(match kind {
             ChaosKind::Crash | ChaosKind::ClientCrash | ChaosKind::ProducerCrash => {
-                FaultAction::Crash { targets: from, kind: CrashKind::Process }
+                Effect::Crash.on(from)
             }
-            ChaosKind::Power => FaultAction::Crash { targets: from, kind: CrashKind::Power },
-            ChaosKind::DiskReplaced => {
-                FaultAction::Crash { targets: from, kind: CrashKind::DiskReplaced }
-            }
-            ChaosKind::Pause | ChaosKind::ClientPause => FaultAction::Pause { targets: from },
-            ChaosKind::ShutDown | ChaosKind::ClientClose => FaultAction::ShutDown { targets: from },
+            ChaosKind::Power => Effect::PowerOff.on(from),
+            ChaosKind::DiskReplaced => Effect::ReplaceDisk.on(from),
+            ChaosKind::Pause | ChaosKind::ClientPause => Effect::Pause.on(from),
+            ChaosKind::ShutDown | ChaosKind::ClientClose => Effect::ShutDown.on(from),
             ChaosKind::Cut | ChaosKind::Glitch => {
-                FaultAction::Cut { from, to: self.sample_peers(victim, kind), one_way: false }
+                Effect::PARTITION.between(from, self.sample_peers(victim, kind))
             }
             ChaosKind::BrokerCut => {
                 let others = self
@@ -164,84 +155,69 @@ impl FaultGenerator<'_> {
                     .map(|index| self.bounds.id(index));
                 let to = others
                     .filter(|process| matches!(process, ProcessId::Broker(_)))
-                    .map(Target::Process)
+                    .map(Selector::Process)
                     .collect();
-                FaultAction::Cut { from, to, one_way: false }
+                Effect::PARTITION.between(from, to)
             }
             ChaosKind::ConnectionReset => {
-                FaultAction::ResetConnections { from, to: self.sample_peers(victim, kind) }
+                Effect::ResetConnections.between(from, self.sample_peers(victim, kind))
             }
             ChaosKind::MessageDelay => {
                 let peer = self.bounds.slots[victim].last_sender.filter(|peer| *peer != victim)?;
-                let to = vec![Target::Process(self.bounds.id(peer))];
-                FaultAction::Delay {
-                    from,
-                    to,
-                    by: self.bounds.setup.chaos_plan.message_delay,
+                let to = vec![Selector::Process(self.bounds.id(peer))];
+                Effect::Delay {
                     only: None,
+                    by: self.bounds.setup.chaos_plan.message_delay,
+                    up_to: None,
                 }
+                .between(from, to)
             }
             ChaosKind::Flap => {
                 let interval = self.range_duration(intensity_id, FLAP);
-                FaultAction::Flap {
-                    from,
-                    to: self.sample_peers(victim, kind),
-                    one_way: false,
-                    every: interval,
-                }
+                Effect::Cut { one_way: false, flap: Some(interval) }
+                    .between(from, self.sample_peers(victim, kind))
             }
             ChaosKind::Jitter => {
                 let max = self.range_duration(intensity_id, DELAY);
                 let to = self.sample_peers(victim, kind);
-                FaultAction::Jitter { from, to, least: Duration::ZERO, most: max, only: None }
+                Effect::Delay { only: None, by: Duration::ZERO, up_to: Some(max) }.between(from, to)
             }
             ChaosKind::CutOneWay => {
                 let peers = self.sample_peers(victim, kind);
                 let is_inbound = self.range(intensity_id, 0..=1) == 1;
                 let (from, to) = if is_inbound { (peers, from) } else { (from, peers) };
-                FaultAction::Cut { from, to, one_way: true }
+                Effect::Cut { one_way: true, flap: None }.between(from, to)
             }
             ChaosKind::Loss => {
-                let ppm = self.range_percent(intensity_id, LOSS_PERCENT);
-                FaultAction::Loss { from, to: self.sample_peers(victim, kind), ppm, only: None }
+                let rate = self.range_percent(intensity_id, LOSS_PERCENT);
+                Effect::Loss { rate, only: None }.between(from, self.sample_peers(victim, kind))
             }
             ChaosKind::Delay => {
                 let delay = self.range_duration(intensity_id, DELAY);
-                FaultAction::Delay {
-                    from,
-                    to: self.sample_peers(victim, kind),
-                    by: delay,
-                    only: None,
-                }
+                Effect::Delay { only: None, by: delay, up_to: None }
+                    .between(from, self.sample_peers(victim, kind))
             }
             ChaosKind::Duplicate => {
                 // Only requests are duplicated, so the fault's target is the receiver.
-                let ppm = self.range_percent(intensity_id, DUPLICATE_PERCENT);
-                FaultAction::Duplicate {
-                    from: self.sample_peers(victim, kind),
-                    to: from,
-                    ppm,
-                    only: None,
-                }
+                let rate = self.range_percent(intensity_id, DUPLICATE_PERCENT);
+                Effect::Duplicate { rate, only: None }
+                    .between(self.sample_peers(victim, kind), from)
             }
-            ChaosKind::ClockJump => FaultAction::ClockJump {
-                target,
-                by_us: self.range_symmetric(intensity_id, JUMP_MS) * 1_000,
-            },
+            ChaosKind::ClockJump => {
+                let by = ClockOffset { us: self.range_symmetric(intensity_id, JUMP_MS) * 1_000 };
+                Effect::ClockJump { by }.on(from)
+            }
             ChaosKind::ClockDrift => {
                 let ppm = self.range_symmetric(intensity_id, DRIFT_PPM);
-                FaultAction::ClockDrift {
-                    target,
-                    ppm: i32::try_from(ppm).expect("the drift range fits in an i32"),
-                }
+                let ppm = i32::try_from(ppm).expect("the drift range fits in an i32");
+                Effect::ClockDrift { ppm }.on(from)
             }
-            _ => FaultAction::Disk {
-                targets: from,
-                fault: kind.disk_fault()?,
-                file: None,
-                times: (kind == ChaosKind::Stalls).then_some(STALLED_CALLS),
-                stall: self.range_duration(intensity_id, STALL),
-            },
+            _ => Effect::disk_failure(
+                kind.disk_fault()?,
+                self.range_duration(intensity_id, STALL),
+                STALLED_CALLS,
+            )
+            .on(from),
         })
     }
 
@@ -262,7 +238,7 @@ impl FaultGenerator<'_> {
 
     /// Chooses the peers whose links to the target are affected: either all other processes or a
     /// random subset of them.
-    fn sample_peers(&mut self, victim: ProcessIndex, kind: ChaosKind) -> Vec<Target> {
+    fn sample_peers(&mut self, victim: ProcessIndex, kind: ChaosKind) -> Vec<Selector> {
         let others = self
             .bounds
             .setup
@@ -287,7 +263,7 @@ impl FaultGenerator<'_> {
         if peers.is_empty() {
             peers.extend(others.first());
         }
-        peers.into_iter().map(Target::Process).collect()
+        peers.into_iter().map(Selector::Process).collect()
     }
 
     /// Chooses a random intensity or duration. The `subject_id` argument distinguishes the random
@@ -302,9 +278,10 @@ impl FaultGenerator<'_> {
         )
     }
 
-    /// Chooses a percentage and returns it in parts per million.
-    fn range_percent(&mut self, subject_id: u64, range: RangeInclusive<u64>) -> u32 {
-        u32::try_from(self.range(subject_id, range)).expect("a percentage fits in a u32") * PERCENT
+    /// Chooses a percentage in whole numbers.
+    fn range_percent(&mut self, subject_id: u64, range: RangeInclusive<u64>) -> Rate {
+        let percent = self.range(subject_id, range);
+        Rate::from_percent(u32::try_from(percent).expect("a percentage fits in a u32"))
     }
 
     /// Chooses a duration in whole milliseconds, so that a scenario file can represent it exactly.
@@ -323,21 +300,6 @@ impl FaultGenerator<'_> {
         i64::try_from(sample).expect("the range fits in an i64")
             - i64::try_from(max).expect("the range fits in an i64")
     }
-}
-
-/// Returns a no-op action for a fault with no target. The action is a network partition that
-/// affects no links.
-fn no_op_action() -> FaultAction {
-    FaultAction::Cut { from: Vec::new(), to: Vec::new(), one_way: false }
-}
-
-fn timed_fault(
-    at: Instant,
-    duration: Option<Duration>,
-    action: FaultAction,
-    text: String,
-) -> FaultSpec {
-    FaultSpec { when: When::At(at), action, lasts: duration, text, line: 0 }
 }
 
 pub(super) fn chaos_kind(fault: DiskFault) -> ChaosKind {

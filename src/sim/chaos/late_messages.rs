@@ -18,9 +18,9 @@ use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::config::GroupProtocol;
 use tribunal_model::event::ApiKey;
 use tribunal_model::ids::ProcessId;
-use tribunal_model::protocol::APIS_BY_WORD;
 use tribunal_model::time::Duration;
-use tribunal_scenario::{Chaos, ChaosKind, FaultAction, MessageSpec, Scenario, Target};
+use tribunal_scenario::internal::{Effect, Selector};
+use tribunal_scenario::{Chaos, ChaosKind, MessageSpec, Scenario};
 
 /// The requests of brokers that can arrive late.
 const LATE_APIS: [ApiKey; 4] =
@@ -39,7 +39,7 @@ pub(super) struct LatePlan {
     requests: Vec<MessageKind>,
     request_timeout: Duration,
     members: Vec<Member>,
-    brokers: Vec<Target>,
+    brokers: Vec<Selector>,
 }
 
 #[derive(Debug)]
@@ -59,7 +59,7 @@ impl LatePlan {
                 .config
                 .request_timeout
                 .max(cluster.config.replica_socket_timeout),
-            brokers: cluster.broker_ids().map(ProcessId::Broker).map(Target::Process).collect(),
+            brokers: cluster.broker_ids().map(ProcessId::Broker).map(Selector::Process).collect(),
             ..Self::default()
         };
         if scenario.strategy.has_late_requests {
@@ -150,14 +150,14 @@ impl FaultGenerator<'_> {
         } else {
             &[None, Some(ApiKey::ConsumerGroupHeartbeat)]
         };
-        let (client, brokers) = (vec![Target::Process(member.process)], plan.brokers.clone());
+        let (client, brokers) = (vec![Selector::Process(member.process)], plan.brokers.clone());
         let Some(api) = *self.pick_item(MEMBER_SUBJECT + 1, late_apis)? else {
             // The member's session expires while it is isolated. This also causes the rebalances
             // that the delays below need.
             let duration = self
                 .longer_than(MEMBER_SUBJECT, member.session_timeout)
                 .min(chaos.until.since(self.bounds.now));
-            let action = FaultAction::Cut { from: client, to: brokers, one_way: false };
+            let action = Effect::PARTITION.between(client, brokers);
             return Some(GeneratedFault::Inject(
                 self.spec("isolate member", action, duration),
                 None,
@@ -195,16 +195,14 @@ impl FaultGenerator<'_> {
             return None;
         }
         let MessageKind { message, from, to } = kind;
-        let (api_name, _) = APIS_BY_WORD.iter().find(|(_, api)| *api == message.api)?;
-        let name = format!("late {api_name}{}", if message.is_response { "-response" } else { "" });
-        let action = FaultAction::Delay {
-            from,
-            to,
-            by: delay.min(Duration::from_millis(remaining_ms - window_ms)),
+        let action = Effect::Delay {
             only: Some(message),
-        };
+            by: delay.min(Duration::from_millis(remaining_ms - window_ms)),
+            up_to: None,
+        }
+        .between(from, to);
         Some(GeneratedFault::Inject(
-            self.spec(&name, action, Duration::from_millis(window_ms)),
+            self.spec("late", action, Duration::from_millis(window_ms)),
             None,
         ))
     }

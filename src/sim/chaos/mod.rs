@@ -19,11 +19,9 @@
 //! * `slow_messages` delays one kind of message at a time, and `late_messages` delays messages
 //!   beyond their timeouts.
 //! * `targeting` makes faults follow critical events.
-//! * `describe` formats a random fault as one line of text.
 
 mod admin_commands;
 mod bounds;
-mod describe;
 mod generator;
 mod late_messages;
 mod operator;
@@ -261,7 +259,7 @@ impl RandomFaults {
                     self.follow_ups.push(Arc::new(follow_up));
                 }
                 self.overlapping += 1;
-                let text = spec.text.clone().into();
+                let text = spec.notation.clone().into();
                 let fault = faults.add_random(spec);
                 env.emit(
                     ProcessId::World,

@@ -14,7 +14,8 @@ use tribunal_model::protocol::{
     NamedPartition, NewTopic, Request,
 };
 use tribunal_model::time::Duration;
-use tribunal_scenario::{ADMIN_TIMEOUT, ChaosKind, FaultAction, SecurityFault, Target};
+use tribunal_scenario::internal::{Action, Effect, Selector};
+use tribunal_scenario::{ADMIN_TIMEOUT, ChaosKind};
 
 /// The number of partitions that random actions can add to one topic.
 const ADDED_PARTITIONS_MAX: u32 = 8;
@@ -27,8 +28,12 @@ const SETTINGS: [(&str, [&str; 2]); 4] = [
     ("message.timestamp.type", ["LogAppendTime", "CreateTime"]),
 ];
 
-fn admin_action(request: impl Into<Request>) -> FaultAction {
-    FaultAction::Order(Command::Ask(request.into()))
+fn admin_command(command: Command) -> Action {
+    Effect::Admin { command }.on_cluster()
+}
+
+fn admin_action(request: impl Into<Request>) -> Action {
+    admin_command(Command::Ask(request.into()))
 }
 
 impl<'w> FaultGenerator<'w> {
@@ -38,7 +43,7 @@ impl<'w> FaultGenerator<'w> {
         &mut self,
         kind: ChaosKind,
         duration: Duration,
-    ) -> Option<(FaultAction, Option<FollowUp>)> {
+    ) -> Option<(Action, Option<FollowUp>)> {
         let now = self.bounds.now;
         let with_follow_up = |(first, second), wait| {
             (first, Some(FollowUp { at: now.plus(wait), kind, action: second }))
@@ -56,9 +61,9 @@ impl<'w> FaultGenerator<'w> {
             ChaosKind::DeleteRecords => (self.delete_records()?, None),
             ChaosKind::ChangeAcl => {
                 let acl = self.pick_from(kind, self.bounds.setup.chaos_plan.permissions.iter())?;
-                (FaultAction::Security(SecurityFault::Revoke(vec![acl.clone()])), None)
+                (Effect::Revoke { acls: vec![acl.clone()] }.on_cluster(), None)
             }
-            _ => (FaultAction::Order(self.sample_admin_command(kind)?), None),
+            _ => (admin_command(self.sample_admin_command(kind)?), None),
         })
     }
 
@@ -76,7 +81,7 @@ impl<'w> FaultGenerator<'w> {
         self.pick_from(kind, topics.filter(|(_, partitions)| !partitions.is_empty()))
     }
 
-    fn recreate_topic(&mut self) -> Option<(FaultAction, FaultAction)> {
+    fn recreate_topic(&mut self) -> Option<(Action, Action)> {
         let (topic, _) = self.pick_topic(ChaosKind::RecreateTopic)?;
         let delete = admin_action(DeleteTopicsRequest {
             topics: vec![topic.name.clone()],
@@ -92,14 +97,14 @@ impl<'w> FaultGenerator<'w> {
         let topics = vec![NewTopic { assignment: Vec::new(), config, ..topic.clone() }];
         Some((
             delete,
-            FaultAction::Order(Command::CreateTopics(CreateTopicsRequest {
+            admin_command(Command::CreateTopics(CreateTopicsRequest {
                 topics,
                 timeout: ADMIN_TIMEOUT,
             })),
         ))
     }
 
-    fn add_partition(&mut self) -> Option<FaultAction> {
+    fn add_partition(&mut self) -> Option<Action> {
         let (topic, partitions) = self.pick_topic(ChaosKind::AddPartitions)?;
         let count = u32::try_from(partitions.len() + 1)
             .ok()
@@ -109,7 +114,7 @@ impl<'w> FaultGenerator<'w> {
         Some(admin_action(CreatePartitionsRequest { topics, timeout: ADMIN_TIMEOUT }))
     }
 
-    fn change_setting(&mut self) -> Option<FaultAction> {
+    fn change_setting(&mut self) -> Option<Action> {
         let kind = ChaosKind::ChangeSetting;
         let (topic, _) = self.pick_topic(kind)?;
         let topic_override = topic
@@ -133,7 +138,7 @@ impl<'w> FaultGenerator<'w> {
 
     /// Deletes the records of one partition up to the high watermark, or up to a random offset
     /// below it.
-    fn delete_records(&mut self) -> Option<FaultAction> {
+    fn delete_records(&mut self) -> Option<Action> {
         let kind = ChaosKind::DeleteRecords;
         let (topic, partitions) = self.pick_topic(kind)?;
         let partition = self.pick_from(kind, partitions.into_iter())?;
@@ -151,14 +156,14 @@ impl<'w> FaultGenerator<'w> {
     }
 
     /// Returns the members that are running normally.
-    fn running_members(&self, members: &[ProcessId]) -> Vec<Target> {
+    fn running_members(&self, members: &[ProcessId]) -> Vec<Selector> {
         let is_closable = |member: &&ProcessId| {
             self.bounds.may_inject(ChaosKind::ClientClose, self.bounds.setup.index_of(**member))
         };
-        members.iter().filter(is_closable).copied().map(Target::Process).collect()
+        members.iter().filter(is_closable).copied().map(Selector::Process).collect()
     }
 
-    fn reset_offsets(&mut self) -> Option<(FaultAction, FaultAction)> {
+    fn reset_offsets(&mut self) -> Option<(Action, Action)> {
         let (kind, plan) = (ChaosKind::ResetOffsets, &self.bounds.setup.chaos_plan);
         let group =
             self.pick_from(kind, plan.groups.iter().filter(|group| !group.resets.is_empty()))?;
@@ -171,11 +176,11 @@ impl<'w> FaultGenerator<'w> {
         let to = self.pick_from(kind, group.resets.iter().copied())?;
         let reset =
             GroupAdminCommand::Reset { group: group.id.clone(), topic, partition: None, to };
-        Some((FaultAction::ShutDown { targets }, FaultAction::Order(Command::Group(reset))))
+        Some((Effect::ShutDown.on(targets), admin_command(Command::Group(reset))))
     }
 
-    fn change_protocol(&mut self) -> Option<(FaultAction, FaultAction)> {
-        let members: Vec<Target> = self
+    fn change_protocol(&mut self) -> Option<(Action, Action)> {
+        let members: Vec<Selector> = self
             .bounds
             .setup
             .chaos_plan
@@ -184,9 +189,6 @@ impl<'w> FaultGenerator<'w> {
             .flat_map(|group| self.running_members(&group.members))
             .collect();
         let targets = vec![self.pick_from(ChaosKind::ChangeProtocol, members.into_iter())?];
-        Some((
-            FaultAction::ShutDown { targets: targets.clone() },
-            FaultAction::SwitchProtocol { targets },
-        ))
+        Some((Effect::ShutDown.on(targets.clone()), Effect::SwitchProtocol.on(targets)))
     }
 }

@@ -12,11 +12,9 @@ use tribunal_model::choice::{ChoiceKind, Choices, Distribution, Subject};
 use tribunal_model::config::GroupProtocol;
 use tribunal_model::event::ApiKey;
 use tribunal_model::ids::ProcessId;
-use tribunal_model::protocol::APIS_BY_WORD;
 use tribunal_model::time::{Duration, Instant};
-use tribunal_scenario::{
-    Chaos, ChaosKind, ConsumerSpec, FaultAction, MessageSpec, Scenario, Target,
-};
+use tribunal_scenario::internal::{Effect, Selector};
+use tribunal_scenario::{Chaos, ChaosKind, ConsumerSpec, MessageSpec, Scenario};
 
 /// The mean interval between two delays.
 pub(super) const INTERVAL: Duration = Duration::from_secs(1);
@@ -87,8 +85,8 @@ const REQUESTS: [(ApiKey, Participant, Participant); 32] = [
 #[derive(Debug)]
 pub(super) struct MessageKind {
     pub message: MessageSpec,
-    pub from: Vec<Target>,
-    pub to: Vec<Target>,
+    pub from: Vec<Selector>,
+    pub to: Vec<Selector>,
 }
 
 /// Returns the kinds of message that the scenario's processes can exchange. The list does not
@@ -97,7 +95,7 @@ pub(super) fn message_kinds(scenario: &Scenario) -> Vec<MessageKind> {
     let mut kinds = Vec::new();
     for (api, clients, servers) in REQUESTS {
         let [clients, servers] = [clients, servers].map(|participant| {
-            participant.processes(scenario).into_iter().map(Target::Process).collect::<Vec<_>>()
+            participant.processes(scenario).into_iter().map(Selector::Process).collect::<Vec<_>>()
         });
         let has_link = clients.iter().any(|client| servers.iter().any(|server| server != client));
         if has_link {
@@ -210,16 +208,9 @@ impl FaultGenerator<'_> {
         let duration = self
             .log_uniform_duration(SUBJECT_BASE + 1, &DURATION)
             .min(chaos.until.since(self.bounds.now));
-        let (api_name, _) = APIS_BY_WORD.iter().find(|(_, api)| *api == message.api)?;
-        let name = format!("slow {api_name}{}", if message.is_response { "-response" } else { "" });
-        let action = FaultAction::Jitter {
-            from: from.clone(),
-            to: to.clone(),
-            least: Duration::ZERO,
-            most: max,
-            only: Some(*message),
-        };
-        Some(GeneratedFault::Inject(self.spec(&name, action, duration), None))
+        let action = Effect::Delay { only: Some(*message), by: Duration::ZERO, up_to: Some(max) }
+            .between(from.clone(), to.clone());
+        Some(GeneratedFault::Inject(self.spec("slow", action, duration), None))
     }
 
     /// Chooses a duration in whole milliseconds on a logarithmic scale. Each step of the scale is

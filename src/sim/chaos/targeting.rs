@@ -177,7 +177,7 @@ impl FaultGenerator<'_> {
             let duration = self.sample_duration(chaos, kind);
             if let Some(action) = self.sample_action(kind, victim) {
                 return GeneratedFault::Inject(
-                    self.spec(&format!("{reason}, {}", kind.word()), action, duration),
+                    self.spec_with_reason(Some(&reason), kind.word(), action, duration),
                     None,
                 );
             }

@@ -15,13 +15,20 @@ use tribunal_model::event::{CrashKind, DiskFault, FaultIndex, WorldFact};
 use tribunal_model::files::{DirectoryPath, FileName, FilePath};
 use tribunal_model::ids::{ProcessId, TopicPartition};
 use tribunal_model::time::CausalContext;
-use tribunal_scenario::{FaultAction, FileKind, FileSpec};
+use tribunal_scenario::internal::{DEFAULT_STALL, Effect};
+use tribunal_scenario::{FileKind, FileSpec};
 
 impl Slot {
     /// Adds a fault rule to a disk. Does nothing if the rule targets a partition that does not
     /// exist yet.
-    pub fn begin_disk_fault(&mut self, id: FaultIndex, action: &FaultAction, env: &mut SimEnv) {
-        let FaultAction::Disk { fault: kind, ref file, times, stall, .. } = *action else { return };
+    pub fn begin_disk_fault(&mut self, id: FaultIndex, effect: &Effect, env: &mut SimEnv) {
+        let Effect::Disk { failure: kind, ref file, times, stall, capacity } = *effect else {
+            return;
+        };
+        if let Some(capacity) = capacity {
+            return Arc::make_mut(&mut self.disk).limit_capacity(id, capacity.bytes);
+        }
+        let stall = stall.unwrap_or(DEFAULT_STALL);
         let scope = match file.as_ref().map(|file| rule_scope(&env.roles, file)) {
             None => None,
             Some(Some(scope)) => Some(scope),

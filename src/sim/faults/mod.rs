@@ -33,7 +33,9 @@ use super::report::FaultEffect;
 use super::transport::Direction;
 use tribunal_model::event::{ConnectionNumber, Event, FaultIndex};
 use tribunal_model::time::{Duration, Instant};
-use tribunal_scenario::{FAULTS_MAX, FaultAction, FaultSpec, When};
+use tribunal_scenario::fault_kinds::Ending;
+use tribunal_scenario::internal::{Effect, Fault};
+use tribunal_scenario::{FAULTS_MAX, FaultSpec, When};
 
 /// A scheduled task for a fault or for a connection that a fault has affected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,7 +106,7 @@ pub(super) fn is_random(fault: FaultIndex) -> bool {
 
 #[derive(Clone, Debug)]
 pub(super) struct FaultRecord {
-    pub spec: Arc<FaultSpec>,
+    pub spec: Arc<Fault>,
     /// The time at which the fault was injected.
     injected_at: Option<Instant>,
     /// The affected processes. Roles are resolved only once, so this list does not change while the
@@ -132,7 +134,7 @@ impl Faults {
     }
 
     /// Adds a scripted fault.
-    pub(super) fn add(&mut self, spec: FaultSpec, env: &mut SimEnv) -> FaultIndex {
+    pub(super) fn add(&mut self, spec: Fault, env: &mut SimEnv) -> FaultIndex {
         let count = self.records.len() - usize::from(self.random_count);
         let fault = FaultIndex(
             u16::try_from(count).expect("the scenario parser rejects more than 32,768 faults"),
@@ -167,7 +169,7 @@ impl Faults {
         usize::from(self.random_count) < FAULTS_MAX
     }
 
-    pub(super) fn add_random(&mut self, spec: FaultSpec) -> FaultIndex {
+    pub(super) fn add_random(&mut self, spec: Fault) -> FaultIndex {
         let fault = FaultIndex(FaultIndex::FIRST_RANDOM.0 + self.random_count);
         self.random_count += 1;
         self.records.insert(fault, FaultRecord::new(spec));
@@ -177,12 +179,10 @@ impl Faults {
     /// Returns whether this incarnation is down because of an active fault that will restart the
     /// process later.
     pub(super) fn holds_down(&self, instance: Instance) -> bool {
-        let keeps_down = |action: &FaultAction| {
-            matches!(action, FaultAction::Crash { .. } | FaultAction::ShutDown { .. })
-        };
+        let keeps_down = |effect: &Effect| effect.ending() == Ending::Restart;
         self.records.values().any(|record| {
             !record.has_ended
-                && keeps_down(&record.spec.action)
+                && keeps_down(&record.spec.action.effect)
                 && record.victims.contains(&instance)
         })
     }
@@ -197,20 +197,20 @@ impl Faults {
 
     /// Returns whether a fault has fired and has a scheduled end.
     pub(super) fn has_active(&self) -> bool {
-        let is_rolling = |action: &FaultAction| {
-            matches!(action, FaultAction::RollingRestart { .. } | FaultAction::Upgrade { .. })
+        let is_rolling = |effect: &Effect| {
+            matches!(effect, Effect::RollingRestart { .. } | Effect::RollingUpgrade { .. })
         };
         let mut active = self
             .records
             .values()
             .filter(|record| record.injected_at.is_some() && !record.has_ended);
-        active.any(|record| record.spec.lasts.is_some() || is_rolling(&record.spec.action))
+        active.any(|record| record.spec.lasts.is_some() || is_rolling(&record.spec.action.effect))
     }
 
     pub(super) fn scripted(&self) -> Vec<FaultSpec> {
         self.records
             .range(..FaultIndex::FIRST_RANDOM)
-            .map(|(_, record)| FaultSpec::clone(&record.spec))
+            .map(|(_, record)| record.spec.to_spec())
             .collect()
     }
 
@@ -219,14 +219,14 @@ impl Faults {
         let random = self.records.range(FaultIndex::FIRST_RANDOM..).map(|(_, record)| record);
         random
             .filter(|record| record.injected_at.is_some())
-            .map(|record| FaultSpec::clone(&record.spec))
+            .map(|record| record.spec.to_spec())
             .collect()
     }
 
     /// Records the length of the pauses that the crash of a process ends.
     pub(super) fn end_pauses(&self, index: ProcessIndex, slots: &Slots, env: &mut SimEnv) {
         for (fault, record) in self.records.iter().filter(|(_, record)| !record.has_ended) {
-            if matches!(record.spec.action, FaultAction::Pause { .. })
+            if matches!(record.spec.action.effect, Effect::Pause)
                 && record.victims.iter().any(|it| it.index == index && slots.is_current(*it))
             {
                 let span = env.now.since(record.injected_at.unwrap_or(env.now));
@@ -241,19 +241,18 @@ impl Faults {
             let mut effect = env.impact(fault);
             // The recorded impact does not yet include the downtime of processes that are still
             // down or paused.
-            let stops =
-                matches!(record.spec.action, FaultAction::Crash { .. } | FaultAction::Pause { .. });
+            let is_crash = record.spec.action.effect.crash_kind().is_some();
+            let stops = is_crash || record.spec.action.effect == Effect::Pause;
             let span =
                 record.injected_at.map_or(Duration::ZERO, |injected_at| env.now.since(injected_at));
             for victim in record.victims.iter().filter(|_| stops && !record.has_ended) {
                 let slot = &slots[victim.index];
-                let is_down =
-                    !slot.is_up && matches!(record.spec.action, FaultAction::Crash { .. });
+                let is_down = !slot.is_up && is_crash;
                 if slots.is_current(*victim) && (is_down || (slot.is_up && slot.pauses > 0)) {
                     effect.stopped = effect.stopped.plus(span);
                 }
             }
-            FaultEffect { text: record.spec.text.clone(), effect, is_random: is_random(fault) }
+            FaultEffect { text: record.spec.notation.clone(), effect, is_random: is_random(fault) }
         });
         effects.collect()
     }
@@ -274,7 +273,7 @@ impl IndexMut<FaultIndex> for Faults {
 }
 
 impl FaultRecord {
-    fn new(spec: FaultSpec) -> Self {
+    fn new(spec: Fault) -> Self {
         let (spec, rolling) = (Arc::new(spec), RollingRestart::default());
         Self {
             spec,
@@ -290,8 +289,8 @@ impl FaultRecord {
     pub(super) fn begin(&mut self, targets: &[ProcessIndex], slots: &Slots, now: Instant) {
         self.injected_at = Some(now);
         self.victims = targets.iter().map(|index| slots.instance(*index)).collect();
-        if let FaultAction::RollingRestart { between, .. } | FaultAction::Upgrade { between, .. } =
-            self.spec.action
+        if let Effect::RollingRestart { between } | Effect::RollingUpgrade { between, .. } =
+            self.spec.action.effect
         {
             self.rolling = RollingRestart::new(targets, between);
         }

@@ -38,7 +38,8 @@ use tribunal_model::security::{
 };
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
-use tribunal_scenario::{Holder, Scenario, Security, SecurityFault, Validity};
+use tribunal_scenario::internal::Effect;
+use tribunal_scenario::{Holder, Scenario, Security, Validity};
 
 /// The minimum number of stored authentication sessions at which the simulator starts removing the
 /// sessions of closed connections.
@@ -360,24 +361,24 @@ impl Transport {
     pub fn begin_security_fault(
         &mut self,
         fault: FaultIndex,
-        action: &SecurityFault,
+        effect: &Effect,
         causal_context: CausalContext,
         env: &mut SimEnv,
     ) -> Option<Command> {
-        let request = match action {
-            SecurityFault::Revoke(acls) => DeleteAclsRequest {
+        let request = match effect {
+            Effect::Revoke { acls } => DeleteAclsRequest {
                 filters: acls.iter().cloned().map(AclFilter::from_acl).collect(),
             }
             .into(),
-            SecurityFault::ChangePassword(user) => AlterUserScramCredentialsRequest {
-                changes: CredentialChange::all(user, Some(secret_of(fault))),
+            Effect::ChangePassword { user } => AlterUserScramCredentialsRequest {
+                changes: CredentialChange::all(&user.name, Some(secret_of(fault))),
             }
             .into(),
-            SecurityFault::TokenOutage(user) => {
-                self.token_mut(user)?.begin_outage(fault, causal_context);
+            Effect::TokenOutage { user } => {
+                self.token_mut(&user.name)?.begin_outage(fault, causal_context);
                 return None;
             }
-            SecurityFault::RenewCertificates(holders) => {
+            Effect::RenewCertificates { holders } => {
                 let from_us = i64::try_from(env.now.0).unwrap_or(i64::MAX);
                 let validity =
                     Validity { from_us, until_us: from_us.saturating_add(Validity::DEFAULT_US) };
@@ -394,6 +395,7 @@ impl Transport {
                 }
                 return None;
             }
+            _ => return None,
         };
         Some(Command::Ask(request))
     }
@@ -403,18 +405,18 @@ impl Transport {
     pub fn end_security_fault(
         &mut self,
         fault: FaultIndex,
-        action: &SecurityFault,
+        effect: &Effect,
         env: &mut SimEnv,
     ) -> Option<Command> {
-        match action {
-            SecurityFault::Revoke(acls) => {
+        match effect {
+            Effect::Revoke { acls } => {
                 return Some(Command::Ask(CreateAclsRequest { acls: acls.clone() }.into()));
             }
-            SecurityFault::ChangePassword(user) => {
-                self.handshakes.as_mut()?.passwords.insert(user.clone(), secret_of(fault));
+            Effect::ChangePassword { user } => {
+                self.handshakes.as_mut()?.passwords.insert(user.name.clone(), secret_of(fault));
             }
-            SecurityFault::TokenOutage(user) => self.token_mut(user)?.end_outage(fault, env),
-            SecurityFault::RenewCertificates(_) => {}
+            Effect::TokenOutage { user } => self.token_mut(&user.name)?.end_outage(fault, env),
+            _ => {}
         }
         None
     }

@@ -17,11 +17,11 @@ use crate::faults::targets::TargetResolver;
 use crate::process::{Instance, PendingCrash, PendingInput, ProcessIndex};
 use crate::script::Script;
 use crate::transport::Inbound;
-use tribunal_model::context::{Command, Effect};
+use tribunal_model::context::{self, Command};
 use tribunal_model::event::{ConnectionNumber, CrashKind, FaultFact, FaultIndex, WorldFact};
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::CausalContext;
-use tribunal_scenario::FaultAction;
+use tribunal_scenario::internal::Effect;
 
 impl World {
     /// Returns a resolver that maps fault targets to the processes that currently match them.
@@ -89,7 +89,7 @@ impl World {
             // A paused process cannot send, so add the response to the process's pending effects.
             // The response is sent when the process resumes.
             slot.is_busy = true;
-            slot.pending_effects.push(Effect::Send(outgoing));
+            slot.pending_effects.push(context::Effect::Send(outgoing));
             return;
         }
         let readable = self.transport.send(server, outgoing, &self.slots, &mut self.env);
@@ -104,7 +104,7 @@ impl World {
             .targets()
             .resolve_all(action.victims())
             .into_iter()
-            .all(|victim| bounds.tolerates(action, victim))
+            .all(|victim| bounds.tolerates(&action.effect, victim))
         {
             self.fire_fault(fault);
         } else {
@@ -114,7 +114,7 @@ impl World {
 
     fn fire_fault(&mut self, fault: FaultIndex) {
         let spec = Arc::clone(&self.faults[fault].spec);
-        if self.targets().has_no_target(&spec.action) {
+        if !self.targets().can_fire(&spec.action) {
             return self.env.report_no_target(fault);
         }
         // Resolve the affected processes and links before changing anything, because a crash could
@@ -129,121 +129,111 @@ impl World {
         );
         self.faults[fault].begin(&targets, &self.slots, self.env.now);
         let causal_context = CausalContext { cause: injected, ..CausalContext::NONE };
-        match &spec.action {
-            FaultAction::RollingRestart { .. } | FaultAction::Upgrade { .. } => {
+        let effect = &spec.action.effect;
+        match effect {
+            Effect::RollingRestart { .. } | Effect::RollingUpgrade { .. } => {
                 return self.continue_rolling_restart(fault, causal_context);
             }
-            FaultAction::Security(action) => {
-                if let Some(command) = self.transport.begin_security_fault(
-                    fault,
-                    action,
-                    causal_context,
-                    &mut self.env,
-                ) {
-                    self.chaos.send_admin_command(
-                        Some(fault),
-                        command,
-                        &mut self.slots,
-                        &mut self.env,
-                    );
+            Effect::Admin { command } => self.send_admin_command(fault, command.clone()),
+            Effect::Response { response } => self.transport.begin_response_fault(fault, response),
+            _ => {
+                for index in targets {
+                    self.apply_fault_to(fault, index, effect, causal_context);
                 }
             }
-            FaultAction::Order(command) => {
-                self.chaos.send_admin_command(
-                    Some(fault),
-                    command.clone(),
-                    &mut self.slots,
-                    &mut self.env,
-                );
-            }
-            FaultAction::Answer(response_fault) => {
-                self.transport.begin_response_fault(fault, response_fault);
-            }
-            action => targets
-                .into_iter()
-                .for_each(|index| self.apply_fault_to(fault, index, action, causal_context)),
+        }
+        if let Some(command) =
+            self.transport.begin_security_fault(fault, effect, causal_context, &mut self.env)
+        {
+            self.send_admin_command(fault, command);
         }
         if let Some(link_fault) = link_fault {
             self.transport.begin_link_fault(link_fault, causal_context, &mut self.env);
         }
-        if let FaultAction::Flap { every: interval, .. } = &spec.action {
+        if let Effect::Cut { flap: Some(interval), .. } = &spec.action.effect {
             self.env.schedule_fault(self.env.now.plus(*interval), FaultTask::Flap(fault));
         }
         // For a controlled shutdown, `duration` is measured from the exit of each process (see
         // `schedule_restarts`).
-        let duration = spec.lasts.filter(|_| !matches!(spec.action, FaultAction::ShutDown { .. }));
+        let duration = spec.lasts.filter(|_| *effect != Effect::ShutDown);
         if let Some(duration) = duration {
             self.env.schedule_fault(self.env.now.plus(duration), FaultTask::Heal(fault));
         }
+    }
+
+    fn send_admin_command(&mut self, fault: FaultIndex, command: Command) {
+        self.chaos.send_admin_command(Some(fault), command, &mut self.slots, &mut self.env);
     }
 
     fn apply_fault_to(
         &mut self,
         fault: FaultIndex,
         index: ProcessIndex,
-        action: &FaultAction,
+        effect: &Effect,
         causal_context: CausalContext,
     ) {
         let (slot, env) = (&mut self.slots[index], &mut self.env);
-        match action {
-            FaultAction::Crash { kind, .. } => {
+        match effect {
+            Effect::Crash | Effect::PowerOff | Effect::ReplaceDisk => {
+                let kind = effect.crash_kind().expect("these effects are crashes");
                 match crash_point(env.is_bounded(fault), slot.id, &mut env.choices) {
                     last_effect @ 1.. if slot.is_up => {
-                        slot.pending_crash = Some(PendingCrash { fault, kind: *kind, last_effect });
+                        slot.pending_crash = Some(PendingCrash { fault, kind, last_effect });
                     }
-                    _ => self.crash(index, *kind, Some(fault), causal_context),
+                    _ => self.crash(index, kind, Some(fault), causal_context),
                 }
             }
-            FaultAction::Restart { .. } => {
+            Effect::Restart => {
                 if !slot.is_up {
                     self.restart(index, Some(fault), causal_context);
                     self.env.add_impact(Some(fault), |impact| impact.started += 1);
                 }
             }
-            FaultAction::Pause { .. } => slot.pause(causal_context, env),
-            FaultAction::ClockJump { by_us, .. } => {
-                slot.jump_clock(*by_us, Some(fault), causal_context, env);
+            Effect::Pause => slot.pause(causal_context, env),
+            Effect::ClockJump { by } => {
+                slot.jump_clock(by.us, Some(fault), causal_context, env);
             }
-            FaultAction::ClockDrift { ppm, .. } => {
+            Effect::ClockDrift { ppm } => {
                 slot.drift_clock(*ppm, Some(fault), causal_context, env);
             }
-            FaultAction::ShutDown { .. } => slot.request_shutdown(fault, causal_context, env),
-            FaultAction::Disk { .. } => slot.begin_disk_fault(fault, action, env),
-            FaultAction::DiskCapacity { bytes, .. } => {
-                Arc::make_mut(&mut slot.disk).limit_capacity(fault, *bytes);
-            }
-            FaultAction::LoseFile { file, .. } => slot.lose_files(fault, file, causal_context, env),
-            FaultAction::SwitchProtocol { .. } => {
+            Effect::ShutDown => slot.request_shutdown(fault, causal_context, env),
+            Effect::Disk { .. } => slot.begin_disk_fault(fault, effect, env),
+            Effect::LoseFile { file } => slot.lose_files(fault, file, causal_context, env),
+            Effect::SwitchProtocol => {
                 slot.is_protocol_switched = !slot.is_protocol_switched;
                 env.add_impact(Some(fault), |impact| impact.orders += 1);
             }
-            FaultAction::RollingRestart { .. }
-            | FaultAction::Upgrade { .. }
-            | FaultAction::Order(_)
-            | FaultAction::Answer(_)
-            | FaultAction::Security(_) => {}
+            // `fire_fault` starts these faults once for the whole cluster.
+            Effect::RollingRestart { .. }
+            | Effect::RollingUpgrade { .. }
+            | Effect::Admin { .. }
+            | Effect::Response { .. }
+            | Effect::Revoke { .. }
+            | Effect::ChangePassword { .. }
+            | Effect::RenewCertificates { .. }
+            | Effect::TokenOutage { .. } => {}
             // These faults affect links rather than processes.
-            FaultAction::Cut { .. }
-            | FaultAction::Flap { .. }
-            | FaultAction::Loss { .. }
-            | FaultAction::Delay { .. }
-            | FaultAction::Jitter { .. }
-            | FaultAction::ForgetConnections { .. }
-            | FaultAction::ResetConnections { .. }
-            | FaultAction::Duplicate { .. } => {}
+            Effect::Cut { .. }
+            | Effect::Loss { .. }
+            | Effect::Delay { .. }
+            | Effect::ForgetConnections { .. }
+            | Effect::ResetConnections
+            | Effect::Duplicate { .. } => {}
         }
     }
 
     fn heal(&mut self, fault: FaultIndex) {
         let (spec, mut victims) =
             (Arc::clone(&self.faults[fault].spec), self.faults[fault].victims.clone());
-        if let FaultAction::Disk { .. } = spec.action {
+        let effect = &spec.action.effect;
+        let is_crash = effect.crash_kind().is_some();
+        let is_disk_failure = matches!(effect, Effect::Disk { capacity: None, .. });
+        if is_disk_failure {
             // A disk fault survives restarts, so it applies to whichever incarnation is using the
             // disk now.
             victims.iter_mut().for_each(|victim| *victim = self.slots.instance(victim.index));
         }
-        let keeps_victims_down =
-            matches!(spec.action, FaultAction::Crash { .. } | FaultAction::Disk { .. });
+        let keeps_victims_down = is_crash || is_disk_failure;
         if keeps_victims_down && self.env.is_bounded(fault) {
             self.power_off_faulty_disks(fault, &victims);
             // Keep the server down while its lost replicas are still in sync according to the
@@ -278,19 +268,19 @@ impl World {
             let is_current = self.slots.is_current(victim);
             let (slot, env) = (&mut self.slots[index], &mut self.env);
             let is_up = slot.is_up;
-            match &spec.action {
-                FaultAction::Crash { .. } if is_current && !is_up => {
+            match effect {
+                _ if is_crash && is_current && !is_up => {
                     env.add_impact(Some(fault), |impact| {
                         impact.stopped = impact.stopped.plus(span);
                     });
                     self.restart(index, Some(fault), causal_context);
                 }
-                FaultAction::Crash { .. } => {
+                _ if is_crash => {
                     // If the process handled no input during the fault, its crash is still pending
                     // and must be canceled.
                     slot.pending_crash = slot.pending_crash.filter(|crash| crash.fault != fault);
                 }
-                FaultAction::Pause { .. } if is_current && is_up => {
+                Effect::Pause if is_current && is_up => {
                     env.add_impact(Some(fault), |impact| {
                         impact.stopped = impact.stopped.plus(span);
                     });
@@ -298,13 +288,13 @@ impl World {
                 }
                 // Clocks belong to the hardware, so restore them even if the process has restarted
                 // or is down.
-                FaultAction::ClockJump { by_us, .. } => {
-                    slot.jump_clock(by_us.saturating_neg(), None, causal_context, env);
+                Effect::ClockJump { by } => {
+                    slot.jump_clock(by.us.saturating_neg(), None, causal_context, env);
                 }
-                FaultAction::ClockDrift { .. } => {
+                Effect::ClockDrift { .. } => {
                     slot.drift_clock(env.setup.initial_drift(index), None, causal_context, env);
                 }
-                FaultAction::Disk { .. } => {
+                Effect::Disk { capacity: None, .. } => {
                     slot.end_disk_fault(fault);
                     // A broker halts when its disk fails. After a random disk fault, the simulator
                     // restarts the broker automatically. After a scripted disk fault, the scenario
@@ -316,23 +306,21 @@ impl World {
                         self.restart(index, Some(fault), causal_context);
                     }
                 }
-                FaultAction::DiskCapacity { .. } => slot.end_disk_fault(fault),
+                Effect::Disk { .. } => slot.end_disk_fault(fault),
                 _ => {}
             }
         }
         self.transport.end_link_fault(fault, causal_context, &mut self.env);
         self.transport.end_response_fault(fault);
-        if let FaultAction::Security(action) = &spec.action
-            && let Some(command) = self.transport.end_security_fault(fault, action, &mut self.env)
-        {
-            self.chaos.send_admin_command(Some(fault), command, &mut self.slots, &mut self.env);
+        if let Some(command) = self.transport.end_security_fault(fault, effect, &mut self.env) {
+            self.send_admin_command(fault, command);
         }
     }
 
     /// Toggles the links of a flapping fault between failed and healthy.
     fn flap(&mut self, fault: FaultIndex) {
         let spec = Arc::clone(&self.faults[fault].spec);
-        let FaultAction::Flap { every: interval, .. } = &spec.action else { return };
+        let Effect::Cut { flap: Some(interval), .. } = &spec.action.effect else { return };
         if self.faults[fault].has_ended {
             return;
         }
@@ -407,7 +395,9 @@ impl World {
                 self.slots[index].request_shutdown(fault, causal_context, &mut self.env);
             }
             RollingStep::Start(index) => {
-                if let FaultAction::Upgrade { release, .. } = self.faults[fault].spec.action {
+                if let Effect::RollingUpgrade { release, .. } =
+                    self.faults[fault].spec.action.effect
+                {
                     self.slots[index].release = Some(release);
                     self.env.emit(
                         self.slots[index].id,

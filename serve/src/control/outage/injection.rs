@@ -1,10 +1,12 @@
 //! Injects the fault of an outage that has hit a client, and reports whom each outage hit.
 
 use serde::Serialize;
+use tribunal_core::error::ErrorCode;
 use tribunal_core::event::ApiKey;
 use tribunal_core::ids::ProcessId;
 use tribunal_core::live::Live;
-use tribunal_core::scenario::{Document, Literal};
+use tribunal_core::scenario::internal::{Effect, NamedFault};
+use tribunal_core::scenario::{ResponseFault, ResponseFaultEffect};
 use tribunal_core::time::{Duration, Instant};
 
 use super::{Outage, OutageSpec, ProtocolEvent};
@@ -131,8 +133,8 @@ impl ClusterControl {
                     self.add_instance(live, application).err().map(Into::into)
                 }
                 _ => {
-                    let injected = self
-                        .inject_without_waiting(live, self.fault_for(&spec, &hit, &victim, live));
+                    let keys = self.fault_for(&spec, &hit, &victim, live).into_keys();
+                    let injected = self.inject_without_waiting(live, keys);
                     fault = injected.as_ref().ok().map(|(id, _)| *id);
                     injected
                         .map(|(id, _)| self.name_fault(id, &format!("outage {}", spec.outage)))
@@ -161,20 +163,26 @@ impl ClusterControl {
         Some((supervisor.instances.get(index)?.name.clone(), supervisor.application_of(index)?))
     }
 
-    fn fault_for(&self, spec: &OutageSpec, hit: &Hit, victim: &str, live: &Live) -> Document {
+    fn fault_for(&self, spec: &OutageSpec, hit: &Hit, victim: &str, live: &Live) -> NamedFault {
         let broker = hit.broker.process();
-        let response = |effect: &str| {
+        let response = |harm, times| {
             let topic = hit
                 .topic
                 .as_ref()
                 .or(spec.topic.as_ref())
                 .filter(|_| spec.event != ProtocolEvent::Heartbeat);
-            let topic = topic.map(|topic| format!(",topic={topic}")).unwrap_or_default();
-            Document::from_entry(
-                "response",
-                format!("{:?}={effect},client={victim}{topic}", hit.api),
-            )
+            let response = ResponseFault {
+                api: hit.api as u8,
+                harm,
+                clients: vec![victim.to_owned()],
+                topic: topic.cloned(),
+                group: None,
+                from: 1,
+                times: Some(times),
+            };
+            NamedFault::new(Effect::Response { response })
         };
+        let reject = |code, times| response(ResponseFaultEffect::Refuse(code), times);
         let lasts = |default: Duration| spec.duration.unwrap_or(default);
         let group_timeout =
             self.monitor.shared.outages.borrow().session_timeout.unwrap_or(DEFAULT_SESSION_TIMEOUT);
@@ -186,44 +194,41 @@ impl ClusterControl {
         };
         match spec.outage {
             Outage::LeaderCrash | Outage::CoordinatorCrash => {
-                Document::from_entry("crash", broker.to_string())
-                    .with("restart-after", lasts(BROKER_DOWNTIME))
+                NamedFault::on(Effect::Crash, broker.to_string()).lasting(lasts(BROKER_DOWNTIME))
             }
             Outage::IsolatedLeader => {
-                let sides: Vec<Literal> =
-                    vec![broker.to_string().into(), servers(&|server| server != broker).into()];
+                let others = servers(&|server| server != broker);
                 // The controller checks for expired sessions only periodically.
-                Document::from_entry("cut", sides)
-                    .with("heal-after", lasts(Duration(session_timeout(live).0 * 3 / 2)))
+                NamedFault::between(Effect::PARTITION, broker.to_string(), others)
+                    .lasting(lasts(Duration(session_timeout(live).0 * 3 / 2)))
             }
-            Outage::LostResponse => response("drop"),
-            Outage::RejectedWrite => response("NOT_ENOUGH_REPLICAS,times=2"),
-            Outage::FailedWrite => response("UNKNOWN_SERVER_ERROR"),
+            Outage::LostResponse => response(ResponseFaultEffect::Drop, 1),
+            Outage::RejectedWrite => reject(ErrorCode::NotEnoughReplicas, 2),
+            Outage::FailedWrite => reject(ErrorCode::UnknownServerError, 1),
             // Kafka never returns REBALANCE_IN_PROGRESS for a transactional commit.
             Outage::RejectedCommit if hit.api == ApiKey::TxnOffsetCommit => {
-                response("ILLEGAL_GENERATION")
+                reject(ErrorCode::IllegalGeneration, 1)
             }
-            Outage::RejectedCommit => response("REBALANCE_IN_PROGRESS"),
-            Outage::MemberEvicted => response("UNKNOWN_MEMBER_ID"),
+            Outage::RejectedCommit => reject(ErrorCode::RebalanceInProgress, 1),
+            Outage::MemberEvicted => reject(ErrorCode::UnknownMemberId, 1),
             Outage::RepeatedRebalances if hit.api == ApiKey::Heartbeat => {
-                response("REBALANCE_IN_PROGRESS,times=3")
+                reject(ErrorCode::RebalanceInProgress, 3)
             }
-            Outage::RepeatedRebalances => response("FENCED_MEMBER_EPOCH,times=3"),
-            Outage::AbortedTransaction => response("TRANSACTION_ABORTABLE"),
-            Outage::ClusterDown => Document::from_entry(
-                "crash",
+            Outage::RepeatedRebalances => reject(ErrorCode::FencedMemberEpoch, 3),
+            Outage::AbortedTransaction => reject(ErrorCode::TransactionAbortable, 1),
+            Outage::ClusterDown => NamedFault::on(
+                Effect::Crash,
                 servers(&|server| matches!(server, ProcessId::Broker(_))),
             )
-            .with(
-                "restart-after",
-                lasts(group_timeout.max(DEFAULT_SESSION_TIMEOUT).plus(TIMEOUT_MARGIN)),
-            ),
-            Outage::ApplicationKilled => Document::from_entry("crash", victim)
-                .with("restart-after", lasts(INSTANCE_DOWNTIME)),
-            Outage::ApplicationStopped => Document::from_entry("shutdown", victim)
-                .with("restart-after", lasts(INSTANCE_DOWNTIME)),
-            Outage::ApplicationPaused => Document::from_entry("pause", victim)
-                .with("resume-after", lasts(group_timeout.plus(TIMEOUT_MARGIN))),
+            .lasting(lasts(group_timeout.max(DEFAULT_SESSION_TIMEOUT).plus(TIMEOUT_MARGIN))),
+            Outage::ApplicationKilled => {
+                NamedFault::on(Effect::Crash, victim).lasting(lasts(INSTANCE_DOWNTIME))
+            }
+            Outage::ApplicationStopped => {
+                NamedFault::on(Effect::ShutDown, victim).lasting(lasts(INSTANCE_DOWNTIME))
+            }
+            Outage::ApplicationPaused => NamedFault::on(Effect::Pause, victim)
+                .lasting(lasts(group_timeout.plus(TIMEOUT_MARGIN))),
             Outage::InstanceJoins => unreachable!("a new instance is not a fault of the simulator"),
         }
     }

@@ -13,12 +13,13 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::menu::{FaultMenu, Length, hits_messages};
 use crate::ids::ProcessId;
-use crate::scenario::{ChaosKind, FaultAction, Target};
+use crate::scenario::ChaosKind;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Duration, Instant};
 use crate::trial::simulation::checked_run::CheckedRun;
 use crate::trial::simulation::driver::{Driver, PlannedFault};
 use crate::trial::simulation::steps::ProtocolStep;
+use tribunal_scenario::internal::{Effect, Selector};
 
 /// The number of attempts to find a step and a running target for a fault.
 const ATTEMPTS: usize = 16;
@@ -233,20 +234,20 @@ impl<'a> Generator<'a> {
 }
 
 pub(super) fn has_running_target(driver: &Driver, fault: &PlannedFault) -> bool {
-    let targets = match &fault.action {
-        FaultAction::Duplicate { to, .. } => to,
-        action => action.sides().map_or(action.victims(), |(from, _)| from),
+    let targets = match fault.action.effect {
+        Effect::Duplicate { .. } => &fault.action.peers,
+        _ => &fault.action.targets,
     };
     // Two errors of one clock would add up to more than the model allows.
     let is_clock =
-        matches!(fault.action, FaultAction::ClockJump { .. } | FaultAction::ClockDrift { .. });
+        matches!(fault.action.effect, Effect::ClockJump { .. } | Effect::ClockDrift { .. });
     if is_clock && driver.wrong_clocks(fault.at).any(|wrong| targets.contains(wrong)) {
         return false;
     }
     !driver.is_over()
-        && targets
-            .iter()
-            .all(|target| matches!(target, Target::Process(process) if driver.is_running(*process)))
+        && targets.iter().all(
+            |target| matches!(target, Selector::Process(process) if driver.is_running(*process)),
+        )
 }
 
 fn leader(step: &ProtocolStep) -> Option<ProcessId> {

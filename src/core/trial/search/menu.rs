@@ -4,18 +4,16 @@
 //! that step have not left yet.
 
 use super::operator::{self, OperatorAction};
-use crate::event::CrashKind;
 use crate::ids::ProcessId;
-use crate::scenario::{
-    ChaosKind, FailureTimeouts, FaultAction, FaultModel, FaultModelError, Scenario, Target,
-};
+use crate::scenario::{ChaosKind, FailureTimeouts, FaultModel, FaultModelError, Scenario};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Duration, Instant};
 use crate::trial::simulation::driver::{PlannedFault, TICK, Until};
 use crate::trial::simulation::steps::ProtocolStep;
+use tribunal_scenario::internal::{ClockOffset, Effect, Rate, Selector};
 
 /// The share of packets that a fault drops or duplicates, in parts per million.
-const LOSS_PPM: u32 = 300_000;
+const LOSS_RATE: Rate = Rate::from_percent(30);
 /// The drift of a clock, in parts per million.
 const DRIFT_PPM: i32 = 50_000;
 /// The number of disk calls that a stall affects. Stalling all of them would block a broker long
@@ -101,7 +99,7 @@ impl FaultMenu {
                         Vec::from_iter(self.message_fault(*kind, step).filter(|_| is_new));
                     if let Some(mut longer) =
                         variants.first().filter(|_| self.tries_longest).cloned()
-                        && let FaultAction::Delay { by, .. } = &mut longer.action
+                        && let Effect::Delay { by, .. } = &mut longer.action.effect
                         && *by < self.longest
                     {
                         *by = self.longest;
@@ -152,12 +150,12 @@ impl FaultMenu {
     /// Returns the fault that delays the message of a step or resets its connection.
     pub fn message_fault(&self, kind: ChaosKind, step: &ProtocolStep) -> Option<PlannedFault> {
         let (from, to) = (
-            vec![Target::Process(step.process)],
-            vec![Target::Process(step.peer.filter(|peer| *peer != step.process)?)],
+            vec![Selector::Process(step.process)],
+            vec![Selector::Process(step.peer.filter(|peer| *peer != step.process)?)],
         );
         let (at, only) = (step.at.plus(TICK), Some(step.message?));
         if kind == ChaosKind::ConnectionReset {
-            return Some(PlannedFault::new(at, FaultAction::ResetConnections { from, to }, None));
+            return Some(PlannedFault::new(at, Effect::ResetConnections.between(from, to), None));
         }
         let delay = self
             .timeouts
@@ -165,7 +163,7 @@ impl FaultMenu {
             .max(self.timeouts.replica_lag)
             .plus(self.timeouts.broker_session)
             .min(self.longest);
-        let action = FaultAction::Delay { from, to, by: delay, only };
+        let action = Effect::Delay { only, by: delay, up_to: None }.between(from, to);
         Some(PlannedFault {
             at,
             action,
@@ -183,7 +181,7 @@ impl FaultMenu {
         step_time: Instant,
         length: Length,
     ) -> Vec<PlannedFault> {
-        let (at, target) = (step_time.plus(TICK), Target::Process(victim));
+        let (at, target) = (step_time.plus(TICK), Selector::Process(victim));
         let lasts = self.duration(kind, victim, length).0;
         let mut faults = Vec::new();
         match kind {
@@ -199,7 +197,8 @@ impl FaultMenu {
                     {
                         faults.push(PlannedFault::new(
                             at,
-                            FaultAction::ClockJump { target: target.clone(), by_us },
+                            Effect::ClockJump { by: ClockOffset { us: by_us } }
+                                .on(vec![target.clone()]),
                             lasts,
                         ));
                     }
@@ -209,7 +208,7 @@ impl FaultMenu {
                 for ppm in [DRIFT_PPM, -DRIFT_PPM] {
                     faults.push(PlannedFault::new(
                         at,
-                        FaultAction::ClockDrift { target: target.clone(), ppm },
+                        Effect::ClockDrift { ppm }.on(vec![target.clone()]),
                         Some(lasts),
                     ));
                 }
@@ -218,7 +217,7 @@ impl FaultMenu {
                 for (first, second) in
                     self.operator_actions.get(&kind).into_iter().flatten().cloned()
                 {
-                    let is_command = matches!(first, FaultAction::Order(_));
+                    let is_command = matches!(first.effect, Effect::Admin { .. });
                     let follow_up = second.map(|action| (Duration(lasts.0 / 2), action));
                     faults.push(PlannedFault {
                         follow_up,
@@ -238,48 +237,41 @@ impl FaultMenu {
         step_time: Instant,
         length: Length,
     ) -> PlannedFault {
-        let (targets, to) = (vec![Target::Process(victim)], self.peers(kind, victim));
+        let (targets, to) = (vec![Selector::Process(victim)], self.peers(kind, victim));
         let (brief, (lasts, until)) = (self.timeouts.brief(), self.duration(kind, victim, length));
         let action = match kind {
-            ChaosKind::Power => FaultAction::Crash { targets, kind: CrashKind::Power },
-            ChaosKind::DiskReplaced => {
-                FaultAction::Crash { targets, kind: CrashKind::DiskReplaced }
-            }
-            ChaosKind::Pause | ChaosKind::ClientPause => FaultAction::Pause { targets },
-            ChaosKind::ShutDown | ChaosKind::ClientClose => FaultAction::ShutDown { targets },
+            ChaosKind::Power => Effect::PowerOff.on(targets),
+            ChaosKind::DiskReplaced => Effect::ReplaceDisk.on(targets),
+            ChaosKind::Pause | ChaosKind::ClientPause => Effect::Pause.on(targets),
+            ChaosKind::ShutDown | ChaosKind::ClientClose => Effect::ShutDown.on(targets),
             ChaosKind::Cut | ChaosKind::BrokerCut | ChaosKind::CutOneWay | ChaosKind::Glitch => {
-                FaultAction::Cut { from: targets, to, one_way: kind == ChaosKind::CutOneWay }
+                Effect::Cut { one_way: kind == ChaosKind::CutOneWay, flap: None }
+                    .between(targets, to)
             }
-            ChaosKind::Loss => FaultAction::Loss { from: targets, to, ppm: LOSS_PPM, only: None },
-            ChaosKind::Delay => FaultAction::Delay {
-                from: targets,
-                to,
-                by: Duration(self.timeouts.brief().0 * 3),
-                only: None,
-            },
+            ChaosKind::Loss => Effect::Loss { rate: LOSS_RATE, only: None }.between(targets, to),
+            ChaosKind::Delay => {
+                Effect::Delay { only: None, by: Duration(self.timeouts.brief().0 * 3), up_to: None }
+                    .between(targets, to)
+            }
             ChaosKind::Flap => {
-                FaultAction::Flap { from: targets, to, one_way: false, every: brief }
+                Effect::Cut { one_way: false, flap: Some(brief) }.between(targets, to)
             }
-            ChaosKind::Jitter => FaultAction::Jitter {
-                from: targets,
-                to,
-                least: Duration::ZERO,
-                most: brief,
-                only: None,
-            },
+            ChaosKind::Jitter => {
+                Effect::Delay { only: None, by: Duration::ZERO, up_to: Some(brief) }
+                    .between(targets, to)
+            }
             // Only requests are duplicated, so the victim is their receiver.
             ChaosKind::Duplicate => {
-                FaultAction::Duplicate { from: to, to: targets, ppm: LOSS_PPM, only: None }
+                Effect::Duplicate { rate: LOSS_RATE, only: None }.between(to, targets)
             }
             _ => match kind.disk_fault() {
-                Some(fault) => FaultAction::Disk {
-                    targets,
+                Some(fault) => Effect::disk_failure(
                     fault,
-                    file: None,
-                    times: (kind == ChaosKind::Stalls).then_some(STALLED_CALLS),
-                    stall: Duration(lasts.0.div_ceil(STALLED_CALLS.into())),
-                },
-                None => FaultAction::Crash { targets, kind: CrashKind::Process },
+                    Duration(lasts.0.div_ceil(STALLED_CALLS.into())),
+                    STALLED_CALLS,
+                )
+                .on(targets),
+                None => Effect::Crash.on(targets),
             },
         };
         PlannedFault { until, ..PlannedFault::new(step_time.plus(TICK), action, Some(lasts)) }
@@ -321,7 +313,7 @@ impl FaultMenu {
 
     /// Returns the other ends of the links that a fault affects. Clients still reach a partitioned
     /// server, so a deposed leader can accept their writes.
-    fn peers(&self, kind: ChaosKind, victim: ProcessId) -> Vec<Target> {
+    fn peers(&self, kind: ChaosKind, victim: ProcessId) -> Vec<Selector> {
         let is_client = matches!(victim, ProcessId::Client(_));
         let needs_brokers = is_client || kind == ChaosKind::BrokerCut;
         let needs_clients = !needs_brokers && (kind != ChaosKind::Cut || self.servers.len() == 1);
@@ -333,7 +325,7 @@ impl FaultMenu {
             .chain(self.clients.iter().filter(|_| needs_clients))
             .copied()
             .filter(|peer| *peer != victim)
-            .map(Target::Process)
+            .map(Selector::Process)
             .collect()
     }
 }

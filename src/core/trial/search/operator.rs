@@ -1,20 +1,19 @@
 //! Lists the operator actions of a fault model. Unlike the actions of `[chaos]`, they follow from
 //! the scenario alone, so that an exhaustive search can try each of them.
 
-use crate::scenario::{
-    ChaosKind, Document, FaultAction, NewTopic, ProcessingGuarantee as Guarantee, Scenario,
-    SecurityFault, Target,
-};
+use crate::scenario::{ChaosKind, Document, NewTopic, ProcessingGuarantee as Guarantee, Scenario};
 use crate::sorted::SortedMap;
 use crate::time::Duration;
+use tribunal_scenario::internal::read_fault;
+use tribunal_scenario::internal::{Action, Effect, Selector};
 
 /// An action, and the second step that some actions need.
-pub(super) type OperatorAction = (FaultAction, Option<FaultAction>);
+pub(super) type OperatorAction = (Action, Option<Action>);
 
 pub(super) fn actions(scenario: &Scenario, kind: ChaosKind) -> Vec<OperatorAction> {
     let parse = |command: String| {
         let keys = Document::from_entry("admin", command).with("at", Duration(1));
-        scenario.read_fault(&keys).ok().map(|fault| fault.action)
+        read_fault(scenario, &keys).ok().map(|fault| fault.action)
     };
     let consumers = scenario.consumers.iter().map(|consumer| &consumer.setup);
     let members = consumers.filter(|it| !it.subscribe.is_empty() || it.pattern.is_some());
@@ -24,14 +23,13 @@ pub(super) fn actions(scenario: &Scenario, kind: ChaosKind) -> Vec<OperatorActio
             for acl in
                 scenario.security.users.iter().flat_map(|user| &user.acls).filter(|acl| acl.allows)
             {
-                actions
-                    .push((FaultAction::Security(SecurityFault::Revoke(vec![acl.clone()])), None));
+                actions.push((Effect::Revoke { acls: vec![acl.clone()] }.on_cluster(), None));
             }
         }
         ChaosKind::ChangeProtocol => {
-            for targets in members.map(|member| vec![Target::Process(member.process)]) {
-                let switch = FaultAction::SwitchProtocol { targets: targets.clone() };
-                actions.push((FaultAction::ShutDown { targets }, Some(switch)));
+            for targets in members.map(|member| vec![Selector::Process(member.process)]) {
+                let switch = Effect::SwitchProtocol.on(targets.clone());
+                actions.push((Effect::ShutDown.on(targets), Some(switch)));
             }
         }
         ChaosKind::ResetOffsets => {
@@ -41,8 +39,8 @@ pub(super) fn actions(scenario: &Scenario, kind: ChaosKind) -> Vec<OperatorActio
                 groups.entry(group).or_default().push(member);
             }
             for (group, members) in groups {
-                let targets = members.iter().map(|it| Target::Process(it.process)).collect();
-                let close = FaultAction::ShutDown { targets };
+                let targets = members.iter().map(|it| Selector::Process(it.process)).collect();
+                let close = Effect::ShutDown.on(targets);
                 // A reset must keep the processing guarantee of every member.
                 let mut directions =
                     vec![("earliest", Guarantee::AtLeastOnce), ("latest", Guarantee::AtMostOnce)];

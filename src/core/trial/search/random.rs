@@ -10,7 +10,7 @@ use super::menu::FaultMenu;
 use super::regressions::{Case, Regressions, number_from_env};
 use super::{SearchError, SearchSummary, SearchTotals};
 use crate::event::counted;
-use crate::scenario::{ChaosKind, FaultAction, FaultModel, Scenario};
+use crate::scenario::{ChaosKind, FaultModel, Scenario};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::trial::explore::{Plan, explore};
 use crate::trial::options::CheckSource;
@@ -18,6 +18,7 @@ use crate::trial::simulation::checked_run::CheckedRun;
 use crate::trial::simulation::settled;
 use crate::trial::simulation::setup::RunSetup;
 use crate::trial::{TestFailure, Trial};
+use tribunal_scenario::internal::Effect;
 
 /// The maximum number of bursts of faults in a case.
 const BURSTS_MAX: usize = 4;
@@ -89,10 +90,11 @@ impl RandomCases {
         let effects = run.outcome.summary.faults.iter().skip(setup.scenario.faults.len());
         let effective =
             run.schedule.faults.iter().zip(effects).filter(|(_, it)| it.effect.disk_calls > 0);
-        let disks = Vec::from_iter(effective.filter_map(|(added, _)| match added.spec.action {
-            FaultAction::Disk { fault, .. } => Some(fault),
-            _ => None,
-        }));
+        let disks =
+            Vec::from_iter(effective.filter_map(|(added, _)| match added.spec.action.effect {
+                Effect::Disk { failure, capacity: None, .. } => Some(failure),
+                _ => None,
+            }));
         generator
             .injected
             .retain(|kind| kind.disk_fault().is_none_or(|fault| disks.contains(&fault)));

@@ -8,13 +8,13 @@ use std::sync::Arc;
 use toml::{Table, Value};
 
 use super::draft::Draft;
-use super::scripted::scripted;
 use crate::ids::{PartitionIndex, ProcessId};
 use crate::scenario::fault_kinds::{duration_key, missing_duration_key};
-use crate::scenario::{Document, FaultSpec, Scenario, format_time};
+use crate::scenario::{Document, Scenario, format_time};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 use crate::trial::batch::Failure;
+use tribunal_scenario::internal::Fault;
 
 /// The faults and sends that were added to a run.
 #[derive(Clone, Debug, Default)]
@@ -27,7 +27,7 @@ pub(in crate::trial) struct Schedule {
 
 #[derive(Clone, Debug)]
 pub(in crate::trial) struct AddedFault {
-    pub spec: Arc<FaultSpec>,
+    pub spec: Arc<Fault>,
     /// The keys of a fault that a test has defined.
     pub keys: Option<Arc<Document>>,
     /// The duration, once the end of the fault has been decided.
@@ -66,9 +66,8 @@ impl Schedule {
         let names: SortedMap<ProcessId, String> = base.processes().into_iter().collect();
         let mut end = self.end.since(Instant::ZERO);
         for fault in &self.faults {
-            let generated = || {
-                scripted(&fault.spec, &|process| names.get(&process).cloned().unwrap_or_default())
-            };
+            let generated =
+                || fault.spec.to_keys(&|process| names.get(&process).cloned().unwrap_or_default());
             let mut keys = fault.keys.as_deref().cloned().or_else(generated)?;
             if let Some((key, lasts)) = duration_key(&keys).zip(fault.lasts) {
                 keys.set(key, lasts);

@@ -6,13 +6,13 @@ use super::consumers::ConsumerProgress;
 use super::driver::Driver;
 use super::setup::RunSetup;
 use crate::check::{Checks, CustomCheckSet, RunState};
-use crate::event::{CrashKind, Event};
-use crate::scenario::FaultAction;
+use crate::event::Event;
 use crate::time::{Duration, Instant};
 use crate::trial::Outcome;
 use crate::trial::options::CheckSource;
 use crate::trial::shrink::Schedule;
 use crate::trial::verdict::{FailureKind, FailureReason, ServiceCode};
+use tribunal_scenario::internal::Effect;
 
 /// The shortest interval at which a run tests whether the cluster has settled.
 const INTERVAL_MIN: Duration = Duration::from_millis(50);
@@ -131,15 +131,9 @@ impl<'a> CheckedRun<'a> {
     /// Informs the checks about an added fault that can destroy synced data, as the scenario of the
     /// replay does.
     fn announce_disk_loss(&mut self) {
-        let last = self.driver.schedule.faults.last().map(|fault| &fault.spec.action);
+        let last = self.driver.schedule.faults.last().map(|fault| &fault.spec.action.effect);
         if !self.destroys_disks
-            && matches!(
-                last,
-                Some(
-                    FaultAction::Crash { kind: CrashKind::DiskReplaced, .. }
-                        | FaultAction::Disk { .. }
-                )
-            )
+            && matches!(last, Some(Effect::ReplaceDisk | Effect::Disk { capacity: None, .. }))
         {
             let mut tolerances = self.driver.setup.scenario.tolerances();
             (tolerances.has_scripted_disk_loss, self.destroys_disks) = (true, true);

@@ -17,10 +17,11 @@ use crate::event::{
     ReplicaFact, ShareFact,
 };
 use crate::ids::{BrokerId, LeaderEpoch, ProcessId, TopicPartition};
-use crate::scenario::{Document, FaultAction, FaultSpec, Target, When};
+use crate::scenario::Document;
 use crate::sim::host::{RunOptions, Session};
 use crate::time::{Duration, Instant};
 use crate::trial::shrink::{AddedFault, AddedSend, Schedule};
+use tribunal_scenario::internal::{Action, Effect, Fault, Selector};
 
 /// The shortest time after which anything can be added to a run.
 pub(in crate::trial) const TICK: Duration = Duration(1);
@@ -45,17 +46,17 @@ pub(in crate::trial) enum Until {
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::trial) struct PlannedFault {
     pub at: Instant,
-    pub action: FaultAction,
+    pub action: Action,
     /// The duration, or `None` for an instantaneous fault. With `until`, this is the longest time
     /// to wait for that state.
     pub lasts: Option<Duration>,
     pub until: Option<Until>,
     /// The second step of an operator's action, with its delay.
-    pub follow_up: Option<(Duration, FaultAction)>,
+    pub follow_up: Option<(Duration, Action)>,
 }
 
 impl PlannedFault {
-    pub fn new(at: Instant, action: FaultAction, lasts: Option<Duration>) -> Self {
+    pub fn new(at: Instant, action: Action, lasts: Option<Duration>) -> Self {
         Self { at, action, lasts, until: None, follow_up: None }
     }
 }
@@ -153,16 +154,7 @@ impl Driver {
                 is_reached: false,
             });
         }
-        self.add_fault(
-            FaultSpec {
-                when: When::At(at),
-                action,
-                lasts: lasts.filter(|_| until.is_none()),
-                text: String::new(),
-                line: 0,
-            },
-            None,
-        );
+        self.add_fault(Fault::new(at, action, lasts.filter(|_| until.is_none())), None);
         if let Some((delay, action)) = follow_up {
             self.follow_up(PlannedFault::new(at.plus(delay), action, None));
         }
@@ -176,7 +168,7 @@ impl Driver {
     }
 
     /// Returns the processes whose clocks are wrong at a time because of an added fault.
-    pub fn wrong_clocks(&self, at: Instant) -> impl Iterator<Item = &Target> {
+    pub fn wrong_clocks(&self, at: Instant) -> impl Iterator<Item = &Selector> {
         let is_active = move |fault: &&AddedFault| {
             fault
                 .spec
@@ -185,12 +177,10 @@ impl Driver {
                 .zip(fault.lasts)
                 .is_none_or(|(start, lasts)| at <= start.plus(lasts))
         };
-        self.schedule.faults.iter().filter(is_active).filter_map(|fault| match &fault.spec.action {
-            FaultAction::ClockJump { target, .. } | FaultAction::ClockDrift { target, .. } => {
-                Some(target)
-            }
-            _ => None,
-        })
+        let actions = self.schedule.faults.iter().filter(is_active).map(|fault| &fault.spec.action);
+        actions
+            .filter(|it| matches!(it.effect, Effect::ClockJump { .. } | Effect::ClockDrift { .. }))
+            .flat_map(|action| &action.targets)
     }
 
     /// Returns the number of clocks that stay wrong, each of which counts toward the overlap.
@@ -199,8 +189,8 @@ impl Driver {
     }
 
     /// Adds a fault that starts in the future, and returns its index in the schedule.
-    pub fn add_fault(&mut self, spec: FaultSpec, keys: Option<Document>) -> usize {
-        self.session.world_mut().inject(spec.clone());
+    pub fn add_fault(&mut self, spec: Fault, keys: Option<Document>) -> usize {
+        tribunal_sim::internal::inject(self.session.world_mut(), spec.clone());
         self.min_end =
             self.min_end.max(clock_effects_end(&self.setup.scenario, &spec).unwrap_or_default());
         self.note_end(
@@ -209,7 +199,7 @@ impl Driver {
         );
         self.schedule.faults.push(AddedFault {
             lasts: spec.lasts,
-            is_follow_up: matches!(spec.action, FaultAction::Restart { .. }),
+            is_follow_up: matches!(spec.action.effect, Effect::Restart),
             spec: Arc::new(spec),
             keys: keys.map(Arc::new),
         });
@@ -232,9 +222,12 @@ impl Driver {
         true
     }
 
-    fn note_end(&mut self, action: &FaultAction, end: Instant) {
-        let last_arrival =
-            if let FaultAction::Delay { by, .. } = action { end.plus(*by) } else { end };
+    fn note_end(&mut self, action: &Action, end: Instant) {
+        let last_arrival = if let Effect::Delay { by, up_to: None, .. } = action.effect {
+            end.plus(by)
+        } else {
+            end
+        };
         self.busy_until = self.busy_until.max(last_arrival);
     }
 

@@ -21,8 +21,9 @@ use super::search::report_failure;
 use super::shrink::{AddedSend, Schedule};
 use crate::check::RunState;
 use crate::scenario::fault_kinds::missing_duration_key;
-use crate::scenario::{FaultAction, FaultBuilder, Scenario};
+use crate::scenario::{FaultBuilder, Scenario};
 use crate::time::{Duration, Instant};
+use tribunal_scenario::internal::{Effect, read_fault};
 
 /// A run that a test drives step by step: inject a fault, advance the time, fork the run and assert
 /// on its state.
@@ -155,17 +156,17 @@ impl<'a> Simulation<'a> {
             let keys = keys.with("at", driver.now().plus(TICK).since(Instant::ZERO));
             let complete =
                 keys.clone().with_some("heal", missing_duration_key(&keys).map(|_| "never"));
-            Ok((driver.setup.scenario.read_fault(&complete)?, keys))
+            Ok((read_fault(&driver.setup.scenario, &complete)?, keys))
         });
         let (spec, keys) = match parsed {
             Ok(parsed) => parsed,
             Err(error) => panic!("the fault is invalid: {error}"),
         };
-        let has_target = !driver.session.world().targets().has_no_target(&spec.action);
+        let has_target = tribunal_sim::internal::can_fire(driver.session.world(), &spec.action);
         assert!(
             has_target,
             "the fault `{}` matches no process now; advance the run until its target exists",
-            spec.text
+            spec.notation
         );
         let index = driver.add_fault(spec, Some(keys));
         self.advance(TICK);
@@ -186,7 +187,7 @@ impl<'a> Simulation<'a> {
             .schedule
             .faults
             .get(index)
-            .filter(|fault| !matches!(fault.spec.action, FaultAction::ShutDown { .. }));
+            .filter(|fault| fault.spec.action.effect != Effect::ShutDown);
         let can_end = fault
             .and_then(|fault| crate::scenario::fault_kinds::duration_key(fault.keys.as_deref()?))
             .is_some();

@@ -1,10 +1,9 @@
 //! Brings back a server that a temporary fault has put out of service, as its operator would.
 
 use super::driver::{Driver, PlannedFault};
-use crate::event::CrashKind;
 use crate::ids::ProcessId;
-use crate::scenario::{FaultAction, FaultSpec, Target};
 use crate::time::Instant;
+use tribunal_scenario::internal::{Effect, Fault, Selector, typed_faults};
 
 /// A broker that can never start would otherwise keep the run going forever.
 const RESTARTS_MAX: usize = 16;
@@ -20,26 +19,25 @@ pub(super) enum Outage {
 pub(super) fn restart(driver: &Driver, server: ProcessId, outage: Outage) -> Option<PlannedFault> {
     let Driver { setup, schedule, .. } = driver;
     let (now, brief, targets) =
-        (driver.now(), setup.timeouts.brief(), vec![Target::Process(server)]);
-    let all = setup.scenario.faults.iter().chain(schedule.faults.iter().map(|fault| &*fault.spec));
+        (driver.now(), setup.timeouts.brief(), vec![Selector::Process(server)]);
+    let scripted = Vec::from_iter(typed_faults(&setup.scenario));
+    let all = scripted.iter().chain(schedule.faults.iter().map(|fault| &*fault.spec));
     let own = all.filter(|fault| fault.action.victims() == targets);
-    let own: Vec<(Instant, &FaultSpec)> =
-        own.filter_map(|it| Some((it.when.time()?, it))).collect();
+    let own: Vec<(Instant, &Fault)> = own.filter_map(|it| Some((it.when.time()?, it))).collect();
     let healed = if outage == Outage::RegistrationTimedOut {
         now
     } else {
-        let disks = own
-            .iter()
-            .filter(|(at, it)| *at <= now && matches!(it.action, FaultAction::Disk { .. }));
+        let disks = own.iter().filter(|(at, it)| {
+            *at <= now && matches!(it.action.effect, Effect::Disk { capacity: None, .. })
+        });
         disks.filter_map(|(at, fault)| Some(at.plus(fault.lasts?))).max()?
     };
     let has_restart = |from, to, counts_crash: bool| {
-        own.iter().any(|(at, fault)| match fault.action {
+        own.iter().any(|(at, fault)| match fault.action.effect {
             _ if *at <= from || *at > to => false,
-            FaultAction::Restart { .. } => true,
-            FaultAction::Crash { kind, .. } => {
-                counts_crash || (kind == CrashKind::DiskReplaced && outage == Outage::Halted)
-            }
+            Effect::Restart => true,
+            Effect::Crash | Effect::PowerOff => counts_crash,
+            Effect::ReplaceDisk => counts_crash || outage == Outage::Halted,
             _ => false,
         })
     };
@@ -51,11 +49,11 @@ pub(super) fn restart(driver: &Driver, server: ProcessId, outage: Outage) -> Opt
     }
     let (action, lasts) = if has_restart(healed, now, true) {
         // The damage has survived a restart.
-        (FaultAction::Crash { targets, kind: CrashKind::DiskReplaced }, Some(brief))
+        (Effect::ReplaceDisk.on(targets), Some(brief))
     } else if is_running {
-        (FaultAction::Crash { targets, kind: CrashKind::Process }, Some(brief))
+        (Effect::Crash.on(targets), Some(brief))
     } else {
-        (FaultAction::Restart { targets }, None)
+        (Effect::Restart.on(targets), None)
     };
     Some(PlannedFault::new(ready.plus(brief), action, lasts))
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::checked_run::{CheckedRun, FinishedRun};
 use super::setup::RunSetup;
+use crate::scenario::Scenario;
 use crate::scenario::internal::matches_text_with_any_seed;
-use crate::scenario::{FaultSpec, Scenario};
 use crate::time::Instant;
 use crate::trial::options::CheckSource;
 use crate::trial::shrink::Schedule;
@@ -49,7 +49,7 @@ pub(in crate::trial) fn extended(scenario: &Scenario, seed: u64) -> (Cow<'_, Sce
     let longer = is_text.then(|| schedule.add_to(scenario)).flatten().unwrap_or_else(|| {
         let mut longer =
             Scenario { duration: schedule.end.since(Instant::ZERO), ..setup.scenario.clone() };
-        longer.faults.extend(schedule.faults.iter().map(|restart| FaultSpec::clone(&restart.spec)));
+        longer.faults.extend(schedule.faults.iter().map(|restart| restart.spec.to_spec()));
         longer
     });
     (Cow::Owned(longer), is_settled)

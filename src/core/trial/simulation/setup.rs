@@ -2,10 +2,8 @@
 
 use crate::check::Harm;
 use crate::ids::ProcessId;
-use crate::scenario::internal::{follows, resolved};
-use crate::scenario::{
-    DURATION_MAX, FailureTimeouts, FaultAction, FaultSpec, ProducerSpec, Scenario,
-};
+use crate::scenario::internal::{Effect, Fault, follows, resolved, typed_faults};
+use crate::scenario::{DURATION_MAX, FailureTimeouts, ProducerSpec, Scenario};
 use crate::time::{Duration, Instant};
 use tribunal_model::internal::Rule;
 
@@ -124,19 +122,19 @@ fn last_scheduled(scenario: &Scenario) -> Instant {
             .iter()
             .filter_map(|fault| Some(fault.when.time()?.plus(fault.lasts.unwrap_or_default()))),
     );
-    times.extend(scenario.faults.iter().filter_map(|fault| clock_effects_end(scenario, fault)));
+    times.extend(typed_faults(scenario).filter_map(|fault| clock_effects_end(scenario, &fault)));
     times.extend(scenario.chaos.iter().map(|chaos| chaos.until));
     times.into_iter().max().unwrap_or_default()
 }
 
 /// Returns the time by which the timers have recovered from a clock jump, and by which the brokers
 /// have applied retention with the wrong time.
-pub(super) fn clock_effects_end(scenario: &Scenario, fault: &FaultSpec) -> Option<Instant> {
-    let FaultAction::ClockJump { by_us, .. } = fault.action else { return None };
-    let (size, config) = (Duration(by_us.unsigned_abs()), &scenario.cluster.config);
+pub(super) fn clock_effects_end(scenario: &Scenario, fault: &Fault) -> Option<Instant> {
+    let Effect::ClockJump { by } = fault.action.effect else { return None };
+    let (size, config) = (Duration(by.us.unsigned_abs()), &scenario.cluster.config);
     let mut wait = Duration::ZERO;
     // The last move of the clock postpones the timers if it goes backward.
-    if (by_us < 0) == fault.lasts.is_none() && follows(scenario, Rule::WallClockTimeouts) {
+    if (by.us < 0) == fault.lasts.is_none() && follows(scenario, Rule::WallClockTimeouts) {
         wait = size.min(scenario.failure_timeouts().longest());
     }
     if scenario.retention_periods().iter().any(|period| period.0 / 2 <= size.0) {

@@ -1,0 +1,16 @@
+//! The items that this crate shares with Tribunal's other crates. This module is not an API, and
+//! any release may change it.
+
+use crate::world::World;
+use tribunal_scenario::internal::{Action, Fault};
+
+/// Like [`World::inject`], but accepts every kind of fault.
+pub fn inject(world: &mut World, fault: Fault) {
+    world.inject_typed(fault);
+}
+
+/// Returns whether each side of an action currently matches a process.
+#[must_use]
+pub fn can_fire(world: &World, action: &Action) -> bool {
+    world.targets().can_fire(action)
+}
