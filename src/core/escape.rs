@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use crate::event::keys::is_printable;
+pub use crate::trace::internal::quoted;
 
 /// Escapes control characters, so that user-supplied text cannot control the terminal. Escaping
 /// keeps a JSON document valid.
@@ -19,16 +20,4 @@ pub fn shown(text: &str) -> Cow<'_, str> {
         _ => format!("\\u{:04x}", u32::from(letter)),
     };
     Cow::Owned(text.chars().map(escape).collect())
-}
-
-/// Quotes an argument for a shell. Only text that contains a NUL character cannot be quoted, and
-/// command-line arguments never contain NUL.
-#[must_use]
-pub fn quoted(argument: &str) -> Cow<'_, str> {
-    // `KEY=VALUE` needs no quoting unless it is the first word of a command.
-    let is_plain = |sign: char| sign.is_ascii_alphanumeric() || "-_./=:,@%+".contains(sign);
-    if !argument.is_empty() && argument.chars().all(is_plain) {
-        return Cow::Borrowed(argument);
-    }
-    shlex::try_quote(argument).unwrap_or(Cow::Borrowed(argument))
 }

@@ -14,3 +14,7 @@ pub use tribunal_model::internal::Rule;
 pub fn session_corrections(session: &crate::live::replay::SessionFile) -> Option<LaterCorrections> {
     session.later_corrections()
 }
+pub use crate::trial::replay::{
+    ReplayError, deciding_check, failure_named, failure_names, fingerprint, scenario_for,
+};
+pub use crate::trial::shrink::finding::{failure_to_shrink, following_goal};

@@ -7,6 +7,7 @@
 //! Tests: `tests/runs/replay/by_revision.rs`.
 
 pub(crate) mod later;
+mod options;
 
 use thiserror::Error;
 
@@ -62,16 +63,18 @@ pub fn run_revision(scenario: &Scenario) -> u32 {
     revision(scenario).unwrap_or(REVISION)
 }
 
-/// Records in a new trace which revision's rules its scenario followed.
+/// Records in a new trace which revision's rules its scenario followed, and how the run was
+/// evaluated.
 #[must_use]
-pub fn stamp(trace: Trace, scenario: &Scenario) -> Trace {
+pub fn stamp(mut trace: Trace, scenario: &Scenario) -> Trace {
+    options::save(scenario, &mut trace);
     Trace { written_by: writer_at(run_revision(scenario)), ..trace }
 }
 
 /// Like [`Scenario::from_run`], with the rules of the trace's revision. A trace of a newer revision
 /// must still open, so its scenario gets the latest rules.
 pub fn trace_scenario(trace: &Trace, run: &RunFacts) -> Result<Scenario, ScenarioError> {
-    let scenario = Scenario::from_run(run)?;
+    let scenario = options::restore(trace, Scenario::from_run(run)?);
     Ok(at_revision(&scenario, trace.revision()).unwrap_or(scenario))
 }
 

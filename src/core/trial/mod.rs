@@ -25,6 +25,7 @@ pub mod point_of_no_return;
 mod property;
 #[doc(hidden)]
 pub mod remedies;
+pub(crate) mod replay;
 #[doc(hidden)]
 pub mod reporting;
 pub mod search;
@@ -41,6 +42,7 @@ use crate::check::CheckReport;
 use crate::check::{CheckResult, Checks, ClientSummary, Counts, CustomCheckSet, IdleTime, Status};
 use crate::coverage::CoveragePoint;
 use crate::event::Event;
+use crate::scenario::internal::nearest_expectation;
 use crate::scenario::{Expectation, Scenario};
 use crate::sim::host::{self, RunOptions, RunSummary};
 use crate::trace::Trace;
@@ -253,21 +255,20 @@ impl Outcome {
     }
 }
 
-/// Returns whether the check results and counters meet the scenario's expectation, or `None` if the
-/// scenario has no expectation for its current settings. This function compares only the checks and
-/// counters. Use [`Verdict::from_run`] to apply all rules.
+/// Returns whether the check results and counters meet the scenario's expectation. The result is
+/// never `None`, because the requirements apply with any settings. This function compares only the
+/// checks and counters. Use [`Verdict::from_run`] to apply all rules.
 #[must_use]
 pub fn evaluate(scenario: &Scenario, checks: &[CheckResult], counts: &Counts) -> Option<bool> {
-    scenario.expectation().map(|expectation| {
-        is_met(expectation, checks) && count_mismatches(scenario, counts).is_empty()
-    })
+    let expectation = verdict::expectation::for_run(scenario, checks, counts);
+    Some(is_met(&expectation, checks) && count_mismatches(scenario, counts).is_empty())
 }
 
 /// Returns a message such as `elections is 3, expected <= 2` for each counter that does not meet
 /// the expectation.
 #[must_use]
 pub fn count_mismatches(scenario: &Scenario, counts: &Counts) -> Vec<String> {
-    verdict::unmet_counts(scenario, counts).map(|(_, detail)| detail).collect()
+    verdict::expectation::unmet_counts(scenario, counts).map(|(_, detail)| detail).collect()
 }
 
 /// Returns the violations that the scenario does not expect. `tribunal explore` counts any run with
@@ -276,7 +277,7 @@ pub fn failures<'a>(
     scenario: &Scenario,
     checks: &'a [CheckResult],
 ) -> impl Iterator<Item = &'a CheckResult> {
-    let allowed = scenario.expectation().map(Expectation::allowed_violations).unwrap_or_default();
+    let allowed = nearest_expectation(scenario).allowed_violations();
     checks
         .iter()
         .filter(move |check| check.decides && is_violated(check) && !allowed.contains(check.name))

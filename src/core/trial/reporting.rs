@@ -6,10 +6,11 @@ use crate::check::loss::{Explanation, is_metadata_loss};
 use crate::check::{CheckResult, check_info};
 use crate::event::Event;
 use crate::ids::Step;
+use crate::revisions::stamp;
 use crate::scenario::{Scenario, run_text};
 use crate::time::Instant;
 use crate::trace::excerpt::{Excerpt, Selection, missing_steps};
-use crate::trace::fingerprint::{Fingerprint, RunDigest, ScenarioDigest};
+use crate::trace::fingerprint::{RunDigest, ScenarioDigest};
 use crate::trace::{Recorder, Trace};
 
 #[must_use]
@@ -75,8 +76,10 @@ impl Trial<'_> {
             if events.len() as u64 == recorder.count()
                 || !select_missing(&mut selection, &events, &outcome.checks)
             {
-                let (trace, scenario) =
-                    (Trace { events, ..recorder.into_trace() }, Box::new(self.scenario.clone()));
+                let (trace, scenario) = (
+                    Trace { events, ..stamp(recorder.into_trace(), self.scenario) },
+                    Box::new(self.scenario.clone()),
+                );
                 return (
                     Outcome {
                         hash: trace.hash,
@@ -146,11 +149,8 @@ impl Outcome {
         let Some(scenario) = &self.scenario else { return explanation };
         // The program cannot evaluate a custom check.
         let failed = (is_violated(check) && check_info(check.name).is_some()).then_some(check.name);
-        let fingerprint = Fingerprint::new(
-            scenario_digest(scenario),
-            self.seed,
-            RunDigest::from_events(self.events()),
-        );
+        let fingerprint =
+            super::replay::fingerprint(scenario, self.seed, RunDigest::from_events(self.events()));
         explanation.with_fingerprint(fingerprint.with_check(failed))
     }
 }

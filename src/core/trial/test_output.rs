@@ -6,6 +6,7 @@ use std::panic::Location;
 use std::path::{Path, PathBuf};
 
 use crate::ids::Step;
+use crate::trace::internal::{RunReference, Verb};
 
 /// The maximum length of each part of a file name.
 const PART_MAX: usize = 100;
@@ -44,16 +45,8 @@ fn sanitize(text: &str) -> String {
 /// Returns the command that opens a file in the terminal UI, at `step` if it is given.
 #[doc(hidden)]
 pub fn watch_command(file: &Path, step: Option<Step>) -> String {
-    let (file, step_option) = (
-        file.display().to_string(),
-        step.map(|step| format!(" --at {}", step.0)).unwrap_or_default(),
-    );
-    let is_plain = file.chars().all(|ch| ch.is_alphanumeric() || "/\\:._-+@".contains(ch));
-    if is_plain {
-        format!("tribunal watch {file}{step_option}")
-    } else {
-        format!("tribunal watch '{}'{step_option}", file.replace('\'', "'\\''"))
-    }
+    let run = RunReference::new(&file.to_string_lossy());
+    run.command(Verb::Watch).optional("at", step.map(|step| step.0)).to_string()
 }
 
 /// The lines of `Cargo.toml` that optimize the crates that run for every event.

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::model::data_loss;
+use crate::model::expectation::nearest_expectation;
 use crate::{ConsumerSpec, Expectation, FaultAction, ProducerSpec, ResponseFault, Scenario, Tail};
 use tribunal_checks::check::{ClientStart, Guarantees};
 use tribunal_kafka::client::consumer::ConsumerSetup;
@@ -132,12 +133,15 @@ impl Scenario {
         self.expectation_for(&self.settings)
     }
 
-    /// Returns the checks for which no excuse applies. Other settings may prevent an expected
-    /// violation, but a check that must hold is a requirement with any settings.
+    /// Returns the checks for which no excuse applies.
     #[doc(hidden)]
     pub fn listed_checks(&self) -> BTreeSet<String> {
-        self.expectation()
-            .map_or_else(|| self.expect.holds.iter().cloned().collect(), Expectation::listed_checks)
+        let mut listed = nearest_expectation(self).listed_checks();
+        // Only an alternative with exactly these settings can lift a requirement.
+        if self.expectation().is_none() {
+            listed.extend(self.expect.holds.iter().cloned());
+        }
+        listed
     }
 
     /// Returns the longest time that any broker needs to run three retention checks.

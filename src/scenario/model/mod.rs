@@ -3,6 +3,7 @@
 
 pub(super) mod allowance;
 pub(super) mod data_loss;
+pub(super) mod expectation;
 pub(super) mod fault_model;
 pub(super) mod faults;
 pub(super) mod geography;

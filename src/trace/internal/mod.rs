@@ -6,3 +6,9 @@
 pub fn writer_at(revision: u32) -> String {
     format!("{}{}{revision}", crate::PROGRAM, crate::revision::SEPARATOR)
 }
+
+mod command_line;
+mod run_reference;
+
+pub use command_line::{CommandLine, quoted};
+pub use run_reference::{InvalidOption, RunReference, Verb, parse_seed, parse_setting};

@@ -2,28 +2,27 @@
 
 use clap::Args;
 use serde_json::{Value, json};
-use tribunal_core::CLAIMS;
-use tribunal_core::choice::Randomness;
+use tribunal_core::internal::{failure_named, is_replayable};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::trace::REVISION;
 use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
+use tribunal_core::trace::internal::Verb;
+use tribunal_core::trial::Outcome;
 use tribunal_core::trial::reporting::scenario_digest;
-use tribunal_core::trial::verdict::RULES;
-use tribunal_core::trial::{Outcome, Trial};
 
-use crate::files::quoted;
 use crate::output;
 use crate::problem::Problem;
+use crate::replay;
 use crate::run::printer::{Color, Printer};
 use crate::search::report::RerunCommand;
 use crate::source::{RecordedRun, ScenarioOptions};
 
 #[derive(Args, Clone, Debug, Default)]
 pub struct FingerprintOption {
-    /// Report whether the run differs from the run with this fingerprint. Tribunal adds this option
-    /// to the replay commands that it prints.
+    /// Replay the run and the finding with this fingerprint, and report if the run has changed.
+    /// Tribunal adds this option to the replay commands that it prints.
     #[arg(long)]
-    fingerprint: Option<Fingerprint>,
+    pub(crate) fingerprint: Option<Fingerprint>,
 }
 
 impl FingerprintOption {
@@ -34,14 +33,7 @@ impl FingerprintOption {
         scenario: &Scenario,
         run: (&Outcome, RunDigest),
     ) -> Option<ReplayNotice> {
-        let expected = self.fingerprint.as_ref()?;
-        let arguments = options.changes.as_arguments(&options.changes.settings);
-        let search = search_command(
-            &RerunCommand { scenario: options.scenario.clone(), arguments },
-            scenario,
-            expected,
-        );
-        ReplayNotice::new(expected, scenario, run, search)
+        replay::compare(&replay::reference(options, self), scenario, run)
     }
 
     /// Like [`FingerprintOption::compare`], but also prints the notice to standard error.
@@ -50,33 +42,13 @@ impl FingerprintOption {
         options: &ScenarioOptions,
         run: &RecordedRun,
     ) -> Result<Option<ReplayNotice>, Problem> {
-        if self.fingerprint.is_none() {
-            return Ok(None);
-        }
-        let outcome = run.outcome.as_ref().ok_or_else(|| {
-            Problem::with_help(
-                "--fingerprint applies only to a scenario",
-                "remove the option to open a trace or a session",
-            )
-        })?;
-        let notice = self.compare(
-            options,
-            &run.scenario,
-            (outcome, RunDigest::from_events(&run.trace.events)),
-        );
-        Ok(notice.inspect(ReplayNotice::note))
+        replay::verify(&replay::reference(options, self), run)
     }
 
     /// Like [`FingerprintOption::verify`], for a command that does not have the run yet.
     pub fn run_and_verify(&self, options: &ScenarioOptions) -> Result<(), Problem> {
         if self.fingerprint.is_some() {
-            let scenario = options.read()?;
-            let (outcome, digest) = Trial::new(&scenario)
-                .keep_trace(false)
-                .run_with_digest(options.seed.unwrap_or(scenario.seed));
-            if let Some(notice) = self.compare(options, &scenario, (&outcome, digest)) {
-                notice.note();
-            }
+            replay::load_and_verify(&replay::reference(options, self))?;
         }
         Ok(())
     }
@@ -84,34 +56,24 @@ impl FingerprintOption {
 
 /// Returns the names of all checks and rules that a run can fail.
 pub fn failure_names() -> impl Iterator<Item = &'static str> {
-    CLAIMS.iter().map(|info| info.name).chain(RULES)
+    tribunal_core::internal::failure_names()
 }
 
 /// Returns the failure that a fingerprint names, unless this release does not have that check.
-fn named_failure(fingerprint: &Fingerprint) -> Option<&'static str> {
-    failure_names().find(|name| fingerprint.check.as_deref() == Some(name))
+pub(crate) fn named_failure(fingerprint: &Fingerprint) -> Option<&'static str> {
+    failure_named(fingerprint.check.as_deref()?)
 }
 
 /// Returns the command that searches for the failure of the run with the fingerprint `original`.
 pub fn search_command(rerun: &RerunCommand, scenario: &Scenario, original: &Fingerprint) -> String {
-    let mut arguments = rerun.arguments.clone();
-    if scenario.luck == Randomness::None {
-        // Without randomness, every seed would produce the same run.
-        arguments = arguments.replace(" --randomness none", "").replace(" --luck none", "")
-            + " --randomness seeded";
-    }
-    let goal = named_failure(original).map(|name| format!(" --find {name}")).unwrap_or_default();
-    format!("tribunal explore {}{arguments}{goal}", quoted(&rerun.scenario))
+    replay::search_command(&rerun.decode().with_fingerprint(original.clone()), scenario).to_string()
 }
 
 /// Runs the scenario that `file` contains, and returns its outcome and the command that opens the
 /// run. The command's fingerprint names `check` if the run fails it.
 pub fn watch_command(file: &str, scenario: &Scenario, check: Option<&str>) -> (Outcome, String) {
-    let (outcome, digest) = Trial::new(scenario).keep_trace(false).run_with_digest(scenario.seed);
-    let failed = check.filter(|check| outcome.failure_detail(check).is_some());
-    let fingerprint =
-        Fingerprint::new(scenario_digest(scenario), scenario.seed, digest).with_check(failed);
-    (outcome, fingerprint.append_to(&format!("tribunal watch {}", quoted(file))))
+    let (outcome, run) = replay::saved_run(file, scenario, check);
+    (outcome, run.command(Verb::Watch).to_string())
 }
 
 /// The report that a replay is not, or may not be, the original run.
@@ -138,11 +100,14 @@ impl ReplayNotice {
     ) -> Option<Self> {
         let is_other_scenario =
             scenario_digest(scenario).with_seed(outcome.seed) != expected.scenario;
-        let failure =
-            named_failure(expected).map(|name| (name, outcome.failure_detail(name).is_some()));
+        let fails = |name| {
+            outcome.failure_detail(name).is_some()
+                || outcome.verdict.failures.iter().any(|it| it.check == name)
+        };
+        let failure = named_failure(expected).map(|name| (name, fails(name)));
         let differs = match (failure, expected.run.matches(digest)) {
             (Some((_, false)), _) | (_, Some(false)) => Some(true),
-            (_, None) if is_other_scenario || expected.revision != Some(REVISION) => None,
+            (_, None) if is_other_scenario || !is_replayable(expected.revision) => None,
             _ if is_other_scenario => Some(false),
             _ => return None,
         };
@@ -181,7 +146,7 @@ impl ReplayNotice {
         if self.is_other_scenario {
             causes.push("The scenario, its options or the seed have changed.".to_owned());
         }
-        if self.original_revision != Some(REVISION) {
+        if !is_replayable(self.original_revision) {
             let original = match self.original_revision {
                 Some(revision) => format!("Simulator revision {revision}"),
                 None => "An earlier simulator revision".to_owned(),
@@ -216,7 +181,7 @@ impl ReplayNotice {
         output::line("")
     }
 
-    fn note(&self) {
+    pub(crate) fn note(&self) {
         output::note(&format!(
             "{}{}\n  {}\n{}",
             self.label(),

@@ -24,7 +24,7 @@ pub fn run_json(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Value {
         "scenario": scenario.name,
         "seed": outcome.seed,
         "version": env!("CARGO_PKG_VERSION"),
-        "revision": tribunal_core::trace::REVISION,
+        "revision": tribunal_core::internal::run_revision(scenario),
         "events": outcome.summary.events,
         "turns": outcome.summary.turns,
         "simulated_us": outcome.summary.simulated.0,

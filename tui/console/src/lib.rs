@@ -19,6 +19,9 @@ pub mod history;
 #[doc(hidden)]
 pub mod incidents;
 #[cfg(not(target_family = "wasm"))]
+#[doc(hidden)]
+pub mod internal;
+#[cfg(not(target_family = "wasm"))]
 pub mod json;
 #[doc(hidden)]
 pub mod lab_trace;
@@ -39,6 +42,8 @@ pub mod problem;
 #[cfg(not(target_family = "wasm"))]
 pub mod progress;
 pub mod remote;
+#[cfg(not(target_family = "wasm"))]
+mod replay;
 #[cfg(not(target_family = "wasm"))]
 pub mod run;
 #[cfg(not(target_family = "wasm"))]

@@ -6,6 +6,7 @@ use std::ops::ControlFlow;
 
 use tribunal_core::check::CheckResult;
 use tribunal_core::check::group_failure::GroupFailure;
+use tribunal_core::scenario::internal::followed_check;
 use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::line::line;
 use tribunal_core::trial::point_of_no_return::{PointOfNoReturn, point_of_no_return_with_jobs};
@@ -114,5 +115,7 @@ pub fn main_violation<'a>(
     checks: &'a [CheckResult],
 ) -> Option<&'a CheckResult> {
     let violated = checks.iter().filter(|check| check.status == Status::Violated);
-    violated.min_by_key(|check| (check.name != scenario.name, !check.decides))
+    violated.min_by_key(|check| {
+        (Some(check.name) != followed_check(scenario), check.name != scenario.name, !check.decides)
+    })
 }

@@ -3,19 +3,19 @@
 use std::path::Path;
 
 use crate::catalog::suggestion;
-use crate::files::quoted;
 use crate::position::find_step;
 use clap::{Args, ValueEnum};
 use tribunal_core::choice::Randomness;
-use tribunal_core::config::known;
 use tribunal_core::event::{ClientFact, Event, Fact, counted};
 use tribunal_core::ids::Step;
+use tribunal_core::internal::{is_replayable, scenario_for, trace_scenario};
 use tribunal_core::live::RecordingExtent;
 use tribunal_core::live::replay::{Replay, SessionError, SessionFile, is_session_file};
 use tribunal_core::scenario::{self, Scenario, ScenarioFile, ScenarioKind};
 use tribunal_core::sim::inputs::WorldInput;
+use tribunal_core::trace::internal::{CommandLine, RunReference, Verb, parse_seed, parse_setting};
 use tribunal_core::trace::record_history::RecordId;
-use tribunal_core::trace::{Names, PROGRAM, REVISION, Trace, TraceError, revision};
+use tribunal_core::trace::{Names, PROGRAM, Trace, TraceError, revision};
 use tribunal_core::trial::explore::Shard;
 use tribunal_core::trial::{Outcome, Trial};
 
@@ -80,37 +80,27 @@ impl From<RandomnessArg> for Randomness {
     }
 }
 
+impl From<&ScenarioOptions> for RunReference {
+    fn from(options: &ScenarioOptions) -> Self {
+        Self { scenario: options.scenario.clone(), seed: options.seed, ..options.changes.to_run() }
+    }
+}
+
 impl ScenarioOptions {
     /// Returns the command that reproduces the run with `seed` and `settings`.
     pub fn command(&self, seed: u64, settings: &[(String, String)]) -> String {
-        format!(
-            "tribunal run {} --seed {seed:#x}{}",
-            quoted(&self.scenario),
-            self.changes.as_arguments(settings)
-        )
+        Self { seed: Some(seed), ..self.clone() }.command_as_typed(settings)
     }
 
     /// Returns the command that repeats this run with `settings`. The command includes `--seed`
     /// only if the user passed that option.
     pub fn command_as_typed(&self, settings: &[(String, String)]) -> String {
-        match self.seed {
-            Some(seed) => self.command(seed, settings),
-            None => format!(
-                "tribunal run {}{}",
-                quoted(&self.scenario),
-                self.changes.as_arguments(settings)
-            ),
-        }
+        RunReference { settings: settings.to_vec(), ..self.into() }.command(Verb::Run).to_string()
     }
 
     /// Returns the command that opens this run in the terminal UI.
     pub fn watch_command(&self) -> String {
-        let seed = self.seed.map_or_else(String::new, |seed| format!(" --seed {seed:#x}"));
-        format!(
-            "tribunal watch {}{seed}{}",
-            quoted(&self.scenario),
-            self.changes.as_arguments(&self.changes.settings)
-        )
+        RunReference::from(self).command(Verb::Watch).to_string()
     }
 
     pub fn read(&self) -> Result<Scenario, Problem> {
@@ -127,39 +117,27 @@ impl Changes {
             && self.luck.is_none()
     }
 
-    pub fn apply(&self, mut scenario: Scenario) -> Result<Scenario, Problem> {
-        if !self.settings.is_empty() {
-            scenario = scenario.with_settings(&self.settings)?;
+    pub fn apply(&self, scenario: Scenario) -> Result<Scenario, Problem> {
+        Ok(scenario_for(&self.to_run(), scenario)?)
+    }
+
+    /// Returns a run with these changes, but without a scenario.
+    fn to_run(&self) -> RunReference {
+        let Self { settings, faults, choices, luck } = self.clone();
+        RunReference {
+            settings,
+            faults,
+            choices,
+            randomness: luck.map(Into::into),
+            ..RunReference::default()
         }
-        for fault in &self.faults {
-            scenario = scenario.with_fault(fault)?;
-        }
-        for choice in &self.choices {
-            scenario = scenario.with_pin(choice)?;
-        }
-        if let Some(mode) = self.luck {
-            scenario = scenario.with_randomness(mode.into())?;
-        }
-        Ok(scenario)
     }
 
     /// Formats these changes as command-line arguments, using `settings` in place of the stored
     /// settings.
     pub fn as_arguments(&self, settings: &[(String, String)]) -> String {
-        let mut text = String::new();
-        for (key, value) in settings {
-            text += &format!(" --set {}", quoted(&format!("{key}={value}")));
-        }
-        for fault in &self.faults {
-            text += &format!(" --fault {}", quoted(fault));
-        }
-        for choice in &self.choices {
-            text += &format!(" --choose {}", quoted(choice));
-        }
-        if let Some(mode) = self.luck {
-            text += &format!(" --randomness {}", mode.as_str());
-        }
-        text
+        let run = RunReference { settings: settings.to_vec(), ..self.to_run() };
+        CommandLine::default().options(run.options()).to_suffix()
     }
 }
 
@@ -223,20 +201,7 @@ pub struct RecordedRun {
 /// Runs a scenario or reads a trace file. If the options change the seed or the scenario of a
 /// trace, the scenario is rerun.
 pub fn record(options: &ScenarioOptions) -> Result<RecordedRun, Problem> {
-    let path = Path::new(&options.scenario);
-    if is_trace(path) {
-        let RecordedRun { trace, scenario, outcome } = open_trace(path)?;
-        if options.seed.is_some() || !options.changes.is_empty() {
-            reject_lab_trace(&trace)?;
-            let seed =
-                options.seed.or_else(|| trace.run().map(|run| run.seed)).unwrap_or(scenario.seed);
-            return Ok(record_scenario(options.changes.apply(scenario)?, seed));
-        }
-        return Ok(RecordedRun { trace, scenario, outcome });
-    }
-    let scenario = options.read()?;
-    let seed = options.seed.unwrap_or(scenario.seed);
-    Ok(record_scenario(scenario, seed))
+    crate::replay::record(&options.into())
 }
 
 /// Returns an error if a student's program was the broker in a trace, because such a run can only
@@ -348,7 +313,9 @@ pub fn read_recording(path: &Path) -> Result<(Trace, Option<Divergence>), Proble
         |bytes| Trace::from_file_bytes(bytes, &path.to_string_lossy()),
     );
     let trace = trace.map_err(|error| Problem::new(error.to_string()))?;
-    if trace.version() != PROGRAM || trace.revision().is_some_and(|recorded| recorded != REVISION) {
+    if trace.version() != PROGRAM
+        || trace.revision().is_some_and(|recorded| !is_replayable(Some(recorded)))
+    {
         output::note(&format!(
             "{}: the trace was written by version {}, but this is version {}, so its scenario may \
              now produce a different run",
@@ -361,7 +328,7 @@ pub fn read_recording(path: &Path) -> Result<(Trace, Option<Divergence>), Proble
 }
 
 /// Returns whether `path` is a trace file or a session file.
-fn is_trace(path: &Path) -> bool {
+pub(crate) fn is_trace(path: &Path) -> bool {
     if built_in(path).is_some() {
         return path.starts_with("book/src/traces");
     }
@@ -383,16 +350,12 @@ pub fn built_in(path: &Path) -> Option<&'static [u8]> {
 pub fn scenario_from_trace(trace: &Trace) -> Result<Scenario, Problem> {
     let run =
         trace.run().ok_or_else(|| Problem::new("the trace does not begin with RunStarted"))?;
-    Ok(Scenario::from_run(run)?)
+    Ok(trace_scenario(trace, run)?)
 }
 
 /// Parses a hexadecimal or decimal seed.
 pub fn seed(text: &str) -> Result<u64, String> {
-    let parsed = match text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")) {
-        Some(hexadecimal) => u64::from_str_radix(hexadecimal, 16),
-        None => text.parse(),
-    };
-    parsed.map_err(|_| format!("invalid seed `{text}`: expected a number such as 10775 or 0x2a17"))
+    parse_seed(text).map_err(|error| error.to_string())
 }
 
 /// Parses a range of seeds written as `A..B`, which excludes `B`.
@@ -422,12 +385,7 @@ pub fn shard(text: &str) -> Result<Shard, String> {
 
 /// Parses the argument of `--set`.
 pub fn setting(text: &str) -> Result<(String, String), String> {
-    let (key, value) = text
-        .split_once('=')
-        .ok_or_else(|| format!("invalid setting `{text}`: expected KEY=VALUE"))?;
-    // Settings are repeated in reports and in results files.
-    let value = if known::is_password(key.trim()) { known::HIDDEN } else { value.trim() };
-    Ok((key.trim().to_owned(), value.to_owned()))
+    parse_setting(text).map_err(|error| error.to_string())
 }
 
 /// Hides the passwords in the argument of `--fault`, which is repeated in reports and in results

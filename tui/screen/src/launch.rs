@@ -1,15 +1,19 @@
 //! Builds a model from a command's options, and opens the model in the user's terminal.
 
+pub(crate) mod models;
+
 use std::io::{IsTerminal as _, Write as _};
 use std::sync::Arc;
 
 use ratatui_core::layout::Size;
 use tribunal_console::problem::Problem;
-use tribunal_console::source::{self, RecordedRun, ScenarioOptions};
+use tribunal_console::source::{RecordedRun, ScenarioOptions};
+use tribunal_core::trace::internal::RunReference;
 
 use crate::export::Format;
 use crate::screen::layout::SIZE_MIN;
 use crate::screen::result::Evaluation;
+use crate::screen::source::RecordingSource as _;
 use crate::screen::terminal::Playground;
 use crate::screen::theme::{Colors, TerminalEnvironment};
 use crate::screen::{self, Appearance, Model, Recording, ViewKind};
@@ -52,8 +56,7 @@ pub fn require_terminal() -> Result<(), Problem> {
 pub fn show_end(recorded: RecordedRun) -> Result<(), Problem> {
     let last = recorded.trace.last();
     let name = format!("{}.toml", recorded.scenario.name);
-    let mut model =
-        Model::new(Arc::new(recording(recorded).with_command(format!("tribunal watch {name}"))));
+    let mut model = Model::new(Arc::new(recording(recorded).with_run(RunReference::new(&name))));
     last.into_iter().for_each(|step| model.move_to(step));
     model.shows = ViewKind::default();
     if std::io::stdout().is_terminal() && std::io::stdin().is_terminal() {
@@ -113,10 +116,7 @@ pub fn detect_appearance() -> Appearance {
 
 /// Builds the model for a run that `options` selected.
 pub fn model(recorded: RecordedRun, options: &ScenarioOptions) -> Model {
-    let verdict = tribunal_core::Verdict::from_stored(&recorded.trace);
-    let mut model = Model::new(Arc::new(recording(recorded).with_command(options.watch_command())));
-    model.notice = verdict.map(|verdict| verdict.conclusion());
-    model
+    models::single_model(recorded, &options.into())
 }
 
 /// Like [`model`], but if the command line changes the scenario, the model also contains the
@@ -125,14 +125,7 @@ pub fn comparison_model(
     recorded: RecordedRun,
     options: &ScenarioOptions,
 ) -> Result<Model, Problem> {
-    let mut model = model(recorded, options);
-    let Some(base_options) = source::without_overrides(options) else { return Ok(model) };
-    let original =
-        recording(source::record(&base_options)?).with_command(base_options.watch_command());
-    if original.scenario.as_ref().is_some_and(|it| it.chaos.is_none()) {
-        model.recording = Arc::new(Arc::unwrap_or_clone(model.recording).drawn_like(&original));
-    }
-    Ok(model.compared_with(Arc::new(original)))
+    models::compared_model(recorded, &options.into())
 }
 
 pub fn recording(recorded: RecordedRun) -> Recording {

@@ -24,6 +24,8 @@ pub mod flow;
 mod former_names;
 #[cfg(not(target_family = "wasm"))]
 pub mod home;
+#[doc(hidden)]
+pub mod internal;
 #[cfg(not(target_family = "wasm"))]
 pub mod launch;
 pub mod narrate;

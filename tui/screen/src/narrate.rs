@@ -7,6 +7,7 @@ use std::io::{self, BufRead, Write};
 use tribunal_core::guide::{Guide, Question};
 use tribunal_core::ids::{ProcessId, Step};
 use tribunal_core::trace::fold::{self, Part};
+use tribunal_core::trace::internal::{CommandLine, RunReference};
 
 use crate::screen::Recording;
 use crate::screen::theme::plain_symbols;
@@ -196,12 +197,9 @@ impl<O: Write> PlainNarrator<'_, O> {
                 self.event(*step)?;
             }
             if !question.settings_to_try.is_empty() {
-                let settings: String = question
-                    .settings_to_try
-                    .iter()
-                    .map(|(key, value)| format!(" --set {key}={value}"))
-                    .collect();
-                self.line(&format!("For a different result, try{settings}"))?;
+                let changed = RunReference::default().with_settings(&question.settings_to_try);
+                let settings = CommandLine::default().options(changed.options());
+                self.line(&format!("For a different result, try {settings}"))?;
             }
             self.line("")?;
             return Ok(Some(reply.is_right));

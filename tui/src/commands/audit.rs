@@ -14,10 +14,11 @@ use tribunal_console::progress::ProgressBar;
 use tribunal_console::run::printer::Printer;
 use tribunal_console::run::report::RunReport;
 use tribunal_console::{output, source};
+use tribunal_core::internal::{ReplayError, at_revision, fingerprint, later_corrections};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
-use tribunal_core::trial::reporting::scenario_digest;
+use tribunal_core::trace::internal::{RunReference, Verb};
 
 use super::import::ClusterOverrides;
 
@@ -264,7 +265,13 @@ impl Audit {
     ) -> Result<ExitVerdict, Problem> {
         let seed = u64::from(self.seed.unwrap_or(0));
         let text = subject.scenario_text(&self.settings, failure, seed)?;
-        let run = source::record_scenario(Scenario::read(&text, "audit")?, seed);
+        let revision = self.fingerprint.as_ref().and_then(|fingerprint| fingerprint.revision);
+        let scenario =
+            at_revision(&Scenario::read(&text, "audit")?, revision).map_err(ReplayError::from)?;
+        if let Some(corrections) = later_corrections(&scenario, seed) {
+            output::note(&corrections.to_string());
+        }
+        let run = source::record_scenario(scenario, seed);
         let command = format!("{audit} --replay {} --seed {seed}", failure.name());
         let digest = RunDigest::from_events(&run.trace.events);
         if let Some(outcome) = &run.outcome {
@@ -293,9 +300,9 @@ impl Audit {
         let next = match &self.save {
             Some(path) => {
                 write(path, &text)?;
-                let watch = format!("tribunal watch {}", quoted(&path.to_string_lossy()));
-                let fingerprint = Fingerprint::new(scenario_digest(&run.scenario), seed, digest);
-                format!("Step through this run with: {}", fingerprint.append_to(&watch))
+                let saved = RunReference::new(&path.to_string_lossy())
+                    .with_fingerprint(fingerprint(&run.scenario, seed, digest));
+                format!("Step through this run with: {}", saved.command(Verb::Watch))
             }
             None => "To step through this run, add --save run.toml and then use: tribunal watch \
                      run.toml"

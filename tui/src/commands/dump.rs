@@ -9,6 +9,7 @@
 
 use clap::Args;
 use tribunal_console::fingerprint::FingerprintOption;
+use tribunal_console::internal::{reference, replay};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, RecordedRun, ScenarioOptions};
@@ -48,8 +49,7 @@ struct ServerState {
 
 impl Dump {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
-        let recorded = source::record(&self.options)?;
-        self.fingerprint.verify(&self.options, &recorded)?;
+        let (recorded, _) = replay(&reference(&self.options, &self.fingerprint))?;
         let step = source::resolve_exact_step(&recorded.trace, &self.at)?;
         let seed = recorded.trace.run().map_or(recorded.scenario.seed, |run| run.seed);
         let events = recorded.trace.events.iter().take_while(|event| event.step <= step);

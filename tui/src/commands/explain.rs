@@ -3,9 +3,9 @@
 
 use clap::Args;
 use tribunal_console::fingerprint::FingerprintOption;
+use tribunal_console::internal::{IncidentReport, reference, replay};
 use tribunal_console::point_of_no_return::evaluate;
 use tribunal_console::problem::{ExitVerdict, Problem};
-use tribunal_console::run::diagnosis::DiagnosisReport;
 use tribunal_console::source::{self, RecordedRun, ScenarioOptions};
 use tribunal_console::{output, point_of_no_return};
 use tribunal_core::check::CheckResult;
@@ -69,8 +69,7 @@ const GROUP_EVENTS_MAX: usize = 24;
 
 impl Explain {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
-        let recorded = source::record(&self.options)?;
-        self.fingerprint.verify(&self.options, &recorded)?;
+        let (recorded, _) = replay(&reference(&self.options, &self.fingerprint))?;
         if let Some(check) = &self.doom {
             return point_of_no_return::print(
                 &recorded,
@@ -83,7 +82,7 @@ impl Explain {
             (Some(step), None) => self.print_step(&recorded, step),
             (None, None) => {
                 let diagnosis = &Diagnosis::from_trace(&recorded.scenario, &recorded.trace);
-                DiagnosisReport {
+                IncidentReport {
                     scenario: &recorded.scenario,
                     diagnosis,
                     budget: self.budget,

@@ -8,15 +8,18 @@ use clap::{ArgGroup, Args, ValueEnum};
 use ratatui_core::layout::Size;
 use tribunal_console::files::{self, CommandPaths, OutputKind};
 use tribunal_console::fingerprint::FingerprintOption;
+use tribunal_console::internal::{reference, replay};
 use tribunal_console::perfetto::perfetto;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, ScenarioOptions};
 use tribunal_core::time::Instant;
+use tribunal_core::trace::internal::RunReference;
 use tribunal_screen::clip::{key_events, render_svg};
 use tribunal_screen::export::{Format, record_asciicast};
+use tribunal_screen::internal::{compared_model, single_model};
 use tribunal_screen::launch;
 use tribunal_screen::screen::{self, ViewKind};
-use tribunal_site::export::{animation, walkthrough};
+use tribunal_site::internal::{animation, walkthrough};
 
 use super::watch::{self, ColorChoice, ViewChoice};
 
@@ -155,20 +158,14 @@ impl Export {
             &self.output,
             OutputKind::Text,
         )?;
-        self.fingerprint.run_and_verify(&self.options)?;
+
         if self.compare {
             return self.outcomes();
         }
-        if self.scene {
-            return self.write(&animation(
-                &self.options,
-                self.partition.as_deref(),
-                self.record.as_deref(),
-            )?);
-        }
-        if self.html {
-            return self.write(&walkthrough(
-                &self.options,
+        if self.scene || self.html {
+            let render = if self.scene { animation } else { walkthrough };
+            return self.write(&render(
+                &self.reference(),
                 self.partition.as_deref(),
                 self.record.as_deref(),
             )?);
@@ -197,7 +194,7 @@ impl Export {
             let help = "export an animation with --format svg --to STEP";
             return Err(Problem::with_help("--seconds applies only to animations", help));
         }
-        let recorded = source::record(&self.options)?;
+        let recorded = replay(&self.reference())?.0;
         let step = |text: &Option<String>| {
             text.as_deref().map(|text| source::resolve_step(&recorded.trace, text)).transpose()
         };
@@ -208,8 +205,8 @@ impl Export {
             .map(|text| source::resolve_step(&recorded.trace, text))
             .collect::<Result<Vec<_>, _>>()?;
         let mut model = match self.view.into() {
-            ViewKind::Futures => launch::comparison_model(recorded, &self.options)?,
-            _ => launch::model(recorded, &self.options),
+            ViewKind::Futures => compared_model(recorded, &self.reference())?,
+            _ => single_model(recorded, &self.reference()),
         };
         model.shows = self.view.into();
         launch::choose_partition(&mut model, self.partition.as_deref())?;
@@ -238,8 +235,12 @@ impl Export {
         self.write(&text)
     }
 
+    fn reference(&self) -> RunReference {
+        reference(&self.options, &self.fingerprint)
+    }
+
     fn outcomes(&self) -> Result<ExitVerdict, Problem> {
-        let mut model = launch::comparison_model(source::record(&self.options)?, &self.options)?;
+        let mut model = compared_model(replay(&self.reference())?.0, &self.reference())?;
         model.show_outcomes().map_err(|reason| {
             Problem::with_help(reason, "choose a change with --set or --fault")
         })?;
@@ -281,7 +282,7 @@ impl Export {
                 "select part of the run with --from and --to",
             ));
         }
-        let trace = source::record(&self.options)?.trace;
+        let trace = replay(&self.reference())?.0.trace;
         let time = |text: &Option<String>| -> Result<Option<Instant>, Problem> {
             let step =
                 text.as_deref().map(|text| source::resolve_step(&trace, text)).transpose()?;

@@ -17,6 +17,7 @@ use tribunal_console::search::results::{batch_json_with, failure_json_with};
 use tribunal_console::search::run::ReportOptions;
 use tribunal_core::Verdict;
 use tribunal_core::event::counted;
+use tribunal_core::internal::at_revision;
 
 /// Combine the files written by `explore --results` or `test --results` on one or more machines,
 /// and report each kind of failure and any missing shards or seeds.
@@ -63,6 +64,7 @@ impl Merge {
         // A run that has changed since the search would be diagnosed wrongly.
         let incident = stored_scenario(head)
             .filter(|_| changed.is_empty())
+            .and_then(|scenario| at_revision(&scenario, *revision).ok())
             .and_then(|scenario| SeedIncident::from_batch(&scenario, &batch));
         if self.json {
             let extra = [

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use tribunal_console::fingerprint::FingerprintOption;
+use tribunal_console::internal::{load_and_verify, reference};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes, ScenarioOptions};
@@ -96,7 +97,7 @@ impl Open {
             return Ok((page, link.replacen('#', "#play/", 1)));
         }
         let (scenario, seed) = source::find_with_seed(name)?;
-        self.changes.apply(scenario.clone())?;
+
         let mut changes = self.changes.clone();
         changes.settings =
             scenario.settings.iter().chain(&self.changes.settings).cloned().collect();
@@ -106,8 +107,13 @@ impl Open {
             Page::with_file(name, &scenario.text)
         };
         let options = ScenarioOptions { scenario: name.clone(), seed: self.seed.or(seed), changes };
-        self.fingerprint.run_and_verify(&options)?;
-        let mut link = FrameLink::from_command(&options.watch_command());
+        let run = reference(&options, &self.fingerprint);
+        if run.fingerprint.is_some() {
+            load_and_verify(&run)?;
+        } else {
+            self.changes.apply(scenario)?;
+        }
+        let mut link = FrameLink::from(&run);
         let view = ViewKind::from(self.frame.view);
         let frame = [
             ("at", self.frame.at.clone()),

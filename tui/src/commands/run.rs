@@ -5,24 +5,27 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use tribunal_console::files::{self, CommandPaths, OutputKind};
 use tribunal_console::fingerprint::{FingerprintOption, ReplayNotice};
+use tribunal_console::internal::{Report, compare, load, reference};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::progress::ProgressBar;
 use tribunal_console::run::diagnosis::Budget;
 use tribunal_console::run::printer::Printer;
 use tribunal_console::run::region_latency::RegionLatencies;
-use tribunal_console::run::report::{Events, RunReport};
+use tribunal_console::run::report::Events;
 use tribunal_console::source::ScenarioOptions;
 use tribunal_console::stopwatch::Stopwatch;
 use tribunal_console::{history, json, output, shutdown};
+use tribunal_core::internal::fingerprint;
 use tribunal_core::scenario::Scenario;
+use tribunal_core::scenario::internal::following;
 use tribunal_core::sim::host::{HostKind, abandon_runs};
 use tribunal_core::sim::report::FaultEffect;
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::excerpt::Selection;
-use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
+use tribunal_core::trace::fingerprint::RunDigest;
+use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_core::trace::metrics;
 use tribunal_core::trial::diagnosis::Diagnosis;
-use tribunal_core::trial::reporting::scenario_digest;
 use tribunal_core::trial::{Outcome, Trial};
 use tribunal_shell::pair::file_for_cluster;
 
@@ -105,7 +108,7 @@ impl From<HostChoice> for HostKind {
 
 impl Run {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
-        let scenario = self.options.read()?;
+        let (scenario, _) = load(&self.reference())?;
         self.check_paths(&scenario)?;
         let mut verdict = self.run_once(&scenario)?;
         if self.rules {
@@ -113,13 +116,17 @@ impl Run {
                 if shutdown::is_requested() {
                     break;
                 }
-                let variant = scenario.with_settings(&alternative.set)?;
+                let variant = following(&scenario, None).with_settings(&alternative.set)?;
                 if self.for_alternative(index).run_once(&variant)? == ExitVerdict::NotMet {
                     verdict = ExitVerdict::NotMet;
                 }
             }
         }
         Ok(verdict)
+    }
+
+    fn reference(&self) -> RunReference {
+        reference(&self.options, &self.fingerprint)
     }
 
     fn run_once(&self, scenario: &Scenario) -> Result<ExitVerdict, Problem> {
@@ -134,7 +141,7 @@ impl Run {
             trace.sources.push(outcome.verdict.to_stored());
         }
         let wall_us = started.elapsed().0;
-        let notice = self.fingerprint.compare(&self.options, scenario, (&outcome, digest));
+        let notice = compare(&self.reference(), scenario, (&outcome, digest));
         if let Some(notice) = &notice {
             if !self.json {
                 notice.print()?;
@@ -192,7 +199,7 @@ impl Run {
                 let latencies =
                     RegionLatencies::from_trace(&scenario.geography, outcome.trace.as_ref());
                 keys.extend(latencies.map(|latencies| ("distances".to_owned(), latencies.json())));
-                let fingerprint = Fingerprint::new(scenario_digest(scenario), seed, digest);
+                let fingerprint = fingerprint(scenario, seed, digest);
                 keys.insert("fingerprint".to_owned(), fingerprint.to_string().into());
                 keys.insert(
                     "changed_run".to_owned(),
@@ -238,9 +245,14 @@ impl Run {
         outcome: &Outcome,
         run_time: Duration,
     ) -> Result<(), Problem> {
-        let command = self.options.command_as_typed(&scenario.settings);
-
-        let report = RunReport { scenario, outcome, command, printer: Printer::stdout() };
+        let run = RunReference {
+            settings: scenario.settings.clone(),
+            fingerprint: None,
+            ..self.reference()
+        };
+        let command = run.command(Verb::Run);
+        let report =
+            Report { scenario, outcome, command, run: Some(run), printer: &Printer::stdout() };
         if self.quiet || self.long || self.steps || self.all {
             report.print_problems()?;
         }

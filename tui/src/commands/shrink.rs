@@ -8,21 +8,23 @@ use std::sync::atomic::Ordering;
 
 use clap::Args;
 use tribunal_console::files::{CommandPaths, OutputKind, replace};
-use tribunal_console::fingerprint::{FingerprintOption, watch_command};
+use tribunal_console::fingerprint::FingerprintOption;
+use tribunal_console::internal::{load_and_verify, reference, saved_run};
 use tribunal_console::output;
 use tribunal_console::point_of_no_return::main_violation;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::shutdown;
 use tribunal_console::source::{Changes, ScenarioOptions, seed};
 use tribunal_console::stopwatch::Stopwatch;
-use tribunal_core::check::CLAIMS;
 use tribunal_core::config::nearest;
 use tribunal_core::event::counted;
+use tribunal_core::internal::{failure_names, failure_to_shrink, following_goal};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
+use tribunal_core::trace::internal::Verb;
+use tribunal_core::trial::Trial;
 use tribunal_core::trial::explore::Plan;
 use tribunal_core::trial::shrink::{Goal, ShrinkError, Size, script_random_faults, shrink_until};
-use tribunal_core::trial::{self, Trial};
 
 /// Shrink a failing run by removing the faults, clients and settings that do not affect the
 /// failure, and print the result as a scenario.
@@ -33,8 +35,8 @@ pub(crate) struct Shrink {
     /// The seed of the failing run. Defaults to the scenario's seed.
     #[arg(long, value_parser = seed)]
     seed: Option<u64>,
-    /// The check that must still be violated after shrinking. Defaults to the first check that
-    /// fails the run, or else the first violated check.
+    /// The check or rule that must still fail after shrinking. Defaults to that of the finding that
+    /// the fingerprint names or that decides the verdict, or else to the first violated check.
     #[arg(long, value_name = "NAME", group = "goal")]
     check: Option<String>,
     /// Shrink to a run that loses a record, rather than a run that violates a check. This option
@@ -81,9 +83,7 @@ impl Shrink {
             seed: self.seed,
             changes: self.changes.clone(),
         };
-        self.fingerprint.run_and_verify(&options)?;
-        let scenario = options.read()?;
-        let seed = self.seed.unwrap_or(scenario.seed);
+        let (scenario, seed) = load_and_verify(&reference(&options, &self.fingerprint))?;
         if self.script_only {
             return self.write(
                 &script_random_faults(&scenario, seed)
@@ -99,6 +99,7 @@ impl Shrink {
             || self.time.is_some_and(|limit| u128::from(started.elapsed().0) >= limit.as_micros());
         let is_canceled = || is_interrupted.load(Ordering::SeqCst) || is_timed_out();
         let goal = self.goal(&scenario, seed)?;
+        let scenario = following_goal(&scenario, &goal);
         let shows_progress = std::io::stderr().is_terminal();
         let jobs = self.jobs.unwrap_or_else(|| Plan::from_seeds(0..0).jobs);
         let shrunk = shrink_until(&scenario, seed, &goal, jobs, &is_canceled, &mut |size| {
@@ -132,8 +133,8 @@ impl Shrink {
             Some(file) => {
                 replace(file, &scenario.text)
                     .map_err(|error| Problem::cannot_write(file, error))?;
-                let (_, command) = watch_command(&file.display().to_string(), scenario, check);
-                output::line(&command)?;
+                let (_, run) = saved_run(&file.display().to_string(), scenario, check);
+                output::line(&run.command(Verb::Watch).to_string())?;
                 Ok(ExitVerdict::Met)
             }
         }
@@ -152,9 +153,8 @@ impl Shrink {
             )));
         }
         if let Some(name) = &self.check {
-            let names = || CLAIMS.iter().map(|info| info.name);
-            if names().all(|candidate| candidate != name) {
-                let suggestion = nearest(name, names())
+            if failure_names().all(|candidate| candidate != name) {
+                let suggestion = nearest(name, failure_names())
                     .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
                     .unwrap_or_default();
                 return Err(Problem::with_help(
@@ -167,9 +167,8 @@ impl Shrink {
         let outcome = Trial::new(scenario).keep_trace(false).run(seed);
         // If no check fails the run, use an expected or advisory violation, because museum
         // scenarios are also worth shrinking.
-        let first = trial::failures(scenario, &outcome.checks)
-            .next()
-            .or_else(|| main_violation(scenario, &outcome.checks));
+        let first = failure_to_shrink(scenario, &outcome.verdict.findings())
+            .or_else(|| main_violation(scenario, &outcome.checks).map(|check| check.name));
         let first = first.ok_or_else(|| {
             let help = "to shrink a run that violates no guarantee, use `--lost`, `--duplicates` \
                         or `--waited 10s`";
@@ -178,7 +177,7 @@ impl Shrink {
                 help,
             )
         })?;
-        Ok(Goal::Violated(first.name.to_owned()))
+        Ok(Goal::Violated(first.to_owned()))
     }
 }
 

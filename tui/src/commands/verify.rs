@@ -6,10 +6,11 @@ use std::process::Command;
 use clap::Args;
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
-use tribunal_console::source::{Changes, find, seeds};
+use tribunal_console::source::{Changes, ScenarioOptions, find, seeds};
 use tribunal_core::event::counted;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::sim::host::HostKind;
+use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_core::trial::Trial;
 
 use super::diff;
@@ -73,19 +74,13 @@ impl Verify {
 
     fn hash_in_another_process(&self, seed: u64) -> Result<String, Problem> {
         let mut command = Command::new(std::env::current_exe()?);
-        command.args(["run", &self.scenario, "--json", "--quiet", "--seed", &seed.to_string()]);
-        for (key, value) in &self.changes.settings {
-            command.arg("--set").arg(format!("{key}={value}"));
-        }
-        for fault in &self.changes.faults {
-            command.args(["--fault", fault]);
-        }
-        for choice in &self.changes.choices {
-            command.args(["--choose", choice]);
-        }
-        if let Some(mode) = self.changes.luck {
-            command.args(["--randomness", mode.as_str()]);
-        }
+        let options = ScenarioOptions {
+            scenario: self.scenario.clone(),
+            seed: Some(seed),
+            changes: self.changes.clone(),
+        };
+        let run = RunReference::from(&options).command(Verb::Run);
+        command.args(run.arguments().iter().skip(1)).args(["--json", "--quiet"]);
         let output = command.output()?;
         let output: serde_json::Value =
             serde_json::from_slice(&output.stdout).map_err(|error| {

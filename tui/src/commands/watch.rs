@@ -7,13 +7,13 @@ use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
 use ratatui_core::layout::Size;
 use tribunal_console::fingerprint::FingerprintOption;
+use tribunal_console::internal::{reference, replay};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes, RandomnessArg, ScenarioOptions};
 use tribunal_course::learn::RunSpec;
 use tribunal_screen::export::Format;
-use tribunal_screen::launch::{
-    self, choose_partition, comparison_model, detect_appearance, recording, size,
-};
+use tribunal_screen::internal::compared_model;
+use tribunal_screen::launch::{self, choose_partition, detect_appearance, recording, size};
 use tribunal_screen::narrate::narrate;
 use tribunal_screen::screen::theme::Colors;
 use tribunal_screen::screen::{self, Appearance, ViewKind};
@@ -161,8 +161,8 @@ impl Watch {
     }
 
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
-        let recorded = source::record(&self.options)?;
-        let notice = self.fingerprint.verify(&self.options, &recorded)?;
+        let run = reference(&self.options, &self.fingerprint);
+        let (recorded, notice) = replay(&run)?;
         let at = match self
             .frame
             .at
@@ -184,7 +184,7 @@ impl Watch {
             )?;
             return Ok(ExitVerdict::Met);
         }
-        let mut model = comparison_model(recorded, &self.options)?;
+        let mut model = compared_model(recorded, &run)?;
         model.shows = self.frame.view.into();
         choose_partition(&mut model, self.frame.partition.as_deref())?;
         if let Some(text) = &self.frame.follow {

@@ -17,6 +17,9 @@ mod former_names;
 pub mod html;
 #[cfg(not(target_family = "wasm"))]
 mod http;
+#[cfg(not(target_family = "wasm"))]
+#[doc(hidden)]
+pub mod internal;
 pub mod page;
 #[cfg(not(target_family = "wasm"))]
 pub mod plain;

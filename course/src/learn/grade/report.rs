@@ -3,9 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use tribunal_console::files::quoted;
 use tribunal_core::check::CheckInfo;
+use tribunal_core::choice::Randomness;
 use tribunal_core::ids::Step;
+use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_core::trace::{Trace, TraceError};
 
 /// The result of grading an answer.
@@ -161,19 +162,22 @@ impl RunSpec {
     /// Returns the command that opens the run.
     #[must_use]
     pub fn command(&self) -> String {
-        let mut command = format!("tribunal watch {}", quoted(&self.story));
-        if self.recorded.is_none() {
-            command += &format!(" --seed {:#x}", self.seed);
+        RunReference::from(self)
+            .command(Verb::Watch)
+            .optional("at", self.at.map(|at| at.0))
+            .to_string()
+    }
+}
+
+impl From<&RunSpec> for RunReference {
+    fn from(run: &RunSpec) -> Self {
+        Self {
+            // A recorded trace already contains its seed.
+            seed: run.recorded.is_none().then_some(run.seed),
+            settings: run.settings.clone(),
+            faults: run.faults.clone(),
+            randomness: run.is_lucky.then_some(Randomness::Seeded),
+            ..Self::new(&run.story)
         }
-        for (key, value) in &self.settings {
-            command += &format!(" --set {}", quoted(&format!("{key}={value}")));
-        }
-        for fault in &self.faults {
-            command += &format!(" --fault {}", quoted(fault));
-        }
-        if self.is_lucky {
-            command += " --randomness seeded";
-        }
-        self.at.map_or(command.clone(), |at| format!("{command} --at {}", at.0))
     }
 }

@@ -7,11 +7,12 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use serde_json::json;
 use tribunal_core::Trace;
-use tribunal_core::escape::{quoted, shown};
+use tribunal_core::escape::shown;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::ids::Step;
 use tribunal_core::live::Live;
 use tribunal_core::time::Duration;
+use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_core::trace::record_index::RecordIndex;
 use tribunal_core::trial::diagnosis::Diagnosis;
 use tribunal_core::trial::verdict::{Allowance, Requirements, Verdict, VerdictStatus};
@@ -161,9 +162,11 @@ pub(crate) fn watch_command(trace: &str, verdict: &Verdict) -> String {
         .iter()
         .find_map(|failure| failure.step)
         .filter(|_| verdict.lost_records == 0);
-    let at =
-        sent.map(|sent| format!(" --at {}", acknowledgment_after(trace, sent).unwrap_or(sent).0));
-    format!("{} watch {}{}", quoted(&program_name()), quoted(trace), at.unwrap_or_default())
+    let at = sent.map(|sent| acknowledgment_after(trace, sent).unwrap_or(sent).0);
+    RunReference::new(trace)
+        .command_for(&program_name(), Verb::Watch)
+        .optional("at", at)
+        .to_string()
 }
 
 /// Returns the step at which the record that was sent at `sent` was acknowledged. At that step, the

@@ -1,6 +1,7 @@
 //! Turns suggested settings into advice and into a command that tries them.
 
 use tribunal_model::config::{Release, Variants};
+use tribunal_trace::internal::CommandLine;
 
 /// Returns the advice to apply `settings`, as an imperative clause in lowercase. Each setting has
 /// the form that `--set` takes.
@@ -43,23 +44,7 @@ pub(super) fn capitalized_advice(verb: &str, settings: &[String]) -> String {
 #[must_use]
 #[doc(hidden)]
 pub fn without_setting(command: &str, key: &str) -> String {
-    const OPTION: &str = " --set ";
-    let mut parts = command.split(OPTION);
-    let mut result = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let quote = part.chars().next().filter(|first| matches!(first, '\'' | '"'));
-        let setting = quote.and_then(|quote| part.strip_prefix(quote)).unwrap_or(part);
-        match (setting.strip_prefix(key).and_then(|rest| rest.strip_prefix('=')), quote) {
-            (None, _) => result.extend([OPTION, part]),
-            (Some(value), Some(quote)) => {
-                result.extend(value.split_once(quote).map(|(_, rest)| rest));
-            }
-            (Some(value), None) => {
-                result.extend(value.find(" --").and_then(|end| value.get(end..)));
-            }
-        }
-    }
-    result
+    CommandLine::decode(command).without_setting(key).to_string()
 }
 
 #[cfg(test)]
@@ -88,7 +73,7 @@ mod tests {
     #[test]
     fn removes_only_options_for_given_key() {
         let command = "run a --set elr=off --set elrs=1 --set 'elr=o n' --seed 1 --set elr=on \
-                       --choose 'x' --set elr=off";
-        assert_eq!(without_setting(command, "elr"), "run a --set elrs=1 --seed 1 --choose 'x'");
+                       --choose 'x y' --set elr=off";
+        assert_eq!(without_setting(command, "elr"), "run a --set elrs=1 --seed 1 --choose 'x y'");
     }
 }

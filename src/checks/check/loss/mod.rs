@@ -28,6 +28,7 @@ use tribunal_model::event::{Event, Fact, RunFacts, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_trace::Names;
 use tribunal_trace::fingerprint::Fingerprint;
+use tribunal_trace::internal::{CommandLine, RunReference, Verb};
 use tribunal_trace::narration::join_names;
 use tribunal_trace::narration::timeline::FollowedRecord;
 #[doc(hidden)]
@@ -185,10 +186,7 @@ impl Explanation {
     #[must_use]
     pub fn fix_command(&self) -> Option<String> {
         let fix = self.fix.as_ref().filter(|fix| !fix.settings.is_empty())?;
-        let settings = fix.settings.iter().filter_map(|setting| setting.split_once('='));
-        Some(settings.fold(self.command.clone()?, |command, (key, value)| {
-            format!("{} --set {key}={value}", without_setting(&command, key))
-        }))
+        Some(CommandLine::decode(self.command.as_ref()?).with_settings(&fix.settings).to_string())
     }
 
     /// Marks the settings in `suggestion` as a verified fix, because a rerun with those settings
@@ -292,15 +290,7 @@ impl fmt::Display for Explanation {
 #[must_use]
 #[doc(hidden)]
 pub fn command(run: &RunFacts) -> String {
-    let mut command =
-        format!("tribunal run {} --seed {:#X}", run.scenario, run.seed).replace("0X", "0x");
-    for (key, value) in &run.settings {
-        command = format!("{} --set {key}={value}", without_setting(&command, key));
-    }
-    for pin in &run.pins {
-        command.push_str(&format!(" --choose '{pin}'"));
-    }
-    command
+    RunReference::from_facts(run).command(Verb::Run).to_string()
 }
 
 fn run(events: &[Event]) -> Option<&RunFacts> {

@@ -12,6 +12,7 @@
 //! | `scripted` | converts random faults into scripted faults |
 //! | `edits` | generates the candidate changes |
 //! | `symptom` | decides whether a candidate fails in the same way as the original |
+//! | `finding` | keeps the verdict of the finding that a command follows |
 //! | `search` | tries the candidates in order |
 //! | `schedule` | writes the faults and sends that a search added into a scenario |
 //! | `workload` | shrinks the faults and the workload of a counterexample, but not its settings |
@@ -22,6 +23,7 @@ mod custom;
 mod draft;
 mod edits;
 mod faults;
+pub(crate) mod finding;
 mod schedule;
 mod scripted;
 mod search;
@@ -57,7 +59,7 @@ use crate::time::Duration;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Goal {
     /// The named check is violated, with the same [`ViolationKind`](crate::check::ViolationKind) as
-    /// in the original run.
+    /// in the original run. The name can also be that of the rule `skipped` or `leaderless`.
     Violated(String),
     /// Records are stored or consumed more than once.
     Twice,

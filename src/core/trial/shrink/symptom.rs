@@ -5,12 +5,16 @@
 //! failure that happens to be smaller.
 
 use super::Goal;
-use crate::check::client_summary::Span;
+use crate::check::client_summary::{SkipCause, Span};
+use crate::check::loss::LossCause;
 use crate::check::{CheckResult, Checks, ClientSummary, KnownKafkaBug, Status, ViolationKind};
 use crate::scenario::Scenario;
+use crate::scenario::internal::followed_check;
 use crate::sim::host::{RunOptions, RunSummary, Session};
 use crate::sorted::StableSort;
 use crate::time::{Duration, Instant};
+use crate::trial::Outcome;
+use crate::trial::verdict::{FailureKind, FailureReason, ServiceCode, Verdict};
 
 /// The maximum number of simulator inputs that a run may process for each event in its budget. The
 /// shrinker abandons a run that exceeds this limit, because such a run is mostly idle.
@@ -25,6 +29,8 @@ pub(super) struct RunResult {
     duplicates: u64,
     /// The client summary, which is empty if the run did not collect one.
     client_summary: ClientSummary,
+    /// The verdict, which is empty without a client summary.
+    verdict: Verdict,
 }
 
 /// The options of a run.
@@ -64,13 +70,27 @@ impl RunConfig<'_> {
                 return None;
             }
         }
-        let (duplicates, client_summary) =
-            (checks.duplicate_records(), checks.client_summary().unwrap_or_default());
+        let duplicates = checks.duplicate_records();
+        let summary = session.summary();
+        let Some(client_summary) = checks.client_summary() else {
+            let (client_summary, verdict) = Default::default();
+            return Some(RunResult {
+                checks: checks.finish(),
+                summary,
+                duplicates,
+                client_summary,
+                verdict,
+            });
+        };
+        let results = (checks, Vec::new(), client_summary);
+        let Outcome { checks, summary, account, verdict, .. } =
+            Outcome::from_checks(scenario, (seed, summary), results, ServiceCode::Provided(&[]));
         Some(RunResult {
-            checks: checks.finish(),
-            summary: session.summary(),
+            checks,
+            summary,
             duplicates,
-            client_summary,
+            client_summary: account.unwrap_or_default(),
+            verdict,
         })
     }
 }
@@ -78,6 +98,27 @@ impl RunConfig<'_> {
 impl RunResult {
     pub(super) fn violation(&self, check: &str) -> Option<&CheckResult> {
         self.checks.iter().find(|result| result.name == check && result.status == Status::Violated)
+    }
+
+    /// Returns the failure of the rule `skipped` or `leaderless`.
+    fn rule_failure(&self, rule: &str) -> Option<&FailureReason> {
+        let is_harm = |it: &&FailureReason| {
+            matches!(it.kind, FailureKind::SkippedRecords | FailureKind::NoLeader)
+        };
+        self.verdict.failures.iter().filter(is_harm).find(|failure| failure.check == rule)
+    }
+
+    /// Returns the reason for the first skip that a failure reports.
+    fn skip_cause(&self, failure: &FailureReason) -> Option<SkipCause> {
+        let reader = self.client_summary.readers.iter().find(|it| it.name == failure.subject)?;
+        Some(reader.skipped.iter().find(|skip| skip.step == failure.step)?.cause)
+    }
+
+    /// Returns the cause of the loss that the first finding of a check is about.
+    fn loss_cause(&self, check: &str) -> Option<LossCause> {
+        let finding = self.verdict.findings().into_iter().find(|it| it.checks.contains(&check))?;
+        let losses = &self.client_summary.health.losses;
+        losses.iter().find(|loss| loss.subject() == finding.subject)?.cause
     }
 
     /// Returns the longest wait of each kind for each client.
@@ -138,6 +179,10 @@ struct Violation {
 enum ClientImpact {
     /// An acknowledged record is lost.
     Lost,
+    /// A check reports the loss of a record with this cause.
+    LostBy(&'static str, LossCause),
+    /// A rule of the verdict fails. If a consumer has skipped records, it did so for this reason.
+    FailsRule(&'static str, Option<SkipCause>),
     /// A record that was sent with `acks=0` is lost.
     LostUnacknowledged,
     /// A consumer skips an acknowledged record.
@@ -172,11 +217,8 @@ impl Symptom {
     /// Runs the original scenario. Returns how the run meets `goal`, if it does, and the number of
     /// events in the run.
     pub(super) fn find(scenario: &Scenario, seed: u64, goal: &Goal) -> Option<(Self, u64)> {
-        let run_result = RunConfig {
-            forced_check: None,
-            keeps_client_summary: !matches!(goal, Goal::Violated(_)),
-        }
-        .run_to_end(scenario, seed);
+        let run_result =
+            RunConfig { forced_check: None, keeps_client_summary: true }.run_to_end(scenario, seed);
         let violation = |run_result: &RunResult, is_forced: bool| {
             let result = run_result.violation(goal.check()?)?;
             Some(Violation {
@@ -197,7 +239,20 @@ impl Symptom {
             impacts.into_iter().find(|impact| impact.occurs_in(&run_result))
         };
         let (violation, impact) = match goal {
-            Goal::Violated(_) => (violation(&run_result, false).or_else(forced_violation), None),
+            Goal::Violated(name) => match run_result.rule_failure(name) {
+                Some(failure) => (
+                    None,
+                    Some(ClientImpact::FailsRule(failure.check, run_result.skip_cause(failure))),
+                ),
+                None => {
+                    // A loss with another cause would be another finding, with another fix.
+                    let followed = followed_check(scenario).filter(|check| check == name);
+                    let loss = followed.and_then(|check| {
+                        Some(ClientImpact::LostBy(check, run_result.loss_cause(check)?))
+                    });
+                    (violation(&run_result, false).or_else(forced_violation), loss)
+                }
+            },
             Goal::Lost if ClientImpact::Lost.occurs_in(&run_result) => {
                 (violation(&run_result, false), Some(ClientImpact::Lost))
             }
@@ -256,7 +311,8 @@ impl Symptom {
     /// violation.
     pub(super) fn describe(&self, run_result: &RunResult) -> Option<String> {
         let text = match self.impact.as_ref()? {
-            ClientImpact::Lost => "An acknowledged record is lost.",
+            ClientImpact::FailsRule(rule, _) => &run_result.rule_failure(rule)?.detail,
+            ClientImpact::Lost | ClientImpact::LostBy(..) => "An acknowledged record is lost.",
             ClientImpact::LostUnacknowledged => "A record that was sent with acks=0 is lost.",
             ClientImpact::Skipped => "A consumer skips an acknowledged record.",
             ClientImpact::Duplicated => "A record is stored more than once.",
@@ -291,6 +347,10 @@ impl ClientImpact {
         let ClientSummary { producers, readers: consumers, .. } = &run_result.client_summary;
         match self {
             Self::Lost => run_result.client_summary.lost_records() > 0,
+            Self::LostBy(check, cause) => run_result.loss_cause(check) == Some(*cause),
+            Self::FailsRule(rule, cause) => run_result
+                .rule_failure(rule)
+                .is_some_and(|failure| run_result.skip_cause(failure) == *cause),
             Self::LostUnacknowledged => producers
                 .iter()
                 .any(|producer| producer.never_stored + producer.stored_and_lost > 0),

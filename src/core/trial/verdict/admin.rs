@@ -14,6 +14,7 @@ use crate::context::Command;
 use crate::error::ErrorCode;
 use crate::ids::ProcessId;
 use crate::protocol::{ConfigResource, QuotaName, Request};
+use crate::scenario::internal::nearest_expectation;
 use crate::scenario::{FaultAction, FaultSpec, Scenario, When};
 use crate::security::ANONYMOUS;
 use crate::sim::setup_commands;
@@ -84,9 +85,7 @@ impl Verdict {
         faults: &[FaultSpec],
         activity: &Activity,
     ) {
-        let mut counts = scenario
-            .iter()
-            .flat_map(|scenario| &scenario.expectation().unwrap_or(&scenario.expect).counts);
+        let mut counts = scenario.iter().flat_map(|scenario| &nearest_expectation(scenario).counts);
         if counts.any(|count| REJECTION_COUNTS.contains(&count.count.as_str())) {
             return;
         }

@@ -9,6 +9,7 @@ use super::{Allowance, FailureKind, FailureReason, Requirements, Verdict, faults
 use crate::check::client_summary::applications::{Applications, Findings};
 use crate::check::{ClientSummary, Counts};
 use crate::event::{FaultIndex, counted};
+use crate::scenario::internal::nearest_expectation;
 use crate::scenario::{FaultAction, FaultSpec, Scenario, SecurityFault};
 use crate::sim::report::FaultEffect;
 use crate::trace::Names;
@@ -167,7 +168,7 @@ impl Verdict {
         (applications, names, findings): (&Applications, &Names, &Findings),
         requirements: &Requirements,
     ) {
-        let scenario_allowances = &scenario.expectation().unwrap_or(&scenario.expect).allow;
+        let scenario_allowances = &nearest_expectation(scenario).allow;
         let allowed: Vec<Allowance> =
             scenario_allowances.iter().chain(&requirements.allowed).copied().collect();
         // An error in the test explains the other failures, so it stays first. The records come
@@ -182,7 +183,7 @@ impl Verdict {
         self.failures.extend(others);
         self.allow(&allowed);
         self.failures.iter_mut().for_each(|failure| failure.is_binding = true);
-        self.lacks_expectation = false;
+
         let client_summary = applications.summary();
         self.add_test_gaps(
             test_gaps::for_topics(&client_summary.activity),

@@ -16,7 +16,7 @@ impl Verdict {
     /// `KNOWN BUG` instead.
     #[must_use]
     pub fn conclusion(&self) -> String {
-        let (status, mut findings) = (self.status(), self.findings());
+        let (status, mut findings) = (self.status(), self.ranked_findings());
         findings.retain(|finding| finding.records > 0 || !self.is_stored);
         // Unless something else fails the run, a loss is its most important result.
         let (leading, tolerated): (Vec<_>, Vec<_>) = findings.into_iter().partition(|it| {
@@ -59,12 +59,7 @@ impl Verdict {
     pub fn strict(mut self) -> Self {
         let fail = |summary: String| FailureReason::new("strict", FailureKind::Incomplete, summary);
         self.failures.extend(self.doubts.iter().cloned().map(fail));
-        // An unprotected loss and the violation of an advisory check are not failures, but no
-        // expectation accepts them here.
-        if self.failures.is_empty()
-            && self.lacks_expectation
-            && !self.problems(&self.findings()).is_empty()
-        {
+        if self.failures.is_empty() && self.is_replayed_loss {
             self.failures.push(fail(format!(
                 "--strict does not accept this, because {}",
                 self.non_fatal_reason

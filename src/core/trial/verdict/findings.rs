@@ -135,8 +135,47 @@ impl Finding {
 impl Verdict {
     /// Returns everything that went wrong, ordered by standing and then by harm. The first finding
     /// decides the verdict. A [`Diagnosis`](crate::trial::diagnosis::Diagnosis) adds the waits.
+    ///
+    /// The finding that a replay command names precedes the others with its standing.
     #[must_use]
     pub fn findings(&self) -> Vec<Finding> {
+        let mut findings = self.ranked_findings();
+        // Without a fingerprint, a report still begins with a finding that a search would report.
+        let first = findings.first().filter(|it| it.standing == Standing::Fails);
+        let check = self.followed_check.or_else(|| first?.checks.first().copied());
+        if let Some(index) = check.and_then(|check| self.position_of(check, &findings)) {
+            let followed = findings.remove(index);
+            findings
+                .insert(findings.partition_point(|it| it.standing < followed.standing), followed);
+        }
+        findings
+    }
+
+    /// Returns the name under which a replay command follows the first finding, if that finding
+    /// fails the run.
+    pub(crate) fn deciding_check(&self) -> Option<&'static str> {
+        let first =
+            self.findings().into_iter().next().filter(|it| it.standing == Standing::Fails)?;
+        self.followed_check
+            .filter(|check| first.checks.contains(check))
+            .or(first.checks.first().copied())
+    }
+
+    /// Finds the finding that a search reports for a check, which can have several.
+    fn position_of(&self, check: &str, findings: &[Finding]) -> Option<usize> {
+        let reported = self.failures.iter().find(|it| it.check == check).map(|it| &it.detail);
+        let violation =
+            self.violations.iter().find(|it| it.check == check && Some(&it.detail) == reported);
+        let is_reported = |finding: &Finding| {
+            Some(&finding.detail) == reported
+                || violation.is_some_and(|it| finding.covers(it, Harm::from_check(check)))
+        };
+        let candidates = findings.iter().enumerate().filter(|(_, it)| it.checks.contains(&check));
+        candidates.min_by_key(|(_, it)| (it.standing, !is_reported(it))).map(|(index, _)| index)
+    }
+
+    /// Returns the findings in an order that does not depend on the command.
+    pub(super) fn ranked_findings(&self) -> Vec<Finding> {
         let mut findings = self.damage.clone();
         reconcile(&mut findings, Harm::Lost, self.lost_records);
         for violation in &self.violations {
@@ -183,7 +222,7 @@ impl Verdict {
         }
         match self.failures.iter().find(|it| it.is_violated_check && it.check == check) {
             Some(failure) => Standing::of_failure(failure),
-            None if self.lacks_expectation => Standing::Undecided,
+            None if self.is_replayed_loss => Standing::Undecided,
             None if self.expected_checks.iter().any(|name| name == check) => Standing::Expected,
             None => Standing::Allowed,
         }

@@ -10,6 +10,7 @@
 //! | module | rules |
 //! |---|---|
 //! | `scenario` | the checks and counts in `[expect]`, the scenario's topics and its services |
+//! | `expectation` | the requirements and predictions that apply after `--set` or `--fault` |
 //! | `faults` | faults that tested nothing |
 //! | `admin` | admin commands that were rejected or that name no client |
 //! | `records` | skipped records, partitions without a leader and expired tokens |
@@ -23,6 +24,7 @@ mod admin;
 mod applications;
 mod conclusion;
 mod differences;
+pub(super) mod expectation;
 mod faults;
 mod findings;
 mod hidden_gaps;
@@ -47,12 +49,12 @@ pub use crate::scenario::Allowance;
 pub use applications::ApplicationEvidence;
 #[doc(hidden)]
 pub use differences::{DifferenceKind, OutputDifference};
+pub use expectation::is_binding;
 pub(crate) use findings::damage_phrase;
 pub use findings::{Finding, Standing};
 pub use reason::{FailureKind, FailureReason, RULES};
 pub use requirements::{Requirement, Requirements};
-pub(super) use scenario::unmet_counts;
-pub use scenario::{RunEvidence, ServiceCode, is_binding};
+pub use scenario::{RunEvidence, ServiceCode};
 
 /// The overall result of a [`Verdict`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -165,9 +167,11 @@ pub struct Verdict {
     subject: String,
     /// A clause that explains why the failures that are not binding do not fail the run.
     non_fatal_reason: String,
-    /// Whether the scenario has no expectation for its settings, in which case not even a run
-    /// without failures passes.
-    lacks_expectation: bool,
+    /// Whether the run is the replay of a session that lost records. Only the test that recorded
+    /// the session knows whether that loss is allowed.
+    is_replayed_loss: bool,
+    /// The check or rule whose finding a replay command names.
+    followed_check: Option<&'static str>,
 }
 
 impl Verdict {
@@ -176,7 +180,7 @@ impl Verdict {
         match self.findings().first().map(|finding| finding.standing) {
             Some(Standing::Fails) => VerdictStatus::Failed,
             Some(Standing::Undecided) => VerdictStatus::NoVerdict,
-            _ if self.lacks_expectation => VerdictStatus::NoVerdict,
+            _ if self.is_replayed_loss => VerdictStatus::NoVerdict,
             _ => VerdictStatus::Passed,
         }
     }
@@ -191,7 +195,7 @@ impl Verdict {
     /// [doubts](Verdict::doubts).
     #[must_use]
     pub fn met(&self) -> Option<bool> {
-        let is_met = self.failures.is_empty() && !self.lacks_expectation;
+        let is_met = self.failures.is_empty() && !self.is_replayed_loss;
         (is_met || self.status() == VerdictStatus::Failed).then_some(is_met)
     }
 

@@ -171,7 +171,7 @@ impl Verdict {
         self.doubts.clear();
         // `tribunal test` fails for any lost record, so the replay of such a session must not read
         // as a pass.
-        self.lacks_expectation |= self.lost_records > 0;
+        self.is_replayed_loss = self.lost_records > 0;
         self.confirmed = vec![confirmed.clone()];
         self.non_fatal_reason = confirmed;
         self

@@ -1,11 +1,11 @@
 //! Explains the result of a run, with an explanation for each violated check and a one-line
 //! conclusion.
 
-use crate::check::loss::{Explanation, command};
+use crate::check::loss::Explanation;
 use crate::check::{CheckResult, check_info};
-use crate::event::RunFacts;
 use crate::scenario::{Scenario, embedded, run_text};
 use crate::trace::Trace;
+use crate::trace::internal::{RunReference, Verb};
 use crate::trial::{Outcome, fixes, is_violated};
 
 impl Outcome {
@@ -25,10 +25,10 @@ impl Outcome {
             let is_embedded =
                 embedded(&run.scenario).is_some_and(|(_, text)| run_text(text) == run.text);
             let extension = if is_embedded { "" } else { ".toml" };
-            command(&RunFacts {
-                scenario: format!("{}{extension}", run.scenario),
-                ..(**run).clone()
-            })
+            let scenario = format!("{}{extension}", run.scenario);
+            RunReference { scenario, ..RunReference::from_facts(run) }
+                .command(Verb::Run)
+                .to_string()
         });
         self.explain_with_fingerprint(check, rerun_command.as_deref())
     }

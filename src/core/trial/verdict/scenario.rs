@@ -2,6 +2,7 @@
 //! its expected results.
 
 use super::conclusion::LOSS_ALLOWED;
+use super::expectation::{self, is_binding, unmet_counts};
 use super::reason::{RECORDS, SERVICE, TOPICS};
 use super::{
     Allowance, FailureKind, FailureReason, Verdict, check_names, faults, lost_clause, test_gaps,
@@ -12,7 +13,8 @@ use crate::check::{
     check_info,
 };
 use crate::ids::ProcessId;
-use crate::scenario::{Comparison, CountSpec, Expectation, Scenario, Tail, Target};
+use crate::scenario::internal::followed_check;
+use crate::scenario::{Expectation, Scenario, Tail, Target};
 use crate::sim::host::RunSummary;
 use crate::sorted::SortedSet;
 use crate::trace::{Names, Trace};
@@ -23,14 +25,6 @@ use crate::trial::{failures, is_violated};
 const SESSION: &str = "session";
 /// The check that reports partitions without a leader, once the cluster has had time to recover.
 const CONVERGES: &str = CheckId::Converges.name();
-/// The checks that report skipped records. A scenario that expects one of these checks to be
-/// violated also expects the skip.
-const SKIP_CHECKS: [&str; 3] =
-    [CheckId::ProcessedAtLeastOnce.name(), CheckId::NoPollSkip.name(), CheckId::Healthy.name()];
-
-/// The counters of consumed records. A scenario that sets an upper limit for one of them states how
-/// many records are skipped.
-const CONSUMED_COUNTS: [&str; 2] = ["processed", "reads"];
 
 /// Whether the code of a scenario's services took part in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,8 +86,8 @@ impl Verdict {
 
     /// Evaluates a run of a scenario.
     ///
-    /// If the scenario has no `[expect]` table, only a violated check is a binding failure. If the
-    /// scenario has no expectation for its settings, no failure is binding.
+    /// If the scenario has no `[expect]` table, only a violated check is a binding failure. After
+    /// a change of settings, the requirements still apply, but no prediction has to come true.
     #[must_use]
     pub fn from_run(evidence: &RunEvidence<'_>) -> Self {
         let RunEvidence { scenario, checks, account: client_summary, .. } = *evidence;
@@ -101,16 +95,16 @@ impl Verdict {
             .rule()
             .map(|rule| format!(" (alternative `{}`)", rule.name))
             .unwrap_or_default();
-        let expectation = scenario.expectation();
+        let expectation = &expectation::for_run(scenario, checks, evidence.counts);
         let mut verdict =
             Self { subject: format!("{}{alternative}", scenario.name), ..Self::default() };
         (verdict.violations, verdict.names) =
             (evidence.violations.to_vec(), evidence.names.clone());
         verdict.listed_checks = scenario.listed_checks();
-        verdict.expected_checks = expectation.map(|it| it.violated.clone()).unwrap_or_default();
+        verdict.expected_checks.clone_from(&expectation.violated);
         verdict.add_services(evidence);
         verdict.failures.extend(failures(scenario, checks).map(FailureReason::from_check));
-        verdict.add_expectation(evidence);
+        verdict.add_expectation(evidence, expectation);
         verdict.failures.extend(
             faults::indexed(&scenario.faults).filter_map(|(index, fault)| {
                 faults::failure(index, fault, &client_summary.activity)
@@ -126,44 +120,37 @@ impl Verdict {
         if scenario.strategy.tail == Tail::Skipped {
             verdict.skip_tail();
         }
-        verdict.add_workload(evidence);
+        // A check in `holds` is satisfied by a single record, so only a prediction says how much of
+        // the workload must succeed.
+        let is_specific = !(expectation.violated.is_empty() && expectation.counts.is_empty());
+        verdict.add_workload(evidence, is_specific);
         if scenario.name == SESSION && evidence.summary.is_none() {
             let untested = "duplicated, reordered and unread records of external applications, \
                             which only `tribunal test` evaluates";
             verdict.not_tested.push(untested.to_owned());
         }
         verdict.add_warnings(evidence);
-        // The problems that `[expect]` allows are part of the scenario's design, so they stay
-        // allowed with other settings.
-        let stated = expectation.unwrap_or(&scenario.expect);
-        let allowed = allowances(stated);
-        verdict.allow(&allowed);
+        verdict.allow(&expectation.allow);
         // The rules for applications cover the records of services.
         if scenario.services.is_empty()
             && !matches!(evidence.services, ServiceCode::Provided([_, ..]))
         {
-            // A check in `holds` is satisfied by a single record, so it does not say how much of
-            // the workload must succeed.
-            let is_specific = !(stated.violated.is_empty() && stated.counts.is_empty());
-            verdict.add_test_gaps(test_gaps::for_run(evidence), &allowed, is_specific);
+            verdict.add_test_gaps(test_gaps::for_run(evidence), &expectation.allow, is_specific);
         }
-        verdict.add_open_questions(evidence, stated);
+        verdict.add_open_questions(evidence, expectation);
         verdict.add_late_faults(&scenario.faults, client_summary);
 
+        verdict.followed_check = followed_check(scenario);
+        // A search fails for any failure, so the replay of its finding does too.
+        let is_replay = verdict.failures.iter().any(|it| Some(it.check) == verdict.followed_check);
         for failure in &mut verdict.failures {
-            failure.is_binding = is_binding(scenario, failure.is_violated_check);
+            failure.is_binding = is_replay || is_binding(scenario, failure.is_violated_check);
         }
-        verdict.lacks_expectation = expectation.is_none();
-        let missing = if expectation.is_some() {
-            "no [expect] table"
-        } else {
-            "no expectation for these settings"
-        };
-        verdict.non_fatal_reason = format!("{} has {missing}", verdict.subject);
+        verdict.non_fatal_reason = format!("{} has no [expect] table", verdict.subject);
         let loss = verdict.describe_loss(expectation);
         verdict.loss_label = loss.as_ref().map(|(label, _)| *label);
         verdict.confirmed =
-            vec![loss.map_or_else(|| verdict.describe_checks(expectation), |(_, clause)| clause)];
+            vec![loss.map_or_else(|| verdict.describe_checks(), |(_, clause)| clause)];
         verdict
     }
 
@@ -216,13 +203,9 @@ impl Verdict {
         self.not_tested.push(untested.to_owned());
     }
 
-    fn add_expectation(&mut self, evidence: &RunEvidence<'_>) {
+    fn add_expectation(&mut self, evidence: &RunEvidence<'_>, expectation: &Expectation) {
         let RunEvidence { scenario, checks, counts, .. } = *evidence;
-        let (required, subject) = (
-            Expectation { holds: scenario.expect.holds.clone(), ..Expectation::default() },
-            self.subject.clone(),
-        );
-        let expectation = scenario.expectation().unwrap_or(&required);
+        let subject = self.subject.clone();
         for name in
             expectation.holds.iter().filter(|name| checks.iter().all(|check| check.name != *name))
         {
@@ -268,14 +251,9 @@ impl Verdict {
     }
 
     /// Adds a failure for each topic that was never created, and a failure if the scenario's
-    /// clients achieved nothing.
-    fn add_workload(&mut self, evidence: &RunEvidence<'_>) {
+    /// clients achieved nothing. `is_specific` is true if a prediction says what the run must show.
+    fn add_workload(&mut self, evidence: &RunEvidence<'_>, is_specific: bool) {
         let RunEvidence { scenario, counts, names, .. } = *evidence;
-        // A scenario that expects a violation or a count says what the run must show, even if no
-        // record gets through.
-        let is_specific = scenario
-            .expectation()
-            .is_some_and(|it| !it.violated.is_empty() || !it.counts.is_empty());
         let created: SortedSet<&str> = names.topics().map(|(_, name)| name).collect();
         for topic in scenario
             .topics
@@ -421,9 +399,9 @@ impl Verdict {
 
     /// Returns the label and the clause that the conclusion uses if the run has no failure but has
     /// lost records.
-    fn describe_loss(&self, expectation: Option<&Expectation>) -> Option<(&'static str, String)> {
-        let (name, lost, expectation) =
-            (&self.subject, lost_clause(self.lost_records)?, expectation?);
+    fn describe_loss(&self, expectation: &Expectation) -> Option<(&'static str, String)> {
+        let name = &self.subject;
+        let lost = lost_clause(self.lost_records)?;
         let losses = || {
             self.violations
                 .iter()
@@ -443,57 +421,14 @@ impl Verdict {
     }
 
     /// Returns the clause that the conclusion uses if the run has neither a failure nor a loss.
-    fn describe_checks(&self, expectation: Option<&Expectation>) -> String {
-        let (name, expected) = (&self.subject, &self.expected_checks);
-        match expectation {
-            _ if !expected.is_empty() => {
-                format!("{name} expects the violation of {}", check_names(expected))
-            }
-            _ if !self.violations.is_empty() => format!("{name} had no unexpected violation"),
-            None => "no check was violated".to_owned(),
-            Some(_) => format!("{name} violated no check"),
+    fn describe_checks(&self) -> String {
+        let name = &self.subject;
+        if !self.expected_checks.is_empty() {
+            format!("{name} expects the violation of {}", check_names(&self.expected_checks))
+        } else if self.violations.is_empty() {
+            format!("{name} violated no check")
+        } else {
+            format!("{name} had no unexpected violation")
         }
     }
-}
-
-/// Returns whether a violated check, or another failure, contradicts what a scenario expects.
-#[doc(hidden)]
-pub fn is_binding(scenario: &Scenario, is_check: bool) -> bool {
-    scenario
-        .expectation()
-        .is_some_and(|it| is_check || it.is_stated || *it != Expectation::default())
-}
-
-/// Returns the problems that an expectation allows, either by name or because it expects their
-/// consequences.
-fn allowances(expectation: &Expectation) -> Vec<Allowance> {
-    let allowed_violations = expectation.allowed_violations();
-    let limits_consumption = |count: &CountSpec| {
-        CONSUMED_COUNTS.contains(&count.count.as_str())
-            && matches!(count.comparison, Comparison::Less | Comparison::AtMost | Comparison::Equal)
-    };
-    let expects_skip = SKIP_CHECKS.iter().any(|check| allowed_violations.contains(*check))
-        || expectation.counts.iter().any(limits_consumption);
-    let implied = [
-        expects_skip.then_some(Allowance::Skipped),
-        allowed_violations.contains(CONVERGES).then_some(Allowance::Leaderless),
-    ];
-    expectation.allow.iter().copied().chain(implied.into_iter().flatten()).collect()
-}
-
-/// Returns the name and a description of each counter in `counts` that does not meet the
-/// expectation.
-pub(in crate::trial) fn unmet_counts<'a>(
-    scenario: &'a Scenario,
-    counts: &'a Counts,
-) -> impl Iterator<Item = (&'a str, String)> {
-    let expected =
-        scenario.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
-    let unmet = expected.iter().filter(|count| !count.is_met(counts));
-    unmet.map(|count| {
-        (
-            count.count.as_str(),
-            format!("{} is {}, expected {}", count.count, count.actual(counts), count.expected()),
-        )
-    })
 }

@@ -2,11 +2,11 @@
 //! each run, its fix and its sources.
 
 use super::WIDTH;
-use crate::run::diagnosis::DiagnosisReport;
+use crate::run::incident_report::IncidentReport;
 use crate::text::wrapped;
 use tribunal_core::check::Status;
-use tribunal_core::scenario::Scenario;
 use tribunal_core::sorted::SortedSet;
+use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_core::trial::diagnosis::{Diagnosis, Experiments};
 
 use super::exhibit::{Exhibit, ExhibitRun};
@@ -154,12 +154,13 @@ fn print_loss(exhibit: &Exhibit) -> Result<(), Problem> {
         return Ok(());
     };
     output::line("\nThe original failure")?;
-    let rerun_command = format!("tribunal run {} --seed {:#x}", exhibit.name, run.outcome.seed);
-    for line in run.outcome.evidence(check, &rerun_command).lines() {
+    let rerun_command =
+        RunReference::new(exhibit.name).with_seed(run.outcome.seed).command(Verb::Run);
+    for line in run.outcome.evidence(check, &rerun_command.to_string()).lines() {
         output::line(&format!("  {line}"))?;
     }
     let diagnosis = Diagnosis::from_outcome(&run.scenario, &run.outcome);
-    let report = DiagnosisReport {
+    let report = IncidentReport {
         scenario: &run.scenario,
         diagnosis: &diagnosis,
         budget: Experiments::DEFAULT_BUDGET,
@@ -170,22 +171,16 @@ fn print_loss(exhibit: &Exhibit) -> Result<(), Problem> {
 
 fn commands(exhibit: &Exhibit) -> Vec<String> {
     let name = exhibit.name;
-    let mut commands =
-        vec![format!("tribunal watch {name}"), format!("tribunal run {name} --rules")];
-    let changed = |scenario: &Scenario| {
-        scenario
-            .settings
-            .iter()
-            .map(|(key, value)| format!(" --set {key}={value}"))
-            .collect::<String>()
-    };
-    commands.extend(
-        exhibit
-            .shown
-            .iter()
-            .skip(1)
-            .map(|run| format!("tribunal watch {name}{}", changed(&run.scenario))),
-    );
+    let run = RunReference::new(name);
+    let mut commands = vec![
+        run.command(Verb::Watch).to_string(),
+        run.command(Verb::Run).argument("--rules").to_string(),
+    ];
+    for alternative in exhibit.shown.iter().skip(1) {
+        commands.push(
+            run.with_settings(&alternative.scenario.settings).command(Verb::Watch).to_string(),
+        );
+    }
     commands.push(format!("tribunal museum {name} --seeds 0..100"));
     commands
 }

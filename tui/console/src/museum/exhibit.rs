@@ -7,11 +7,11 @@ use serde_json::{Value, json};
 use tribunal_core::check::{CheckResult, Status};
 use tribunal_core::choice::Randomness;
 use tribunal_core::event::counted;
+use tribunal_core::internal::fingerprint;
 use tribunal_core::scenario::Allowance;
 use tribunal_core::scenario::{CountSpec, Expectation, Scenario};
-use tribunal_core::trace::fingerprint::Fingerprint;
+use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_core::trial::explore::{Plan, explore};
-use tribunal_core::trial::reporting::scenario_digest;
 use tribunal_core::trial::{Outcome, Trial};
 use tribunal_core::{FailureKind, FailureReason};
 
@@ -192,19 +192,20 @@ impl ExhibitRun {
         if let Some(SeedResults { first_unmet: Some((seed, description)), .. }) =
             self.many.as_ref().filter(|_| self.rule.is_some())
         {
-            mismatches.push(format!("{description}; first failing run: {}", self.command(*seed)));
+            mismatches.push(format!(
+                "{description}; first failing run: {}",
+                self.reference(*seed).command(Verb::Run)
+            ));
         }
         mismatches
     }
 
-    /// Returns the command that reproduces the run with `seed`.
-    fn command(&self, seed: u64) -> String {
-        let mut text =
-            format!("tribunal run {} --seed {seed:#x} --randomness seeded", self.scenario.name);
-        for (key, value) in &self.scenario.settings {
-            text += &format!(" --set {key}={value}");
-        }
-        let Ok(scenario) = self.scenario.with_randomness(Randomness::Seeded) else { return text };
+    fn reference(&self, seed: u64) -> RunReference {
+        let run = RunReference::new(&self.scenario.name)
+            .with_seed(seed)
+            .with_settings(&self.scenario.settings)
+            .with_randomness(Randomness::Seeded);
+        let Ok(scenario) = self.scenario.with_randomness(Randomness::Seeded) else { return run };
         let (outcome, digest) = Trial::new(&scenario).keep_trace(false).run_with_digest(seed);
         let failed = outcome
             .verdict
@@ -212,9 +213,7 @@ impl ExhibitRun {
             .iter()
             .find(|failure| !failure.depends_on_seed)
             .map(|failure| failure.check);
-        Fingerprint::new(scenario_digest(&scenario), seed, digest)
-            .with_check(failed)
-            .append_to(&text)
+        run.with_fingerprint(fingerprint(&scenario, seed, digest).with_check(failed))
     }
 
     fn expectation(&self) -> Option<&Expectation> {

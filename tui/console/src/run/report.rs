@@ -1,35 +1,13 @@
-//! The text that `tribunal run` prints: what happened, the cause, the fix and the result.
+//! The report of `tribunal run`, for programs that have the run's command as text.
 
-use tribunal_core::check::{CheckResult, Status, check_info};
-use tribunal_core::event::{Acks, counted};
-use tribunal_core::ids::Step;
-use tribunal_core::scenario::{Omissions, ProducerSpec, Scenario, ScenarioKind, embedded};
-use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
-use tribunal_core::trace::fold::{self, CollapsedEvents, Part};
-use tribunal_core::trace::narration::line::line;
-use tribunal_core::trace::narration::timeline;
-use tribunal_core::trace::{PROGRAM, Trace};
-use tribunal_core::trial::Outcome;
-use tribunal_core::trial::diagnosis::Diagnosis;
-use tribunal_core::trial::reporting::scenario_digest;
-use tribunal_core::trial::verdict::Standing;
+use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
+use tribunal_core::{Outcome, Scenario, Trace};
 
-use super::diagnosis::{Budget, DiagnosisReport, add_steps};
-use super::page::{Page, Rank};
-use super::printer::{Color, Printer};
-use super::region_latency::RegionLatencies;
+use super::incident_report::Budget;
+use super::printer::Printer;
+pub use super::run_report::Events;
+use super::run_report::Report;
 use crate::problem::Problem;
-use crate::verdict::{add_conclusion, add_warnings};
-use crate::{output, verdict};
-
-/// The events that the long report lists.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Events {
-    /// About 200 key events, with summaries of the others.
-    Summarized,
-    Key,
-    All,
-}
 
 pub struct RunReport<'a> {
     pub scenario: &'a Scenario,
@@ -42,8 +20,7 @@ pub struct RunReport<'a> {
 impl RunReport<'_> {
     /// Prints the problems that the rest of the report or the exit status would not make obvious.
     pub fn print_problems(&self) -> Result<(), Problem> {
-        verdict::leading_problems(&self.outcome.verdict)
-            .try_for_each(|problem| self.printer.row(Color::Bad, "Problem: ", &problem))
+        self.report().print_problems()
     }
 
     /// Prints the default report without any experiment.
@@ -74,390 +51,33 @@ impl RunReport<'_> {
         self.print_long_within(trace, events, Budget::Events(budget))
     }
 
-    /// Prints the default report, which explains the finding that decides the verdict and counts the
-    /// rest.
     pub fn print_short_within(
         &self,
         trace: &Trace,
         lists_checks: bool,
         budget: Budget,
     ) -> Result<(), Problem> {
-        let (Self { scenario, outcome, .. }, mut page) = (self, Page::default());
-        let diagnosis = &Diagnosis::from_outcome(scenario, outcome);
-        let (experiments, budget) = budget.experiments(scenario, diagnosis);
-        let report = DiagnosisReport { scenario, diagnosis, budget, command: Some(&self.command) };
-        let deciding = diagnosis.findings.first().filter(|it| it.standing < Standing::Expected);
-        let heading =
-            format!("{}, seed {:#x}: {}", title(scenario), outcome.seed, cluster(scenario));
-        page.row(Rank::Required, Color::Plain, "", &heading);
-        if deciding.is_none() && !scenario.story.is_empty() {
-            page.row(Rank::Background, Color::Faint, "", &scenario.story.replace('\n', " "));
-        }
-        page.blank();
-        if let Some(finding) = deciding.filter(|_| diagnosis.for_finding(0).is_none()) {
-            page.row(Rank::Required, Color::Bad, "Problem: ", &finding.detail);
-            page.blank();
-        }
-        match diagnosis.leading() {
-            Some(incident) => {
-                report.add_incident(
-                    &mut page,
-                    &report.tested(incident, &mut Some(experiments)),
-                    true,
-                );
-            }
-            None => add_steps(
-                &mut page,
-                &timeline::for_run(&trace.events, &trace.names(), &self.violation_steps()),
-            ),
-        }
-        if let Some(arguments) = deciding.and(self.command.strip_prefix("tribunal run ")) {
-            let digest = RunDigest::from_events(&trace.events);
-            let fingerprint = Fingerprint::new(scenario_digest(scenario), outcome.seed, digest);
-            let command = fingerprint.append_to(&format!("tribunal watch {arguments}"));
-            page.command(Rank::Useful, "  Watch    ", &command);
-        }
-        page.blank();
-        report.add_rest(&mut page, diagnosis.leading().iter().len());
-        let is_clean = diagnosis.findings.is_empty() && diagnosis.incidents.is_empty();
-        if let Some(summary) =
-            outcome.account.as_ref().filter(|it| is_clean && it.lines().is_empty())
-        {
-            page.row(Rank::Useful, Color::Plain, "", &summary.to_string());
-        }
-        if let Some(note) = default_note(scenario)
-            .filter(|_| deciding.is_none() && embedded(&scenario.name).is_none())
-        {
-            page.row(Rank::Useful, Color::Faint, "", note);
-        }
-        if lists_checks {
-            page.print(&self.printer, true)?;
-            return self.print_table().and_then(|()| self.print_result(false));
-        }
-        self.add_notes(&mut page, true);
-        add_conclusion(&mut page, &outcome.verdict);
-        page.print(&self.printer, true)
+        self.report().print_short_within(trace, lists_checks, budget)
     }
 
-    /// Prints the events with their steps and causes, the table of checks and the details of each
-    /// violation.
     pub fn print_long_within(
         &self,
         trace: &Trace,
         events: Events,
         budget: Budget,
     ) -> Result<(), Problem> {
-        self.print_heading()?;
-        output::line("")?;
-        self.print_events(trace, events)?;
-        self.print_table()?;
-        self.print_violations()?;
-        let diagnosis = Diagnosis::from_outcome(self.scenario, self.outcome);
-        let (experiments, budget) = budget.experiments(self.scenario, &diagnosis);
-        DiagnosisReport {
-            scenario: self.scenario,
-            diagnosis: &diagnosis,
-            budget,
-            command: Some(&self.command),
-        }
-        .print_first(false, Some(experiments))?;
-        self.print_clients(trace, !diagnosis.incidents.is_empty())?;
-        output::line("")?;
-        self.print_result(true)
+        self.report().print_long_within(trace, events, budget)
     }
 
     /// Prints the warnings, the measurements and the result. The result is always the last line.
     pub fn print_result(&self, shows_hash: bool) -> Result<(), Problem> {
-        let Self { outcome, printer, .. } = self;
-        if shows_hash {
-            let (events, hash, seed) =
-                (counted(outcome.summary.events, "event"), outcome.hash, outcome.seed);
-            printer.text(
-                Color::Faint,
-                &format!("{events}, hash {hash:016x}, seed {seed:#x}, version {PROGRAM}"),
-            )?;
-        }
-        self.print_excuses()?;
-        let mut page = Page::default();
-        self.add_notes(&mut page, false);
-        page.row(Rank::Required, Color::Plain, "", &self.check_counts());
-        add_conclusion(&mut page, &outcome.verdict);
-        page.print(printer, false)
+        self.report().print_result(shows_hash)
     }
 
-    fn add_notes(&self, page: &mut Page, is_short: bool) {
-        add_warnings(page, &self.outcome.verdict, is_short);
-        let counts = &self.outcome.counts;
-        let pending = counts.sends.saturating_sub(counts.acked + counts.unknown + counts.failed);
-        if pending > 0 {
-            let sends = counted(pending, "send");
-            let text = format!("{sends} had not received a response when the run ended.");
-            page.row(Rank::Extra, Color::Plain, "", &text);
-        }
-        for (index, line) in measurements(self.scenario, self.outcome).lines().enumerate() {
-            page.row(
-                if index == 0 { Rank::Required } else { Rank::Useful },
-                Color::Plain,
-                "",
-                line,
-            );
-        }
+    fn report(&self) -> Report<'_> {
+        let Self { scenario, outcome, command, printer } = self;
+        let command = CommandLine::decode(command);
+        let run = RunReference::from_command(&command, Verb::Run);
+        Report { scenario, outcome, command, run, printer }
     }
-
-    /// Prints the first violation that each reason excuses, with the steps that justify the excuse.
-    fn print_excuses(&self) -> Result<(), Problem> {
-        for (reason, violations) in self.outcome.verdict.excused() {
-            let Some(first) = violations.first() else { continue };
-            let steps: Vec<String> = first
-                .excuse
-                .iter()
-                .flat_map(|excuse| &excuse.evidence)
-                .map(ToString::to_string)
-                .collect();
-            // The warning that follows describes a known bug.
-            let reason = if reason.known_bug().is_some() {
-                reason.name().to_owned()
-            } else {
-                reason.to_string()
-            };
-            self.printer.row(Color::Warning, "Excused: ", &output::escape_line(&first.detail))?;
-            self.printer.row(
-                Color::Plain,
-                "  Cause  ",
-                &format!("{reason} (see {})", steps.join(", ")),
-            )?;
-        }
-        Ok(())
-    }
-
-    fn violated(&self) -> impl Iterator<Item = &CheckResult> {
-        self.outcome.checks.iter().filter(|check| check.status == Status::Violated)
-    }
-
-    fn violation_steps(&self) -> Vec<Step> {
-        self.violated().filter_map(|check| check.step).collect()
-    }
-
-    /// Prints the scenario's name, description and setup.
-    fn print_heading(&self) -> Result<(), Problem> {
-        let scenario = self.scenario;
-        let colon = if scenario.story.is_empty() { "" } else { ":" };
-        let heading = format!("{}{colon} {}", title(scenario), scenario.story).replace('\n', " ");
-        self.printer.text(Color::Plain, &heading)?;
-        self.printer.text(Color::Faint, &describe_setup(scenario, self.outcome.seed))
-    }
-
-    /// Prints the client summary. An empty summary would contradict an incident.
-    fn print_clients(&self, trace: &Trace, has_incident: bool) -> Result<(), Problem> {
-        if let Some(summary) = &self.outcome.account
-            && !(has_incident && summary.lines().is_empty())
-        {
-            self.printer.text(Color::Plain, &format!("\n{summary}"))?;
-        }
-        if self.outcome.verdict.duplicate_records > 0 {
-            self.printer.text(
-                Color::Warning,
-                &format!(
-                    "\nDuplicates: the logs contain {}",
-                    counted(self.outcome.verdict.duplicate_records, "duplicate record")
-                ),
-            )?;
-        }
-        if let Some(latencies) = RegionLatencies::from_trace(&self.scenario.geography, Some(trace))
-        {
-            self.printer.text(
-                Color::Plain,
-                &format!("\n{}\n{}", latencies.regions_text(), latencies.latencies_text()),
-            )?;
-        }
-        Ok(())
-    }
-
-    /// Returns a line such as `Checks: 24 passed, 27 not applicable, 1 violated: any-ack-durable`.
-    fn check_counts(&self) -> String {
-        let names_with_status = |statuses: &[Status]| -> Vec<&str> {
-            self.outcome
-                .checks
-                .iter()
-                .filter(|check| statuses.contains(&check.status) && !check.is_excused())
-                .map(|check| check.name)
-                .collect()
-        };
-        let (passed, skipped) = (
-            names_with_status(&[Status::Ok]).len(),
-            names_with_status(&[Status::NotExercised, Status::NotPromised]).len(),
-        );
-        let mut text = format!("Checks: {passed} passed, {skipped} not applicable");
-        if let at_risk @ 1.. = names_with_status(&[Status::AtRisk]).len() {
-            text += &format!(", {at_risk} at risk");
-        }
-        if let excused @ 1.. = self.outcome.checks.iter().filter(|check| check.is_excused()).count()
-        {
-            text += &format!(", {excused} excused");
-        }
-        let violated = names_with_status(&[Status::Violated]);
-        if !violated.is_empty() {
-            text += &format!(", {} violated: {}", violated.len(), violated.join(", "));
-        }
-        text
-    }
-
-    fn print_events(&self, trace: &Trace, events: Events) -> Result<(), Problem> {
-        let names = trace.names();
-        let print = |event| output::line(&line(event, &names, &trace.events));
-        if events != Events::Summarized {
-            return trace
-                .events
-                .iter()
-                .filter(|event| events == Events::All || event.is_key_event())
-                .try_for_each(print);
-        }
-        let mut hint = " (--all shows them)";
-        for part in fold::fold(&trace.events, &names, &self.violation_steps(), fold::LINES) {
-            match part {
-                Part::Shown(step) => trace.event(step).map_or(Ok(()), print)?,
-                Part::Folded(CollapsedEvents { first, last, text, .. }) => {
-                    let time =
-                        trace.event(first).map(|event| event.at.to_string()).unwrap_or_default();
-                    output::line(&format!(
-                        "{time:>8}  {:<4} … {text}, {first} to {last}{hint}",
-                        ""
-                    ))?;
-                    hint = "";
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Prints the status, the name and the guarantee of each check.
-    fn print_table(&self) -> Result<(), Problem> {
-        output::line("\nChecks")?;
-        for check in &self.outcome.checks {
-            let symbol = match check.status {
-                _ if check.is_excused() => "!",
-                Status::Ok => "✓",
-                Status::AtRisk => "~",
-                Status::Violated => "✗",
-                Status::NotExercised | Status::NotPromised => "·",
-            };
-            let guarantee = check_info(check.name).map_or("", |info| info.sentence);
-            output::line(&format!(
-                "  {symbol} {:<14} {:<24} {guarantee}",
-                check.label(),
-                check.name
-            ))?;
-        }
-        let print_count_mismatch = |count_mismatch| {
-            output::line(&format!(
-                "  ✗ {:<14} {:<24} {count_mismatch}",
-                Status::Violated.label(),
-                "counts"
-            ))
-        };
-        self.outcome.miscounts.iter().try_for_each(print_count_mismatch)
-    }
-
-    /// Explains each violated check. If a lost record violates two checks, explain the loss only
-    /// once.
-    fn print_violations(&self) -> Result<(), Problem> {
-        let mut explained: Vec<&CheckResult> = Vec::new();
-        for check in self.violated() {
-            output::line("")?;
-            let is_same = |earlier: &&&CheckResult| {
-                earlier.place.is_some()
-                    && (earlier.place, earlier.step) == (check.place, check.step)
-            };
-            match explained.iter().find(is_same) {
-                Some(earlier) => output::line(&format!(
-                    "{} was violated by the same record as {}",
-                    check.name, earlier.name
-                ))?,
-                None => {
-                    output::line(&self.outcome.evidence(check, &self.command).lines().join("\n"))?;
-                }
-            }
-            explained.push(check);
-        }
-        Ok(())
-    }
-}
-
-fn title(scenario: &Scenario) -> String {
-    let alternative = scenario.rule().map(|rule| format!(" (alternative `{}`)", rule.name));
-    format!("{}{}", scenario.name, alternative.unwrap_or_default())
-}
-
-fn cluster(scenario: &Scenario) -> String {
-    let cluster = &scenario.cluster;
-    let mut parts = vec![counted(cluster.initial_brokers(), "broker")];
-    let spares = cluster.brokers - cluster.initial_brokers();
-    parts.extend((spares > 0).then(|| counted(spares, "spare broker")));
-    if cluster.is_combined {
-        parts.push(format!("{} in combined mode", counted(cluster.voters, "controller")));
-    } else if cluster.voters > 1 {
-        parts.push(counted(cluster.voters, "controller"));
-    }
-    parts.extend((cluster.standbys > 0).then(|| counted(cluster.standbys, "standby controller")));
-    parts.extend(cluster.release.map(|release| format!("Kafka {release} behavior")));
-    format!("{}, {} simulated", parts.join(", "), scenario.duration)
-}
-
-/// Describes the cluster and the seed, followed by the settings that were chosen randomly for this
-/// seed.
-fn describe_setup(scenario: &Scenario, seed: u64) -> String {
-    let mut lines = vec![format!("{}, seed {seed:#x}", cluster(scenario))];
-
-    let settings: Vec<_> = scenario
-        .sampled_settings(seed)
-        .into_iter()
-        .map(|(key, value)| format!("{key}={value}"))
-        .collect();
-    let Omissions { kinds, clients } = scenario.omissions(seed);
-    let omitted: Vec<_> =
-        kinds.into_iter().map(|kind| kind.word().to_owned()).chain(clients).collect();
-    for (label, items) in [("Random settings", settings), ("Omitted with this seed", omitted)] {
-        lines.extend((!items.is_empty()).then(|| format!("{label}: {}", items.join(", "))));
-    }
-    lines.extend(default_note(scenario).map(str::to_owned));
-    lines.join("\n")
-}
-
-/// Returns a note for the scenario's author if a default differs from Kafka's.
-fn default_note(scenario: &Scenario) -> Option<&'static str> {
-    let is_not_idempotent = |producer: &ProducerSpec| {
-        !producer.setup.config.enable_idempotence && producer.setup.config.acks == Acks::All
-    };
-    (scenario.edition == 1 && scenario.producers.iter().any(is_not_idempotent)).then_some(
-        "Unlike in Kafka, producers are not idempotent by default, because the file has no \
-         `edition = 3`.",
-    )
-}
-
-/// Returns the results of a `measure` scenario: its counters, and how long the partitions of each
-/// consumer group had no owner.
-fn measurements(scenario: &Scenario, outcome: &Outcome) -> String {
-    if scenario.kind != ScenarioKind::Measure {
-        return String::new();
-    }
-    let expected =
-        scenario.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
-    let counts: Vec<_> = expected
-        .iter()
-        .map(|spec| format!("{} {}", spec.count, spec.actual(&outcome.counts)))
-        .collect();
-    let counts = (!counts.is_empty()).then(|| format!("Measured: {}", counts.join(", ")));
-    let idle = outcome.idle_times.iter().map(|idle| {
-        let (group, protocol, gaps) = (
-            output::escape_line(&idle.group),
-            idle.rebalancing.as_str(),
-            counted(idle.gaps, "period"),
-        );
-        let (total, longest) = (idle.total.0 / 1_000, idle.longest.0 / 1_000);
-        format!(
-            "Partitions of group {group} ({protocol}) had no owner for a total of {total} ms over \
-             {gaps}; the longest period lasted {longest} ms"
-        )
-    });
-    counts.into_iter().chain(idle).collect::<Vec<_>>().join("\n")
 }

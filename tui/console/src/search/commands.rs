@@ -5,19 +5,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use tribunal_core::Trial;
-use tribunal_core::check::check_info;
+use tribunal_core::internal::{at_revision, failure_named, run_revision};
+use tribunal_core::scenario::internal::with_added_faults;
 use tribunal_core::scenario::{Scenario, run_text};
 use tribunal_core::trace::REVISION;
 use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest, RunIdentity, ScenarioDigest};
+use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_core::trial::batch::{Batch, Failure};
 use tribunal_core::trial::reporting::scenario_digest;
-use tribunal_core::trial::verdict::is_binding;
 
+use super::host_comparison::HostComparison;
 use super::report::RerunCommand;
 use super::results::ResultsHeader;
 use crate::files::create_or_reuse;
-use crate::fingerprint::{ReplayNotice, search_command};
-use crate::source::{Changes, RandomnessArg, find, setting};
+use crate::fingerprint::ReplayNotice;
+use crate::replay::{compare, load};
+use crate::source::Changes;
 
 /// The simulator revision and the identity of each run that a report can name, by seed.
 pub type RunIdentities = BTreeMap<u64, (Option<u32>, RunIdentity)>;
@@ -36,41 +39,39 @@ pub(super) fn reported_seeds(batch: &Batch) -> impl Iterator<Item = u64> {
 }
 
 pub struct ReplayCommands {
-    rerun: RerunCommand,
+    /// The scenario and the options that all runs share.
+    search: RunReference,
+    /// The revision whose rules new runs follow.
+    revision: u32,
     scenario: Option<ScenarioDigest>,
     runs: RunIdentities,
-    /// The failed runs. A failure of a whole search, such as a check that no run exercised, names a
-    /// seed that did not fail.
-    failed: BTreeSet<u64>,
-    /// Whether `run` fails for a violated check, and whether it fails for any other rule. A search
-    /// fails for both, so its commands may need `--strict`.
-    binding: (bool, bool),
+    pub(super) host_comparison: HostComparison,
 }
 
 impl ReplayCommands {
-    /// Returns the commands for the `runs` in `batch`.
+    /// Returns the commands for `runs`.
+    #[allow(clippy::needless_pass_by_value, reason = "the signature has been released")]
     pub fn new(
         rerun: RerunCommand,
         scenario: &Scenario,
         runs: RunIdentities,
-        batch: &Batch,
+        _batch: &Batch,
     ) -> Self {
         Self {
-            rerun,
             scenario: Some(scenario_digest(scenario)),
-            binding: (is_binding(scenario, true), is_binding(scenario, false)),
+            revision: run_revision(scenario),
             runs,
-            failed: batch.lengths.keys().copied().collect(),
+            ..Self::without_fingerprints(&rerun)
         }
     }
 
     pub fn without_fingerprints(rerun: &RerunCommand) -> Self {
         Self {
-            rerun: rerun.clone(),
+            search: rerun.decode(),
+            revision: REVISION,
             scenario: None,
             runs: RunIdentities::new(),
-            failed: BTreeSet::new(),
-            binding: (true, true),
+            host_comparison: HostComparison::default(),
         }
     }
 
@@ -78,12 +79,12 @@ impl ReplayCommands {
     /// keeps few runs, so the memory of a search does not grow with its seeds.
     pub(super) fn add(&mut self, last: &Batch, digest: RunDigest, totals: Option<&Batch>) {
         let Some(&seed) = last.done.first() else { return };
-        self.failed.extend(last.lengths.keys());
+
         let is_named = |batch: &Batch| {
             batch.done.first() == Some(&seed) || reported_seeds(batch).any(|other| other == seed)
         };
         if last.failed > 0 || totals.is_none_or(is_named) {
-            self.runs.insert(seed, (Some(REVISION), RunIdentity::Digest(digest.value())));
+            self.runs.insert(seed, (Some(self.revision), RunIdentity::Digest(digest.value())));
         }
     }
 
@@ -91,26 +92,20 @@ impl ReplayCommands {
         let (revision, run) = *self.runs.get(&seed)?;
         Some(
             Fingerprint::stored(self.scenario?, seed, revision, run)
-                .with_check(check.filter(|_| self.failed.contains(&seed))),
+                .with_check(check.and_then(failure_named)),
         )
     }
 
-    fn with_fingerprint(&self, seed: u64, check: Option<&str>) -> String {
-        let command = self.rerun.command(seed);
-        self.fingerprint(seed, check)
-            .map(|fingerprint| fingerprint.append_to(&command))
-            .unwrap_or(command)
+    fn reference(&self, seed: u64, check: Option<&str>) -> RunReference {
+        RunReference { fingerprint: self.fingerprint(seed, check), ..self.search.with_seed(seed) }
     }
 
     pub fn command(&self, seed: u64) -> String {
-        self.with_fingerprint(seed, None)
+        self.reference(seed, None).command(Verb::Run).to_string()
     }
 
     pub fn for_failure(&self, failure: &Failure) -> String {
-        let is_binding =
-            if check_info(failure.check).is_some() { self.binding.0 } else { self.binding.1 };
-        self.with_fingerprint(failure.seed, Some(failure.check))
-            + if is_binding { "" } else { " --strict" }
+        self.reference(failure.seed, Some(failure.check)).command(Verb::Run).to_string()
     }
 
     /// Replays the example of each kind of failure that another simulator revision found, and
@@ -120,16 +115,14 @@ impl ReplayCommands {
         let examples: BTreeSet<_> =
             batch.kinds().iter().map(|kind| (kind.shortest.seed, kind.shortest.check)).collect();
         for (seed, check) in examples {
-            let Some(original) =
-                self.fingerprint(seed, Some(check)).filter(|it| it.revision != Some(REVISION))
-            else {
+            let run = self.reference(seed, Some(check));
+            if run.fingerprint.as_ref().is_none_or(|it| it.revision == Some(self.revision)) {
                 continue;
-            };
+            }
             let (outcome, digest) = replays
                 .entry(seed)
                 .or_insert_with(|| Trial::new(scenario).keep_trace(false).run_with_digest(seed));
-            let search = search_command(&self.rerun, scenario, &original);
-            notices.extend(ReplayNotice::new(&original, scenario, (outcome, *digest), search));
+            notices.extend(compare(&run, scenario, (outcome, *digest)));
         }
         notices
     }
@@ -147,29 +140,20 @@ impl ReplayCommands {
         if reported_seeds(batch).next().is_none() {
             return (Self::without_fingerprints(&rerun), Vec::new());
         }
-        let changes = stored_changes(&header.arguments);
+        let search = header.reference();
         let Some(mut scenario) = stored_scenario(header) else {
             notes.push(
                 "the stored scenario is not valid in this release, so the commands may produce \
                  different runs"
                     .to_owned(),
             );
-            let scenario = Some(ScenarioDigest::new(&run_text(&header.text), &changes.settings));
-            return (
-                Self {
-                    rerun,
-                    scenario,
-                    runs,
-                    binding: (true, true),
-                    failed: batch.lengths.keys().copied().collect(),
-                },
-                Vec::new(),
-            );
+            let scenario = Some(ScenarioDigest::new(&run_text(&header.text), &search.settings));
+            return (Self { scenario, runs, ..Self::without_fingerprints(&rerun) }, Vec::new());
         };
         // The path comes from a file, and reading from a pipe or a terminal would block.
         let path = Path::new(&header.scenario);
         let current = (path.is_file() || !path.exists())
-            .then(|| changes.apply(find(&header.scenario)?))
+            .then(|| load(&search).map(|(scenario, _)| scenario))
             .and_then(Result::ok);
         match current.filter(|current| current.behaves_like(&scenario)) {
             Some(current) => scenario = current,
@@ -187,6 +171,11 @@ impl ReplayCommands {
                     rerun.scenario
                 )),
             },
+        }
+        let revision = runs.values().find_map(|(revision, _)| *revision);
+        match at_revision(&scenario, revision) {
+            Ok(recorded) => scenario = recorded,
+            Err(newer) => notes.push(newer.to_string()),
         }
         let commands = Self::new(rerun, &scenario, runs, batch);
         let changed = commands.changed_runs(&scenario, batch);
@@ -210,28 +199,11 @@ pub(super) fn save_stored(scenario: &Scenario) -> std::io::Result<RerunCommand> 
     })
 }
 
-/// Parses the arguments in the header of a results file, which [`Changes::as_arguments`] wrote.
-fn stored_changes(arguments: &str) -> Changes {
-    let mut changes = Changes::default();
-    let mut words = shlex::split(arguments).unwrap_or_default().into_iter();
-    while let (Some(option), Some(value)) = (words.next(), words.next()) {
-        match option.as_str() {
-            "--set" => changes.settings.extend(setting(&value)),
-            "--fault" => changes.faults.push(value),
-            "--choose" => changes.choices.push(value),
-            "--randomness" | "--luck" => {
-                changes.luck = <RandomnessArg as clap::ValueEnum>::from_str(&value, false).ok();
-            }
-            _ => {}
-        }
-    }
-    changes
-}
-
 /// Returns the scenario that a results file stores, unless it is invalid in this release.
 pub fn stored_scenario(header: &ResultsHeader) -> Option<Scenario> {
-    Scenario::read(&header.text, &header.explore)
-        .ok()?
-        .with_settings(&stored_changes(&header.arguments).settings)
-        .ok()
+    let search = header.reference();
+    let scenario =
+        Scenario::read(&header.text, &header.explore).ok()?.with_settings(&search.settings).ok()?;
+    // The stored text already contains the added faults.
+    Some(if search.faults.is_empty() { scenario } else { with_added_faults(&scenario) })
 }

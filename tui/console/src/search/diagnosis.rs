@@ -2,7 +2,9 @@
 //! includes no experiments.
 
 use serde_json::{Value, json};
+use tribunal_core::internal::failure_named;
 use tribunal_core::scenario::Scenario;
+use tribunal_core::scenario::internal::following;
 use tribunal_core::trial::batch::Batch;
 use tribunal_core::trial::diagnosis::{Diagnosis, Incident};
 use tribunal_serve::json::incident_json;
@@ -27,17 +29,13 @@ impl SeedIncident {
         let failure = super::report::ordered_kinds(batch).first()?.shortest;
         // A failure of the search as a whole, such as a fault that never fired, belongs to no run.
         batch.lengths.get(&failure.seed)?;
-        Self::from_seed(scenario, failure.seed, [failure.check])
+        Self::from_seed(scenario, failure.seed, failure.check)
     }
 
-    /// Diagnoses a run that has failed `checks`. Returns `None` if the run has no incident.
-    pub(super) fn from_seed<'a>(
-        scenario: &Scenario,
-        seed: u64,
-        checks: impl IntoIterator<Item = &'a str>,
-    ) -> Option<Self> {
-        let diagnosis = Diagnosis::from_seed(scenario, seed);
-        let matching = checks.into_iter().find_map(|check| diagnosis.for_check(check));
+    /// Diagnoses a run that has failed `check`. Returns `None` if the run has no incident.
+    pub(super) fn from_seed(scenario: &Scenario, seed: u64, check: &str) -> Option<Self> {
+        let diagnosis = Diagnosis::from_seed(&following(scenario, failure_named(check)), seed);
+        let matching = diagnosis.for_check(check);
         Some(Self {
             seed,
             incident: matching.or(diagnosis.incidents.first())?.clone(),

@@ -4,12 +4,13 @@ use std::ops::ControlFlow;
 
 use tribunal_core::Trial;
 use tribunal_core::event::counted;
+use tribunal_core::internal::fingerprint;
 use tribunal_core::sorted::SortedMap;
-use tribunal_core::trace::fingerprint::Fingerprint;
+use tribunal_core::trace::internal::Verb;
 use tribunal_core::trial::explore::explore;
-use tribunal_core::trial::reporting::scenario_digest;
 
 use super::diagnosis::SeedIncident;
+use super::host_comparison::HostComparison;
 use super::run::SeedSearch;
 use crate::output::{self, escape_line};
 use crate::problem::{ExitVerdict, Problem};
@@ -51,16 +52,18 @@ impl SeedSearch<'_> {
                  --time."
             ));
         };
-        let fingerprint =
-            Fingerprint::new(scenario_digest(&self.scenario), seed, digest).with_check(Some(check));
-        let command = fingerprint.append_to(&self.repeat.command(seed));
+        let fingerprint = fingerprint(&self.scenario, seed, digest).with_check(Some(check));
+        let command =
+            self.repeat.decode().with_seed(seed).with_fingerprint(fingerprint).command(Verb::Run);
+        let comparison = HostComparison::for_run(&self.scenario, seed);
         output::line(&format!(
             "✗ {name} fails {check} with seed {seed:#x}:\n  {}\n  {command}",
             escape_line(&detail)
         ))?;
-        SeedIncident::from_seed(&self.scenario, seed, [check])
+        SeedIncident::from_seed(&self.scenario, seed, check)
             .iter()
             .try_for_each(SeedIncident::print)?;
+        comparison.summary().iter().try_for_each(|summary| output::line(summary))?;
         Ok(ExitVerdict::NotMet)
     }
 }

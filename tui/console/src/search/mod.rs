@@ -15,6 +15,7 @@ pub mod diagnosis;
 pub mod exhaustive;
 pub mod file;
 mod find;
+mod host_comparison;
 pub mod missing;
 pub mod report;
 pub mod results;

@@ -1,10 +1,10 @@
 //! Formats the results of one search, or of several merged searches, as text.
 
-use crate::files::quoted;
 use tribunal_core::Verdict;
 use tribunal_core::check::{CheckId, Harm};
 use tribunal_core::event::counted;
 use tribunal_core::sorted::StableSort;
+use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
 use tribunal_core::trial::batch::{Batch, Failure, FailureKind, Kind};
 
 use super::commands::ReplayCommands;
@@ -18,7 +18,7 @@ use crate::verdict;
 /// The number of failing runs that the default report describes.
 const RUNS_MAX: usize = 4;
 
-/// The information needed to build the command that reproduces a run.
+/// The scenario and the options of a search, in the form in which a results file stores them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RerunCommand {
     /// The scenario's name or path, as given on the command line.
@@ -29,7 +29,14 @@ pub struct RerunCommand {
 
 impl RerunCommand {
     pub fn command(&self, seed: u64) -> String {
-        format!("tribunal run {} --seed {seed:#x}{}", quoted(&self.scenario), self.arguments)
+        self.decode().with_seed(seed).command(Verb::Run).to_string()
+    }
+
+    pub(crate) fn decode(&self) -> RunReference {
+        RunReference::from_arguments(
+            &self.scenario,
+            CommandLine::decode(&self.arguments).arguments(),
+        )
     }
 }
 
@@ -146,6 +153,9 @@ impl SearchReport<'_> {
             page.command(Rank::Required, "  ", &rerun.for_failure(kind.shortest));
             page.blank();
             seeds.push(*seed);
+        }
+        if let Some(summary) = rerun.host_comparison.summary() {
+            page.row(Rank::Required, Color::Faint, "", &summary);
         }
         if omitted > 0 {
             let text = format!("{} of failure (--long)", counted(omitted, "more kind"));

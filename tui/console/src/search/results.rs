@@ -14,6 +14,7 @@ use tribunal_core::coverage::{CoveragePoint, MARKS};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::REVISION;
+use tribunal_core::trace::internal::RunReference;
 use tribunal_core::trial::batch::{
     Batch, Duplicates, Failure, FailureKind, Loss, ProtectedDisks, Wait,
 };
@@ -52,11 +53,14 @@ impl ResultsHeader {
         }
     }
 
+    pub(super) fn reference(&self) -> RunReference {
+        RerunCommand { scenario: self.scenario.clone(), arguments: self.arguments.clone() }.decode()
+    }
+
     /// Returns whether two files belong to the same search. The scenario paths and descriptions in
     /// the two files may differ.
     pub fn is_same_search(&self, other: &Self) -> bool {
-        // Results files from earlier releases contain `--luck`, the former name of `--randomness`.
-        let arguments = |header: &Self| header.arguments.replace(" --luck ", " --randomness ");
+        let arguments = |header: &Self| header.reference().options();
         let read = |header: &Self| Scenario::read(&header.text, &header.explore).ok();
         let is_same_scenario =
             || read(self).zip(read(other)).is_some_and(|(this, other)| this.behaves_like(&other));

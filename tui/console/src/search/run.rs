@@ -1,5 +1,6 @@
 //! Runs a scenario with many seeds, and reports progress and failures while the search continues.
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,8 +11,10 @@ use tribunal_core::Verdict;
 use tribunal_core::choice::Randomness;
 use tribunal_core::event::counted;
 use tribunal_core::scenario::Scenario;
+use tribunal_core::scenario::internal::following;
 use tribunal_core::sorted::SortedMap;
 use tribunal_core::trace::REVISION;
+use tribunal_core::trace::internal::Verb;
 use tribunal_core::trial::batch::{Batch, Failure};
 use tribunal_core::trial::explore::Plan;
 
@@ -22,10 +25,11 @@ use super::file::{ResultsFile, ResultsInfo, read};
 use super::report::{RerunCommand, SearchReport};
 use super::results::{ResultsHeader, batch_json_with, failure_json_with};
 use crate::files::{CommandPaths, replace};
-use crate::fingerprint::{ReplayNotice, watch_command};
+use crate::fingerprint::ReplayNotice;
 use crate::output;
 use crate::problem::{ExitVerdict, Problem};
 use crate::progress::ProgressBar;
+use crate::replay::saved_run;
 use crate::stopwatch::Stopwatch;
 
 /// A search for failing seeds. The fields after `repeat` are the options of `tribunal explore`.
@@ -133,6 +137,7 @@ impl SeedSearch<'_> {
             written = written.and_then(|()| stream.add(&failure_json_with(failure, &commands)));
         }
         let mut saved = Ok(());
+        let mut streamed_kinds = BTreeSet::new();
         // The text report names only the worst run of each kind, but the JSON output lists every
         // run.
         let trial = tribunal_core::Trial::new(scenario).condensed(!self.json);
@@ -145,7 +150,10 @@ impl SeedSearch<'_> {
                 plan.count(),
                 &format!("seeds, {} failed", previous.failed + batch.failed),
             );
-            for failure in &last.failures {
+            for (failure, kind) in last.failures_with_kinds() {
+                if self.json && streamed_kinds.insert((failure.check, kind.cloned())) {
+                    commands.host_comparison.repeat(scenario, failure.seed);
+                }
                 written = std::mem::replace(&mut written, Ok(()))
                     .and_then(|()| stream.add(&failure_json_with(failure, &commands)));
             }
@@ -169,7 +177,15 @@ impl SeedSearch<'_> {
         let rates = batch.rates(wall);
         batch.add(&previous);
         batch.sort();
-        let verdict = self.verdict(&batch, is_interrupted.load(Ordering::SeqCst));
+        for kind in batch.kinds().iter().filter(|_| !output::is_closed()) {
+            if !streamed_kinds.contains(&(kind.shortest.check, kind.kind.cloned())) {
+                commands.host_comparison.repeat(scenario, kind.shortest.seed);
+            }
+        }
+        let mut verdict = self.verdict(&batch, is_interrupted.load(Ordering::SeqCst));
+        if let Some(difference) = commands.host_comparison.failure() {
+            verdict.fail_first(difference);
+        }
         let verdict = if options.strict { verdict.strict() } else { verdict };
         let is_wanted = !is_interrupted.load(Ordering::SeqCst) && !output::is_closed();
         let diagnose = || is_wanted.then(|| SeedIncident::from_batch(scenario, &batch)).flatten();
@@ -179,6 +195,7 @@ impl SeedSearch<'_> {
                 ("events_per_second", json!(rates.0)),
                 ("turns_per_second", json!(rates.1)),
                 ("diagnosis", diagnosis),
+                ("host_hashes", commands.host_comparison.json()),
             ];
             stream.end(&batch_json_with(&batch, &verdict, &commands, extra))?;
         } else {
@@ -283,14 +300,15 @@ fn write_shrunk(
     file: &Path,
     jobs: usize,
 ) -> Result<Option<String>, Problem> {
-    let Ok(shrunk) = failure.shrink_with_jobs(scenario, jobs) else { return Ok(None) };
+    let scenario = following(scenario, Some(failure.check));
+    let Ok(shrunk) = failure.shrink_with_jobs(&scenario, jobs) else { return Ok(None) };
     let directory = file.parent().unwrap_or(Path::new("."));
     let written =
         std::fs::create_dir_all(directory).and_then(|()| replace(file, &shrunk.scenario.text));
     written.map_err(|error| Problem::cannot_write(file, error))?;
     let size = counted(shrunk.size.events, "event");
-    let (_, watch) =
-        watch_command(&file.display().to_string(), &shrunk.scenario, Some(failure.check));
+    let (_, run) = saved_run(&file.to_string_lossy(), &shrunk.scenario, Some(failure.check));
+    let watch = run.command(Verb::Watch);
     Ok(Some(format!(
         "\n  Shrank the violation of {} to {size} (from {}):\n  {watch}",
         failure.check, shrunk.before

@@ -5,6 +5,7 @@
 use ratatui_core::style::Style;
 use tribunal_console::text::wrapped;
 use tribunal_core::guide::{GuideStep, Question, Reply};
+use tribunal_core::trace::internal::{CommandLine, RunReference};
 
 use super::canvas::{Pane, shortened, width};
 use crate::screen::guide::QuestionResult;
@@ -188,13 +189,10 @@ fn answer(model: &Model, question: &Question, reply: &Reply, columns: i32) -> Ve
             .push(GuideParagraph { lines: vec![shortened(&text, columns)], style: theme::dim() });
     }
     if !question.settings_to_try.is_empty() {
-        let settings: String = question
-            .settings_to_try
-            .iter()
-            .map(|(key, value)| format!(" --set {key}={value}"))
-            .collect();
+        let changed = RunReference::default().with_settings(&question.settings_to_try);
+        let settings = CommandLine::default().options(changed.options());
         paragraphs.push(GuideParagraph::new(
-            &format!("For a different result, try{settings}"),
+            &format!("For a different result, try {settings}"),
             columns,
             theme::dim(),
         ));

@@ -3,11 +3,15 @@
 //! end can show progress and read key presses during the analysis.
 
 use super::Recording;
+use super::source::Source;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use tribunal_console::files::quoted;
 use tribunal_core::event::counted;
+use tribunal_core::internal::{failure_to_shrink, fingerprint, following_goal};
+use tribunal_core::scenario::internal::followed_check;
+use tribunal_core::trace::fingerprint::RunDigest;
+use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_core::trial::point_of_no_return::point_of_no_return_until;
 use tribunal_core::trial::shrink::{Goal, shrink_until};
 
@@ -31,12 +35,14 @@ impl Recording {
     /// Returns what a small version must preserve: the finding that decides the verdict, or else the
     /// first violation or loss.
     pub(super) fn goal(&self) -> Option<Goal> {
+        let findings = &self.affordable_diagnosis()?.findings;
+        if let Some(check) = failure_to_shrink(self.scenario.as_deref()?, findings) {
+            return Some(Goal::Violated(check.to_owned()));
+        }
         let Some((_, first)) = self.violated_checks().next() else {
             return (self.result.lost > 0).then_some(Goal::Lost);
         };
-        let deciding = self
-            .diagnosis()?
-            .findings
+        let deciding = findings
             .iter()
             .flat_map(|it| &it.checks)
             .find(|name| self.violated_checks().any(|(_, it)| it.name == **name));
@@ -53,6 +59,7 @@ impl Recording {
             return Err("there is no failure to shrink".to_owned());
         };
         let seed = self.trace.run().map_or(scenario.seed, |run| run.seed);
+        let scenario = &following_goal(scenario, goal);
         // One core stays free for the screen.
         let jobs = std::thread::available_parallelism().map_or(1, |it| (it.get() - 1).max(1));
         let (mut runs, mut spent, mut is_complete) = (0, 0, true);
@@ -66,22 +73,27 @@ impl Recording {
         });
         let scenario = shrunk.map_err(|error| error.to_string())?.scenario;
         let seed = scenario.seed;
-        let (recording, _) = record::record(scenario, seed, record::event_budget()).map_err(
-            |TooLong { most }| format!("even the smallest run has more than {most} events"),
-        )?;
+        let (recording, _) = record::record(scenario.clone(), seed, record::event_budget())
+            .map_err(|TooLong { most }| {
+                format!("even the smallest run has more than {most} events")
+            })?;
         if recording.events().len() > self.events().len() {
             return Err("no smaller run was found".to_owned());
         }
-        let (name, option) = match goal {
-            Goal::Violated(check) => (format!("{check}.toml"), format!("--check {check}")),
-            _ => (format!("{}.toml", recording.scenario_name()), "--lost".to_owned()),
+        let shrink = self.source().run.command(Verb::Shrink);
+        let shrink = match goal {
+            Goal::Violated(check) => shrink.option("check", check),
+            _ => shrink.argument("--lost"),
         };
-        let (file, command) =
-            (quoted(&name), self.command.replacen("tribunal watch", "tribunal shrink", 1));
-        // `tribunal shrink` would continue to a different scenario, so only the saved file has this run.
-        let shrink =
-            if is_complete { format!("{command} {option} -o {file} && ") } else { String::new() };
-        Ok(recording.with_command(format!("{shrink}tribunal watch {file}")))
+        let file = format!("{}.toml", scenario.name);
+        let fingerprint = fingerprint(&scenario, seed, RunDigest::from_events(recording.events()))
+            .with_check(followed_check(&scenario));
+        Ok(recording.with_source(Source {
+            run: RunReference::new(&file).with_fingerprint(fingerprint),
+            // `tribunal shrink` would continue to a different scenario, so only the saved file has
+            // the run of an incomplete search.
+            preparation: is_complete.then(|| shrink.argument("-o").argument(&file)),
+        }))
     }
 }
 

@@ -1,6 +1,8 @@
 //! The commands that act on the objects of the Flow view or on its walkthrough, and their effect on
 //! a recorded run.
 
+use std::sync::Arc;
+
 use tribunal_core::trial::what_if::{Argument, Change};
 
 use super::model::{Exit, ScreenEffect};
@@ -108,9 +110,13 @@ impl Model {
         Some(Change { text: settings.join(", "), argument: Argument::Settings(pairs.collect()) })
     }
 
+    /// Compares this run with its fix, even if the run is itself a change of another run.
     fn try_fix(&mut self) {
         self.notice = match self.fix_change() {
-            Some(change) => self.fork(&change).err().map(|reason| format!("not applied: {reason}")),
+            Some(change) => self
+                .fork_against(Arc::clone(&self.recording), &change)
+                .err()
+                .map(|reason| format!("not applied: {reason}")),
             None => Some("no fix is known for this run; press f to try a setting".to_owned()),
         };
     }

@@ -31,6 +31,8 @@ pub(crate) struct CachedValues {
     records: OnceLock<Arc<RecordIndex>>,
     theme: Option<crate::flow::Theme>,
     problem: OnceLock<Option<(Step, Arc<tribunal_core::trace::view::View>)>>,
+    /// The value from which [`Recording::command`] was rendered.
+    pub(super) source: Option<super::source::Source>,
     pub(super) diagnosis: OnceLock<Diagnosis>,
     pub(super) incident: OnceLock<Option<Incident>>,
 }

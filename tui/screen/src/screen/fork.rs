@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
-use tribunal_console::files::quoted;
-use tribunal_core::check::loss::without_setting;
 use tribunal_core::event::Event;
 use tribunal_core::ids::Step;
 use tribunal_core::scenario::Scenario;
+use tribunal_core::scenario::internal::{following, with_added_faults};
 use tribunal_core::sim::host::RunSummary;
 use tribunal_core::time::Instant;
 use tribunal_core::trace::diff::first_difference;
+use tribunal_core::trace::internal::Verb;
 use tribunal_core::trial::what_if::{Argument, Change};
 
 use super::compare::RunComparison;
@@ -64,6 +64,16 @@ impl Model {
     /// different run can be produced, the method returns the reason as an error and leaves the
     /// model unchanged.
     pub fn fork(&mut self, change: &Change) -> Result<(), String> {
+        let original = self.fork.as_ref().map_or(&self.recording, |fork| &fork.original);
+        self.fork_against(Arc::clone(original), change)
+    }
+
+    /// Like [`Model::fork`], but compares the changed run with `original`.
+    pub(super) fn fork_against(
+        &mut self,
+        original: Arc<Recording>,
+        change: &Change,
+    ) -> Result<(), String> {
         let scenario =
             self.recording.scenario.as_ref().ok_or("the scenario for this run is not available")?;
         let seed = self.recording.trace.run().map_or(scenario.seed, |run| run.seed);
@@ -83,11 +93,21 @@ impl Model {
                 "{key} is a valid Kafka setting, but it has no effect in this simulation"
             ));
         }
-        let command = with_change(&self.recording.command, &change.argument);
+        // The changed run is evaluated as its command would evaluate it.
+        let mut forked = following(&forked, None);
+        let mut source = self.recording.source();
+        source.run = match &change.argument {
+            Argument::Fault(fault) => {
+                forked = with_added_faults(&forked);
+                source.run.with_fault(fault)
+            }
+            Argument::Choice(choice) => source.run.with_choice(choice),
+            Argument::Settings(settings) => source.run.with_settings(settings),
+        };
         let events = u64::from(self.recording.last().0) + 1;
         let max_events = record::event_budget();
         let too_long = |TooLong { most: max_events }| {
-            let run = command.replacen("tribunal watch", "tribunal run", 1);
+            let run = source.run.command(Verb::Run);
             format!(
                 "there is not enough free memory for a second run of more than {max_events} \
                  events; to see that run's result, use {run}"
@@ -106,11 +126,7 @@ impl Model {
                 &change.argument,
             ));
         }
-        let recording = Arc::new(
-            recording
-                .with_command(command)
-                .drawn_like(self.fork.as_ref().map_or(&self.recording, |it| &it.original)),
-        );
+        let recording = Arc::new(recording.with_source(source).drawn_like(&original));
         let cursor = Some(self.cursor());
         self.small = self.small.take().filter(|_| self.is_shrunk());
         let undo = Undo {
@@ -119,10 +135,6 @@ impl Model {
             cursor,
             view_kind: self.shows,
         };
-        let original = undo
-            .fork
-            .as_ref()
-            .map_or_else(|| Arc::clone(&undo.recording), |fork| Arc::clone(&fork.original));
         self.guide = GuideState::default();
         self.compare(original, undo, true);
         if self.shows.is_flow() {
@@ -216,21 +228,6 @@ impl Model {
         self.unfolded.clear();
         self.other = self.fork.as_ref().map(|fork| Box::new(Self::new(Arc::clone(&fork.original))));
         self.move_to(step);
-    }
-}
-
-/// Adds a change to a command. A new setting replaces any `--set` option for the same key.
-fn with_change(command: &str, argument: &Argument) -> String {
-    match argument {
-        Argument::Fault(fault) => format!("{command} --fault {}", quoted(fault)),
-        Argument::Choice(choice) => format!("{command} --choose {}", quoted(choice)),
-        Argument::Settings(all) => all.iter().fold(command.to_owned(), |command, (key, value)| {
-            format!(
-                "{} --set {}",
-                without_setting(&command, key),
-                quoted(&format!("{key}={value}"))
-            )
-        }),
     }
 }
 

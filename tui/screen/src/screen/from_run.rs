@@ -105,7 +105,7 @@ impl Recording {
             scenario: self.scenario.clone(),
             guide: self.guide.clone(),
             end: self.end,
-            ..truncated
+            ..truncated.with_source(self.source())
         }
     }
 }

@@ -35,6 +35,7 @@ pub mod result;
 mod search;
 pub mod settings;
 pub mod shortcuts;
+pub(crate) mod source;
 mod steps;
 #[cfg(not(target_family = "wasm"))]
 pub mod terminal;

@@ -18,6 +18,7 @@ use tribunal_core::trace::View;
 use tribunal_core::trace::explanation::{EventExplanation, explain};
 use tribunal_core::trace::find::Kind;
 use tribunal_core::trace::fold;
+use tribunal_core::trace::internal::CommandLine;
 use tribunal_core::trace::view::{GroupView, PartitionView};
 use tribunal_core::trial::point_of_no_return::PointOfNoReturn;
 
@@ -296,32 +297,8 @@ impl Model {
     /// Returns the command that reproduces this frame.
     #[must_use]
     pub fn command(&self) -> String {
-        // A comparison opens at the first difference by default, which may be a step in the
-        // original run.
-        let is_opening = self.fork.as_ref().is_some_and(|fork| {
-            if fork.comparison.has_difference() {
-                fork.comparison.first == self.compared
-            } else {
-                fork.difference == self.cursor
-            }
-        });
-        let at = if is_opening && !self.shows.is_flow() {
-            String::new()
-        } else {
-            format!(" --at {}", self.cursor.0)
-        };
-        let mut command = format!("{}{at}", self.recording.command);
-        if self.shows != ViewKind::default() {
-            command += &format!(" --view {}", self.shows.option());
-        }
-        if let Some(followed) = &self.followed {
-            command += &format!(" --follow {}", followed.place);
-        } else if let Some(partition) =
-            self.chosen.and_then(|index| self.recording.partitions.get(index))
-        {
-            command += &format!(" --partition {}", partition.name);
-        }
-        command
+        let frame = CommandLine::default().options(super::source::frame_options(self));
+        self.recording.command.clone() + &frame.to_suffix()
     }
 
     /// Moves the cursor to the position at which the UI opens. The Flow view opens at its

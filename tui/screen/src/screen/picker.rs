@@ -7,6 +7,7 @@ use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::Rect;
 use tribunal_console::catalog::ScenarioCategory;
 use tribunal_core::sorted::SortedMap;
+use tribunal_core::trace::internal::{RunReference, Verb};
 
 use super::theme::Appearance;
 use crate::home::{self, Destination, Entry, Home};
@@ -23,7 +24,7 @@ fn single_list(title: &str, groups: &[ScenarioCategory], selection: usize) -> Ho
         list.children.extend(group.choices.iter().map(|choice| Entry {
             group: group.name,
             destination: Destination::Run(choice.name.clone(), None),
-            command: format!("tribunal watch {}", choice.name),
+            command: RunReference::new(&choice.name).command(Verb::Watch).to_string(),
             ..Entry::new(&choice.name, &choice.name, &choice.story)
         }));
     }

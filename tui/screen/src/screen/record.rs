@@ -2,6 +2,7 @@
 
 use tribunal_core::Scenario;
 use tribunal_core::event::Event;
+use tribunal_core::internal::stamp;
 use tribunal_core::sim::host::{RunOptions, RunSummary, Session};
 use tribunal_core::trace::Recorder;
 
@@ -52,7 +53,10 @@ pub fn record(
         }
     }
     let summary = session.summary();
-    Ok((Recording::from_run(recorder.into_trace(), scenario, Some(checks.into())), summary))
+    Ok((
+        Recording::from_run(stamp(recorder.into_trace(), &scenario), scenario, Some(checks.into())),
+        summary,
+    ))
 }
 
 crate::former_names::aliases!(screen::record);

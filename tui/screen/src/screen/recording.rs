@@ -20,12 +20,14 @@ use tribunal_core::trace::dashboard::Dashboard;
 use tribunal_core::trace::explanation::{EventExplanation, explain};
 use tribunal_core::trace::find::{self, Kind};
 use tribunal_core::trace::fold::{self, Part};
+use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
 use tribunal_core::trace::view::GroupView;
 use tribunal_core::trace::{Names, Trace, View};
 
 use super::flow::FlowCache;
 use super::problems::problems;
 use super::result::{Fixes, RunResult};
+use super::source::RecordingSource as _;
 use crate::panes::canvas::width;
 use crate::panes::logs::consumers;
 use crate::panes::messages::index::MessageIndex;
@@ -209,7 +211,7 @@ impl Recording {
         let ending = explain(&trace.events, &names, &cursor, trace.last().unwrap_or(Step(0)));
         let command = trace.run().map_or_else(
             || "tribunal watch".to_owned(),
-            |run| format!("tribunal watch {}", run.scenario),
+            |run| RunReference::new(&run.scenario).command(Verb::Watch).to_string(),
         );
         Self {
             messages: MessageIndex::from_events(&trace.events, &names),
@@ -242,7 +244,10 @@ impl Recording {
     /// Sets the command that opens the run.
     #[must_use]
     pub fn with_command(self, command: String) -> Self {
-        Self { command, ..self }
+        match RunReference::from_command(&CommandLine::decode(&command), Verb::Watch) {
+            Some(run) => Self { command, ..self.with_run(run) },
+            None => Self { command, ..self },
+        }
     }
 
     #[must_use]

@@ -1,6 +1,8 @@
 //! Selects the incident that a run is about, and provides the list of its steps and its ending.
 
+use tribunal_core::scenario::internal::followed_check;
 use tribunal_core::trial::diagnosis::{Diagnosis, Experiments, Incident, IncidentKind, Mechanism};
+use tribunal_core::trial::verdict::Standing;
 
 use super::{Model, Recording};
 use crate::flow::{FlowStep, Walkthrough};
@@ -18,8 +20,10 @@ impl Recording {
     }
 
     /// Returns the diagnosis, unless the run is long and has no problem.
-    fn affordable_diagnosis(&self) -> Option<&Diagnosis> {
-        let is_affordable = self.events().len() <= DIAGNOSED_EVENTS_MAX || !self.result.is_good();
+    pub(super) fn affordable_diagnosis(&self) -> Option<&Diagnosis> {
+        let has_finding = self.scenario.as_deref().and_then(followed_check).is_some();
+        let is_affordable =
+            has_finding || self.events().len() <= DIAGNOSED_EVENTS_MAX || !self.result.is_good();
         is_affordable.then(|| self.diagnosis())?
     }
 
@@ -133,10 +137,22 @@ impl Model {
         if !self.is_at_ending() || self.is_future_hidden() || self.is_paired() {
             return Vec::new();
         }
+        // A lesson states its own result, unless another seed or an option has made it fail.
+        let has_failed =
+            |it: &Diagnosis| it.findings.iter().any(|it| it.standing == Standing::Fails);
         let diagnosis =
-            (!self.is_lesson()).then(|| self.recording.affordable_diagnosis()).flatten();
+            self.recording.affordable_diagnosis().filter(|it| !self.is_lesson() || has_failed(it));
         let result = diagnosis.map(|it| ("Result", format!("{}.", it.conclusion)));
-        let Some(incident) = self.main_incident() else { return Vec::from_iter(result) };
+        let Some(incident) = self.main_incident() else {
+            let failure = diagnosis
+                .and_then(|it| it.findings.first())
+                .filter(|it| it.standing == Standing::Fails);
+            return failure
+                .map(|it| ("Problem", it.detail.clone()))
+                .into_iter()
+                .chain(result)
+                .collect();
+        };
         let fix = incident.fix.as_ref().map(|fix| {
             let text = format!("Press x to try this: {}.", fix.clauses(false));
             match &fix.trade_off {
@@ -144,7 +160,7 @@ impl Model {
                 None => ("Fix", text),
             }
         });
-        if self.is_lesson() {
+        if self.is_lesson() && result.is_none() {
             return fix.into_iter().collect();
         }
         let advice = || incident.fix_rows().into_iter().next();

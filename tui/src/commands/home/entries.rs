@@ -4,6 +4,7 @@ use std::sync::LazyLock;
 
 use tribunal_book as book;
 use tribunal_core::scenario::{CHAOS, Scenario, USE_CASES};
+use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_course::learn::progress::CourseProgress;
 use tribunal_course::learn::{Exercise, Pack};
 use tribunal_screen::home::{Destination, Entry};
@@ -100,7 +101,8 @@ fn run(name: &str, title: &str, text: &str) -> Entry {
     let mut entry = Entry::new(title, title, text);
     entry.destination = Destination::Run(name.to_owned(), None);
     entry.diagram = Some(entry.destination.clone());
-    (entry.command, entry.page) = (format!("tribunal watch {name}"), page(name));
+    entry.command = RunReference::new(name).command(Verb::Watch).to_string();
+    entry.page = page(name);
     entry
 }
 

@@ -177,3 +177,21 @@ fn diverging_session_keeps_everything_that_clients_sent() {
         }
     }
 }
+
+#[test]
+fn rejects_fingerprint_of_a_newer_revision() {
+    for verb in ["run", "watch", "explain", "shrink", "export", "open"] {
+        let line = format!("{verb} tiny.toml --fingerprint 3f9a-{}-7c01be", REVISION + 1);
+        Directory::new().rejects(&line, "upgrade Tribunal to repeat the run");
+    }
+}
+
+#[test]
+fn fingerprint_selects_the_former_text_of_a_built_in_scenario() {
+    for options in [
+        "--fingerprint 1ad2-3-59148b",
+        "--seed 7 --set producer.p1.acks=all --fingerprint 70b6-3-36d104",
+    ] {
+        assert_replays(&Directory::empty(), &format!("run 06-lost-ack --quiet {options}"));
+    }
+}

@@ -1,4 +1,6 @@
 //! Tests that the program repeats a run from a printed command, and reports its revision.
 
 mod fingerprints;
+mod requirements;
 mod revision;
+mod same_finding;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use tribunal_console::files::quoted;
 use tribunal_core::guide::Guide;
 use tribunal_core::ids::Step;
 use tribunal_core::scenario::{Scenario, embedded};
+use tribunal_core::trace::internal::RunReference;
 use tribunal_core::trace::view::View;
 use tribunal_core::trial::{Outcome, Trial};
 use tribunal_screen::flow::diagram::{Diagram, Selection};
@@ -32,8 +32,9 @@ pub struct FigureRun {
 pub(super) struct Side {
     pub name: String,
     pub result: String,
-    /// The command that opens the run at the question.
-    pub command: String,
+    pub run: RunReference,
+    /// The step of the question.
+    pub question: Step,
     answer: String,
     outcome: Arc<Outcome>,
     flow: Flow,
@@ -142,15 +143,13 @@ impl Side {
         if !scenario.guide.is_empty() {
             return Err(PageError::new("the scenario of a figure cannot have a guide"));
         }
-        let mut command = format!("tribunal watch {}", spec.scenario);
-        let mut settings = Vec::new();
+        let mut run = RunReference::new(&spec.scenario);
         for setting in all([&spec.set, &value.set, &side.set]) {
-            command += &format!(" --set {}", quoted(&setting));
             let (key, value) = setting.split_once('=').unwrap_or((&setting, ""));
-            settings.push((key.to_owned(), value.to_owned()));
+            run.settings.push((key.to_owned(), value.to_owned()));
         }
         for fault in all([&spec.faults, &value.faults, &side.faults]) {
-            command += &format!(" --fault {}", quoted(&fault));
+            run = run.with_fault(&fault);
             scenario = scenario.with_fault(&fault)?;
         }
         let end = spec
@@ -158,7 +157,7 @@ impl Side {
             .clone()
             .unwrap_or_else(|| format!("{}us", scenario.duration.0.saturating_sub(1)));
         let text = format!("{}\n{}", scenario.text, fill(&guide_text(spec, &end, &queries)));
-        scenario = Scenario::read(&text, &file)?.with_settings(&settings)?;
+        scenario = Scenario::read(&text, &file)?.with_settings(&run.settings)?;
         if let Some(end) = scenario.guide.get(1).and_then(|stop| stop.when.time()) {
             scenario.duration.0 = end.0 + 1;
         }
@@ -192,11 +191,12 @@ impl Side {
 
         scenario.guide.truncate(2);
         let (flow, steps) = index(&scenario, &outcome)?;
-        command += &format!(" --at {}", steps.first().map_or(Step(0), |it| it.step).0);
+        let question = steps.first().map_or(Step(0), |it| it.step);
         Ok(Self {
             name: fill(&side.name),
             result: fill(&result),
-            command,
+            run,
+            question,
             answer,
             outcome: outcome.into(),
             flow,

@@ -2,6 +2,7 @@
 
 use ratatui_core::buffer::{Buffer, Cell};
 use ratatui_core::layout::Rect;
+use tribunal_core::trace::internal::Verb;
 use tribunal_screen::flow::FlowOptions;
 use tribunal_screen::panes::{canvas::Pane, flow};
 
@@ -74,9 +75,9 @@ impl FigureRun {
                 );
             }
             let result = if shows_result { side.result.as_str() } else { "" };
-            let command = side.command.replace(" --", " \\\n    --");
+            let command = side.run.command(Verb::Watch).option("at", side.question.0);
             text += &format!(
-                "```\n\n{result}\n\nTo step through this run:\n\n```text\n{command}\n```\n\n"
+                "```\n\n{result}\n\nTo step through this run:\n\n```text\n{command:#}\n```\n\n"
             );
         }
         text

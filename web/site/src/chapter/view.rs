@@ -62,7 +62,10 @@ impl FigureRequest {
             run.sides.iter().zip(run.draw(step, self.width)).map(|(side, (drawing, text))| {
                 FigurePanel { name: side.name.clone(), text, picture: table.add(&drawing) }
             });
-        let command = run.sides.last().map_or("", |side| &side.command);
+        let link = run
+            .sides
+            .last()
+            .map(|side| FrameLink::from(&side.run).with("at", side.question.0.to_string()));
         Ok(FigureView {
             panels: panels.collect(),
             table,
@@ -72,7 +75,7 @@ impl FigureRequest {
             value: run.value,
             step,
             steps: run.rows.len(),
-            link: FrameLink::from_command(command).to_string(),
+            link: link.unwrap_or_default().to_string(),
         })
     }
 }

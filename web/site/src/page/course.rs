@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tribunal_core::ids::Step;
+use tribunal_core::trace::internal::RunReference;
 use tribunal_course::learn::grade::{Gauge, first_seed, grade_with_gauges};
 use tribunal_course::learn::submission::{SUFFIX, Submission, is_name};
 use tribunal_course::learn::text::failure_rows;
@@ -344,7 +345,9 @@ fn link(run: &RunSpec, texts: &mut ScenarioSources) -> String {
     let run_info = run.recorded.as_ref().and_then(|recorded| recorded.0.run());
     let Some(run_info) = run_info else {
         texts.extend(run.scenario.clone().map(|text| (run.story.clone(), text)));
-        return FrameLink::from_command(&run.command()).to_string();
+        let mut link = FrameLink::from(&RunReference::from(run));
+        link.options.extend(run.at.map(|at| ("at".to_owned(), at.0.to_string())));
+        return link.to_string();
     };
     // No embedded scenario produces this run, so use the recorded text, which includes the grader's
     // settings and faults.

@@ -8,13 +8,15 @@ use base64::engine::general_purpose::STANDARD;
 use tribunal_core::Scenario;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::event::{ClientFact, Event, Fact};
+use tribunal_core::internal::trace_scenario;
 use tribunal_core::live::replay::{SessionError, SessionFile};
 use tribunal_core::sorted::SortedMap;
 use tribunal_core::trace::{Trace, TraceError};
+use tribunal_screen::internal::RecordingSource as _;
 use tribunal_screen::screen::Recording;
 
 use super::link::{FrameLink, compress};
-use super::run::{EVENTS_MAX, RUN_OPTIONS, ScenarioSources};
+use super::run::{EVENTS_MAX, ScenarioSources};
 use super::{LINK_MAX, PageError};
 
 /// The maximum size of a file, before and after decompression.
@@ -112,9 +114,12 @@ fn read_trace(name: &str, bytes: &[u8]) -> Result<Option<OpenTrace>, PageError> 
 }
 
 fn scenario_of(trace: &Trace) -> Result<Scenario, PageError> {
-    Ok(Scenario::from_run(trace.run().ok_or_else(|| {
-        PageError::new("The trace is damaged: it does not begin with the start of a run.")
-    })?)?)
+    Ok(trace_scenario(
+        trace,
+        trace.run().ok_or_else(|| {
+            PageError::new("The trace is damaged: it does not begin with the start of a run.")
+        })?,
+    )?)
 }
 
 impl Files {
@@ -168,13 +173,15 @@ impl Files {
 
     /// Returns the recorded run if a link refers to a trace and does not change it.
     pub fn recording(&self, link: &FrameLink) -> Result<Option<Recording>, PageError> {
-        let is_changed =
-            link.options.iter().any(|(option, _)| RUN_OPTIONS.contains(&option.as_str()));
+        let is_changed = !link.run()?.options().is_empty();
         let Some(OpenTrace { trace, .. }) = self.traces.get(&link.story).filter(|_| !is_changed)
         else {
             return Ok(None);
         };
-        Ok(Some(Recording::from_run(Trace::clone(trace), scenario_of(trace)?, None)))
+        Ok(Some(
+            Recording::from_run(Trace::clone(trace), scenario_of(trace)?, None)
+                .with_run(link.run()?),
+        ))
     }
 
     pub fn is_external(&self, name: &str) -> bool {

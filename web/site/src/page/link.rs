@@ -17,15 +17,17 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
+use tribunal_core::trace::internal::{InvalidOption, RunReference};
 
 /// The options that may follow the scenario name in a link. All but the last four entries are also
 /// options of `tribunal watch`.
-const OPTIONS: [&str; 13] = [
+const OPTIONS: [&str; 14] = [
     "seed",
     "set",
     "fault",
     "choose",
     "randomness",
+    "fingerprint",
     "at",
     "view",
     "partition",
@@ -83,6 +85,15 @@ impl FrameLink {
         Self { story: scenario_name, options }
     }
 
+    /// Returns the run that the link selects.
+    pub(crate) fn run(&self) -> Result<RunReference, InvalidOption> {
+        let mut run = RunReference::new(&self.story);
+        for (name, value) in &self.options {
+            run.add_option(name, value)?;
+        }
+        Ok(run)
+    }
+
     /// Returns the value of an option. If the option is repeated, the last value wins, as on the
     /// command line.
     #[must_use]
@@ -120,6 +131,13 @@ impl FrameLink {
                 .map(|index| link.options.remove(index));
         }
         link
+    }
+}
+
+impl From<&RunReference> for FrameLink {
+    fn from(run: &RunReference) -> Self {
+        let options = run.options().into_iter().map(|(name, value)| (name.to_owned(), value));
+        Self { story: run.scenario.clone(), options: options.collect() }
     }
 }
 

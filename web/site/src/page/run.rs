@@ -4,11 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tribunal_console::catalog::{builtin, suggestion};
-use tribunal_console::files::quoted;
 use tribunal_console::position::{find_records, find_step};
-use tribunal_core::choice::Randomness;
 use tribunal_core::event::Event;
-use tribunal_core::scenario::{Scenario, ScenarioError, embedded};
+use tribunal_core::internal::{ReplayError, later_corrections, scenario_for};
+use tribunal_core::scenario::internal::following;
+use tribunal_core::scenario::{Scenario, embedded};
+use tribunal_core::trace::fingerprint::RunDigest;
+use tribunal_core::trace::internal::{InvalidOption, RunReference};
+use tribunal_core::trial::reporting::scenario_digest;
+use tribunal_screen::internal::RecordingSource as _;
 use tribunal_screen::screen::record::{TooLong, record as record_run};
 use tribunal_screen::screen::{Model, Recording, ViewKind};
 
@@ -20,9 +24,20 @@ use super::link::{FrameLink, decompress};
 /// run.
 pub(super) const EVENTS_MAX: u64 = 500_000;
 
-/// The options in a link that affect the simulation. All other options only select the frame to
-/// display.
-pub(super) const RUN_OPTIONS: [&str; 5] = ["seed", "set", "fault", "choose", "randomness"];
+impl From<InvalidOption> for PageError {
+    fn from(error: InvalidOption) -> Self {
+        Self::new(error.to_string())
+    }
+}
+
+impl From<ReplayError> for PageError {
+    fn from(error: ReplayError) -> Self {
+        match error {
+            ReplayError::Scenario(error) => error.into(),
+            ReplayError::Revision(error) => Self::new(error.to_string()),
+        }
+    }
+}
 
 /// The source text of each scenario that is not embedded, keyed by the name used in its link.
 pub type ScenarioSources = BTreeMap<String, String>;
@@ -30,30 +45,12 @@ pub type ScenarioSources = BTreeMap<String, String>;
 /// Opens a link. If the link contains a scenario, the scenario is added to `sources`.
 pub fn open(link: &FrameLink, sources: &mut ScenarioSources) -> Result<Model, PageError> {
     let (name, base) = scenario(link, sources)?;
-    let seed = link.get("seed").map(seed).transpose()?;
-    let mut command = format!("tribunal watch {}", quoted(&name));
-    let mut original_command = command.clone();
-    let (mut changed, mut original) = (base.clone(), base);
-    let mut is_forked = false;
-    for (option, value) in
-        link.options.iter().filter(|(option, _)| RUN_OPTIONS.contains(&option.as_str()))
-    {
-        let argument = format!(" --{option} {}", quoted(value));
-        command += &argument;
-        changed = apply_option(&changed, option, value)?;
-        match option.as_str() {
-            "fault" | "choose" | "set" => is_forked = true,
-            _ => {
-                original = apply_option(&original, option, value)?;
-                original_command += &argument;
-            }
-        }
+    let run = RunReference { scenario: name, ..link.run()? };
+    let mut model = Model::new(Arc::new(replay(run, base.clone())?));
+    if let Some(baseline) = model.recording.run().baseline() {
+        model = model.compared_with(Arc::new(replay(baseline, base)?));
     }
-    let mut model = Model::new(Arc::new(record(changed, seed)?.with_command(command)));
-    if is_forked {
-        model =
-            model.compared_with(Arc::new(record(original, seed)?.with_command(original_command)));
-    }
+    model.notice = replay_note(&model.recording).or(model.notice.take());
     show(&mut model, link)?;
     Ok(model)
 }
@@ -64,13 +61,36 @@ pub(super) fn modified_scenario(
     sources: &mut ScenarioSources,
 ) -> Result<(Scenario, u64), PageError> {
     let (_, base) = scenario(link, sources)?;
-    let seed = link.get("seed").map_or(Ok(base.seed), seed)?;
-    Ok((
-        link.options
-            .iter()
-            .try_fold(base, |scenario, (option, value)| apply_option(&scenario, option, value))?,
-        seed,
-    ))
+    let run = link.run()?;
+    let seed = run.seed.unwrap_or(base.seed);
+    Ok((scenario_for(&run, base)?, seed))
+}
+
+/// Simulates a run of the scenario `named`.
+pub(super) fn replay(mut run: RunReference, named: Scenario) -> Result<Recording, PageError> {
+    let mut scenario = scenario_for(&run, named)?;
+    // The page's controls add options to a link. The new run keeps the rules of the fingerprint's
+    // revision, but not its finding.
+    let seed = run.seed.unwrap_or(scenario.seed);
+    if run
+        .fingerprint
+        .take_if(|it| it.scenario != scenario_digest(&scenario).with_seed(seed))
+        .is_some()
+    {
+        scenario = following(&scenario, None);
+    }
+    Ok(record(scenario, run.seed)?.with_run(run))
+}
+
+/// Returns a note if a run differs from its fingerprint, or if a later correction would change it.
+pub(super) fn replay_note(recording: &Recording) -> Option<String> {
+    let expected = recording.run().fingerprint?;
+    if expected.run.matches(RunDigest::from_events(recording.events())) == Some(false) {
+        return Some("This run differs from the run for which the link was created.".to_owned());
+    }
+    Some(
+        later_corrections(recording.scenario.as_deref()?, recording.trace.run()?.seed)?.to_string(),
+    )
 }
 
 /// Returns the full name and contents of a link's scenario.
@@ -96,33 +116,6 @@ pub(super) fn scenario(
             ..PageError::new(format!("there is no scenario `{name}`"))
         }),
     }
-}
-
-fn apply_option(scenario: &Scenario, option: &str, value: &str) -> Result<Scenario, PageError> {
-    let changed: Result<Scenario, ScenarioError> = match option {
-        "set" => {
-            let (key, value) = value
-                .split_once('=')
-                .ok_or_else(|| format!("invalid setting `{value}`: expected KEY=VALUE"))?;
-            scenario.with_settings(&[(key.trim().to_owned(), value.trim().to_owned())])
-        }
-        "fault" => scenario.with_fault(value),
-        "choose" => scenario.with_pin(value),
-        "randomness" => scenario.with_randomness(if value == "none" {
-            Randomness::None
-        } else {
-            Randomness::Seeded
-        }),
-        _ => return Ok(scenario.clone()),
-    };
-    Ok(changed?)
-}
-
-/// Parses a hexadecimal or decimal seed.
-fn seed(text: &str) -> Result<u64, String> {
-    let hexadecimal = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X"));
-    let parsed = hexadecimal.map_or_else(|| text.parse(), |digits| u64::from_str_radix(digits, 16));
-    parsed.map_err(|_| format!("invalid seed `{text}`: expected a number such as 10775 or 0x2a17"))
 }
 
 /// Runs a scenario. Returns an error if the run is too large for the web page.

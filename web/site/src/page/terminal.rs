@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use ratatui_core::layout::{Position, Rect};
 use tribunal_core::guide::Question;
+use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
+use tribunal_screen::internal::{RecordingSource as _, frame_options};
 use tribunal_screen::screen::keys::{self, BINDINGS, Binding, KeyCode, KeyContext, PressedKey};
 use tribunal_screen::screen::model::{ScreenEffect, ScreenOverlay};
 use tribunal_screen::screen::shortcuts::shortcuts;
@@ -25,9 +27,7 @@ impl Page {
         let link = super::walkthrough::source_link(&FrameLink::parse(link)?);
         let mut model = match self.files.recording(&link)? {
             Some(recording) => {
-                let command =
-                    format!("tribunal watch {}", tribunal_console::files::quoted(&link.story));
-                let mut model = Model::new(Arc::new(recording.with_command(command)));
+                let mut model = Model::new(Arc::new(recording));
                 run::show(&mut model, &link)?;
                 model
             }
@@ -41,22 +41,15 @@ impl Page {
     }
 
     pub(super) fn run(&mut self, text: String) -> Result<(), PageError> {
-        let before = self
-            .model
-            .as_ref()
-            .map(|model| FrameLink::from_command(&model.command()))
-            .unwrap_or_default();
+        let before = self.model.as_ref().map(|model| model.recording.run()).unwrap_or_default();
+        let name = run::add_source(text, &mut self.files.scenarios)?;
         // The scenario text already contains the faults and choices of the previous run.
-        let options = before
-            .options
-            .into_iter()
-            .filter(|(option, _)| matches!(option.as_str(), "seed" | "set"))
-            .collect();
-        let scenario_name = run::add_source(text, &mut self.files.scenarios)?;
-        self.model = Some(run::open(
-            &FrameLink { story: scenario_name, options },
-            &mut self.files.scenarios,
-        )?);
+        let edited = RunReference {
+            seed: before.seed,
+            settings: before.settings,
+            ..RunReference::new(&name)
+        };
+        self.model = Some(run::open(&FrameLink::from(&edited), &mut self.files.scenarios)?);
         Ok(())
     }
 
@@ -91,13 +84,15 @@ impl Page {
             }
             // The web page has only one thread, so a long analysis would freeze it.
             Some(ScreenEffect::Shrink) => {
-                model.notice = Some(terminal_hint(model, "tribunal shrink", ""));
+                model.notice = Some(terminal_hint(&model.recording.run().command(Verb::Shrink)));
             }
             Some(ScreenEffect::Doom) => {
-                model.notice = Some(terminal_hint(model, "tribunal explain", " --doom"));
+                model.notice = Some(terminal_hint(
+                    &model.recording.run().command(Verb::Explain).argument("--doom"),
+                ));
             }
             Some(ScreenEffect::Playground) => {
-                let link = FrameLink::from_command(&model.recording.command)
+                let link = FrameLink::from(&model.recording.run())
                     .with("at", format!("{}us", model.view.at().0));
                 reply.go_to = Some(format!("{}/{link}", play::PLAY));
             }
@@ -141,7 +136,7 @@ impl Page {
 
     /// Returns the file name and text of the current scenario if the scenario is not embedded.
     pub(super) fn file(&self, model: &Model) -> Option<(&str, &str)> {
-        let scenario_name = FrameLink::from_command(&model.recording.command).story;
+        let scenario_name = model.recording.run().scenario;
         self.files
             .scenarios
             .get_key_value(&scenario_name)
@@ -150,7 +145,10 @@ impl Page {
 
     /// Returns the link to the frame, and a warning if the link cannot include the scenario.
     fn link(&self, model: &Model) -> (String, Option<String>) {
-        let mut link = FrameLink::from_command(&model.command());
+        let mut link = FrameLink::from(&model.recording.run());
+        for (name, value) in frame_options(model) {
+            link = link.with(name, value);
+        }
         if let Some(index) = model.guide.index.filter(|_| model.guide_step().is_some()) {
             link = link.with("moment", (index + 1).to_string());
         }
@@ -234,9 +232,6 @@ pub(super) fn parse_key(name: &str, shift: bool) -> Option<PressedKey> {
 }
 
 /// Returns a notice with the terminal command for an operation that the web page cannot perform.
-fn terminal_hint(model: &Model, command: &str, options: &str) -> String {
-    format!(
-        "this takes too long to run in a browser; in a terminal, run {}{options}",
-        model.recording.command.replacen("tribunal watch", command, 1)
-    )
+fn terminal_hint(command: &CommandLine) -> String {
+    format!("this takes too long to run in a browser; in a terminal, run {command}")
 }

@@ -5,16 +5,19 @@ use std::path::Path;
 
 use serde_json::json;
 use tribunal_core::VerdictStatus;
+use tribunal_core::choice::Randomness;
 use tribunal_core::event::counted;
 use tribunal_core::scenario::Scenario;
+use tribunal_core::trace::internal::Verb;
 use tribunal_core::trial::explore::Shard;
 use tribunal_core::trial::search::{ExhaustiveReport, Finding, grouped};
 
-use crate::files::{create_or_reuse, quoted};
-use crate::fingerprint::watch_command;
+use crate::files::create_or_reuse;
 use crate::output::{self, escape_line};
 use crate::problem::{ExitVerdict, Problem};
+use crate::replay::saved_run;
 use crate::search::diagnosis::SeedIncident;
+use crate::search::host_comparison::HostComparison;
 
 pub(super) struct ReportOptions<'a> {
     pub name: &'a str,
@@ -44,9 +47,11 @@ impl ReportOptions<'_> {
                     .flat_map(|example| &example.faults)
                     .map(|fault| format!("  {}", fault.text)),
             );
-            let incident = example.as_ref().and_then(|example| {
-                SeedIncident::from_seed(example, example.seed, [check.as_ref()])
-            });
+            let incident = example
+                .as_ref()
+                .and_then(|example| SeedIncident::from_seed(example, example.seed, check));
+            let comparison =
+                example.as_ref().map(|it| HostComparison::for_run(it, it.seed)).unwrap_or_default();
             let command = self
                 .shrink
                 .and_then(|_| finding.shrink(check))
@@ -64,6 +69,7 @@ impl ReportOptions<'_> {
                     .and_then(SeedIncident::cause)
                     .map(|cause| format!("  Cause: {cause}")),
             );
+            lines.extend(comparison.summary().map(|summary| format!("  {summary}")));
             lines.extend([format!("  {replay}"), String::new()]);
             failures.push(json!({
                 "check": check,
@@ -72,6 +78,7 @@ impl ReportOptions<'_> {
                 "detail": detail,
                 "text": scenario,
                 "command": command.ok(),
+                "host_hashes": comparison.json(),
                 "diagnosis": Vec::from_iter(incident.iter().map(SeedIncident::json)),
             }));
         }
@@ -118,13 +125,13 @@ impl ReportOptions<'_> {
         self.shrink.map_or(Ok(()), std::fs::create_dir_all)?;
         let stem = self.shrink.unwrap_or(Path::new("")).join(name).display().to_string();
         let file = create_or_reuse(&stem, &example.text)?;
-        let (outcome, command) = watch_command(&file, example, Some(check));
+        let (outcome, run) = saved_run(&file, example, Some(check));
         if outcome.failure_detail(check).is_none() {
-            let search = format!(
-                "tribunal explore {} --randomness seeded --find {}",
-                quoted(&file),
-                quoted(check)
-            );
+            let search = run
+                .with_randomness(Randomness::Seeded)
+                .command(Verb::Explore)
+                .option("find", check)
+                .to_string();
             let summary = format!(
                 "Changed run: {file} no longer fails {check}. To search for the same failure:"
             );
@@ -136,6 +143,6 @@ impl ReportOptions<'_> {
             .iter()
             .find(|failure| failure.check == check)
             .and_then(|failure| failure.step);
-        Ok(format!("{command}{}", step.map(|step| format!(" --at {}", step.0)).unwrap_or_default()))
+        Ok(run.command(Verb::Watch).optional("at", step.map(|step| step.0)).to_string())
     }
 }

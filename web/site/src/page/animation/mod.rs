@@ -7,6 +7,7 @@ mod tests;
 
 use serde::{Deserialize, Serialize};
 use tribunal_console::catalog::builtin;
+use tribunal_screen::internal::RecordingSource as _;
 use tribunal_screen::screen::Model;
 
 use super::PageError;
@@ -185,7 +186,7 @@ pub fn thumbnail(name: &str) -> Result<String, PageError> {
 }
 
 fn animated_run(scene: Scene, model: &Model) -> AnimatedRun {
-    let link = source_link(&FrameLink::from_command(&model.recording.command));
+    let link = source_link(&FrameLink::from(&model.recording.run()));
     let sentences = scene.sentences.into_iter().map(|sentence| AnimationCaption {
         inside: link.clone().with("at", sentence.at.to_string()).to_string(),
         text: sentence.text,

@@ -1,6 +1,5 @@
 //! Runs the scenario that a link describes, and finds the step at which its walkthrough opens.
 
-use tribunal_console::files::quoted;
 use tribunal_console::position::{RunPosition, find_records, find_step, read_position};
 use tribunal_core::Scenario;
 use tribunal_core::event::{ClientFact, Event, Fact};
@@ -15,7 +14,7 @@ use super::Walkthrough;
 use crate::page::PageError;
 use crate::page::files::Files;
 use crate::page::link::FrameLink;
-use crate::page::run::{self, RUN_OPTIONS};
+use crate::page::run;
 use crate::scene::drawing::Viewport;
 use crate::scene::{Focus, RecordSelector, animation_model};
 
@@ -164,6 +163,9 @@ impl OpenRun {
         if self.link.story == START {
             walkthrough.note = self.start_note().to_owned();
         }
+        if let Some(note) = run::replay_note(&self.model().recording) {
+            walkthrough.note = note;
+        }
         Ok(walkthrough)
     }
 }
@@ -175,16 +177,9 @@ pub(super) fn is_changed(link: &FrameLink) -> bool {
 }
 
 fn recording(link: &FrameLink, files: &mut Files) -> Result<Recording, PageError> {
-    let options = link.options.iter().filter(|(option, _)| RUN_OPTIONS.contains(&option.as_str()));
-    let arguments: String =
-        options.map(|(option, value)| format!(" --{option} {}", quoted(value))).collect();
-    let recording = match files.recording(link)? {
-        Some(recording) => recording,
-        None => {
-            let (scenario, seed) =
-                run::modified_scenario(&files.with_seed(link), &mut files.scenarios)?;
-            run::record(scenario, Some(seed))?
-        }
-    };
-    Ok(recording.with_command(format!("tribunal watch {}{arguments}", quoted(&link.story))))
+    if let Some(recording) = files.recording(link)? {
+        return Ok(recording);
+    }
+    let (_, named) = run::scenario(link, &mut files.scenarios)?;
+    run::replay(files.with_seed(link).run()?, named)
 }

@@ -1,0 +1,59 @@
+//! Prepares the scenario for a [`RunReference`], so that the terminal and the browser replay the same
+//! run and follow the same finding.
+
+use thiserror::Error;
+
+use super::reporting::scenario_digest;
+use super::verdict::{RULES, Verdict};
+use crate::check::CLAIMS;
+use crate::revisions::{NewerRevision, at_revision, recorded_version, run_revision};
+use crate::scenario::internal::{following, with_added_faults, with_options};
+use crate::scenario::{Scenario, ScenarioError};
+use crate::trace::fingerprint::{Fingerprint, RunDigest, RunIdentity};
+use crate::trace::internal::RunReference;
+
+#[derive(Debug, Error)]
+pub enum ReplayError {
+    #[error(transparent)]
+    Scenario(#[from] ScenarioError),
+    #[error(transparent)]
+    Revision(#[from] NewerRevision),
+}
+
+/// Applies the options of `run` to the scenario that it names. A fingerprint also selects the rules
+/// of its revision, the text that a built-in scenario had at the time, and the finding to follow.
+pub fn scenario_for(run: &RunReference, named: Scenario) -> Result<Scenario, ReplayError> {
+    let Some(fingerprint) = &run.fingerprint else { return Ok(apply_options(run, named)?) };
+    let former = recorded_version(&named, run.seed, fingerprint, &|it| apply_options(run, it).ok());
+    let scenario = at_revision(&former.unwrap_or(named), fingerprint.revision)?;
+    Ok(following(&apply_options(run, scenario)?, run.finding().and_then(failure_named)))
+}
+
+fn apply_options(run: &RunReference, scenario: Scenario) -> Result<Scenario, ScenarioError> {
+    let scenario = if run.faults.is_empty() { scenario } else { with_added_faults(&scenario) };
+    with_options(&scenario, &run.settings, &run.faults, &run.choices, run.randomness)
+}
+
+/// Returns the fingerprint of a run, with the revision whose rules the run followed.
+#[must_use]
+pub fn fingerprint(scenario: &Scenario, seed: u64, digest: RunDigest) -> Fingerprint {
+    let events = RunIdentity::Digest(digest.value());
+    Fingerprint::stored(scenario_digest(scenario), seed, Some(run_revision(scenario)), events)
+}
+
+/// Returns the names of all checks and rules that a run can fail.
+pub fn failure_names() -> impl Iterator<Item = &'static str> {
+    CLAIMS.iter().map(|info| info.name).chain(RULES)
+}
+
+/// Returns the name of a check or a rule, unless this release does not have it.
+#[must_use]
+pub fn failure_named(name: &str) -> Option<&'static str> {
+    failure_names().find(|known| *known == name)
+}
+
+/// Returns the built-in check or rule whose finding fails a run.
+#[must_use]
+pub fn deciding_check(verdict: &Verdict) -> Option<&'static str> {
+    verdict.deciding_check().and_then(failure_named)
+}

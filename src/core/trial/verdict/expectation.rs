@@ -1,0 +1,80 @@
+//! Applies a scenario's expectation to one run.
+
+use super::Allowance;
+use crate::check::{CheckId, CheckResult, Counts};
+use crate::scenario::internal::{demands_predictions, nearest_expectation};
+use crate::scenario::{Comparison, CountSpec, Expectation, Scenario};
+use crate::trial::is_violated;
+
+/// The checks that report skipped records. A scenario that expects one of these checks to be
+/// violated also expects the skip.
+const SKIP_CHECKS: [&str; 3] =
+    [CheckId::ProcessedAtLeastOnce.name(), CheckId::NoPollSkip.name(), CheckId::Healthy.name()];
+
+/// The counters of consumed records. A scenario that sets an upper limit for one of them states how
+/// many records are skipped.
+const CONSUMED_COUNTS: [&str; 2] = ["processed", "reads"];
+
+/// Returns the expectation by which a run is evaluated, including the allowances that it implies.
+///
+/// If an option has changed the run, only the predictions that came true remain. An unrelated
+/// setting therefore leaves the verdict as it was, and a fix has to meet only the requirements.
+pub(in crate::trial) fn for_run(
+    scenario: &Scenario,
+    checks: &[CheckResult],
+    counts: &Counts,
+) -> Expectation {
+    let written = nearest_expectation(scenario);
+    let mut expectation = Expectation { allow: allowances(written), ..written.clone() };
+    if demands_predictions(scenario) {
+        return expectation;
+    }
+    let is_prevented =
+        |name: &mut String| !checks.iter().any(|check| check.name == name && is_violated(check));
+    expectation.may_violate.extend(expectation.violated.extract_if(.., is_prevented));
+    // The counts describe one result together.
+    if !expectation.counts.iter().all(|count| count.is_met(counts)) {
+        expectation.counts.clear();
+    }
+    expectation
+}
+
+/// Returns whether a violated check, or another failure, contradicts what a scenario expects.
+#[doc(hidden)]
+pub fn is_binding(scenario: &Scenario, is_check: bool) -> bool {
+    is_check || *nearest_expectation(scenario) != Expectation::default()
+}
+
+/// Returns the problems that an expectation allows, either by name or because it expects their
+/// consequences.
+fn allowances(expectation: &Expectation) -> Vec<Allowance> {
+    let allowed_violations = expectation.allowed_violations();
+    let limits_consumption = |count: &CountSpec| {
+        CONSUMED_COUNTS.contains(&count.count.as_str())
+            && matches!(count.comparison, Comparison::Less | Comparison::AtMost | Comparison::Equal)
+    };
+    let expects_skip = SKIP_CHECKS.iter().any(|check| allowed_violations.contains(*check))
+        || expectation.counts.iter().any(limits_consumption);
+    let implied = [
+        expects_skip.then_some(Allowance::Skipped),
+        allowed_violations.contains(CheckId::Converges.name()).then_some(Allowance::Leaderless),
+    ];
+    expectation.allow.iter().copied().chain(implied.into_iter().flatten()).collect()
+}
+
+/// Returns the name and a description of each counter in `counts` that does not meet the
+/// expectation.
+pub(in crate::trial) fn unmet_counts<'a>(
+    scenario: &'a Scenario,
+    counts: &'a Counts,
+) -> impl Iterator<Item = (&'a str, String)> {
+    let expected = scenario.expectation().filter(|_| demands_predictions(scenario));
+    let unmet =
+        expected.into_iter().flat_map(|it| &it.counts).filter(|count| !count.is_met(counts));
+    unmet.map(|count| {
+        (
+            count.count.as_str(),
+            format!("{} is {}, expected {}", count.count, count.actual(counts), count.expected()),
+        )
+    })
+}

@@ -1,0 +1,30 @@
+//! Selects what a scenario expects of a run that `--set` or `--fault` has changed.
+//!
+//! An expectation makes two kinds of statement. A requirement (`holds`, and Kafka's guarantees)
+//! applies to every run. A prediction (`violated`, `counts`) is demanded only of the run for which it
+//! was written, but the damage that it predicts is tolerated in every run.
+
+use crate::internal::has_added_faults;
+use crate::{Expectation, RuleBlock, Scenario};
+
+/// Returns whether the scenario's author has written an expectation for exactly this run.
+#[must_use]
+pub fn demands_predictions(scenario: &Scenario) -> bool {
+    !has_added_faults(scenario) && scenario.expectation().is_some()
+}
+
+/// Returns the expectation that was written for the scenario's settings. If there is none, returns
+/// that of the largest alternative whose settings are all in effect, or else `[expect]`.
+#[must_use]
+pub fn nearest_expectation(scenario: &Scenario) -> &Expectation {
+    if let Some(exact) = scenario.expectation() {
+        return exact;
+    }
+    // If a key is set several times, the last value applies.
+    let is_in_effect = |setting: &(String, String)| {
+        scenario.settings.iter().rfind(|(key, _)| *key == setting.0) == Some(setting)
+    };
+    let applies = |rule: &&RuleBlock| rule.set.iter().all(is_in_effect);
+    let alternative = scenario.rules.iter().filter(applies).max_by_key(|rule| rule.set.len());
+    alternative.map_or(&scenario.expect, |rule| &rule.expect)
+}

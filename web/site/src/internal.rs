@@ -1,0 +1,4 @@
+//! The items that this crate shares with Tribunal's other crates. They are not an API, and may change
+//! in any release.
+
+pub use crate::export::single_run::{animation, walkthrough};
