@@ -60,6 +60,11 @@ COMPATIBLE = {
         "#[non_exhaustive] pub struct S { pub a: u8, _b: u8 }",
         "|S { a, .. }: S| a",
     ),
+    "private_to_non_exhaustive": (
+        "pub struct S { pub a: u8, _b: u8 }",
+        "#[non_exhaustive] pub struct S { pub a: u8 }",
+        "|S { a, .. }: S| a",
+    ),
     "private_tuple": ("pub struct S { _a: u8 }", "pub struct S(());", "|S { .. }: S| ()"),
     "field_beside_private": ("pub struct S { _a: u8 }", "pub struct S { _a: u8, pub b: u8 }", "|S { .. }: S| ()"),
     "provided_method": ("pub trait T {}", "pub trait T { fn f(&self) {} }", "struct S; impl T for S {}"),

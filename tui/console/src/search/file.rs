@@ -2,19 +2,16 @@
 //! from it after an interruption. `tribunal merge` reads these files.
 
 use std::collections::BTreeMap;
-use std::fs::{File, TryLockError};
-use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use crate::files::replace;
 use serde::{Deserialize, Serialize};
-use tribunal_core::encoding::decode;
 use tribunal_core::trace::REVISION;
 use tribunal_core::trace::fingerprint::RunDigest;
 use tribunal_core::trial::batch::Batch;
 
 use super::combined::{CombinedRuns, can_add};
 use super::commands::RunIdentities;
+use super::journal::{Journal, JournalReader};
 use super::results::{ResultsHeader, format_line_with, read_line_with_digests};
 use crate::output;
 use crate::problem::Problem;
@@ -23,9 +20,6 @@ use crate::stopwatch::Stopwatch;
 /// The interval between writes to the results file. Each line of the file covers about one second
 /// of runs.
 const INTERVAL_US: u64 = 1_000_000;
-/// The maximum length of a line in bytes. The limit is high enough for one second of results, even
-/// if every run reports a failure message of a few hundred characters.
-pub(super) const LINE_MAX: u64 = 64 << 20;
 
 /// The first line of a results file.
 #[derive(Serialize, Deserialize)]
@@ -37,8 +31,7 @@ struct FirstLine {
 
 /// The file to which a search appends its results.
 pub struct ResultsFile {
-    path: PathBuf,
-    file: File,
+    journal: Journal,
     /// The results that the file already contained when it was opened.
     previous: Batch,
     previous_identities: RunIdentities,
@@ -54,11 +47,10 @@ impl ResultsFile {
     /// the process exits, so that a second search cannot write to it.
     pub fn open(path: &Path, header: &ResultsHeader) -> Result<Self, Problem> {
         let name = path.display();
-        let io_error = |error: io::Error| Problem::cannot_write(path, error);
-        let (mut file, has_results) = open_locked(path)?;
+        let first = FirstLine { header: header.clone(), revision: Some(REVISION) };
         let mut previous = CombinedRuns::default();
-        if has_results {
-            let info = read_from(&file, path, &mut previous)?;
+        let journal = Journal::open(path, &first, |reader| {
+            let info = read_from(reader, &mut previous)?;
             if !info.head.is_same_search(header) || info.head.shard != header.shard {
                 let help = "choose a different file, or delete the existing file";
                 return Err(Problem::with_help(
@@ -70,24 +62,10 @@ impl ResultsFile {
             if !can_add(&previous.batch, &previous.batch) {
                 return Err(Problem::new(format!("{name} is damaged: its counts are too large")));
             }
-            if info.is_utf16 {
-                let text = file
-                    .rewind()
-                    .and_then(|()| io::read_to_string(decode(file)?))
-                    .map_err(io_error)?;
-                return replace(path, &text)
-                    .map_err(io_error)
-                    .and_then(|()| Self::open(path, header));
-            }
-            check_revision(path, info.revision)?;
-            end_last_line(&mut file, info.incomplete_bytes).map_err(io_error)?;
-        } else {
-            let first = FirstLine { header: header.clone(), revision: Some(REVISION) };
-            append_json(&file, path, &first)?;
-        }
+            check_revision(path, info.revision)
+        })?;
         Ok(Self {
-            path: path.to_owned(),
-            file,
+            journal,
             previous: previous.batch,
             previous_identities: previous.identities,
             pending: Batch::default(),
@@ -131,44 +109,8 @@ impl ResultsFile {
             return Ok(());
         }
         let line = format_line_with(&pending, &std::mem::take(&mut self.pending_digests));
-        let written =
-            self.file.write_all(format!("{line}\n").as_bytes()).and_then(|()| self.file.flush());
-        written.map_err(|error| Problem::cannot_write(&self.path, error))
+        self.journal.append_json(&line)
     }
-}
-
-/// Appends a value to the file at `path` as one line of JSON.
-pub(super) fn append_json(
-    mut file: &File,
-    path: &Path,
-    value: &impl Serialize,
-) -> Result<(), Problem> {
-    let line = serde_json::to_string(value).map_err(io::Error::from);
-    line.and_then(|line| file.write_all(format!("{line}\n").as_bytes()))
-        .map_err(|error| Problem::cannot_write(path, error))
-}
-
-/// Opens or creates a results file and locks it. Also returns whether the file has any content.
-pub(super) fn open_locked(path: &Path) -> Result<(File, bool), Problem> {
-    let name = path.display();
-    let io_error = |error: io::Error| Problem::cannot_write(path, error);
-    // A pipe or a device has no earlier results, and reading from it could block forever.
-    let is_regular = path.is_file() || !path.exists();
-    let file = File::options()
-        .read(is_regular)
-        .write(true)
-        .create(true)
-        .truncate(false)
-        .open(path)
-        .map_err(io_error)?;
-    // Some network file systems do not support locks, and a search must still work there.
-    if is_regular && matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
-        let help = "wait for that search to finish, or give each search a separate file and \
-                    combine them with `tribunal merge`";
-        return Err(Problem::with_help(format!("another search is writing to {name}"), help));
-    }
-    let has_results = is_regular && file.metadata().map_err(io_error)?.len() > 0;
-    Ok((file, has_results))
 }
 
 /// Returns an error if another simulator revision began the search, because its seeds now stand for
@@ -197,16 +139,8 @@ fn check_revision(path: &Path, revision: Option<u32>) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Positions a UTF-8 file at the start of a new line after its last complete line.
-pub(super) fn end_last_line(file: &mut File, incomplete_bytes: u64) -> io::Result<()> {
-    file.set_len(file.metadata()?.len().saturating_sub(incomplete_bytes))?;
-    let mut last = [0];
-    file.seek(SeekFrom::End(-1))?;
-    file.read_exact(&mut last)?;
-    if last == *b"\n" { Ok(()) } else { file.write_all(b"\n") }
-}
-
 /// The properties of a results file, apart from its runs.
+#[non_exhaustive]
 pub struct ResultsInfo {
     pub head: ResultsHeader,
     /// The simulator revision that began the search, or `None` if the file predates revisions.
@@ -215,7 +149,6 @@ pub struct ResultsInfo {
     /// The length of the last line if the search was stopped while writing that line, and zero
     /// otherwise.
     pub incomplete_bytes: u64,
-    is_utf16: bool,
 }
 
 impl ResultsInfo {
@@ -231,66 +164,41 @@ impl ResultsInfo {
             seeds: Some(seeds),
             shard,
         };
-        Self { head, revision: None, has_runs, incomplete_bytes: 0, is_utf16: false }
+        Self { head, revision: None, has_runs, incomplete_bytes: 0 }
     }
 }
 
 /// Reads a results file and adds its runs to `runs`.
 pub fn read(path: &Path, runs: &mut CombinedRuns) -> Result<ResultsInfo, Problem> {
-    let file = File::open(path).map_err(|error| Problem::cannot_read(path, error))?;
-    read_from(&file, path, runs)
+    read_from(&mut JournalReader::open(path)?, runs)
 }
 
-fn read_from(file: &File, path: &Path, runs: &mut CombinedRuns) -> Result<ResultsInfo, Problem> {
-    let name = path.display();
-    let io_error = |error: io::Error| Problem::cannot_read(path, error);
-    let wrong_format = || {
+fn read_from(
+    reader: &mut JournalReader<'_>,
+    runs: &mut CombinedRuns,
+) -> Result<ResultsInfo, Problem> {
+    let Some(FirstLine { header, revision }) = reader.header()? else {
+        let message = format!("{} is not a results file", reader.path().display());
         let help = "create a results file with `tribunal explore SCENARIO --results FILE`";
-        Problem::with_help(format!("{name} is not a results file"), help)
+        return Err(Problem::with_help(message, help));
     };
-    let input = decode(file).map_err(io_error)?;
-    let is_utf16 = input.is_utf16();
-    let (mut input, mut line) = (BufReader::new(input), Vec::new());
-    let mut info: Option<ResultsInfo> = None;
-    for number in 1_u64.. {
-        line.clear();
-        let length =
-            input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line).map_err(io_error)? as u64;
-        let corrupt =
-            |reason: String| Problem::new(format!("line {number} of {name} is damaged: {reason}"));
-        let text = String::from_utf8_lossy(&line);
-        match (&mut info, text.trim()) {
-            _ if length == 0 => break,
-            (_, "") => {}
-            (None, text) => {
-                let FirstLine { header, revision } =
-                    serde_json::from_str(text).map_err(|_| wrong_format())?;
-                let [index, shard_count] = header.shard;
-                if index >= shard_count {
-                    return Err(corrupt(format!("there is no shard {index}/{shard_count}")));
-                }
-                info = Some(ResultsInfo {
-                    head: header,
-                    revision,
-                    has_runs: false,
-                    incomplete_bytes: 0,
-                    is_utf16,
-                });
-            }
-            (Some(info), text) => match read_line_with_digests(text) {
-                Ok((batch, digests)) => {
-                    runs.identify(&batch, &digests, info.revision);
-                    info.has_runs |= batch.seeds > 0;
-                    runs.add(batch).map_err(corrupt)?;
-                }
-                Err(_) if !line.ends_with(b"\n") && length < LINE_MAX => {
-                    info.incomplete_bytes = length;
-                }
-                Err(reason) => return Err(corrupt(reason)),
-            },
-        }
+    let [index, shard_count] = header.shard;
+    if index >= shard_count {
+        return Err(reader.damaged(format!("there is no shard {index}/{shard_count}")));
     }
-    info.ok_or_else(wrong_format)
+    let parse = |line: &[u8]| read_line_with_digests(String::from_utf8_lossy(line).trim());
+    let mut has_runs = false;
+    while let Some((batch, digests)) = reader.next_entry(parse)? {
+        runs.identify(&batch, &digests, revision);
+        has_runs |= batch.seeds > 0;
+        runs.add(batch).map_err(|reason| reader.damaged(reason))?;
+    }
+    Ok(ResultsInfo {
+        head: header,
+        revision,
+        has_runs,
+        incomplete_bytes: reader.incomplete_bytes(),
+    })
 }
 
 crate::former_names::aliases!(search::file);

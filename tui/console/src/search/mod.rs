@@ -6,7 +6,7 @@
 //! every schedule of faults.
 //! `application` does the same for the runs of an application under `tribunal test`. `commands`
 //! builds the commands that replay runs, `diagnosis` explains a failing run, and `find` searches
-//! for one particular failure.
+//! for one particular failure. `journal` reads, locks and appends to all kinds of results files.
 
 pub mod application;
 pub mod combined;
@@ -16,6 +16,7 @@ pub mod exhaustive;
 pub mod file;
 mod find;
 mod host_comparison;
+mod journal;
 pub mod missing;
 pub mod report;
 pub mod results;

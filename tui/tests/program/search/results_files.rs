@@ -142,6 +142,52 @@ fn search_resumes_from_file_that_editor_has_saved() {
     }
 }
 
+/// Checks that a search repairs each interrupted or edited form of its results file, and that it
+/// leaves a damaged file unchanged.
+fn assert_resumes(search: &str) {
+    let directory = Directory::new();
+    let (status, printed) = directory.run(search);
+    let complete = directory.read("runs");
+    assert!(complete.lines().count() > 1, "{printed}");
+
+    let with_blank_line = format!("\n{complete}");
+    let interrupted = format!("{complete}{{\"é");
+    let utf16 =
+        format!("\u{feff}{interrupted}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for (bytes, repaired) in [
+        (interrupted.into_bytes(), &complete),
+        (utf16, &complete),
+        (with_blank_line.trim_end().into(), &with_blank_line),
+    ] {
+        directory.write("runs", bytes);
+        let (resumed_status, printed) = directory.run(search);
+        assert_eq!(resumed_status, status, "{printed}");
+        assert_eq!(&directory.read("runs"), repaired);
+    }
+
+    let damaged = complete.replacen('\n', "\n\n{\n", 1) + "{";
+    directory.write("runs", &damaged);
+    directory.rejects(search, "line 3 of runs is damaged");
+    directory.rejects("merge runs", "line 3 of runs is damaged");
+    assert_eq!(directory.read("runs"), damaged);
+}
+
+#[test]
+fn random_search_repairs_its_file() {
+    assert_resumes("explore tiny.toml --seeds 0..2 --results runs");
+}
+
+#[test]
+fn exhaustive_search_repairs_its_file() {
+    assert_resumes("explore tiny.toml --exhaustive 1 --fault-kinds crash --results runs");
+}
+
+#[cfg(unix)]
+#[test]
+fn application_test_repairs_its_file() {
+    assert_resumes("test --seeds 0..2 --results runs -- true");
+}
+
 #[test]
 fn second_writer_is_rejected() {
     let directory = Directory::new();

@@ -2,14 +2,12 @@
 //! line holds one run.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 
 use tribunal_core::VerdictStatus;
-use tribunal_core::encoding::decode;
 
-use super::super::file::{LINE_MAX, ResultsInfo, append_json, end_last_line, open_locked};
+use super::super::file::ResultsInfo;
+use super::super::journal::{Journal, JournalReader};
 use super::super::missing::missing_runs;
 use super::{RunRecord, TestHeader, TestSummary};
 use crate::output;
@@ -17,90 +15,53 @@ use crate::problem::{ExitVerdict, Problem};
 
 /// The file to which a test appends its runs.
 pub struct ApplicationResultsFile {
-    path: PathBuf,
-    file: File,
+    journal: Journal,
 }
 
 struct Contents {
     header: TestHeader,
     runs: Vec<RunRecord>,
-    /// The length of the last line if the test was stopped while writing that line, and zero
-    /// otherwise.
-    incomplete_bytes: u64,
-    is_utf16: bool,
 }
 
 impl ApplicationResultsFile {
     /// Creates the file, or opens it for appending if it belongs to the same test. Also returns the
     /// runs that it contains.
     pub fn open(path: &Path, header: &TestHeader) -> Result<(Self, Vec<RunRecord>), Problem> {
-        let (file, has_results) = open_locked(path)?;
-        let mut results = Self { path: path.to_owned(), file };
-        if !has_results {
-            append_json(&results.file, path, header)?;
-            return Ok((results, Vec::new()));
-        }
-        let contents = read(&results.file, path)?
-            .filter(|it| it.header.is_same_test(header) && it.header.shard == header.shard);
-        let Some(Contents { runs, incomplete_bytes, is_utf16: false, .. }) = contents else {
-            let message =
-                format!("{} does not contain the results of this test in UTF-8", path.display());
-            return Err(Problem::with_help(
-                message,
-                "choose a different file, or delete the existing file",
-            ));
-        };
-        end_last_line(&mut results.file, incomplete_bytes)
-            .map_err(|error| Problem::cannot_write(path, error))?;
-        Ok((results, runs))
+        let mut runs = Vec::new();
+        let journal = Journal::open(path, header, |reader| {
+            let contents = read(reader)?
+                .filter(|it| it.header.is_same_test(header) && it.header.shard == header.shard);
+            let Some(contents) = contents else {
+                let message =
+                    format!("{} does not contain the results of this test", path.display());
+                let help = "choose a different file, or delete the existing file";
+                return Err(Problem::with_help(message, help));
+            };
+            runs = contents.runs;
+            Ok(())
+        })?;
+        Ok((Self { journal }, runs))
     }
 
     pub fn add(&mut self, run: &RunRecord) -> Result<(), Problem> {
-        append_json(&self.file, &self.path, run)
+        self.journal.append(run)
     }
 }
 
 /// Returns `None` if the file is not a results file of `tribunal test`.
-fn read(file: &File, path: &Path) -> Result<Option<Contents>, Problem> {
-    let io_error = |error: io::Error| Problem::cannot_read(path, error);
-    let input = decode(file).map_err(io_error)?;
-    let is_utf16 = input.is_utf16();
-    let (mut input, mut line, mut contents) = (BufReader::new(input), Vec::new(), None::<Contents>);
-    for number in 1_u64.. {
-        line.clear();
-        let length =
-            input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line).map_err(io_error)? as u64;
-        match &mut contents {
-            _ if length == 0 => break,
-            _ if line.trim_ascii().is_empty() => {}
-            None => {
-                let header = serde_json::from_slice(&line)
-                    .ok()
-                    .filter(|header: &TestHeader| header.shard[0] < header.shard[1]);
-                let Some(header) = header else { break };
-                contents =
-                    Some(Contents { header, runs: Vec::new(), incomplete_bytes: 0, is_utf16 });
-            }
-            Some(contents) => match serde_json::from_slice(&line) {
-                Ok(run) => contents.runs.push(run),
-                Err(_) if !line.ends_with(b"\n") && length < LINE_MAX => {
-                    contents.incomplete_bytes = length;
-                }
-                Err(error) => {
-                    return Err(Problem::new(format!(
-                        "line {number} of {} is damaged: {error}",
-                        path.display()
-                    )));
-                }
-            },
-        }
+fn read(reader: &mut JournalReader<'_>) -> Result<Option<Contents>, Problem> {
+    let header = reader.header::<TestHeader>()?.filter(|header| header.shard[0] < header.shard[1]);
+    let Some(header) = header else { return Ok(None) };
+    let mut runs = Vec::new();
+    while let Some(run) = reader.next_entry(|line| serde_json::from_slice(line))? {
+        runs.push(run);
     }
-    Ok(contents)
+    Ok(Some(Contents { header, runs }))
 }
 
 /// Returns whether a results file belongs to a test whose runs passed.
 pub fn has_passed(path: &Path) -> Result<bool, Problem> {
-    Ok(read(&File::open(path)?, path)?.is_some_and(|Contents { header, runs, .. }| {
+    Ok(read(&mut JournalReader::open(path)?)?.is_some_and(|Contents { header, runs }| {
         let runs = runs.into_iter().map(|run| (run.seed, run)).collect();
         TestSummary { header, runs, missing: Vec::new() }.verdict().0 == VerdictStatus::Passed
     }))
@@ -116,11 +77,10 @@ pub fn merge(paths: &[PathBuf], json: bool) -> Result<Option<ExitVerdict>, Probl
         return Ok(None);
     }
     for path in paths {
-        let file = File::open(path).map_err(|error| Problem::cannot_read(path, error))?;
-        let contents = read(&file, path)?.filter(|contents| {
+        let contents = read(&mut JournalReader::open(path)?)?.filter(|contents| {
             first.as_ref().is_none_or(|first| first.is_same_test(&contents.header))
         });
-        let Some(Contents { header, runs: file_runs, .. }) = contents else {
+        let Some(Contents { header, runs: file_runs }) = contents else {
             let message = format!(
                 "{} and the first file contain the results of different tests",
                 path.display()

@@ -2,18 +2,15 @@
 //! line has the totals of one branch.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, Read as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use tribunal_core::encoding::decode;
 use tribunal_core::scenario::{ChaosKind, Scenario, run_text};
 use tribunal_core::trace::REVISION;
 use tribunal_core::trial::search::{Branch, ExhaustiveReport, SearchSpace};
 
 use crate::problem::Problem;
-use crate::search::file::{LINE_MAX, append_json, end_last_line, open_locked};
+use crate::search::journal::{Journal, JournalReader};
 
 /// No search has more branches, so a larger number shows that a file is damaged.
 const BRANCHES_MAX: u64 = 10_000_000;
@@ -118,56 +115,39 @@ impl From<Line> for Branch {
 
 /// Returns the first line of a regular file if it describes an exhaustive search.
 pub(super) fn read_header(path: &Path) -> Option<Header> {
-    let input = BufReader::new(decode(path.is_file().then(|| File::open(path))?.ok()?).ok()?);
-    let header: Header = serde_json::from_str(&input.take(LINE_MAX).lines().next()?.ok()?).ok()?;
+    if !path.is_file() {
+        return None;
+    }
+    let header: Header = JournalReader::open(path).ok()?.header().ok()??;
     (1..=BRANCHES_MAX).contains(&header.branches).then_some(header)
 }
 
-/// Adds the branches in a file to `report`. Returns the length of the last line if the search was
-/// stopped while writing that line.
+/// Adds the branches in a file to `report`. The file must begin with `header`.
 pub(super) fn read_branches(
-    file: &File,
-    path: &Path,
+    reader: &mut JournalReader<'_>,
     header: &Header,
     report: &mut ExhaustiveReport,
-) -> Result<u64, Problem> {
-    let name = path.display();
-    let io_error = |error: io::Error| Problem::cannot_read(path, error);
-    let (mut input, mut line) = (BufReader::new(decode(file).map_err(io_error)?), Vec::new());
-    for number in 1_u64.. {
-        line.clear();
-        let length =
-            input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line).map_err(io_error)? as u64;
-        if number == 1 && serde_json::from_slice::<Header>(&line).ok().as_ref() != Some(header) {
-            let help = "the scenario, the options and the version of Tribunal must be the same";
-            return Err(Problem::with_help(
-                format!("{name} does not contain the results of the same exhaustive search"),
-                help,
-            ));
-        }
-        match serde_json::from_slice::<Line>(&line) {
-            _ if length == 0 => break,
-            _ if number == 1 || line.trim_ascii().is_empty() => {}
-            Ok(line)
-                if line.branch < header.branches
-                    && line.findings.is_empty() == (line.failed == 0) =>
-            {
-                report.add(line.into());
-            }
-            Err(_) if !line.ends_with(b"\n") && length < LINE_MAX => return Ok(length),
-            _ => {
-                return Err(Problem::new(format!(
-                    "line {number} of {name} is damaged; delete that line to run its branch again"
-                )));
-            }
-        }
+) -> Result<(), Problem> {
+    const REPAIR: &str = "delete that line to run its branch again";
+    if reader.header::<Header>()?.as_ref() != Some(header) {
+        let name = reader.path().display();
+        return Err(Problem::with_help(
+            format!("{name} does not contain the results of the same exhaustive search"),
+            "the scenario, the options and the version of Tribunal must be the same",
+        ));
     }
-    Ok(0)
+    let parse = |line: &[u8]| serde_json::from_slice::<Line>(line).map_err(|_| REPAIR);
+    while let Some(line) = reader.next_entry(parse)? {
+        if line.branch >= header.branches || line.findings.is_empty() != (line.failed == 0) {
+            return Err(reader.damaged(REPAIR));
+        }
+        report.add(line.into());
+    }
+    Ok(())
 }
 
 pub(super) struct BranchFile {
-    path: PathBuf,
-    file: File,
+    journal: Journal,
 }
 
 impl BranchFile {
@@ -177,25 +157,11 @@ impl BranchFile {
         header: &Header,
         report: &mut ExhaustiveReport,
     ) -> Result<Self, Problem> {
-        if path.is_file() && File::open(path).and_then(decode).is_ok_and(|input| input.is_utf16()) {
-            return Err(Problem::with_help(
-                format!("cannot append to {}, because it is UTF-16", path.display()),
-                "convert it to UTF-8",
-            ));
-        }
-        let (file, has_results) = open_locked(path)?;
-        let mut opened = Self { path: path.to_owned(), file };
-        if has_results {
-            let incomplete_bytes = read_branches(&opened.file, path, header, report)?;
-            end_last_line(&mut opened.file, incomplete_bytes)
-                .map_err(|error| Problem::cannot_write(path, error))?;
-        } else {
-            append_json(&opened.file, path, header)?;
-        }
-        Ok(opened)
+        let journal = Journal::open(path, header, |reader| read_branches(reader, header, report))?;
+        Ok(Self { journal })
     }
 
     pub fn add(&mut self, branch: &Branch) -> Result<(), Problem> {
-        append_json(&self.file, &self.path, &Line::from(branch.clone()))
+        self.journal.append(&Line::from(branch.clone()))
     }
 }

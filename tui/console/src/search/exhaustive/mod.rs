@@ -3,7 +3,6 @@
 mod file;
 mod report;
 
-use std::fs::File;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -16,6 +15,7 @@ use tribunal_core::{FaultModel, Trial};
 
 use self::file::{BranchFile, Header, read_branches, read_header};
 use self::report::ReportOptions;
+use super::journal::JournalReader;
 use super::run::SeedSearch;
 use crate::problem::{ExitVerdict, Problem};
 use crate::progress::ProgressBar;
@@ -115,8 +115,7 @@ pub fn merge(files: &[PathBuf], json: bool) -> Result<Option<ExitVerdict>, Probl
     let Some(header) = files.iter().find_map(|path| read_header(path)) else { return Ok(None) };
     let mut report = ExhaustiveReport::new(header.space());
     for path in files {
-        let file = File::open(path).map_err(|error| Problem::cannot_read(path, error))?;
-        read_branches(&file, path, &header, &mut report)?;
+        read_branches(&mut JournalReader::open(path)?, &header, &mut report)?;
     }
     if !header.is_current_revision() {
         output::note(
