@@ -298,8 +298,8 @@ fn own_settings(scenario: &Scenario, change: &Change) -> String {
     Vec::from_iter(keys).join(" ")
 }
 
-/// Prints one line for each target of each remedy, which `.ci/remedies` validates. A line has the
-/// owner, its own settings, the remedy in Java's spelling, and the remedy in librdkafka's.
+/// Prints one line for each target of each remedy, which `.ci/checks/remedies` validates. A line
+/// has the owner, its own settings, the remedy in Java's spelling, and the remedy in librdkafka's.
 #[test]
 #[ignore = "slow"]
 fn every_remedy_can_be_exported() {

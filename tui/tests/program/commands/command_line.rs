@@ -10,11 +10,17 @@ use std::process::Output;
 
 use tribunal_tests::first_or_all;
 
+use crate::support::directory::Directory;
 use crate::support::environment::program;
 use crate::support::process::{combined_output, run_with_stdin};
 
 pub(crate) fn tribunal(arguments: &[&str]) -> Output {
     program(arguments).env("NO_COLOR", "1").output().expect("the binary was built")
+}
+
+fn tribunal_in(directory: &Directory, arguments: &[&str]) -> Output {
+    let mut command = program(arguments);
+    command.current_dir(&directory.0).env("NO_COLOR", "1").output().expect("the binary was built")
 }
 
 pub(crate) fn status(output: &Output) -> i32 {
@@ -825,13 +831,11 @@ fn shrunk_file_reproduces_failure() {
 
 #[test]
 fn merges_sharded_results() {
-    let directory = scratch("merge");
-    let path = |name: &str| directory.join(name).to_string_lossy().into_owned();
-    let (first, second) = (path("0.jsonl"), path("1.jsonl"));
-    // Delete any result files from an earlier test run, or `explore` would resume from them.
-    for file in [&first, &second] {
-        let _ = std::fs::remove_file(file);
-    }
+    // `explore` resumes from an existing file, and may then save its scenario in the working
+    // directory.
+    let directory = Directory::empty();
+    let tribunal = |arguments: &[&str]| tribunal_in(&directory, arguments);
+    let [first, second, other] = ["0.jsonl", "1.jsonl", "other.jsonl"];
     let part = |shard: &str, file: &str| {
         let output = tribunal(&[
             "explore",
@@ -845,17 +849,17 @@ fn merges_sharded_results() {
         ]);
         assert_eq!(status(&output), 0, "{}", combined_output(&output));
     };
-    part("0/2", &first);
+    part("0/2", first);
     // One shard is missing, so the result must not look like a search without failures.
-    let alone = tribunal(&["merge", &first]);
+    let alone = tribunal(&["merge", first]);
     assert_eq!(status(&alone), 1);
     assert!(
         combined_output(&alone).contains("3 of 6 seeds did not run: 1, 3, 5"),
         "{}",
         combined_output(&alone)
     );
-    part("1/2", &second);
-    let both = tribunal(&["merge", &first, &second, "--json"]);
+    part("1/2", second);
+    let both = tribunal(&["merge", first, second, "--json"]);
     assert_eq!(status(&both), 0, "{}", combined_output(&both));
     let merged: serde_json::Value =
         serde_json::from_slice(&both.stdout).expect("the output is one JSON object");
@@ -870,26 +874,25 @@ fn merges_sharded_results() {
     assert_eq!(merged["missing"], 0);
 
     // A file that is passed twice counts once, and results from a different scenario are rejected.
-    let twice = tribunal(&["merge", &first, &second, &first]);
+    let twice = tribunal(&["merge", first, second, first]);
     assert!(
         combined_output(&twice).contains("is counted only once")
             && combined_output(&twice).contains("6 seeds"),
         "{}",
         combined_output(&twice)
     );
-    let other = path("other.jsonl");
-    tribunal(&["explore", "06-lost-ack", "--seeds", "0..2", "--results", &other]);
-    let mixed = tribunal(&["merge", &first, &other]);
+    tribunal(&["explore", "06-lost-ack", "--seeds", "0..2", "--results", other]);
+    let mixed = tribunal(&["merge", first, other]);
     assert_eq!(status(&mixed), 2);
     assert!(combined_output(&mixed).contains("different searches"), "{}", combined_output(&mixed));
-    assert_eq!(status(&tribunal(&["merge", &path("nothing")])), 2);
+    assert_eq!(status(&tribunal(&["merge", "nothing"])), 2);
 }
 
 #[test]
 fn killed_search_resumes() {
-    let file = scratch("resume").join("runs.jsonl");
-    // A file from another revision would be rejected.
-    _ = std::fs::remove_file(&file);
+    let directory = Directory::empty();
+    let tribunal = |arguments: &[&str]| tribunal_in(&directory, arguments);
+    let file = directory.path("runs.jsonl");
     let path = file.to_string_lossy().into_owned();
     let search = || tribunal(&["explore", "06-lost-ack", "--seeds", "0..4", "--results", &path]);
     assert_eq!(status(&search()), 0);
