@@ -17,29 +17,8 @@ pub fn nearest<'a>(input: &str, candidates: impl IntoIterator<Item = &'a str>) -
 /// compared.
 fn distance(left: &str, right: &str) -> usize {
     const MAX_LEN: usize = 96;
-    let left: Vec<char> = left.to_lowercase().chars().take(MAX_LEN).collect();
-    let right: Vec<char> = right.to_lowercase().chars().take(MAX_LEN).collect();
-    let mut before: Vec<usize> = Vec::new();
-    let mut previous_row: Vec<usize> = (0..=right.len()).collect();
-    let mut previous = None;
-    for (row, character) in left.iter().enumerate() {
-        let mut line = vec![row + 1];
-        let mut other_before = None;
-        for (column, other) in right.iter().enumerate() {
-            let at = |line: &[usize], index: usize| line.get(index).copied().unwrap_or(MAX_LEN);
-            let replaced = at(&previous_row, column) + usize::from(character != other);
-            let mut best =
-                replaced.min(at(&previous_row, column + 1) + 1).min(at(&line, column) + 1);
-            if previous == Some(other) && other_before == Some(character) && column > 0 {
-                best = best.min(at(&before, column - 1) + 1);
-            }
-            line.push(best);
-            other_before = Some(other);
-        }
-        before = std::mem::replace(&mut previous_row, line);
-        previous = Some(character);
-    }
-    previous_row.last().copied().unwrap_or(0)
+    let normalize = |word: &str| word.to_lowercase().chars().take(MAX_LEN).collect::<String>();
+    strsim::osa_distance(&normalize(left), &normalize(right))
 }
 
 #[cfg(test)]

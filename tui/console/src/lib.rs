@@ -18,7 +18,6 @@ mod former_names;
 pub mod history;
 #[doc(hidden)]
 pub mod incidents;
-#[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
 pub mod internal;
 #[cfg(not(target_family = "wasm"))]

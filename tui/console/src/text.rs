@@ -1,5 +1,7 @@
 //! Wraps text, and estimates how long it takes to read.
 
+use crate::internal::wrap_words;
+
 /// A caption is shown for at least `BASE_READING_MS` milliseconds plus `READING_MS_PER_CHAR`
 /// milliseconds per character.
 const BASE_READING_MS: i64 = 500;
@@ -9,28 +11,16 @@ const READING_MS_PER_CHAR: i64 = 50;
 #[must_use]
 pub fn wrapped(text: &str, max_width: i32) -> Vec<String> {
     let max_width = usize::try_from(max_width).unwrap_or(0).max(1);
-    let mut lines = Vec::new();
-    let mut line = String::new();
-    for word in text.split_whitespace() {
-        let used = line.chars().count();
-        let space = usize::from(used > 0);
-        if used > 0 && used + space + word.chars().count() > max_width {
-            lines.push(std::mem::take(&mut line));
+    let mut words = Vec::new();
+    for mut word in text.split_whitespace() {
+        while let Some((end, _)) = word.char_indices().nth(max_width) {
+            let (full_line, rest) = word.split_at(end);
+            words.push(full_line);
+            word = rest;
         }
-        if !line.is_empty() {
-            line.push(' ');
-        }
-        for glyph in word.chars() {
-            if line.chars().count() >= max_width {
-                lines.push(std::mem::take(&mut line));
-            }
-            line.push(glyph);
-        }
+        words.push(word);
     }
-    if !line.is_empty() {
-        lines.push(line);
-    }
-    lines
+    wrap_words(&words, &[max_width], |word| word.chars().count())
 }
 
 /// Returns the minimum time for which a caption is shown, in milliseconds.

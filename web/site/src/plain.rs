@@ -4,6 +4,7 @@
 //! Code blocks and inline code are never wrapped, so that commands can be copied.
 
 use pulldown_cmark::{Event, HeadingLevel, Options, Parser, Tag, TagEnd};
+use tribunal_console::internal::wrap_words;
 use unicode_width::UnicodeWidthStr as _;
 
 pub const WIDTH: usize = 80;
@@ -184,24 +185,14 @@ fn address_of(target: &str) -> String {
 /// placed on a separate line.
 #[must_use]
 pub fn wrapped(text: &str, first: &str, others: &str, columns: usize) -> Vec<String> {
-    let mut lines = Vec::new();
-    let mut line = first.to_owned();
-    let mut is_empty = true;
-    for word in text.split_ascii_whitespace() {
-        if !is_empty && line.width() + 1 + word.width() > columns {
-            lines.push(std::mem::replace(&mut line, others.to_owned()));
-            is_empty = true;
-        }
-        if !is_empty {
-            line.push(' ');
-        }
-        line += word;
-        is_empty = false;
+    let words: Vec<_> = text.split_ascii_whitespace().collect();
+    let widths = [columns.saturating_sub(first.width()), columns.saturating_sub(others.width())];
+    let mut lines = wrap_words(&words, &widths, str::width);
+    for (index, line) in lines.iter_mut().enumerate() {
+        let prefix = if index == 0 { first } else { others };
+        *line = format!("{prefix}{line}").replace(FIXED_SPACE, " ");
     }
-    if !is_empty {
-        lines.push(line);
-    }
-    lines.into_iter().map(|line| line.replace(FIXED_SPACE, " ")).collect()
+    lines
 }
 
 /// Renders a table. A table that is too wide is rendered as a list, with each cell on a separate

@@ -6,6 +6,7 @@ use std::io::{IsTerminal as _, Write as _};
 use crossterm::terminal;
 use tribunal_core::event::Symbol;
 
+use crate::internal::wrap_words;
 use crate::output;
 use crate::problem::Problem;
 
@@ -90,17 +91,16 @@ fn write(color: Color, rows: &[String]) -> Result<(), Problem> {
 /// break.
 pub(super) fn wrap(line: &str, width: Option<usize>, indent: usize) -> Vec<String> {
     let Some(width) = width else { return vec![line.trim_end().to_owned()] };
-    let mut rows = vec![String::new()];
-    for word in line.split_inclusive(' ') {
-        let Some(row) = rows.last_mut() else { break };
-        let is_full = row.chars().count() + word.trim_end().chars().count() > width;
-        if is_full && !row.trim().is_empty() {
-            rows.push(" ".repeat(indent.min(width / 2)) + word.trim_start());
-        } else {
-            row.push_str(word);
-        }
+    let indent = indent.min(width / 2);
+    // Only the first space after a word separates it. Further spaces align columns, so they stay.
+    let mut previous = ' ';
+    let ends_word = |ch| std::mem::replace(&mut previous, ch) != ' ' && ch == ' ';
+    let words: Vec<_> = line.trim_end().split(ends_word).collect();
+    let mut rows = wrap_words(&words, &[width, width - indent], |word| word.chars().count());
+    for row in rows.iter_mut().skip(1) {
+        *row = " ".repeat(indent) + row.trim_start();
     }
-    rows.iter().map(|row| row.trim_end().to_owned()).collect()
+    rows
 }
 
 #[cfg(test)]

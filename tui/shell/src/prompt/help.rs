@@ -1,5 +1,7 @@
 //! The output of `help`, and of the `--help` and `--version` options of Kafka's tools.
 
+use tribunal_console::internal::wrap_words;
+
 use super::commands::{COMMANDS, CommandSpec, Usage};
 
 /// The minimum supported terminal width, in columns.
@@ -85,18 +87,10 @@ fn wrapped(text: &str, first_indent: usize, indent: usize) -> String {
         depth += i32::from(ch == '[') - i32::from(ch == ']');
         ch == ' ' && depth == 0
     };
-    let mut lines = Vec::new();
-    let mut line = " ".repeat(first_indent);
-    for (index, word) in text.split(is_gap).enumerate() {
-        if index > 0 && line.len() + 1 + word.len() > WIDTH {
-            lines.push(std::mem::replace(&mut line, " ".repeat(indent)));
-        } else if index > 0 {
-            line.push(' ');
-        }
-        line += word;
-    }
-    lines.push(line);
-    lines.join("\n") + "\n"
+    let words: Vec<_> = text.split(is_gap).collect();
+    let widths = [WIDTH.saturating_sub(first_indent), WIDTH.saturating_sub(indent)];
+    let lines = wrap_words(&words, &widths, str::len);
+    format!("{:first_indent$}{}\n", "", lines.join(&format!("\n{:indent$}", "")))
 }
 
 #[cfg(test)]

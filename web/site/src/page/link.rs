@@ -17,6 +17,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use tribunal_core::trace::internal::{InvalidOption, RunReference};
 
 /// The options that may follow the scenario name in a link. All but the last four entries are also
@@ -152,40 +153,29 @@ impl Display for FrameLink {
     }
 }
 
+/// The characters that a link percent-encodes. A space is written as `+` instead.
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b' ')
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~')
+    .remove(b':')
+    .remove(b',')
+    .remove(b'/')
+    .remove(b'=')
+    .remove(b'@')
+    .remove(b'(')
+    .remove(b')');
+
 fn percent_encode(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        match byte {
-            b' ' => out.push('+'),
-            _ if byte.is_ascii_alphanumeric() || b"-._~:,/=@()".contains(&byte) => {
-                out.push(char::from(byte));
-            }
-            _ => write!(out, "%{byte:02X}").expect("writing to a String cannot fail"),
-        }
-    }
-    out
+    utf8_percent_encode(text, ENCODED).to_string().replace(' ', "+")
 }
 
 /// Decodes percent-encoded text. A `%` that is not followed by two hex digits is kept, because
 /// people also write links by hand.
 fn percent_decode(text: &str) -> String {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((first, after)) = rest.split_first() {
-        rest = after;
-        let code = after
-            .get(..2)
-            .and_then(|digits| u8::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok());
-        match (first, code) {
-            (b'%', Some(code)) => {
-                bytes.push(code);
-                rest = after.get(2..).unwrap_or_default();
-            }
-            (b'+', _) => bytes.push(b' '),
-            (other, _) => bytes.push(*other),
-        }
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
+    percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned()
 }
 
 /// Shortens `at = "2s", crash = "b1"` to `at=2s,crash=b1`, provided that [`long_fault`] can restore
@@ -308,6 +298,15 @@ mod tests {
             };
             assert_eq!(FrameLink::parse(&link.to_string()), Ok(link), "{fault}");
         }
+    }
+
+    #[test]
+    fn encodes_only_reserved_characters() {
+        let text = "a-._~:,/=@() +&#%é";
+        let encoded = "a-._~:,/=@()+%2B%26%23%25%C3%A9";
+        assert_eq!(percent_encode(text), encoded);
+        assert_eq!(percent_decode(encoded), text);
+        assert_eq!(percent_decode("5%+a+%zz%"), "5% a %zz%");
     }
 
     #[test]

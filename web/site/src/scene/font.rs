@@ -1,6 +1,7 @@
 //! Estimates the width of a text. The reader's font is unknown, so the estimate assumes DejaVu
 //! Sans, the widest common system font.
 
+use tribunal_console::internal::wrap_words;
 use tribunal_screen::flow::diagram::Label;
 use unicode_width::UnicodeWidthChar as _;
 
@@ -34,6 +35,10 @@ fn advance(letter: char) -> i64 {
     }
 }
 
+fn total_advance(text: &str) -> i64 {
+    text.chars().map(advance).sum()
+}
+
 impl Font {
     pub const fn regular(size: i64) -> Self {
         Self { size, is_bold: false }
@@ -44,8 +49,12 @@ impl Font {
     }
 
     pub fn width(self, text: &str) -> i64 {
-        let hundredths: i64 = text.chars().map(advance).sum();
-        hundredths * self.size * if self.is_bold { 115 } else { 100 } / 10_000 + 1
+        total_advance(text) * self.scale() / 10_000 + 1
+    }
+
+    /// Returns the width of a text whose advances add up to 10,000.
+    fn scale(self) -> i64 {
+        self.size * if self.is_bold { 115 } else { 100 }
     }
 
     /// Returns the longest wording of a label that fits in `room`.
@@ -76,13 +85,11 @@ impl Font {
 
     /// Breaks a text into lines that fit in `room`.
     pub fn wrap(self, text: &str, room: i64) -> Vec<String> {
-        let mut lines: Vec<String> = Vec::new();
-        for word in text.split_whitespace() {
-            match lines.last_mut().filter(|line| self.width(&format!("{line} {word}")) <= room) {
-                Some(line) => *line = format!("{line} {word}"),
-                None => lines.push(self.shorten(word, room)),
-            }
-        }
-        lines
+        // The words are measured before scaling, because rounded widths do not add up.
+        let max_advance = usize::try_from((room * 10_000 - 1) / self.scale().max(1)).unwrap_or(0);
+        let measure = |word: &str| usize::try_from(total_advance(word)).unwrap_or(usize::MAX);
+        let words: Vec<_> = text.split_whitespace().collect();
+        let lines = wrap_words(&words, &[max_advance], measure);
+        lines.iter().map(|line| self.shorten(line, room)).collect()
     }
 }
