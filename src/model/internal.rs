@@ -3,4 +3,5 @@
 
 pub use crate::context::rules::RuleSetup;
 pub use crate::event::fault_notation::{FaultNotation, mask_names};
+pub use crate::event::source_path::source_path;
 pub use crate::rules::{Rule, RuleInfo, Rules};

@@ -7,6 +7,8 @@ use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind, set_hook, take_hook};
 use std::sync::Once;
 
+use tribunal_model::internal::source_path;
+
 thread_local! {
     /// Whether this thread is running a state machine step. This flag is stored separately from the
     /// panic message, because the flag is set on every step and must be cheap to update.
@@ -52,7 +54,7 @@ fn record_panic(panic: &PanicHookInfo<'_>) -> bool {
             .copied()
             .or_else(|| payload.downcast_ref::<String>().map(String::as_str));
         let location = panic.location().map_or_else(String::new, |location| {
-            format!(" at {}:{}", location.file(), location.line())
+            format!(" at {}:{}", source_path(location), location.line())
         });
         *recorded = format!("{}{location}", text.unwrap_or("a panic without a message"));
         true

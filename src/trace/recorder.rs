@@ -14,6 +14,7 @@ use xxhash_rust::xxh64::Xxh64;
 
 use super::trace::{Source, Trace};
 use tribunal_model::event::Event;
+use tribunal_model::internal::source_path;
 
 /// The number of events between two hash checkpoints. The checkpoints make it possible to compare
 /// runs without retaining their events.
@@ -133,11 +134,10 @@ fn source_table(lines: &[&'static Location<'static>]) -> (Vec<Source>, Vec<u16>)
     let mut source_indexes = Vec::with_capacity(lines.len());
     for line in lines {
         let index = *by_address.entry(std::ptr::from_ref(*line).addr()).or_insert_with(|| {
-            let existing = sources
-                .iter()
-                .position(|source| source.line == line.line() && source.file == line.file());
+            let source = Source { file: source_path(line), line: line.line() };
+            let existing = sources.iter().position(|other| *other == source);
             let index = existing.unwrap_or_else(|| {
-                sources.push(Source { file: line.file().to_owned(), line: line.line() });
+                sources.push(source);
                 sources.len() - 1
             });
             u16::try_from(index).unwrap_or(u16::MAX)

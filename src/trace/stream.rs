@@ -18,6 +18,7 @@ use super::trace::{Source, Trace};
 use tribunal_model::event::canonical::Field as _;
 use tribunal_model::event::{Event, Fact, RunFacts, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
+use tribunal_model::internal::source_path;
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{CausalContext, Instant};
 
@@ -107,7 +108,7 @@ impl TraceStream {
     fn source(&mut self, line: &'static Location<'static>) -> u16 {
         let sources = &mut self.sources;
         *self.by_address.entry(std::ptr::from_ref(line).addr()).or_insert_with(|| {
-            sources.push(Source { file: line.file().to_owned(), line: line.line() });
+            sources.push(Source { file: source_path(line), line: line.line() });
             u16::try_from(sources.len() - 1).unwrap_or(u16::MAX)
         })
     }

@@ -14,7 +14,8 @@ use tribunal_model::time::Instant;
 /// A location in the source code.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Source {
-    /// The file path, as it was passed to the compiler.
+    /// The file path, relative to Tribunal's repository. If Tribunal was built from packaged
+    /// crates, the path begins with the package's directory.
     pub file: String,
     /// The line number, starting at 1.
     pub line: u32,

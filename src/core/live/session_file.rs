@@ -11,6 +11,7 @@ use std::panic::Location;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use tribunal_model::internal::source_path;
 use xxhash_rust::xxh64::xxh64;
 
 use super::Live;
@@ -126,7 +127,7 @@ impl SessionWriter {
         }
         let next = u16::try_from(self.sources.len()).unwrap_or(u16::MAX);
         let index = self.sources.entry(std::ptr::from_ref(source).addr()).or_insert_with(|| {
-            SessionEntry::Source { file: source.file().to_owned(), line: source.line() }
+            SessionEntry::Source { file: source_path(source), line: source.line() }
                 .put(&mut self.inputs);
             next
         });

@@ -27,6 +27,7 @@ mod raft;
 mod replica;
 mod security;
 mod share;
+pub(crate) mod source_path;
 pub(crate) mod text;
 mod transaction;
 mod world;
