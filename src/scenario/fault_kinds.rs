@@ -3,11 +3,8 @@
 //! The scenario parser, served clusters, the control API, the shell and the shrinker all read this
 //! table, which is derived from `src/trace/fault_declarations.rs`.
 
-use toml::Spanned;
-use toml::de::DeValue;
-use tribunal_model::sorted::StableSort;
-
 use crate::format::fault_tables::FAULT;
+use crate::value::Literal;
 use crate::{Document, ResponseFault};
 
 /// Every kind of fault, in the order in which error messages list them.
@@ -182,8 +179,8 @@ pub fn missing_duration_key(fault: &Document) -> Option<&'static str> {
     let has_end = fault.has("heal") || Ending::KEYS.iter().any(|key| fault.has(key));
     // A fault that sets `times` ends automatically after it has affected that many calls.
     let ends_itself = match kind.key {
-        "response" => ResponseFault::read(value.get_ref().as_str()?).ok()?.times.is_some(),
-        _ => value.get_ref().get("times").is_some(),
+        "response" => ResponseFault::read(value.value.as_str()?).ok()?.times.is_some(),
+        _ => value.value.get("times").is_some(),
     };
     if ending.is_required() && !has_end && !ends_itself { ending.key() } else { None }
 }
@@ -191,7 +188,7 @@ pub fn missing_duration_key(fault: &Document) -> Option<&'static str> {
 /// Returns the client that a response fault selects with `client=`.
 pub fn response_client(fault: &Document) -> Option<&str> {
     let (_, value) = action(fault).filter(|(kind, _)| kind.key == "response")?;
-    ResponseFault::client_filter(value.get_ref().as_str()?)
+    ResponseFault::client_filter(value.value.as_str()?)
 }
 
 /// Returns the targets on each side of a fault, in document order.
@@ -202,10 +199,11 @@ pub fn sides(fault: &Document) -> Vec<Vec<&str>> {
 /// Passes each target of a fault to `rename` in document order, and replaces the target if `rename`
 /// returns a new name.
 pub fn rename_targets(fault: &mut Document, mut rename: impl FnMut(&str) -> Option<String>) {
+    fault.write();
     let mut changes = Vec::new();
     for target in side_values(fault).into_iter().flat_map(target_values) {
-        if let Some(name) = target.get_ref().as_str().and_then(&mut rename) {
-            changes.push((target.span(), name.into()));
+        if let Some(name) = target.value.as_str().and_then(&mut rename) {
+            changes.push((target.span.clone(), name.into()));
         }
     }
     fault.replace_all(changes);
@@ -214,43 +212,49 @@ pub fn rename_targets(fault: &mut Document, mut rename: impl FnMut(&str) -> Opti
 /// Replaces the targets on each side of a fault with the result of `change`. An unchanged side
 /// keeps its spelling.
 pub fn change_sides(fault: &mut Document, mut change: impl FnMut(&[&str]) -> Vec<String>) {
+    fault.write();
     let mut changes = Vec::new();
     for side in side_values(fault) {
         let written = target_names(side);
         let targets = change(&written);
         if targets != written {
-            changes.push((side.span(), targets.into()));
+            changes.push((side.span.clone(), targets.into()));
         }
     }
     fault.replace_all(changes);
 }
 
-type Value = Spanned<DeValue<'static>>;
-
-fn action(fault: &Document) -> Option<(FaultKind, &Value)> {
-    fault.root.iter().find_map(|(key, value)| Some((FaultKind::from_key(key.get_ref())?, value)))
+fn action(fault: &Document) -> Option<(FaultKind, &Literal)> {
+    fault
+        .root()
+        .sorted()
+        .into_iter()
+        .find_map(|(key, value)| Some((FaultKind::from_key(&key.name)?, value)))
 }
 
 /// Returns the sides of a fault in document order. Malformed values are skipped, because the
 /// scenario parser reports them.
-fn side_values(fault: &Document) -> Vec<&Value> {
+fn side_values(fault: &Document) -> Vec<&Literal> {
     let Some((kind, value)) = action(fault) else { return Vec::new() };
-    let field = |key: &str| value.get_ref().as_table()?.get(key);
-    let mut sides: Vec<&Value> = match kind.targets {
+    match kind.targets {
         TargetSyntax::None => Vec::new(),
         TargetSyntax::Value => vec![value],
-        TargetSyntax::Field(key) => field(key).into_iter().collect(),
-        TargetSyntax::Pair => value.get_ref().as_array().into_iter().flatten().collect(),
-        TargetSyntax::FromTo => LINK_KEYS.into_iter().filter_map(field).collect(),
-    };
-    sides.stable_sort_by_key(|side| side.span().start);
-    sides
+        TargetSyntax::Field(key) => value.value.get(key).into_iter().collect(),
+        TargetSyntax::Pair => value.value.as_array().into_iter().flatten().collect(),
+        TargetSyntax::FromTo => {
+            let entries = value.value.as_table().into_iter().flat_map(crate::value::Table::iter);
+            entries
+                .filter(|(key, _)| LINK_KEYS.contains(&&*key.name))
+                .map(|(_, side)| side)
+                .collect()
+        }
+    }
 }
 
-fn target_values(side: &Value) -> Vec<&Value> {
-    side.get_ref().as_array().map_or_else(|| vec![side], |targets| targets.iter().collect())
+fn target_values(side: &Literal) -> Vec<&Literal> {
+    side.value.as_array().map_or_else(|| vec![side], |targets| targets.iter().collect())
 }
 
-fn target_names(side: &Value) -> Vec<&str> {
-    target_values(side).into_iter().filter_map(|target| target.get_ref().as_str()).collect()
+fn target_names(side: &Literal) -> Vec<&str> {
+    target_values(side).into_iter().filter_map(|target| target.value.as_str()).collect()
 }

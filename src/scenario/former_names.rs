@@ -2,12 +2,15 @@
 //! in new code.
 
 use crate::resolved::{OnFailure, Resolved};
+use crate::value::{Table, Value};
 use crate::{
     CountSpec, Document, Expectation, FaultAction, Geography, Literal, Omissions, ResponseFault,
     Role, Scenario, ScenarioError, UserSpec, Validity,
 };
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use toml::Spanned;
+use toml::de::{DeInteger, DeTable, DeValue};
 use tribunal_checks::check::Guarantees;
 use tribunal_model::event::{FaultIndex, RunFacts};
 use tribunal_model::ids::ProcessId;
@@ -150,4 +153,36 @@ pub(crate) fn restarting_consumers(
 ) -> Vec<String> {
     let names = consumers.iter().map(|consumer| &consumer.setup.name);
     names.filter(|name| resolved.consumer(name).on_failure == OnFailure::Restart).cloned().collect()
+}
+
+pub(crate) type TomlTable = DeTable<'static>;
+
+#[doc(hidden)]
+impl Document {
+    /// Returns a list that is written as `key = [ … ]` rather than with table headers.
+    pub fn inline_list(&self, key: &str) -> Option<&Spanned<DeValue<'static>>> {
+        self.inline_list_span(key)?;
+        self.views().toml.get_or_init(|| toml_table(self.clone().write().0)).get(key)
+    }
+}
+
+fn toml_table(table: &Table) -> TomlTable {
+    let entries = table.iter().map(|(key, value)| {
+        (Spanned::new(key.span.clone(), key.name.to_string().into()), toml_value(value))
+    });
+    entries.collect()
+}
+
+fn toml_value(literal: &Literal) -> Spanned<DeValue<'static>> {
+    let value = match &literal.value {
+        Value::Array(items) => DeValue::Array(items.iter().map(toml_value).collect()),
+        Value::Table(table) => DeValue::Table(toml_table(table)),
+        Value::String(text) => DeValue::String(text.to_string().into()),
+        Value::Boolean(boolean) => DeValue::Boolean(*boolean),
+        // The `toml` crate cannot detach a number from its text, so only its location is available.
+        Value::Integer(_) | Value::Float(_) | Value::Datetime(_) => {
+            DeValue::Integer(DeInteger::default())
+        }
+    };
+    Spanned::new(literal.span.clone(), value)
 }

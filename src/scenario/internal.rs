@@ -1,9 +1,9 @@
 //! The items that this crate shares with Tribunal's other crates. This module is not an API, and
 //! any release may change it.
 
-pub use crate::changes::add::read_fault;
-pub use crate::changes::add::with_options;
+pub use crate::changes::add::{has_inline_list, read_fault, with_options};
 pub use crate::changes::edits::matches_text_with_any_seed;
+pub use crate::changes::keys::{keys, resolve, set_expectation};
 pub use crate::editions::{follows, rules};
 pub use crate::fault::keys::NamedFault;
 pub use crate::fault::notation::RandomOrigin;
@@ -18,3 +18,4 @@ pub use crate::resolved::context::{
     with_rule, with_rules_of,
 };
 pub use crate::resolved::{ConsumerOptions, OnFailure, Resolved, resolved};
+pub use crate::value::{as_integer, same_values, seed_literal};

@@ -15,8 +15,7 @@
 //! | `model` | Contains the parsed data types, and derives the guarantees that the checks enforce. |
 //! | `resolved` | Contains the private part of a scenario: the values that the public types have no field for, and the keys that it was read from. |
 //! | `changes` | Applies `--set`, `--fault`, `--choose` and the settings in `[[rules]]`. |
-//! | `value` | Contains [`Document`], in which programs build scenarios and faults without formatting TOML. |
-//! | `edit` | Reads and edits the nested values of a [`Document`]. |
+//! | `value` | Contains [`Document`], the tree of typed values that the parser reads and that programs edit. |
 //! | `editions` | Selects the rules of a run, and warns about those that its edition lacks. |
 //! | `builder` | Contains the builder. |
 //!
@@ -24,7 +23,6 @@
 
 mod builder;
 mod changes;
-mod edit;
 mod editions;
 mod embedded;
 #[doc(hidden)]

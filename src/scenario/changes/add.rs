@@ -1,19 +1,16 @@
 //! Applies command-line additions to a scenario. Each addition is written into the scenario's text,
 //! so that the text alone reproduces the run.
 
-use crate::model::faults::FaultSpec;
-use toml::de::DeValue;
-use toml::{Spanned, Table};
-
 use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::fault::Fault;
-use crate::format::document::{KeyItem, ValidatedTable, syntax_error};
+use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::fault_tables::FAULT;
+use crate::model::faults::FaultSpec;
 use crate::model::types::Scenario;
 use crate::parser::faults::fault;
 use crate::parser::read::Reader;
 use crate::parser::scope::NamesInScope;
-use crate::value::{Document, Literal};
+use crate::value::{Document, Literal, parse_literal, seed_literal};
 use tribunal_model::choice::Randomness;
 
 impl Scenario {
@@ -50,10 +47,7 @@ impl Scenario {
 
     /// Returns a copy of the scenario with a different seed.
     pub fn with_seed(&self, seed: u64) -> Result<Self, ScenarioError> {
-        Ok(Self {
-            seed,
-            ..self.with_top_level_key("seed", None, Literal::number(format_args!("{seed:#x}")))?
-        })
+        Ok(Self { seed, ..self.with_top_level_key("seed", None, seed_literal(seed))? })
     }
 
     /// Returns a copy of the scenario with its `--set` overrides written into its text, so that the
@@ -63,10 +57,7 @@ impl Scenario {
     /// same syntax as `--set`. Without `[[vary]]`, a Kafka configuration key would have to be
     /// written to a `config` table, but that table may not exist or may be shared.
     pub fn with_settings_in_text(&self) -> Result<Self, ScenarioError> {
-        let string = |text: &String| Literal {
-            text: toml::Value::from(text.as_str()).to_string(),
-            ..text.into()
-        };
+        let string = |text: &String| Literal::from(text).canonical();
         let mut entries = Vec::new();
         for (index, (key, value)) in self.settings.iter().enumerate() {
             if self.settings.iter().skip(index + 1).all(|(later, _)| later != key) {
@@ -89,8 +80,8 @@ impl Scenario {
         value: Literal,
     ) -> ParseResult<Self> {
         let mut document = Document::clone(&self.definition()?.document);
-        match document.root.get(key).or_else(|| document.root.get(former?)) {
-            Some(old) => document.replace(old.span(), &value),
+        match document.root().get(key).or_else(|| document.root().get(former?)) {
+            Some(old) => document.replace(old.span.clone(), value),
             // Insert the key at the start of the file, because a key that follows a table header
             // belongs to that table.
             None => document = Document::from_entry(key, value).concat(document),
@@ -113,11 +104,11 @@ impl Scenario {
         settings: &[(String, String)],
     ) -> ParseResult<Self> {
         let mut document = Document::clone(&self.definition()?.document);
-        let original_length = document.text.len();
+        let original_length = document.text().len();
         for (list, entry) in entries {
-            if let Some(inline) = document.inline_list(list) {
+            if let Some(inline) = document.inline_list_span(list) {
                 let error = SourceText::new(&self.file, &self.text)
-                    .error(&inline.span(), format!("`{list}` is an inline list"));
+                    .error(&inline, format!("`{list}` is an inline list"));
                 return Err(error.help(format!(
                     "to add an entry, rewrite the inline list as [[{list}]] tables"
                 )));
@@ -126,13 +117,6 @@ impl Scenario {
         }
         let reader = Reader { settings, ..self.reader() };
         Ok(self.copy_edits_to(read_extended(document, original_length, reader)?))
-    }
-
-    /// Returns the scenario's keys as a table. A seed that exceeds the range of `toml`'s integers
-    /// is replaced.
-    #[doc(hidden)]
-    pub fn table(&self) -> Option<Table> {
-        self.text.parse().ok().or_else(|| self.with_seed(1).ok()?.text.parse().ok())
     }
 }
 
@@ -164,27 +148,22 @@ pub fn with_options(
     }
 }
 
+/// Returns whether a scenario writes a list as `list = [ … ]`, to which no table can be appended.
+#[must_use]
+pub fn has_inline_list(scenario: &Scenario, list: &str) -> bool {
+    scenario
+        .definition()
+        .is_ok_and(|definition| definition.document.inline_list_span(list).is_some())
+}
+
 /// Validates the argument of `--fault`, and returns its table.
 fn fault_keys(text: &str, scope: &NamesInScope) -> ParseResult<Document> {
     let inline = format!("{{{text}}}");
     let source = SourceText { file: "--fault", text, prefix_length: 1 };
-    let value = DeValue::parse(&inline).map_err(|error| syntax_error(source, &error))?;
-    let item = KeyItem {
-        source,
-        key: "fault",
-        value: value.get_ref(),
-        span: value.span(),
-        is_list_element: false,
-    };
-    fault(&item.table(&FAULT)?, scope)?;
-    // Copy the values verbatim. Reformatting a value could change the scenario text, and
-    // therefore the trace hash.
-    let to_literal = |item: &KeyItem<'_>| {
-        Literal::from_source(&inline, &Spanned::new(item.span.clone(), item.value.clone()))
-    };
-    Ok(item.entries()?.iter().fold(Document::default(), |fault, entry| {
-        fault.with(entry.item.key, to_literal(&entry.item))
-    }))
+    let literal = parse_literal(&inline, source)?;
+    fault(&KeyItem::new(source, "fault", &literal).table(&FAULT)?, scope)?;
+    // The values keep their spelling, because the scenario's text is part of the trace hash.
+    Ok(Document::from_entries(literal.value.as_table().expect("a valid fault is a table").iter()))
 }
 
 /// Validates the argument of `--choose`, and returns its table.
@@ -207,9 +186,11 @@ pub(crate) fn read_extended(
 
 /// Like [`Scenario::read_fault`], but returns the typed fault.
 pub fn read_fault(scenario: &Scenario, keys: &Document) -> ParseResult<Fault> {
+    let mut keys = keys.clone();
+    keys.write();
     let source = SourceText::new("fault", keys.text());
     fault(
-        &ValidatedTable::open(source, &keys.root, 0..keys.text().len(), &FAULT)?,
+        &ValidatedTable::open(source, keys.root(), 0..keys.text().len(), &FAULT)?,
         &NamesInScope::from_scenario(scenario),
     )
 }

@@ -3,6 +3,7 @@
 
 pub(super) mod add;
 pub(super) mod edits;
+pub(super) mod keys;
 pub(super) mod overlay;
 pub(super) mod settings;
 mod values;

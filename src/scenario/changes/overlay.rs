@@ -4,14 +4,11 @@
 //! Invariant: a value is valid in a setting if and only if it is valid in the file, because the
 //! same code parses both.
 
-use std::borrow::Cow;
-
-use toml::de::DeValue;
-
 use crate::changes::settings::KeyValue;
 use crate::error::{ParseResult, ScenarioError};
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::shape::{Shape, TableSpec};
+use crate::value::{Literal, Value};
 use tribunal_model::config::nearest;
 use tribunal_model::time::Duration;
 
@@ -219,10 +216,10 @@ fn parse_override<T>(
     shape: Shape,
     read: impl FnOnce(&KeyItem<'_>) -> ParseResult<T>,
 ) -> ParseResult<T> {
-    let text = DeValue::String(Cow::Borrowed(setting.value.as_str()));
-    let parsed = DeValue::parse(&setting.value).ok().map(toml::Spanned::into_inner);
+    let text = Value::String(setting.value.as_str().into());
+    let parsed = Literal::parse(&setting.value, "--set").ok().map(|literal| literal.value);
     let has_expected_type =
-        |value: &DeValue<'_>| !matches!(value, DeValue::String(_)) && shape.is_type_of(value);
+        |value: &Value| !matches!(value, Value::String(_)) && shape.is_type_of(value);
     let value = parsed.filter(has_expected_type).unwrap_or(text);
     let item = KeyItem {
         source: setting.source,

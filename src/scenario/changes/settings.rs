@@ -4,14 +4,13 @@
 
 use std::ops::Range;
 
-use toml::de::DeValue;
-
 use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::format::document::{KeyItem, TableEntry, ValidatedTable};
 use crate::format::security_tables::USER;
 use crate::format::tables::VARIANTS;
 use crate::parser::client_names::COUNT_MAX;
 use crate::parser::kafka_rules::is_timestamp_difference;
+use crate::value::Value;
 use tribunal_model::config::known::is_listener_key;
 use tribunal_model::config::{ConfigError, Hint, Lookup, Owner, Synonym, nearest};
 use tribunal_model::sorted::StableSort;
@@ -73,12 +72,12 @@ impl<'a> KeyValue<'a> {
 /// Converts a TOML value to the string that Kafka would parse.
 pub(crate) fn value(item: &KeyItem<'_>) -> ParseResult<String> {
     Ok(match item.value {
-        DeValue::String(text) => text.to_string(),
-        DeValue::Boolean(boolean) => boolean.to_string(),
-        DeValue::Float(number) => number.as_str().to_owned(),
+        Value::String(text) => text.to_string(),
+        Value::Boolean(boolean) => boolean.to_string(),
+        Value::Float(number) => number.to_string(),
         // Normalize TOML integers such as 0x10 and 1_000, which Kafka cannot parse.
-        DeValue::Integer(_) => item.integer(i64::MIN, i64::MAX)?.to_string(),
-        DeValue::Datetime(_) | DeValue::Array(_) | DeValue::Table(_) => {
+        Value::Integer(_) => item.integer(i64::MIN, i64::MAX)?.to_string(),
+        Value::Datetime(_) | Value::Array(_) | Value::Table(_) => {
             return Err(item.error(format!(
                 "`{}` must be a string, a number or a boolean, not {}",
                 item.key,

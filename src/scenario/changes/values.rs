@@ -5,7 +5,7 @@ use tribunal_model::sorted::StableSort;
 
 use crate::error::ScenarioError;
 use crate::model::types::Scenario;
-use crate::value::{Document, Literal};
+use crate::value::{Document, Literal, seed_literal};
 
 /// The keys that a printed table starts with. The other keys follow in alphabetical order.
 const LEADING_KEYS: [&str; 14] = [
@@ -26,6 +26,14 @@ const LEADING_KEYS: [&str; 14] = [
 ];
 
 impl Scenario {
+    /// Returns the scenario's keys as a table. A seed that exceeds the range of `toml`'s integers is
+    /// replaced.
+    #[doc(hidden)]
+    pub fn table(&self) -> Option<Table> {
+        let document = &self.definition().ok()?.document;
+        document.to_table().or_else(|| document.without(&[]).with("seed", 1).to_table())
+    }
+
     /// Returns the scenario's keys, including its `--set` overrides but excluding its seed.
     pub fn to_values(&self) -> Result<Table, ScenarioError> {
         let parse_error = || {
@@ -69,20 +77,8 @@ impl Scenario {
     /// Returns the `[[faults]]` tables in the scenario's text, each with one key per line.
     #[doc(hidden)]
     pub fn fault_documents(&self) -> Vec<Document> {
-        let root = self.table().unwrap_or_default();
-        let faults = root
-            .get("faults")
-            .and_then(Value::as_array)
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_table);
-        let add_key = |fault: Document, (key, value): (&String, &Value)| {
-            fault.with(
-                key,
-                Literal::parse(&value.to_string(), "fault").expect("a printed value is valid TOML"),
-            )
-        };
-        faults.map(|fault| fault.iter().fold(Document::default(), add_key)).collect()
+        let faults = self.definition().map(|definition| definition.document.list("faults"));
+        faults.iter().flatten().filter_map(|fault| fault.canonical().to_document()).collect()
     }
 
     /// Reads a scenario from keys such as those of [`Scenario::to_values`]. `name` identifies the
@@ -93,8 +89,7 @@ impl Scenario {
         };
         let (sections, top_level): (Vec<_>, Vec<_>) =
             ordered_entries(values).into_iter().partition(|(_, value)| is_section(value));
-        let mut document =
-            document(top_level)?.with("seed", Literal::number(format_args!("{seed:#x}")));
+        let mut document = document(top_level)?.with("seed", seed_literal(seed));
         for (key, section) in sections {
             match section {
                 Value::Table(table) => {
@@ -152,6 +147,8 @@ fn literal(value: &Value) -> Result<Literal, ScenarioError> {
                 literals.into()
             }
         }
+        Value::Integer(number) => (*number).into(),
+        Value::Boolean(boolean) => (*boolean).into(),
         other => Literal::parse(&other.to_string(), "value")?,
     })
 }

@@ -8,21 +8,18 @@
 use std::cell::Cell;
 use std::ops::Range;
 
-use toml::Spanned;
-use toml::de::{DeString, DeTable, DeValue};
-
 use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::format::shape::{KeySpec, Shape, TableSpec};
 use crate::parser::units;
+use crate::value::{Key, Literal, Table, Value};
 use tribunal_model::config::nearest;
-use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Duration;
 
 #[derive(Clone, Debug)]
 pub(crate) struct KeyItem<'a> {
     pub source: SourceText<'a>,
     pub key: &'a str,
-    pub value: &'a DeValue<'a>,
+    pub value: &'a Value,
     /// The byte range of the value in the parsed text.
     pub span: Range<usize>,
     /// Whether the value is an element of the list stored under `key`.
@@ -30,6 +27,16 @@ pub(crate) struct KeyItem<'a> {
 }
 
 impl<'a> KeyItem<'a> {
+    pub(crate) fn new(source: SourceText<'a>, key: &'a str, literal: &'a Literal) -> Self {
+        Self {
+            source,
+            key,
+            value: &literal.value,
+            span: literal.span.clone(),
+            is_list_element: false,
+        }
+    }
+
     pub(crate) fn error(&self, message: impl Into<String>) -> ScenarioError {
         self.source.error(&self.span, message)
     }
@@ -37,7 +44,7 @@ impl<'a> KeyItem<'a> {
     /// Returns the value as it was written. For a string, the quotes are removed.
     pub(crate) fn raw_text(&self) -> &'a str {
         match self.value {
-            DeValue::String(text) => text,
+            Value::String(text) => text,
             _ => self.source.slice(&self.span),
         }
     }
@@ -45,14 +52,14 @@ impl<'a> KeyItem<'a> {
     /// Describes the value and its type for error messages.
     pub(crate) fn kind(&self) -> String {
         match self.value {
-            DeValue::String(text) => format!("the string \"{text}\""),
-            DeValue::Integer(_) | DeValue::Float(_) => {
+            Value::String(text) => format!("the string \"{text}\""),
+            Value::Integer(_) | Value::Float(_) => {
                 format!("the number {}", self.source.slice(&self.span))
             }
-            DeValue::Boolean(boolean) => boolean.to_string(),
-            DeValue::Datetime(_) => "a date".to_owned(),
-            DeValue::Array(_) => "a list".to_owned(),
-            DeValue::Table(_) => "a table".to_owned(),
+            Value::Boolean(boolean) => boolean.to_string(),
+            Value::Datetime(_) => "a date".to_owned(),
+            Value::Array(_) => "a list".to_owned(),
+            Value::Table(_) => "a table".to_owned(),
         }
     }
 
@@ -64,29 +71,29 @@ impl<'a> KeyItem<'a> {
     /// Returns whether the value is a string. Unlike [`Self::text`], this method never builds an
     /// error, which would copy the whole scenario text.
     pub(crate) fn is_text(&self) -> bool {
-        matches!(self.value, DeValue::String(_))
+        matches!(self.value, Value::String(_))
     }
 
     pub(crate) fn text(&self) -> ParseResult<&'a str> {
         match self.value {
-            DeValue::String(text) => Ok(text),
+            Value::String(text) => Ok(text),
             _ => Err(self.wrong_type("a string")),
         }
     }
 
     pub(crate) fn boolean(&self) -> ParseResult<bool> {
         match self.value {
-            DeValue::Boolean(boolean) => Ok(*boolean),
+            Value::Boolean(boolean) => Ok(*boolean),
             _ => Err(self.wrong_type("true or false")),
         }
     }
 
     /// Returns the value as an integer between `low` and `high`, inclusive.
     pub(crate) fn integer(&self, low: i64, high: i64) -> ParseResult<i64> {
-        let DeValue::Integer(number) = self.value else {
+        let Value::Integer(number) = self.value else {
             return Err(self.wrong_type(&Shape::Integer(low, high).expected()));
         };
-        let number = i64::from_str_radix(number.as_str(), number.radix()).ok();
+        let number = i64::try_from(*number).ok();
         let in_range = number.filter(|number| (low..=high).contains(number));
         in_range.ok_or_else(|| self.wrong_type(&Shape::Integer(low, high).expected()))
     }
@@ -97,11 +104,10 @@ impl<'a> KeyItem<'a> {
     }
 
     pub(crate) fn seed(&self) -> ParseResult<u64> {
-        let DeValue::Integer(number) = self.value else {
+        let Value::Integer(number) = self.value else {
             return Err(self.wrong_type(&Shape::Seed.expected()));
         };
-        u64::from_str_radix(number.as_str(), number.radix())
-            .map_err(|_| self.wrong_type("an integer from 0 to 2^64 - 1"))
+        u64::try_from(*number).map_err(|_| self.wrong_type("an integer from 0 to 2^64 - 1"))
     }
 
     /// Parses a percentage and returns it in parts per million.
@@ -109,7 +115,7 @@ impl<'a> KeyItem<'a> {
         match self.value {
             // Parse the source text, because most decimal fractions cannot be represented exactly
             // as floats.
-            DeValue::Integer(_) | DeValue::Float(_) => {
+            Value::Integer(_) | Value::Float(_) => {
                 units::percent(self.source.slice(&self.span)).map_err(|reason| self.error(reason))
             }
             _ => Err(self.wrong_type(&Shape::Percent.expected())),
@@ -120,11 +126,11 @@ impl<'a> KeyItem<'a> {
     pub(crate) fn rate(&self) -> ParseResult<u64> {
         // Do not use the source text, because a setting such as `"producer.p1.load.rate" = "50"`
         // has quotes around the number.
-        let digits = self
-            .value
-            .as_integer()
-            .map(ToString::to_string)
-            .or_else(|| self.value.as_float().map(ToString::to_string));
+        let digits = match self.value {
+            Value::Integer(number) => Some(number.to_string()),
+            Value::Float(digits) => Some(digits.to_string()),
+            _ => None,
+        };
         digits
             .and_then(|digits| units::rate(&digits).ok())
             .ok_or_else(|| self.wrong_type(&Shape::Rate.expected()))
@@ -140,28 +146,23 @@ impl<'a> KeyItem<'a> {
     }
 
     pub(crate) fn items(&self) -> ParseResult<Vec<Self>> {
-        let DeValue::Array(values) = self.value else { return Err(self.wrong_type("a list")) };
-        let item = |value: &'a Spanned<DeValue<'a>>| Self {
-            source: self.source,
-            key: self.key,
-            value: value.get_ref(),
-            span: value.span(),
-            is_list_element: true,
-        };
+        let Value::Array(values) = self.value else { return Err(self.wrong_type("a list")) };
+        let item =
+            |value| Self { is_list_element: true, ..Self::new(self.source, self.key, value) };
         Ok(values.iter().map(item).collect())
     }
 
     /// Returns the entries of a table with arbitrary keys, in file order.
     pub(crate) fn entries(&self) -> ParseResult<Vec<TableEntry<'a>>> {
         match self.value {
-            DeValue::Table(table) => Ok(entries(self.source, table)),
+            Value::Table(table) => Ok(entries(self.source, table)),
             _ => Err(self.wrong_type("a table")),
         }
     }
 
     pub(crate) fn table(&self, spec: &'static TableSpec) -> ParseResult<ValidatedTable<'a>> {
         match self.value {
-            DeValue::Table(table) => {
+            Value::Table(table) => {
                 ValidatedTable::open(self.source, table, self.span.clone(), spec)
             }
             _ => Err(self.wrong_type("a table")),
@@ -179,36 +180,12 @@ pub(crate) struct TableEntry<'a> {
     pub item: KeyItem<'a>,
 }
 
-fn entries<'a>(source: SourceText<'a>, table: &'a DeTable<'a>) -> Vec<TableEntry<'a>> {
-    let entry = |(key, value): (&'a Spanned<_>, &'a Spanned<DeValue<'a>>)| -> TableEntry<'a> {
-        let name: &'a std::borrow::Cow<'a, str> = key.get_ref();
-        let item = KeyItem {
-            source,
-            key: name,
-            value: value.get_ref(),
-            span: value.span(),
-            is_list_element: false,
-        };
-        TableEntry { key_span: key.span(), item }
+fn entries<'a>(source: SourceText<'a>, table: &'a Table) -> Vec<TableEntry<'a>> {
+    let entry = |(key, value): &'a (Key, Literal)| TableEntry {
+        key_span: key.span.clone(),
+        item: KeyItem::new(source, &key.name, value),
     };
-    let mut entries: Vec<_> = table.iter().map(entry).collect();
-    // Sort by position rather than by name, so that the first error in the file is reported first.
-    entries.stable_sort_by_key(|entry| entry.key_span.start);
-    entries
-}
-
-/// Returns every value in a table at any depth, together with the key that holds the value or its
-/// list.
-pub(crate) fn descendants<'t, 'a>(
-    table: &'t DeTable<'a>,
-) -> Vec<(&'t Spanned<DeString<'a>>, &'t Spanned<DeValue<'a>>)> {
-    let (mut all, mut next): (Vec<_>, _) = (table.iter().collect(), 0);
-    while let Some((key, value)) = all.get(next).copied() {
-        all.extend(value.get_ref().as_array().into_iter().flatten().map(|item| (key, item)));
-        all.extend(value.get_ref().as_table().into_iter().flatten());
-        next += 1;
-    }
-    all
+    table.iter().map(entry).collect()
 }
 
 /// A table that has been validated against its specification, so every key is known and every value
@@ -219,7 +196,7 @@ pub(crate) struct ValidatedTable<'a> {
     /// The span of the table's header, or of the entire table if it is written inline.
     pub span: Range<usize>,
     spec: &'static TableSpec,
-    table: &'a DeTable<'a>,
+    table: &'a Table,
     pub entries: Vec<TableEntry<'a>>,
     /// A bit set of the keys of `spec` that the parser has read.
     used: Cell<u64>,
@@ -228,7 +205,7 @@ pub(crate) struct ValidatedTable<'a> {
 impl<'a> ValidatedTable<'a> {
     pub(crate) fn open(
         source: SourceText<'a>,
-        table: &'a DeTable<'a>,
+        table: &'a Table,
         span: Range<usize>,
         spec: &'static TableSpec,
     ) -> ParseResult<Self> {
@@ -239,7 +216,7 @@ impl<'a> ValidatedTable<'a> {
     /// invalid key is skipped.
     pub(crate) fn open_reporting(
         source: SourceText<'a>,
-        table: &'a DeTable<'a>,
+        table: &'a Table,
         span: Range<usize>,
         spec: &'static TableSpec,
         report: &mut dyn FnMut(ScenarioError) -> ParseResult<()>,
@@ -258,7 +235,7 @@ impl<'a> ValidatedTable<'a> {
         }
         // An unknown key may be a misspelling of a required key.
         for key in spec.keys.iter().filter(|key| key.is_required && !has_unknown_key) {
-            if !table.keys().any(|name| key.is_named(name.get_ref())) {
+            if !table.iter().any(|(given, _)| key.is_named(&given.name)) {
                 let missing = opened
                     .error(format!("{} is missing the required key `{}`", spec.title, key.name));
                 report(missing.help(format!(
@@ -289,9 +266,10 @@ impl<'a> ValidatedTable<'a> {
     /// Returns whether any key in the table or in a nested table satisfies `predicate`, which also
     /// receives the key's value if it is a string.
     pub(crate) fn has_nested(&self, predicate: impl Fn(&str, &str) -> bool) -> bool {
-        descendants(self.table).iter().any(|(key, value)| {
-            predicate(key.get_ref(), value.get_ref().as_str().unwrap_or_default())
-        })
+        self.table
+            .descendants()
+            .iter()
+            .any(|(key, value)| predicate(&key.name, value.as_str().unwrap_or_default()))
     }
 
     fn unknown_key_error(&self, entry: &TableEntry<'a>) -> ScenarioError {
@@ -359,10 +337,6 @@ impl<'a> ValidatedTable<'a> {
             );
         }
     }
-}
-
-pub(crate) fn parse<'a>(source: SourceText<'a>) -> ParseResult<Spanned<DeTable<'a>>> {
-    DeTable::parse(source.text).map_err(|error| syntax_error(source, &error))
 }
 
 /// Converts a TOML syntax error to a scenario error.

@@ -6,9 +6,8 @@
 
 use std::ops::Range;
 
-use toml::Spanned;
-use toml::de::{DeTable, DeValue};
-
+use crate::error::SourceText;
+use crate::value::{Literal, Table, Value, parse_table};
 use tribunal_model::config::known::{HIDDEN, is_password};
 use tribunal_model::sorted::StableSort;
 
@@ -24,13 +23,14 @@ type Replacement = (Range<usize>, String);
 /// unchanged.
 #[doc(hidden)]
 pub fn without_passwords(text: String) -> String {
-    let hidden =
-        DeTable::parse(&text).ok().and_then(|document| hide_passwords(&text, document.get_ref()));
+    let hidden = parse_table(SourceText::new("scenario", &text))
+        .ok()
+        .and_then(|document| hide_passwords(&text, &document));
     hidden.unwrap_or(text)
 }
 
 /// Returns the text of `document` with its passwords hidden, or `None` if there is nothing to hide.
-pub(crate) fn hide_passwords(text: &str, document: &DeTable<'_>) -> Option<String> {
+pub(crate) fn hide_passwords(text: &str, document: &Table) -> Option<String> {
     let mut found = Vec::new();
     search_table("", document, &mut found);
     if found.is_empty() {
@@ -54,13 +54,13 @@ pub(crate) fn hide_passwords(text: &str, document: &DeTable<'_>) -> Option<Strin
 }
 
 /// Searches a table that is the value of `key`.
-fn search_table(key: &str, table: &DeTable<'_>, found: &mut Vec<Replacement>) {
+fn search_table(key: &str, table: &Table, found: &mut Vec<Replacement>) {
     let varies_password = key == "vary"
         && table.iter().any(|(name, value)| {
-            name.get_ref() == "setting" && value.get_ref().as_str().is_some_and(is_password)
+            &*name.name == "setting" && value.as_str().is_some_and(is_password)
         });
-    for (name, value) in table {
-        let name: &str = name.get_ref();
+    for (name, value) in table.iter() {
+        let name: &str = &name.name;
         if (SETTING_TABLES.contains(&key) && is_password(name))
             || (varies_password && name == "values")
         {
@@ -71,24 +71,24 @@ fn search_table(key: &str, table: &DeTable<'_>, found: &mut Vec<Replacement>) {
     }
 }
 
-fn search(key: &str, value: &Spanned<DeValue<'_>>, found: &mut Vec<Replacement>) {
-    match value.get_ref() {
-        DeValue::Table(table) => search_table(key, table, found),
-        DeValue::Array(items) => items.iter().for_each(|item| search(key, item, found)),
-        DeValue::String(command) if COMMAND_KEYS.contains(&key) => {
-            found.extend(hide_in_command(command).map(|command| (value.span(), command)));
+fn search(key: &str, value: &Literal, found: &mut Vec<Replacement>) {
+    match &value.value {
+        Value::Table(table) => search_table(key, table, found),
+        Value::Array(items) => items.iter().for_each(|item| search(key, item, found)),
+        Value::String(command) if COMMAND_KEYS.contains(&key) => {
+            found.extend(hide_in_command(command).map(|command| (value.span.clone(), command)));
         }
         _ => {}
     }
 }
 
-fn hide(value: &Spanned<DeValue<'_>>, found: &mut Vec<Replacement>) {
-    match value.get_ref() {
-        DeValue::Array(items) => items.iter().for_each(|item| hide(item, found)),
+fn hide(value: &Literal, found: &mut Vec<Replacement>) {
+    match &value.value {
+        Value::Array(items) => items.iter().for_each(|item| hide(item, found)),
         // The parser rejects a table as the value of a setting.
-        DeValue::Table(_) => {}
-        DeValue::String(text) if text == HIDDEN => {}
-        _ => found.push((value.span(), HIDDEN.to_owned())),
+        Value::Table(_) => {}
+        Value::String(text) if &**text == HIDDEN => {}
+        _ => found.push((value.span.clone(), HIDDEN.to_owned())),
     }
 }
 

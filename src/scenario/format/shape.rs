@@ -1,11 +1,10 @@
 //! The value types, called *shapes*, that a scenario file can contain. Both the parser's type
 //! checks and the JSON Schema are derived from these shapes.
 
-use toml::de::DeValue;
-
 use crate::error::ParseResult;
 use crate::format::document::KeyItem;
 use crate::parser::units;
+use crate::value::Value;
 use tribunal_model::config::{Owner, Release, nearest};
 
 #[derive(Clone, Copy, Debug)]
@@ -133,29 +132,29 @@ impl Shape {
 
     /// Returns whether `value` has the TOML type that this `Shape` expects. This method also
     /// determines which alternative of `Either` applies.
-    pub(crate) fn is_type_of(self, value: &DeValue<'_>) -> bool {
+    pub(crate) fn is_type_of(self, value: &Value) -> bool {
         match self {
-            Self::Size => matches!(value, DeValue::String(_) | DeValue::Integer(_)),
+            Self::Size => matches!(value, Value::String(_) | Value::Integer(_)),
             Self::Text
             | Self::Keywords(_)
             | Self::Release
             | Self::Time
             | Self::SignedTime
             | Self::Target => {
-                matches!(value, DeValue::String(_))
+                matches!(value, Value::String(_))
             }
-            Self::Targets => matches!(value, DeValue::String(_) | DeValue::Array(_)),
-            Self::Integer(..) | Self::Seed => matches!(value, DeValue::Integer(_)),
-            Self::Percent | Self::Rate => matches!(value, DeValue::Integer(_) | DeValue::Float(_)),
-            Self::Bool => matches!(value, DeValue::Boolean(_)),
-            Self::List(_) | Self::Pair(_) | Self::Tables(_) => matches!(value, DeValue::Array(_)),
+            Self::Targets => matches!(value, Value::String(_) | Value::Array(_)),
+            Self::Integer(..) | Self::Seed => matches!(value, Value::Integer(_)),
+            Self::Percent | Self::Rate => matches!(value, Value::Integer(_) | Value::Float(_)),
+            Self::Bool => matches!(value, Value::Boolean(_)),
+            Self::List(_) | Self::Pair(_) | Self::Tables(_) => matches!(value, Value::Array(_)),
             Self::Table(_)
             | Self::Config(_)
             | Self::Settings
             | Self::Counts
             | Self::Times
             | Self::Texts => {
-                matches!(value, DeValue::Table(_))
+                matches!(value, Value::Table(_))
             }
             Self::Either(shapes) => shapes.iter().any(|shape| shape.is_type_of(value)),
         }

@@ -8,17 +8,15 @@
 //!    table that refers to a name that it defines. The search ends at an error in a part on which
 //!    the whole file depends, such as `[cluster]`.
 
-use toml::Spanned;
-use toml::de::{DeTable, DeValue};
-
 use crate::changes::settings::{KeyValue, configure};
 use crate::error::{ParseResult, ScenarioError, SourceText};
-use crate::format::document::{KeyItem, ValidatedTable, descendants, parse};
+use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::shape::Shape;
 use crate::format::tables::SCENARIO;
 use crate::model::types::Scenario;
 use crate::parser::read::{Reader, read_root};
 use crate::parser::units;
+use crate::value::{Literal, Table, Value, parse_table};
 use tribunal_model::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use tribunal_model::sorted::StableSort;
 
@@ -75,11 +73,11 @@ impl Scenario {
             Ok(())
         };
         // An `Err` means only that the list is full.
-        let _limit_reached = match parse(source).map(Spanned::into_inner) {
+        let _limit_reached = match parse_table(source) {
             _ if text.is_empty() => Ok(()),
             Err(first) => check_syntax(source, first.line, &mut report),
             Ok(root) => {
-                let value = DeValue::Table(root.clone());
+                let value = Value::Table(root.clone());
                 let item =
                     KeyItem { source, key: "", value: &value, span: 0..0, is_list_element: false };
                 check_keys(Shape::Table(&SCENARIO), &item, &mut report)
@@ -100,7 +98,7 @@ fn check_syntax(source: SourceText<'_>, reported: u32, report: Report<'_>) -> Pa
     let mut text = source.text.to_owned();
     // Returns the error in the first `end` bytes, and the start of its line.
     let error_before = |text: &str, end: usize| {
-        let error = parse(SourceText::new(source.file, text.get(..end)?)).err()?;
+        let error = parse_table(SourceText::new(source.file, text.get(..end)?)).err()?;
         Some((text.get(..error.span.0)?.rfind('\n').map_or(0, |position| position + 1), error))
     };
     // The parser prefers errors in the structure to errors in values, so its error is not always
@@ -134,7 +132,7 @@ fn check_syntax(source: SourceText<'_>, reported: u32, report: Report<'_>) -> Pa
 /// Reports unknown keys, missing keys and values of the wrong type in `item` and its nested tables.
 fn check_keys(shape: Shape, item: &KeyItem<'_>, report: Report<'_>) -> ParseResult<()> {
     match (shape, item.value) {
-        (Shape::Table(spec), DeValue::Table(table)) => {
+        (Shape::Table(spec), Value::Table(table)) => {
             let table = ValidatedTable::open_reporting(
                 item.source,
                 table,
@@ -162,13 +160,9 @@ fn check_keys(shape: Shape, item: &KeyItem<'_>, report: Report<'_>) -> ParseResu
 }
 
 /// Reports the first error of each table that does not depend on an invalid table.
-fn check_tables(
-    source: SourceText<'_>,
-    mut root: DeTable<'_>,
-    report: Report<'_>,
-) -> ParseResult<()> {
+fn check_tables(source: SourceText<'_>, mut root: Table, report: Report<'_>) -> ParseResult<()> {
     let creates_topics =
-        descendants(&root).iter().any(|(key, _)| key.get_ref() == "auto.create.topics.enable");
+        root.descendants().iter().any(|(key, _)| &*key.name == "auto.create.topics.enable");
     let mut names: Vec<String> = Vec::new();
     while let Err(mut error) = read_root(Reader::new(source.file), source.text, &root) {
         let position = error.span.0;
@@ -176,9 +170,9 @@ fn check_tables(
         error.help = error.help.filter(|_| names.is_empty());
         report(error)?;
         let mut removed = remove(&mut root, |keys| {
-            descendants(keys).iter().any(|(key, value)| {
-                key.span().contains(&position) || value.span().contains(&position)
-            })
+            keys.descendants()
+                .iter()
+                .any(|(key, value)| key.span.contains(&position) || value.span.contains(&position))
         });
         if removed.is_empty() {
             return Ok(());
@@ -197,7 +191,7 @@ fn check_tables(
                 names.extend((key == "certificates").then(|| "certificate".to_owned()));
                 // A scenario of kind `measure` requires `[expect]`.
                 if key == "expect" {
-                    root.remove("kind");
+                    root.entries_mut().retain(|(key, _)| &*key.name != "kind");
                 }
             }
             removed = remove(&mut root, |keys| mentions(keys, &names));
@@ -208,37 +202,31 @@ fn check_tables(
 
 /// Removes and returns the top-level values and list entries that satisfy `is_removed`, which
 /// receives each of them in a table of its own.
-fn remove<'a>(
-    root: &mut DeTable<'a>,
-    is_removed: impl Fn(&DeTable<'a>) -> bool,
-) -> Vec<(String, DeValue<'a>)> {
+fn remove(root: &mut Table, is_removed: impl Fn(&Table) -> bool) -> Vec<(String, Value)> {
     let mut removed = Vec::new();
-    for (key, mut value) in std::mem::take(root) {
-        let mut is_kept = |value: &Spanned<DeValue<'a>>| {
-            let is_kept = !is_removed(&DeTable::from_iter([(key.clone(), value.clone())]));
-            removed
-                .extend((!is_kept).then(|| (key.get_ref().to_string(), value.get_ref().clone())));
+    for (key, mut value) in std::mem::take(root.entries_mut()) {
+        let mut is_kept = |value: &Literal| {
+            let is_kept = !is_removed(&Table::from_iter([(key.clone(), value.clone())]));
+            removed.extend((!is_kept).then(|| (key.name.to_string(), value.value.clone())));
             is_kept
         };
-        let keep = match value.get_mut() {
-            DeValue::Array(entries)
-                if entries.first().is_some_and(|first| first.get_ref().is_table()) =>
-            {
-                *entries = entries.iter().filter(|entry| is_kept(entry)).cloned().collect();
+        let keep = match &mut value.value {
+            Value::Array(entries) if entries.first().is_some_and(Literal::is_table) => {
+                std::sync::Arc::make_mut(entries).retain(is_kept);
                 true
             }
             _ => is_kept(&value),
         };
-        root.extend(keep.then_some((key, value)));
+        root.entries_mut().extend(keep.then_some((key, value)));
     }
     removed
 }
 
 /// Returns every name that a topic, a client or an admin command may define, or `None` if an error
 /// makes the names unknowable.
-fn defined_names(entry: &DeValue<'_>, creates_topics: bool) -> Option<Vec<String>> {
+fn defined_names(entry: &Value, creates_topics: bool) -> Option<Vec<String>> {
     let table = entry.as_table()?;
-    let string = |key: &str| table.get(key)?.get_ref().as_str();
+    let string = |key: &str| table.get(key)?.value.as_str();
     if let Some(command) = string("do").filter(|_| !table.contains_key("id")) {
         return Some(command.split_whitespace().skip(1).take(1).map(str::to_owned).collect());
     }
@@ -248,8 +236,8 @@ fn defined_names(entry: &DeValue<'_>, creates_topics: bool) -> Option<Vec<String
     // Without a client, an internal topic may no longer exist, and the explicit client numbers have
     // a gap.
     let mut names = vec![string("id")?, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, "number"];
-    for (key, value) in descendants(table) {
-        let (key, value) = (key.get_ref().as_ref(), value.get_ref());
+    for (key, value) in table.descendants() {
+        let key = &*key.name;
         match (key, value.as_str()) {
             ("group", None) => return None,
             ("topic" | "topics" | "assign", Some(topic)) if creates_topics => {
@@ -271,7 +259,7 @@ fn defined_names(entry: &DeValue<'_>, creates_topics: bool) -> Option<Vec<String
 
 /// Returns whether a key or a string contains one of `names` as a whole word, as `leader(orders-0)`
 /// contains `orders`.
-fn mentions(keys: &DeTable<'_>, names: &[String]) -> bool {
+fn mentions(keys: &Table, names: &[String]) -> bool {
     let has_word = |text: &str, name: &str| {
         let is_letter = |ch: Option<char>| ch.is_some_and(char::is_alphanumeric);
         text.match_indices(name).any(|(position, _)| {
@@ -282,9 +270,9 @@ fn mentions(keys: &DeTable<'_>, names: &[String]) -> bool {
     };
     // The name and the description of a scenario, and the top-level keys themselves, do not refer
     // to anything.
-    let tables = keys.values().filter_map(|value| value.get_ref().as_table());
-    tables.flat_map(descendants).any(|(key, value)| {
-        let value = value.get_ref().as_str().unwrap_or_default();
-        names.iter().any(|name| has_word(key.get_ref(), name) || has_word(value, name))
+    let tables = keys.values().filter_map(|value| value.value.as_table());
+    tables.flat_map(Table::descendants).any(|(key, value)| {
+        let value = value.value.as_str().unwrap_or_default();
+        names.iter().any(|name| has_word(&key.name, name) || has_word(value, name))
     })
 }

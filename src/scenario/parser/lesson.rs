@@ -99,8 +99,7 @@ impl Scenario {
         let try_parse = || -> ParseResult<LessonSpec> {
             let source = SourceText::new(&self.file, &self.text);
             let definition = self.definition()?;
-            let values = definition.document.values();
-            let root = ValidatedTable::open(source, &values, 0..0, &SCENARIO)?;
+            let root = ValidatedTable::open(source, definition.document.root(), 0..0, &SCENARIO)?;
             let scope = NamesInScope::from_scenario(self);
             let (stops, _) = guide(&root, &scope, true)?;
             let (stops, questions) =

@@ -10,14 +10,14 @@ use crate::changes::add::read_extended;
 use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::fault_kinds::{FaultKind, START_KEYS, sides};
 use crate::format::canonical::normalized;
-use crate::format::document::{KeyItem, ValidatedTable, parse};
+use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::region_tables::CLUSTER_LINK;
 use crate::format::tables::SCENARIO;
 use crate::model::geography::ClusterLink;
 use crate::model::types::Scenario;
 use crate::parser::read::{Reader, check_size};
 use crate::parser::regions::location_name;
-use crate::value::Document;
+use crate::value::{Document, parse_table};
 use tribunal_model::event::FaultIndex;
 use tribunal_model::time::Duration;
 
@@ -53,7 +53,7 @@ impl Scenario {
             .zip(self.fault_documents())
             .filter(|(_, fault)| affects_link(fault, cluster_link));
         link_faults
-            .map(|(index, fault)| (FaultIndex(index), fault.without(&START_KEYS).text))
+            .map(|(index, fault)| (FaultIndex(index), fault.without(&START_KEYS).text().to_owned()))
             .collect()
     }
 }
@@ -78,8 +78,8 @@ fn with_root<T>(
     check_size(&file.text, &file.name)?;
     let text = normalized(&file.text);
     let source = SourceText::new(&file.name, &text);
-    let document = parse(source)?;
-    inspect(&ValidatedTable::open(source, document.get_ref(), document.span(), &SCENARIO)?)
+    let root = parse_table(source)?;
+    inspect(&ValidatedTable::open(source, &root, 0..0, &SCENARIO)?)
 }
 
 /// Returns the name of the cluster that a scenario file defines. The `used` argument holds the
@@ -119,7 +119,7 @@ fn read_linked(file: &ScenarioFile, other: &str) -> ParseResult<Scenario> {
         Ok(true)
     })?;
     let document = Document::parse(&file.text, &file.name)?;
-    let original_length = document.text.len();
+    let original_length = document.text().len();
     let document = if has_link {
         document
     } else {

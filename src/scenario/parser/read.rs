@@ -6,9 +6,6 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::model::releases::MixedReleases;
-use toml::de::DeTable;
-
 use crate::changes::settings::{KeyValue, Settings};
 use crate::encoding::read_text;
 use crate::error::{ParseResult, ScenarioError, SourceText};
@@ -19,6 +16,7 @@ use crate::format::passwords::hide_passwords;
 use crate::format::tables::{EDITION_MAX, SCENARIO};
 use crate::former_names::restarting_consumers;
 use crate::model::geography::Geography;
+use crate::model::releases::MixedReleases;
 use crate::model::tolerances::default_heal_time;
 use crate::model::types::{Expectation, Functions, Scenario, ScenarioKind};
 use crate::parser::admin::{admin, ignored_keys, max_partition_counts};
@@ -44,7 +42,7 @@ use crate::parser::vary::vary;
 use crate::resolved::context::RunContext;
 use crate::resolved::definition::Definition;
 use crate::resolved::{Options, Resolved, ResolvedLink};
-use crate::value::Document;
+use crate::value::{Document, Table};
 use tribunal_kafka::client::admin::AdminSetup;
 use tribunal_model::choice::Randomness;
 use tribunal_model::config::known::{HIDDEN, is_password};
@@ -57,6 +55,7 @@ use tribunal_model::time::{Duration, Instant};
 pub const BYTES_MAX: u64 = 16 << 20;
 #[doc(hidden)]
 pub const DURATION_MAX: Duration = Duration::from_secs(30 * 86_400);
+pub(crate) const DEFAULT_SEED: u64 = 1;
 
 /// The values of `kind`, in the order of [`KIND_VALUES`].
 pub(crate) const KINDS: &[&str] =
@@ -180,23 +179,23 @@ impl<'a> Reader<'a> {
     }
 
     pub(crate) fn read(self, document: &Arc<Document>) -> ParseResult<Scenario> {
+        if !document.is_written() {
+            let mut written = Document::clone(document);
+            written.write();
+            return self.read(&Arc::new(written));
+        }
         check_size(document.text(), self.file)?;
-        let values = document.values();
-        if let Some(redacted) = hide_passwords(document.text(), &values) {
+        if let Some(redacted) = hide_passwords(document.text(), document.root()) {
             return self.read(&Arc::new(Document::parse(&redacted, self.file)?));
         }
-        let mut scenario = read_root(self, document.text(), &values)?;
+        let mut scenario = read_root(self, document.text(), document.root())?;
         scenario.resolved_mut().definition = Some(Definition::new(Arc::clone(document), &scenario));
         Ok(scenario)
     }
 }
 
 /// Reads the values of a scenario, whose locations refer to `text`.
-pub(super) fn read_root(
-    reader: Reader<'_>,
-    text: &str,
-    table: &DeTable<'_>,
-) -> ParseResult<Scenario> {
+pub(super) fn read_root(reader: Reader<'_>, text: &str, table: &Table) -> ParseResult<Scenario> {
     let Reader { file, settings, context, validation } = reader;
     let source = SourceText::new(file, text);
     let redacted = |(key, value): &(String, String)| {
@@ -273,7 +272,7 @@ fn has_applications(root: &ValidatedTable<'_>) -> bool {
     let has_clients = ["producers", "consumers"].into_iter().any(|list| root.get(list).is_some());
     let clocks = root.get("clocks").and_then(|item| item.items().ok()).unwrap_or_default();
     let is_admin = |clock: &KeyItem<'_>| {
-        clock.value.get("process").and_then(|name| name.get_ref().as_str()) == Some(ADMIN_ID)
+        clock.value.get("process").and_then(|name| name.value.as_str()) == Some(ADMIN_ID)
     };
     !has_clients || root.get("services").is_some() || clocks.iter().any(is_admin)
 }
@@ -390,7 +389,7 @@ fn assemble(
         sources: root.get_or("sources", Vec::new(), |item| {
             item.items()?.iter().map(|item| Ok(item.text()?.to_owned())).collect()
         })?,
-        seed: root.get_or("seed", 1, KeyItem::seed)?,
+        seed: root.get_or("seed", DEFAULT_SEED, KeyItem::seed)?,
         duration,
         edition,
         profile,

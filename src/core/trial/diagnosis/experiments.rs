@@ -266,7 +266,7 @@ impl Experiments {
         };
         let reserve = (self.budget / self.cost_per_run / 2).clamp(RESERVED_RUNS, SEEDS_MAX);
         let budget = self.budget.saturating_sub(reserve * self.cost_per_run);
-        let shrunk = shrink::shrink_faults(scenario, &guesses, budget, test)?;
+        let shrunk = shrink::shrink_faults(&scenario.faults, &guesses, budget, test);
         self.budget = self.budget.saturating_sub(shrunk.spent);
         let texts = shrunk.faults.iter().map(|fault| scenario.describe_fault(fault)).collect();
         let is_minimal = shrunk.is_minimal || shrunk.faults.is_empty();

@@ -5,13 +5,12 @@
 
 use std::ops::ControlFlow;
 
-use toml::Value;
-
-use super::draft::Draft;
+use super::runner::Runner;
 use super::search::{BUDGET, Measurement, RandomEvents, Search};
+use super::start::keys_for_seed;
 use super::{ShrinkError, Shrunk, Size};
 use crate::scenario::Scenario;
-use crate::trial::explore::Plan;
+use crate::scenario::internal::resolve;
 
 /// The result of applying a custom test to one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -76,12 +75,10 @@ pub fn shrink_by(
     events_max: u64,
     test: &Test<'_>,
 ) -> Result<Shrunk, ShrinkError> {
-    let mut draft = Draft::for_seed(scenario, seed).ok_or(ShrinkError::NotInText)?;
-    // Shrinking normally removes the services and the expected result from a scenario. Restore the
-    // services and the expected result, because a custom test depends on both.
-    let Draft(original) = Draft::parse(scenario).ok_or(ShrinkError::NotInText)?;
-    draft.0.extend(original.into_iter().filter(|(key, _)| key == "services" || key == "expect"));
-    let original = test(&draft.to_scenario().ok_or(ShrinkError::NotInText)?);
+    // A custom test depends on the services and on the expected result.
+    let keys =
+        keys_for_seed(scenario, seed, &["services", "expect"]).ok_or(ShrinkError::NotInText)?;
+    let original = test(&resolve(&keys, scenario, &[]).map_err(|_| ShrinkError::NotInText)?);
     let Some(kind) = original.kind else {
         return Err(ShrinkError::NotShown { seed, shows: Vec::new() });
     };
@@ -93,30 +90,23 @@ pub fn shrink_by(
             outcome.events,
         )
     };
-    let start = (draft, Measurement { events: original.events, ..Measurement::default() });
+    let start = (keys, Measurement { events: original.events, ..Measurement::default() });
     let mut progress = |_: &Size| ControlFlow::Continue(());
-    let mut search = Search::new(
-        start,
-        &evaluate,
-        Plan::from_seeds(0..0).jobs,
-        events_max.min(BUDGET),
-        &mut progress,
-    );
+    let runner = Runner::with_all_cores(events_max.min(BUDGET));
+    let mut search = Search::new(scenario, start, &evaluate, runner, &mut progress);
     search.run();
     let scenario = search
-        .best
-        .to_scenario()
-        .expect("the smallest failing scenario has already been parsed and run");
+        .best_scenario()
+        .expect("the smallest failing scenario has already been resolved and run");
     // A custom test does not report the faults of its runs, so count the random faults in a
     // separate run.
     if scenario.chaos.is_some() {
         search.measurement.random_faults = RandomEvents::collect(&scenario).faults.len();
     }
     let size = search.size();
-    let mut draft = search.best;
-    draft.0.insert("story".to_owned(), Value::String(test(&scenario).detail));
+    let keys = search.best.with("story", test(&scenario).detail);
     // If the failure message exceeds the limits for a scenario description, return the scenario
     // without a description.
-    let scenario = draft.to_scenario().unwrap_or(scenario);
+    let scenario = resolve(&keys, &scenario, &[]).unwrap_or(scenario);
     Ok(Shrunk { scenario, before: original.events, size, notes: Vec::new() })
 }

@@ -1,12 +1,8 @@
 //! Shrinks only the faults of a scenario, which finds the trigger of an incident.
 
-use std::ops::ControlFlow;
-
-use super::draft::Draft;
-use super::edits::without_chunks;
-use super::search::{Measurement, Search};
-use crate::scenario::{FaultSpec, Scenario};
-use crate::trial::explore::Plan;
+use super::edits::without_indexes;
+use super::runner::Runner;
+use crate::scenario::FaultSpec;
 
 pub(in crate::trial) struct ShrunkFaults {
     pub faults: Vec<FaultSpec>,
@@ -20,48 +16,44 @@ pub(in crate::trial) struct ShrunkFaults {
 /// events that it simulated.
 ///
 /// Each guess lists the indexes of faults that are probably unrelated, and the first guess that
-/// holds is applied. Returns `None` if the faults differ from those in the scenario's text.
+/// holds is applied.
 pub(in crate::trial) fn shrink_faults(
-    scenario: &Scenario,
+    faults: &[FaultSpec],
     guesses: &[Vec<usize>],
     budget: u64,
     test: impl Fn(&[FaultSpec]) -> (bool, u64) + Sync,
-) -> Option<ShrunkFaults> {
-    let draft = Draft::for_seed(scenario, scenario.seed)?;
-    let texts = |scenario: &Scenario| {
-        scenario.faults.iter().map(|fault| fault.text.clone()).collect::<Vec<_>>()
+) -> ShrunkFaults {
+    let try_without = |faults: &[FaultSpec], removed: &[usize]| {
+        if removed.is_empty() {
+            return (None, 0);
+        }
+        let rest = without_indexes(faults, removed);
+        let (is_reproduced, cost) = test(&rest);
+        (is_reproduced.then_some(rest), cost)
     };
-    draft.to_scenario().filter(|parsed| texts(parsed) == texts(scenario))?;
-    let without = |indexes: &Vec<usize>| {
-        let mut smaller = draft.clone();
-        smaller.remove_entries("faults", indexes);
-        smaller
-    };
-    let guesses: Vec<Draft> = guesses.iter().map(without).collect();
-    let evaluate = |candidate: &Scenario, _| {
-        let (is_reproduced, cost) = test(&candidate.faults);
-        (is_reproduced.then(Measurement::default), cost)
-    };
-    let mut progress = |_: &_| ControlFlow::Continue(());
-    let mut search = Search::new(
-        (draft, Measurement::default()),
-        &evaluate,
-        Plan::from_seeds(0..0).jobs,
-        budget,
-        &mut progress,
-    );
-    search.accept_first(&guesses);
+    let mut runner = Runner::with_all_cores(budget);
+    let guessed = runner.find_first(guesses, &|guess| try_without(faults, guess));
+    let mut faults = guessed.map_or_else(|| faults.to_vec(), |(_, rest)| rest);
     // Removing one fault can make an earlier one unnecessary.
     loop {
-        let count = search.best.count("faults");
-        search.sweep_halves("faults", &without_chunks);
-        if search.best.count("faults") == count || search.best.count("faults") <= 1 {
-            break;
+        let count = faults.len();
+        let mut size = count;
+        let mut start = 0;
+        while size > 0 && !runner.is_stopped {
+            let untested: Vec<usize> = (start..faults.len()).collect();
+            let chunks: Vec<_> = untested.chunks(size).map(<[_]>::to_vec).collect();
+            if let Some((index, rest)) =
+                runner.find_first(&chunks, &|chunk| try_without(&faults, chunk))
+            {
+                faults = rest;
+                start += index * size;
+            } else {
+                size /= 2;
+                start = 0;
+            }
+        }
+        if faults.len() == count || faults.len() <= 1 {
+            return ShrunkFaults { faults, is_minimal: !runner.is_stopped, spent: runner.spent };
         }
     }
-    Some(ShrunkFaults {
-        faults: search.best.to_scenario()?.faults,
-        is_minimal: !search.is_stopped,
-        spent: search.spent,
-    })
 }

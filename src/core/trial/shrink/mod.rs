@@ -3,30 +3,35 @@
 //! The search removes faults, clients, topics and settings, rounds times, and disables any
 //! randomness that the failure does not need.
 //!
+//! A candidate is a [`Document`], which shares its unchanged values with the best scenario so far. No
+//! candidate is parsed.
+//!
 //! Invariant: a candidate scenario is accepted only after it has been run and has failed in the
 //! same way as the original.
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `draft` | represents a scenario as an editable TOML table |
+//! | `start` | selects the keys from which the search starts |
 //! | `scripted` | converts random faults into scripted faults |
 //! | `edits` | generates the candidate changes |
 //! | `symptom` | decides whether a candidate fails in the same way as the original |
 //! | `finding` | keeps the verdict of the finding that a command follows |
 //! | `search` | tries the candidates in order |
+//! | `runner` | runs candidates in parallel, within a budget |
 //! | `schedule` | writes the faults and sends that a search added into a scenario |
 //! | `workload` | shrinks the faults and the workload of a counterexample, but not its settings |
 //! | `faults` | shrinks only the faults, for a diagnosis |
 //! | `custom` | shrinks scenarios that fail a custom test |
 
 mod custom;
-mod draft;
 mod edits;
 mod faults;
 pub(crate) mod finding;
+mod runner;
 mod schedule;
 mod scripted;
 mod search;
+mod start;
 mod symptom;
 mod workload;
 
@@ -34,25 +39,25 @@ use std::fmt;
 use std::ops::ControlFlow;
 
 use crate::check::CheckId;
-use toml::Value;
 
 pub use self::custom::{Test, TestOutcome, shrink_by};
-use self::draft::Draft;
 pub(super) use self::faults::shrink_faults;
+use self::runner::Runner;
 pub(super) use self::schedule::{
     AddedFault, AddedSend, Schedule, ending_at, with_custom_check, with_first_faults,
 };
 #[doc(hidden)]
 pub use self::scripted::scripted as fault_document;
 use self::search::{BUDGET, Measurement, Search};
+use self::start::keys_for_seed;
 use self::symptom::{RunConfig, Symptom};
 pub(super) use self::workload::shrink_workload;
 use super::Trial;
 use super::batch::{COUNTS, Failure};
 use super::explore::Plan;
 use crate::check::Status;
-use crate::scenario::Scenario;
-use crate::scenario::internal::matches_text_with_any_seed;
+use crate::scenario::internal::{matches_text_with_any_seed, resolve, set_expectation};
+use crate::scenario::{Allowance, Document, Expectation, Scenario};
 use crate::time::Duration;
 
 /// The behavior that the shrunk scenario must still reproduce.
@@ -250,10 +255,10 @@ pub fn shrink_until(
             checks.iter().filter(|check| check.status == Status::Violated).map(|check| check.name);
         return Err(ShrinkError::NotShown { seed, shows: violated.collect() });
     };
-    let mut draft = Draft::for_seed(scenario, seed).ok_or(ShrinkError::NotInText)?;
+    let mut keys = keys_for_seed(scenario, seed, &[]).ok_or(ShrinkError::NotInText)?;
     let mut notes = Vec::new();
     if let Some(wait) = symptom.wait_without_faults() {
-        draft.0.retain(|key, _| key != "faults" && key != "chaos");
+        keys.retain(|key| key != "faults" && key != "chaos");
         notes.push(format!(
             "No fault causes this wait: the client waits for {} in a run without faults. The \
              shrunk scenario therefore has no faults. To shrink a wait that a fault causes, ask \
@@ -265,16 +270,17 @@ pub fn shrink_until(
         let (summary, cost) = symptom.test(candidate, limit);
         (summary.map(|summary| Measurement::from_run(candidate, &summary)), cost)
     };
-    let measurement = draft
-        .to_scenario()
+    let measurement = resolve(&keys, scenario, &[])
+        .ok()
         .and_then(|candidate| evaluate(&candidate, u64::MAX).0)
         .ok_or(ShrinkError::NotInText)?;
-    let mut search = Search::new((draft, measurement), &evaluate, jobs, BUDGET, progress);
-    search.is_canceled = is_canceled;
+    let mut runner = Runner::new(jobs, BUDGET);
+    runner.is_canceled = is_canceled;
+    let mut search = Search::new(scenario, (keys, measurement), &evaluate, runner, progress);
     search.run();
     let was_canceled = is_canceled();
     let size = search.size();
-    let scenario = describe(search.best, goal, &symptom);
+    let scenario = describe(search.best, scenario, goal, &symptom);
     if was_canceled {
         notes.push(
             "The search was stopped early, so this is the smallest scenario so far. To continue, \
@@ -309,37 +315,26 @@ pub fn shrink_until(
 /// Returns an error if the scenario cannot be expressed as text.
 pub fn script_random_faults(scenario: &Scenario, seed: u64) -> Result<Scenario, ShrinkError> {
     let script = || {
-        let draft =
-            Draft::for_seed(scenario, seed).filter(|_| matches_text_with_any_seed(scenario))?;
-        let mut scripted = scripted::with_scripted_faults(&draft, &draft.to_scenario()?)?;
-        scripted.0.extend(Draft::parse(scenario)?.0.into_iter().filter(|(key, _)| key == "expect"));
-        scripted.to_scenario_ordered(&scenario.for_seed(seed).topics)
+        let keys = keys_for_seed(scenario, seed, &["expect"])
+            .filter(|_| matches_text_with_any_seed(scenario))?;
+        let scripted = scripted::with_scripted_faults(&keys, &resolve(&keys, scenario, &[]).ok()?)?;
+        resolve(&scripted, scenario, &scenario.for_seed(seed).topics).ok()
     };
     script().ok_or(ShrinkError::NotInText)
 }
 
-/// Extends the expected result with the other problems that the shrunk run has, such as skipped
-/// records, so that `run` passes for as long as it reproduces the failure.
-fn allow_remaining_problems(draft: &mut Draft) {
-    let Some(scenario) = draft.to_scenario() else { return };
-    let verdict = Trial::new(&scenario).keep_trace(false).run(scenario.seed).verdict;
+/// Returns the other problems that fail the shrunk run, such as skipped records.
+fn remaining_problems(scenario: &Scenario) -> Vec<Allowance> {
+    let verdict = Trial::new(scenario).keep_trace(false).run(scenario.seed).verdict;
     let allowed: std::collections::BTreeSet<_> =
         verdict.failures.iter().filter_map(super::verdict::FailureReason::allowance).collect();
-    if !allowed.is_empty()
-        && let Value::Table(expected) =
-            draft.0.entry("expect").or_insert_with(|| toml::Table::new().into())
-    {
-        expected.insert(
-            "allow".to_owned(),
-            allowed.into_iter().map(crate::scenario::Allowance::name).collect::<Vec<_>>().into(),
-        );
-    }
+    allowed.into_iter().collect()
 }
 
 /// Adds a name, a description and the expected result to the shrunk scenario.
-fn describe(mut draft: Draft, goal: &Goal, symptom: &Symptom) -> Scenario {
-    let scenario =
-        draft.to_scenario().expect("the smallest failing scenario has already been parsed and run");
+fn describe(mut keys: Document, original: &Scenario, goal: &Goal, symptom: &Symptom) -> Scenario {
+    let scenario = resolve(&keys, original, &[])
+        .expect("the smallest failing scenario has already been resolved and run");
     // The expectation names the goal's check, so that `run` reports the violation even if no
     // guarantee covers it.
     let run_result = RunConfig { forced_check: goal.check(), keeps_client_summary: true }
@@ -351,23 +346,24 @@ fn describe(mut draft: Draft, goal: &Goal, symptom: &Symptom) -> Scenario {
         (_, Some(violation)) => violation.name,
         (_, None) => "a-lost-record",
     };
-    draft.0.insert("name".to_owned(), Value::String(name.to_owned()));
+    keys.set("name", name);
     let violated =
         run_result.checks.iter().filter(|check| check.status == Status::Violated && check.decides);
-    let violated: Vec<Value> = violated.map(|check| Value::String(check.name.to_owned())).collect();
-    if !violated.is_empty() {
-        let expected = [("violated".to_owned(), Value::Array(violated))].into_iter().collect();
-        draft.0.insert("expect".to_owned(), Value::Table(expected));
-    }
-    allow_remaining_problems(&mut draft);
-    let undescribed = draft.to_scenario();
+    let violated: Vec<String> = violated.map(|check| check.name.to_owned()).collect();
+    let mut expect =
+        Expectation { is_stated: !violated.is_empty(), violated, ..Expectation::default() };
+    // The remaining problems are allowed, so that `run` passes for as long as it reproduces the failure.
+    expect.allow = remaining_problems(&Scenario { expect: expect.clone(), ..scenario.clone() });
+    expect.is_stated |= !expect.allow.is_empty();
+    set_expectation(&mut keys, &expect);
+    let undescribed = resolve(&keys, original, &[]);
     let description = violation
         .map(|violation| violation.detail.clone())
         .or_else(|| symptom.describe(&run_result));
-    draft.0.extend(description.map(|description| ("story".to_owned(), Value::String(description))));
+    keys = keys.with_some("story", description);
     // If the text exceeds the limits for a scenario description, return the scenario without a
     // description.
-    draft.to_scenario().or(undescribed).unwrap_or(scenario)
+    resolve(&keys, original, &[]).or(undescribed).unwrap_or(scenario)
 }
 
 crate::former_names::aliases!(trial::shrink);

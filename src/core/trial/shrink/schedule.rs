@@ -5,12 +5,12 @@
 
 use std::sync::Arc;
 
-use toml::{Table, Value};
-
-use super::draft::Draft;
+use super::edits::truncate_at;
+use super::start::keys_for_seed;
 use crate::ids::{PartitionIndex, ProcessId};
 use crate::scenario::fault_kinds::{duration_key, missing_duration_key};
-use crate::scenario::{Document, Scenario, format_time};
+use crate::scenario::internal::{self, resolve};
+use crate::scenario::{Document, Scenario};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 use crate::trial::batch::Failure;
@@ -54,67 +54,60 @@ impl Schedule {
     /// Returns the scenario that replays the run, or `None` if the scenario format cannot express
     /// it.
     pub fn add_to(&self, base: &Scenario) -> Option<Scenario> {
-        let mut draft = Draft::for_seed(base, self.seed)?;
-        let Draft(original) = Draft::parse(base)?;
-        draft.0.extend(
-            original.get("services").map(|services| ("services".to_owned(), services.clone())),
-        );
-        draft.0.insert("expect".to_owned(), expectation(base, &original).into());
+        let mut keys = keys_for_seed(base, self.seed, &["services"])?;
+        keys.set("expect", expectation(base, &internal::keys(base)?));
         if base.chaos.is_none() {
-            draft.0.remove("chaos");
+            keys.remove("chaos");
         }
         let names: SortedMap<ProcessId, String> = base.processes().into_iter().collect();
         let mut end = self.end.since(Instant::ZERO);
         for fault in &self.faults {
             let generated =
                 || fault.spec.to_keys(&|process| names.get(&process).cloned().unwrap_or_default());
-            let mut keys = fault.keys.as_deref().cloned().or_else(generated)?;
-            if let Some((key, lasts)) = duration_key(&keys).zip(fault.lasts) {
-                keys.set(key, lasts);
-            } else if missing_duration_key(&keys).is_some() {
-                keys.set("heal", "never");
+            let mut table = fault.keys.as_deref().cloned().or_else(generated)?;
+            if let Some((key, lasts)) = duration_key(&table).zip(fault.lasts) {
+                table.set(key, lasts);
+            } else if missing_duration_key(&table).is_some() {
+                table.set("heal", "never");
             }
             let start = fault.spec.when.time().unwrap_or_default().since(Instant::ZERO);
             end = end.max(start.plus(fault.lasts.unwrap_or(Duration(1))));
-            draft.list("faults").push(keys.to_table()?.into());
+            keys.append("faults", [table]);
         }
-        let producers =
-            draft.0.get_mut("producers").and_then(Value::as_array_mut).into_iter().flatten();
-        for producer in producers.filter_map(Value::as_table_mut) {
-            if let Some(load) = producer.get_mut("load").and_then(Value::as_table_mut) {
-                load.entry("until").or_insert(format_time(base.duration.min(end)).into());
-            }
-            let id = producer.get("id").and_then(Value::as_str).map(str::to_owned);
-            for send in self.sends.iter().filter(|send| names.get(&send.producer) == id.as_ref()) {
-                let keys = Document::from_entry("at", send.at.since(Instant::ZERO))
-                    .with("key", &send.key)
-                    .with("value", &send.value);
-                let keys = keys.with_some("partition", send.partition.map(|partition| partition.0));
-                producer
-                    .entry("send")
-                    .or_insert(Value::Array(Vec::new()))
-                    .as_array_mut()?
-                    .push(keys.to_table()?.into());
-            }
-        }
+        keys.edit_tables("producers", |producer| {
+            producer.edit_existing_table("load", |load| {
+                load.set_default("until", base.duration.min(end));
+            });
+            let id = producer.string("id").map(str::to_owned);
+            let sends = self.sends.iter().filter(|send| names.get(&send.producer) == id.as_ref());
+            producer.append("send", sends.map(AddedSend::to_document));
+        });
+        keys.set("duration", end);
         // Truncating also removes whatever the scenario schedules after the end of this run.
-        draft.0.insert("duration".to_owned(), format_time(end).into());
-        let truncated = || super::edits::truncate_at(&draft, end).to_scenario_ordered(&base.topics);
-        let scenario = draft.to_scenario_ordered(&base.topics).or_else(truncated)?;
-        Some(Scenario { functions: base.functions, ..scenario })
+        replay_of(base, &keys).or_else(|| replay_of(base, &truncate_at(&keys, end)))
     }
 }
 
+impl AddedSend {
+    fn to_document(&self) -> Document {
+        Document::from_entry("at", self.at.since(Instant::ZERO))
+            .with("key", &self.key)
+            .with("value", &self.value)
+            .with_some("partition", self.partition.map(|partition| partition.0))
+    }
+}
+
+/// Resolves keys with the custom functions of `base` and with the order of its topic settings.
+fn replay_of(base: &Scenario, keys: &Document) -> Option<Scenario> {
+    Some(Scenario { functions: base.functions, ..resolve(keys, base, &base.topics).ok()? })
+}
+
 /// Returns the `[expect]` table that applies to a scenario with its current settings.
-fn expectation(scenario: &Scenario, keys: &Table) -> Table {
-    let mut rules = keys.get("rules").and_then(Value::as_array).into_iter().flatten();
-    let rule = scenario.rule().and_then(|rule| {
-        rules.find(|table| table.get("name").and_then(Value::as_str) == Some(&rule.name))
-    });
-    let mut table =
-        rule.or(keys.get("expect")).and_then(Value::as_table).cloned().unwrap_or_default();
+fn expectation(scenario: &Scenario, keys: &Document) -> Document {
+    let rule = scenario.rule().and_then(|rule| keys.find_table("rules", "name", &rule.name));
+    let mut table = rule.or_else(|| keys.table("expect")).unwrap_or_default();
     let is_expected = scenario.expectation().is_some();
-    table.retain(|key, _| {
+    table.retain(|key| {
         if is_expected {
             !["name", "set"].contains(&key)
         } else {
@@ -130,39 +123,20 @@ pub(in crate::trial) fn with_custom_check(
     scenario: &Scenario,
     failure: &Failure,
 ) -> Option<Scenario> {
-    let mut draft = Draft::parse(scenario)?;
-    // `Draft::parse` replaces a seed that exceeds the range of TOML's integers.
-    if i64::try_from(scenario.seed).is_err() {
-        draft.0.insert("seed".to_owned(), format!("{:#x}", scenario.seed).into());
-    }
-    draft
-        .0
-        .entry("expect")
-        .or_insert(Table::new().into())
-        .as_table_mut()?
-        .insert("custom".to_owned(), vec![failure.check].into());
-    let without_story = draft.to_scenario_ordered(&scenario.topics);
-    draft.0.insert(
-        "story".to_owned(),
-        format!("This run violates {}: {}", failure.check, failure.detail).into(),
-    );
-    draft
-        .to_scenario_ordered(&scenario.topics)
-        .or(without_story)
-        .map(|marked| scenario.copy_edits_to(marked))
+    let mut keys = internal::keys(scenario)?;
+    keys.edit_table("expect", |expect| expect.set("custom", vec![failure.check]));
+    let story = format!("This run violates {}: {}", failure.check, failure.detail);
+    let with_story = replay_of(scenario, &keys.clone().with("story", story));
+    Some(scenario.copy_edits_to(with_story.or_else(|| replay_of(scenario, &keys))?))
 }
 
 /// Returns the scenario without anything that follows `end`.
 pub(in crate::trial) fn ending_at(scenario: &Scenario, end: Duration) -> Option<Scenario> {
-    let draft = super::edits::truncate_at(&Draft::parse(scenario)?, end);
-    Some(Scenario { functions: scenario.functions, ..draft.to_scenario_ordered(&scenario.topics)? })
+    replay_of(scenario, &truncate_at(&internal::keys(scenario)?, end))
 }
 
 pub(in crate::trial) fn with_first_faults(scenario: &Scenario, count: usize) -> Option<Scenario> {
-    let mut draft = Draft::parse(scenario)?;
-    draft.list("faults").truncate(count);
-    if count == 0 {
-        draft.0.remove("faults");
-    }
-    Some(Scenario { functions: scenario.functions, ..draft.to_scenario_ordered(&scenario.topics)? })
+    let mut keys = internal::keys(scenario)?;
+    keys.set_list("faults", keys.tables("faults").take(count).collect());
+    replay_of(scenario, &keys)
 }

@@ -4,7 +4,6 @@
 //! Invariant: the scripted faults produce the same events as the random faults, apart from the
 //! events that announce the faults.
 
-use super::draft::Draft;
 use super::edits::truncate_at;
 use super::search::RandomEvents;
 use crate::ids::ProcessId;
@@ -12,24 +11,25 @@ use crate::scenario::{Document, FaultSpec, Scenario};
 use crate::sorted::SortedMap;
 use tribunal_scenario::internal::Fault;
 
-/// Replaces the `[chaos]` table of `draft` with the faults that it generates. `scenario` is the
-/// parsed draft.
-pub(super) fn with_scripted_faults(draft: &Draft, scenario: &Scenario) -> Option<Draft> {
-    let mut draft = draft.clone();
-    draft.0.remove("chaos");
+/// Replaces the `[chaos]` table of `keys` with the faults that it generates. `scenario` has been
+/// resolved from those keys.
+pub(super) fn with_scripted_faults(keys: &Document, scenario: &Scenario) -> Option<Document> {
+    let mut keys = keys.clone();
+    keys.remove("chaos");
     if scenario.skips_tail(scenario.seed) {
-        draft = truncate_at(&draft, scenario.for_seed(scenario.seed).duration);
+        keys = truncate_at(&keys, scenario.for_seed(scenario.seed).duration);
     }
     let names: SortedMap<ProcessId, String> = scenario.processes().into_iter().collect();
     let name =
         |process: ProcessId| names.get(&process).cloned().unwrap_or_else(|| process.to_string());
+    let mut faults = Vec::new();
     for fault in RandomEvents::collect(scenario).faults {
         let table = scripted(&fault, &name)?
-            .with_some("bounded", scenario.strategy.overlap.is_none().then_some(true))
-            .to_table()?;
-        draft.list("faults").push(table.into());
+            .with_some("bounded", scenario.strategy.overlap.is_none().then_some(true));
+        faults.push(table);
     }
-    Some(draft)
+    keys.append("faults", faults);
+    Some(keys)
 }
 
 /// Converts a fault to a scenario table. Returns `None` if the scenario format cannot express the

@@ -1,21 +1,16 @@
 //! The search for a smaller scenario, which tries edits in a fixed order and keeps each edit that
 //! preserves the failure.
-//!
-//! Invariant: the result does not depend on the number of threads.
 
 use std::ops::ControlFlow;
 
-use toml::Value;
-
-use super::draft::Draft;
+use super::runner::Runner;
 use super::scripted::with_scripted_faults;
 use super::{Size, edits};
 use crate::choice::Pin;
-use crate::scenario::Scenario;
+use crate::scenario::internal::{resolve, same_values};
+use crate::scenario::{Document, Scenario};
 use crate::sim::host::RunSummary;
 use crate::sim::world::World;
-use crate::sorted::SortedMap;
-use crate::trial::explore::{Plan, explore};
 
 /// The maximum number of passes over all edits. One successful edit can make another edit possible.
 const ROUNDS: usize = 5;
@@ -67,35 +62,27 @@ impl Measurement {
 pub(super) type Evaluate<'a> = dyn Fn(&Scenario, u64) -> (Option<Measurement>, u64) + Sync + 'a;
 
 pub(super) struct Search<'a> {
+    /// The scenario from which the candidates inherit the revision of the simulator.
+    original: &'a Scenario,
     evaluate: &'a Evaluate<'a>,
-    pub(super) best: Draft,
+    pub(super) best: Document,
     pub(super) measurement: Measurement,
     /// The latest accepted scenario in which every scripted fault had an effect.
-    effective: Option<(Draft, Measurement)>,
-    /// The number of candidate scenarios to run in parallel.
-    jobs: usize,
-    runs: u64,
-    /// The number of events that the search may simulate in total.
-    budget: u64,
-    /// The total number of events simulated so far.
-    pub(super) spent: u64,
+    effective: Option<(Document, Measurement)>,
+    runner: Runner<'a>,
     may_grow: bool,
     /// The number of alternative seeds to try for each edit.
     other_seeds: usize,
-    pub(super) is_stopped: bool,
-    /// Returns whether the caller needs the result now. The search calls this function after each
-    /// candidate.
-    pub(super) is_canceled: &'a dyn Fn() -> bool,
     progress: &'a mut dyn FnMut(&Size) -> ControlFlow<()>,
 }
 
 impl<'a> Search<'a> {
     /// Creates a search that starts from a scenario that is known to reproduce the failure.
     pub(super) fn new(
-        (best, measurement): (Draft, Measurement),
+        original: &'a Scenario,
+        (best, measurement): (Document, Measurement),
         evaluate: &'a Evaluate<'a>,
-        jobs: usize,
-        budget: u64,
+        runner: Runner<'a>,
         progress: &'a mut dyn FnMut(&Size) -> ControlFlow<()>,
     ) -> Self {
         Self {
@@ -103,14 +90,10 @@ impl<'a> Search<'a> {
             best,
             measurement,
             effective: None,
-            jobs,
-            runs: 1,
-            budget,
-            spent: 0,
+            original,
+            runner,
             may_grow: true,
             other_seeds: 0,
-            is_stopped: false,
-            is_canceled: &|| false,
             progress,
         }
     }
@@ -133,7 +116,7 @@ impl<'a> Search<'a> {
             // The scripted faults may reproduce the failure of a smaller run even if they did not
             // reproduce the original failure.
             self.script_faults();
-            if self.best == previous || self.is_stopped {
+            if same_values(&self.best, &previous) || self.runner.is_stopped {
                 break;
             }
         }
@@ -150,32 +133,36 @@ impl<'a> Search<'a> {
     /// `run` would report them. This step takes only a few runs, so it is done even if the search
     /// was stopped or has used up its budget.
     fn remove_unused_faults(&mut self) {
-        let has_unused_chaos = |search: &Self| {
-            search.best.0.contains_key("chaos") && search.measurement.random_faults == 0
-        };
+        let has_unused_chaos =
+            |search: &Self| search.best.has("chaos") && search.measurement.random_faults == 0;
         while self.measurement.unused_count() > 0 || has_unused_chaos(self) {
             let mut smaller = self.best.clone();
             if has_unused_chaos(self) {
-                smaller.0.remove("chaos");
+                smaller.remove("chaos");
             }
-            smaller.remove_entries("faults", &self.measurement.unused_faults);
-            smaller.remove_entries("choices", &self.measurement.unused_pins);
+            smaller.set_list(
+                "faults",
+                edits::without_indexes(&smaller.list("faults"), &self.measurement.unused_faults),
+            );
+            smaller.set_list(
+                "choices",
+                edits::without_indexes(&smaller.list("choices"), &self.measurement.unused_pins),
+            );
             // Removing a fault renumbers the later faults, which changes their random choices.
             // Another seed may then be needed.
             let mut candidates = edits::with_other_seeds(smaller, OTHER_SEEDS / 4)
-                .filter(|draft| *draft != self.best);
-            let found = candidates.find_map(|draft| {
-                self.runs += 1;
-                let measurement = (self.evaluate)(&draft.to_scenario()?, u64::MAX).0?;
-                Some((draft, measurement))
+                .filter(|keys| !same_values(keys, &self.best));
+            let found = candidates.find_map(|keys| {
+                self.runner.runs += 1;
+                let measurement =
+                    (self.evaluate)(&resolve(&keys, self.original, &[]).ok()?, u64::MAX).0?;
+                Some((keys, measurement))
             });
-            let entries = |draft: &Draft| {
-                draft.count("faults")
-                    + draft.count("choices")
-                    + usize::from(draft.0.contains_key("chaos"))
+            let entries = |keys: &Document| {
+                keys.count("faults") + keys.count("choices") + usize::from(keys.has("chaos"))
             };
-            match found.filter(|(draft, _)| entries(draft) < entries(&self.best)) {
-                Some((draft, measurement)) => self.accept(draft, measurement),
+            match found.filter(|(keys, _)| entries(keys) < entries(&self.best)) {
+                Some((keys, measurement)) => self.accept(keys, measurement),
                 None => break,
             }
         }
@@ -184,7 +171,7 @@ impl<'a> Search<'a> {
         if let Some(effective) = self
             .effective
             .take()
-            .filter(|_| !self.measurement.unused_faults.is_empty() && !(self.is_canceled)())
+            .filter(|_| !self.measurement.unused_faults.is_empty() && !(self.runner.is_canceled)())
         {
             (self.best, self.measurement) = effective;
         }
@@ -201,7 +188,9 @@ impl<'a> Search<'a> {
                 self.sweep_halves(list, &edits::with_disabled_clients);
             }
         }
-        while !self.is_stopped && self.accept_first(&edits::with_shorter_duration(&self.best)) {}
+        while !self.runner.is_stopped
+            && self.accept_first(&edits::with_shorter_duration(&self.best))
+        {}
         self.shorten();
     }
 
@@ -210,11 +199,11 @@ impl<'a> Search<'a> {
     pub(super) fn sweep_halves(
         &mut self,
         list: &str,
-        change: &dyn Fn(&Draft, &str, usize) -> Vec<Draft>,
+        change: &dyn Fn(&Document, &str, usize) -> Vec<Document>,
     ) {
         let mut size = self.best.count(list);
         while size > 0 {
-            self.sweep(&|draft| change(draft, list, size));
+            self.sweep(&|keys| change(keys, list, size));
             size /= 2;
         }
     }
@@ -222,8 +211,9 @@ impl<'a> Search<'a> {
     /// Tries the edits whose only purpose is to reduce the number of events.
     fn shorten(&mut self) {
         self.may_grow = false;
-        while !self.is_stopped && self.accept_first(&edits::with_earlier_times(&self.best)) {}
-        while !self.is_stopped && self.accept_first(&edits::with_shorter_gaps(&self.best)) {}
+        while !self.runner.is_stopped && self.accept_first(&edits::with_earlier_times(&self.best)) {
+        }
+        while !self.runner.is_stopped && self.accept_first(&edits::with_shorter_gaps(&self.best)) {}
         self.sweep(&edits::with_half_times);
         self.may_grow = true;
     }
@@ -236,20 +226,20 @@ impl<'a> Search<'a> {
 
     /// Tries every edit of one kind in order. After an edit is accepted, the candidate scenarios
     /// are regenerated and the search resumes at the same index.
-    pub(super) fn sweep(&mut self, changes: &dyn Fn(&Draft) -> Vec<Draft>) {
+    pub(super) fn sweep(&mut self, changes: &dyn Fn(&Document) -> Vec<Document>) {
         let mut done = 0;
-        while !self.is_stopped {
+        while !self.runner.is_stopped {
             let candidates = changes(&self.best).into_iter().skip(done);
-            let candidates: Vec<Draft> = candidates
-                .flat_map(|draft| edits::with_other_seeds(draft, self.other_seeds))
+            let candidates: Vec<Document> = candidates
+                .flat_map(|keys| edits::with_other_seeds(keys, self.other_seeds))
                 .collect();
             match self.first_reproducing(&candidates) {
-                Some((index, draft, measurement)) => {
+                Some((index, keys, measurement)) => {
                     // An edit that changes nothing, such as disabling a disabled client, would
                     // alternate between two seeds forever.
                     let edit = candidates.get(index - index % (self.other_seeds + 1));
-                    done += usize::from(edit == Some(&self.best));
-                    self.accept(draft, measurement);
+                    done += usize::from(edit.is_some_and(|edit| same_values(edit, &self.best)));
+                    self.accept(keys, measurement);
                     // Each edit appears once for each seed, so convert the candidate's index back
                     // to the edit's index.
                     done += index / (self.other_seeds + 1);
@@ -259,18 +249,22 @@ impl<'a> Search<'a> {
         }
     }
 
-    pub(super) fn accept_first(&mut self, candidates: &[Draft]) -> bool {
+    pub(super) fn accept_first(&mut self, candidates: &[Document]) -> bool {
         let found = self.first_reproducing(candidates);
-        found.map(|(_, draft, measurement)| self.accept(draft, measurement)).is_some()
+        found.map(|(_, keys, measurement)| self.accept(keys, measurement)).is_some()
     }
 
-    fn accept(&mut self, draft: Draft, measurement: Measurement) {
+    fn accept(&mut self, keys: Document, measurement: Measurement) {
         if measurement.unused_faults.is_empty() {
-            self.effective = Some((draft.clone(), measurement.clone()));
+            self.effective = Some((keys.clone(), measurement.clone()));
         }
-        (self.best, self.measurement) = (draft, measurement);
+        (self.best, self.measurement) = (keys, measurement);
         let size = self.size();
-        self.is_stopped |= (self.progress)(&size).is_break();
+        self.runner.is_stopped |= (self.progress)(&size).is_break();
+    }
+
+    pub(super) fn best_scenario(&self) -> Option<Scenario> {
+        resolve(&self.best, self.original, &[]).ok()
     }
 
     pub(super) fn size(&self) -> Size {
@@ -278,17 +272,16 @@ impl<'a> Search<'a> {
         let Measurement { events, random_faults, .. } = self.measurement;
         let (faults, pins) =
             (self.best.count("faults") + random_faults, self.best.count("choices"));
-        Size { events, faults, random_faults, pins, clients, runs: self.runs }
+        Size { events, faults, random_faults, pins, clients, runs: self.runner.runs }
     }
 
     /// Runs the candidate scenarios in parallel, and returns the first one that reproduces the
     /// failure within the event limit. The result also includes that candidate's index and
     /// measurements.
-    fn first_reproducing(&mut self, candidates: &[Draft]) -> Option<(usize, Draft, Measurement)> {
-        if (self.is_canceled)() {
-            self.is_stopped = true;
-            return None;
-        }
+    fn first_reproducing(
+        &mut self,
+        candidates: &[Document],
+    ) -> Option<(usize, Document, Measurement)> {
         // A simpler scenario is accepted even if its run has up to 5% more events than the best run
         // so far.
         let margin = self.measurement.events / 20;
@@ -299,50 +292,21 @@ impl<'a> Search<'a> {
         } else {
             self.measurement.events - margin
         };
-        let (evaluate, best, budget) = (self.evaluate, &self.best, self.budget);
-        let run_candidate = |index: u64| {
-            let draft = usize::try_from(index)
-                .ok()
-                .and_then(|index| candidates.get(index))
-                .filter(|draft| *draft != best);
-            draft
-                .and_then(Draft::to_scenario)
-                .map_or((None, 0), |scenario| evaluate(&scenario, limit))
-        };
-        let mut results: SortedMap<u64, (Option<Measurement>, u64)> = SortedMap::new();
-        let mut spent = self.spent;
-        explore(
-            &Plan { jobs: self.jobs, ..Plan::from_seeds(0..candidates.len() as u64) },
-            run_candidate,
-            |index, (measurement, cost)| {
-                spent = spent.saturating_add(cost);
-                let is_over = measurement.is_some() || spent > budget || (self.is_canceled)();
-                results.insert(index, (measurement, cost));
-                if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-            },
-        );
-        // Ignore the candidates after the first one that reproduced the failure. The result must be
-        // deterministic, but the number of later candidates that have already started depends on
-        // the machine.
-        let mut found = None;
-        for (index, (measurement, cost)) in results {
-            self.runs += u64::from(cost > 0);
-            self.spent = self.spent.saturating_add(cost);
-            self.is_stopped |= self.spent > self.budget;
-            found = measurement.map(|measurement| (index, measurement));
-            if found.is_some() || self.is_stopped {
-                break;
+        let Self { original, evaluate, best, runner, .. } = self;
+        let (index, measurement) = runner.find_first(candidates, &|keys| {
+            if same_values(keys, best) {
+                return (None, 0);
             }
-        }
-        let (index, measurement) = found?;
-        let index = usize::try_from(index).ok()?;
+            resolve(keys, original, &[]).map_or((None, 0), |scenario| evaluate(&scenario, limit))
+        })?;
         Some((index, candidates.get(index)?.clone(), measurement))
     }
 
     /// Replaces the run's random faults with equivalent scripted faults.
     fn script_faults(&mut self) {
-        let Some(scenario) =
-            self.best.to_scenario().filter(|scenario| scenario.chaos.is_some() && !self.is_stopped)
+        let Some(scenario) = self
+            .best_scenario()
+            .filter(|scenario| scenario.chaos.is_some() && !self.runner.is_stopped)
         else {
             return;
         };
@@ -354,16 +318,16 @@ impl<'a> Search<'a> {
     fn disable_randomness(&mut self) {
         let with_randomness = (self.best.clone(), self.measurement.clone());
         let mut without_randomness = self.best.clone();
-        without_randomness.0.remove("luck");
-        without_randomness.0.insert("randomness".to_owned(), Value::String("none".to_owned()));
+        without_randomness.remove("luck");
+        without_randomness.set("randomness", "none");
         if self.accept_first(std::slice::from_ref(&without_randomness))
             || self.accept_first(&edits::with_moved_fault(&without_randomness))
         {
-            self.best.0.remove("seed");
+            self.best.remove("seed");
             self.remove();
             return self.simplify();
         }
-        let Some(scenario) = self.best.to_scenario().filter(|_| !(self.is_canceled)()) else {
+        let Some(scenario) = self.best_scenario().filter(|_| !(self.runner.is_canceled)()) else {
             return;
         };
         add_choices(
@@ -378,22 +342,14 @@ impl<'a> Search<'a> {
         if self.best.count("choices") > PINS_MAX {
             (self.best, self.measurement) = with_randomness;
         } else {
-            self.best.0.remove("seed");
+            self.best.remove("seed");
             self.simplify();
         }
     }
 }
 
-fn add_choices<'a>(draft: &mut Draft, scenario: &Scenario, pins: impl Iterator<Item = &'a Pin>) {
-    let choices = pins.map(|pin| {
-        Value::Table(
-            [("pin".to_owned(), Value::String(scenario.pin_text(pin)))].into_iter().collect(),
-        )
-    });
-    let choices: Vec<Value> = choices.collect();
-    if !choices.is_empty() {
-        draft.list("choices").extend(choices);
-    }
+fn add_choices<'a>(keys: &mut Document, scenario: &Scenario, pins: impl Iterator<Item = &'a Pin>) {
+    keys.append("choices", pins.map(|pin| Document::from_entry("pin", scenario.pin_text(pin))));
 }
 
 /// The random faults and choices that occurred in a run.

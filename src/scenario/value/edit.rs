@@ -1,20 +1,23 @@
-//! Reads and edits the nested values of a [`Document`].
+//! The editor for scenarios, which reads and changes the nested values of a [`Document`].
 //!
 //! An edit preserves the other values but not their layout: it may drop comments and replace table
 //! headers with inline tables. A program that edits a scenario therefore prints the result in a
 //! fixed layout, such as [`Document::sorted_text`].
 //!
-//! A nested value is returned as a copy, and an edit takes time in proportion to the size of the
-//! document. To add many entries to a list, pass them all to one call of [`Document::append`].
+//! A nested value is returned as a cheap copy, and an edit takes time in proportion to the length of
+//! the list or table that it changes.
 
 use std::collections::BTreeMap;
 
-use toml::Spanned;
-use toml::de::DeValue;
-
 use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::format::document::syntax_error;
-use crate::value::{Document, Literal};
+use crate::value::{Document, Literal, Value};
+
+/// Returns whether two documents have the same values, regardless of their order and spelling.
+#[must_use]
+pub fn same_values(first: &Document, second: &Document) -> bool {
+    first.root == second.root
+}
 
 #[doc(hidden)]
 impl Document {
@@ -29,7 +32,7 @@ impl Document {
     /// Prints the values in the layout of the `toml` crate, which sorts the keys and uses table
     /// headers. If an integer does not fit in an `i64`, the document keeps its own layout.
     pub fn sorted_text(&self) -> String {
-        self.to_table().map_or_else(|| self.text.clone(), |table| table.to_string())
+        self.to_table().map_or_else(|| self.text().to_owned(), |table| table.to_string())
     }
 
     /// Returns a copy that has the layout of [`Document::sorted_text`].
@@ -39,41 +42,36 @@ impl Document {
 
     /// Returns the top-level keys in alphabetical order.
     pub fn keys(&self) -> impl Iterator<Item = &str> {
-        self.root.keys().map(|key| key.get_ref().as_ref())
+        self.root.sorted().into_iter().map(|(key, _)| &*key.name)
     }
 
     /// Returns the top-level keys in alphabetical order, with their values.
     pub fn entries(&self) -> impl Iterator<Item = (&str, Literal)> {
-        self.root
-            .iter()
-            .map(|(key, value)| (key.get_ref().as_ref(), Literal::from_source(&self.text, value)))
+        self.root.sorted().into_iter().map(|(key, value)| (&*key.name, value.clone()))
     }
 
     pub fn get(&self, key: &str) -> Option<Literal> {
-        Some(Literal::from_source(&self.text, self.root.get(key)?))
+        self.root.get(key).cloned()
     }
 
     pub fn table(&self, key: &str) -> Option<Self> {
-        Self::from_source(&self.text, self.root.get(key)?.get_ref())
+        self.root.get(key)?.to_document()
     }
 
     /// Returns the elements of a list. The result is empty if the key is missing or does not hold a
     /// list.
     pub fn list(&self, list: &str) -> Vec<Literal> {
-        self.items(list).iter().map(|item| Literal::from_source(&self.text, item)).collect()
+        self.items(list).to_vec()
     }
 
     /// Returns the tables of a list such as `[[faults]]`.
     pub fn tables(&self, list: &str) -> impl Iterator<Item = Self> + use<'_> {
-        self.items(list).iter().filter_map(|item| Self::from_source(&self.text, item.get_ref()))
+        self.items(list).iter().filter_map(Literal::to_document)
     }
 
     /// Returns the string under `key` in each table of a list, such as the `id` of each producer.
     pub fn names(&self, list: &str, key: &str) -> Vec<String> {
-        let names = self
-            .items(list)
-            .iter()
-            .filter_map(|table| table.get_ref().get(key)?.get_ref().as_str());
+        let names = self.items(list).iter().filter_map(|table| table.value.get(key)?.as_str());
         names.map(str::to_owned).collect()
     }
 
@@ -87,28 +85,13 @@ impl Document {
         self.items(list).len()
     }
 
-    fn items(&self, list: &str) -> &[Spanned<DeValue<'static>>] {
-        match self.root.get(list).map(Spanned::get_ref) {
-            Some(DeValue::Array(items)) => items,
-            _ => &[],
-        }
-    }
-
-    /// Copies a table from the document with the given text. Returns `None` if the value is not a
-    /// table.
-    fn from_source(text: &str, value: &DeValue<'_>) -> Option<Self> {
-        let entries = value.as_table()?.iter();
-        Some(entries.fold(Self::default(), |table, (key, value)| {
-            table.with(key.get_ref(), Literal::from_source(text, value))
-        }))
+    fn items(&self, list: &str) -> &[Literal] {
+        self.root.get(list).and_then(|list| list.value.as_array()).unwrap_or_default()
     }
 
     /// Like [`Document::with`], but also accepts a document that has table headers or dotted keys.
     pub fn set(&mut self, key: &str, value: impl Into<Literal>) {
-        let mut tables = self.root.values().filter(|value| value.get_ref().is_table());
-        let is_inline = tables.all(|table| {
-            self.text.get(table.span()).is_some_and(|raw_text| raw_text.starts_with('{'))
-        });
+        let is_inline = !self.root.values().any(|value| self.is_scattered(value));
         let document =
             if is_inline && !self.has_header() { std::mem::take(self) } else { self.without(&[]) };
         *self = document.with(key, value);
@@ -137,7 +120,9 @@ impl Document {
     }
 
     pub fn remove(&mut self, key: &str) {
-        self.retain(|other| other != key);
+        if self.has(key) {
+            *self = self.without(&[key]);
+        }
     }
 
     /// Removes the top-level keys for which `keep` returns `false`.
@@ -166,7 +151,7 @@ impl Document {
 
     /// Like [`Document::edit_table`], but does nothing if the key does not hold a table.
     pub fn edit_existing_table(&mut self, key: &str, edit: impl FnOnce(&mut Self)) {
-        if self.root.get(key).is_some_and(|value| value.get_ref().is_table()) {
+        if self.root.get(key).is_some_and(Literal::is_table) {
             self.edit_table(key, edit);
         }
     }
@@ -218,8 +203,8 @@ impl Document {
         for (key, value) in parts.iter().flat_map(Self::entries) {
             let values = by_key.entry(key).or_default();
             match (values.last().map(|last| &last.value), &value.value) {
-                (Some(DeValue::Table(_)), DeValue::Table(_))
-                | (Some(DeValue::Array(_)), DeValue::Array(_)) => values.push(value),
+                (Some(Value::Table(_)), Value::Table(_))
+                | (Some(Value::Array(_)), Value::Array(_)) => values.push(value),
                 _ => *values = vec![value],
             }
         }
@@ -227,7 +212,7 @@ impl Document {
         for (key, values) in by_key {
             let value: Literal = match values.as_slice() {
                 [only] => only.clone(),
-                [first, ..] if first.value.is_table() => Self::merged(
+                [first, ..] if first.is_table() => Self::merged(
                     &values.iter().filter_map(Literal::to_document).collect::<Vec<_>>(),
                 )
                 .into(),
@@ -248,24 +233,20 @@ impl Literal {
     }
 
     pub fn to_document(&self) -> Option<Document> {
-        Document::from_source(&self.text, &self.value)
+        Some(Document::from_entries(self.value.as_table()?.sorted()))
     }
 
     pub fn to_list(&self) -> Option<Vec<Self>> {
-        Some(
-            self.value.as_array()?.iter().map(|item| Self::from_source(&self.text, item)).collect(),
-        )
+        Some(self.value.as_array()?.to_vec())
     }
 
     pub fn is_table(&self) -> bool {
-        self.value.is_table()
+        self.value.as_table().is_some()
     }
 
     /// Like [`Document::sorted_text`], but prints tables inline.
     pub fn sorted_text(&self) -> String {
-        self.text
-            .parse::<toml::Value>()
-            .map_or_else(|_| self.text.clone(), |value| value.to_string())
+        self.value.to_toml().map_or_else(|| self.to_text(), |value| value.to_string())
     }
 }
 

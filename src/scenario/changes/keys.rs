@@ -1,0 +1,55 @@
+//! Derives a scenario from another one without parsing any text: [`keys`] returns a scenario's values,
+//! the methods of [`Document`] edit them, and [`resolve`] validates the result.
+
+use std::sync::Arc;
+
+use crate::error::ScenarioError;
+use crate::model::types::{Expectation, Scenario};
+use crate::parser::expect::CHECKS;
+use crate::parser::read::{DEFAULT_SEED, Reader};
+use crate::value::{Document, seed_literal};
+use tribunal_model::protocol::NewTopic;
+
+/// Returns the keys of a scenario, with its current seed but without its `--set` overrides. Returns
+/// `None` if a program has replaced the scenario's text with invalid TOML.
+#[must_use]
+pub fn keys(scenario: &Scenario) -> Option<Document> {
+    let mut keys = scenario.definition().ok()?.document.without(&[]);
+    if keys.has("seed") || scenario.seed != DEFAULT_SEED {
+        keys.set("seed", seed_literal(scenario.seed));
+    }
+    Some(keys)
+}
+
+/// Resolves edited keys to a scenario, which inherits the revision and the other context of
+/// `original`. The text that the scenario's traces store has a compact layout.
+///
+/// The settings of `topics` keep their order, which determines the bytes of the metadata log.
+pub fn resolve(
+    keys: &Document,
+    original: &Scenario,
+    topics: &[NewTopic],
+) -> Result<Scenario, ScenarioError> {
+    let reader = Reader { context: original.resolved().context, ..Reader::new("small.toml") };
+    reader.read(&Arc::new(keys.compact(topics)))
+}
+
+/// Replaces the `[expect]` table, or removes it if the expectation is not stated.
+pub fn set_expectation(keys: &mut Document, expectation: &Expectation) {
+    let Expectation { violated, may_violate, holds, counts, allow, is_stated } = expectation;
+    if !is_stated {
+        return keys.remove("expect");
+    }
+    let (holds, custom): (Vec<_>, Vec<_>) =
+        holds.iter().partition(|check| CHECKS.contains(&check.as_str()));
+    let mut table = Document::default();
+    table.set_list("violated", violated.clone());
+    table.set_list("may-violate", may_violate.clone());
+    table.set_list("holds", holds);
+    table.set_list("custom", custom);
+    table.set_list("allow", allow.iter().map(|problem| problem.name()).collect());
+    for count in counts {
+        table.edit_table("counts", |counts| counts.set(&count.count, count.expected()));
+    }
+    keys.set("expect", table);
+}
