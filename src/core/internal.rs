@@ -18,3 +18,4 @@ pub use crate::trial::replay::{
     ReplayError, deciding_check, failure_named, failure_names, fingerprint, scenario_for,
 };
 pub use crate::trial::shrink::finding::{failure_to_shrink, following_goal};
+pub use crate::trial::verdict::expectation::self_contained;

@@ -183,7 +183,7 @@ impl World {
         let mut env = SimEnv::new(Arc::clone(&setup), Choices::new(seed, scenario.luck, &pins));
         env.events.activity = scenario.skips_idle_time().then(Activity::new);
         let mut world = Self {
-            transport: Transport::new(scenario, seed, &mut env),
+            transport: Transport::new(scenario, &mut env),
             env,
             slots: setup.slots(),
             external: ExternalClients::default(),

@@ -120,8 +120,8 @@ impl Scenario {
     }
 }
 
-/// Applies `--set`, `--fault`, `--choose` and `--randomness`. The result is the same as if each option
-/// were applied separately, but all faults and choices are resolved in one pass.
+/// Applies `--set`, `--fault`, `--choose` and `--randomness`. The result is the same as if each
+/// option were applied separately, but all faults and choices are resolved in one pass.
 pub fn with_options(
     scenario: &Scenario,
     settings: &[(String, String)],

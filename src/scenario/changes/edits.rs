@@ -1,8 +1,8 @@
 //! Keeps the changes that a program has made to the public fields of a [`Scenario`].
 //!
-//! A run uses the fields, but settings and added faults are applied to the scenario's keys, which are
-//! then resolved again. A field that differs from what the keys define has been edited, so it is
-//! copied to the new scenario.
+//! A run uses the fields, but settings and added faults are applied to the scenario's keys, which
+//! are then resolved again. A field that differs from what the keys define has been edited, so it
+//! is copied to the new scenario.
 
 use crate::model::releases::MixedReleases;
 use crate::model::types::Scenario;

@@ -1,10 +1,10 @@
-//! Derives a scenario from another one without parsing any text: [`keys`] returns a scenario's values,
-//! the methods of [`Document`] edit them, and [`resolve`] validates the result.
+//! Derives a scenario from another one without parsing any text: [`keys`] returns a scenario's
+//! values, the methods of [`Document`] edit them, and [`resolve`] validates the result.
 
 use std::sync::Arc;
 
 use crate::error::ScenarioError;
-use crate::model::types::{Expectation, Scenario};
+use crate::model::types::{Expectation, Scenario, ScenarioKind};
 use crate::parser::expect::CHECKS;
 use crate::parser::read::{DEFAULT_SEED, Reader};
 use crate::value::{Document, seed_literal};
@@ -36,10 +36,15 @@ pub fn resolve(
 
 /// Replaces the `[expect]` table, or removes it if the expectation is not stated.
 pub fn set_expectation(keys: &mut Document, expectation: &Expectation) {
-    let Expectation { violated, may_violate, holds, counts, allow, is_stated } = expectation;
-    if !is_stated {
-        return keys.remove("expect");
+    if expectation.is_stated {
+        keys.set("expect", expect_table(expectation));
+    } else {
+        keys.remove("expect");
     }
+}
+
+fn expect_table(expectation: &Expectation) -> Document {
+    let Expectation { violated, may_violate, holds, counts, allow, is_stated: _ } = expectation;
     let (holds, custom): (Vec<_>, Vec<_>) =
         holds.iter().partition(|check| CHECKS.contains(&check.as_str()));
     let mut table = Document::default();
@@ -51,5 +56,22 @@ pub fn set_expectation(keys: &mut Document, expectation: &Expectation) {
     for count in counts {
         table.edit_table("counts", |counts| counts.set(&count.count, count.expected()));
     }
-    keys.set("expect", table);
+    table
+}
+
+/// Returns a copy of a scenario with another `[expect]` table, for saving. The rest of the text
+/// keeps its layout and its comments.
+pub fn with_expectation(
+    scenario: &Scenario,
+    expectation: &Expectation,
+) -> Result<Scenario, ScenarioError> {
+    // A scenario of kind `measure` requires counts.
+    let loses_kind = scenario.kind == ScenarioKind::Measure && expectation.counts.is_empty();
+    let removed: &[&str] = if loses_kind { &["expect", "kind"] } else { &["expect"] };
+    let text = scenario.definition()?.document.text_without(removed);
+    let mut document = Document::parse(&text, &scenario.file)?;
+    if expectation.is_stated {
+        document = document.with_table("expect", expect_table(expectation));
+    }
+    Ok(scenario.copy_edits_to(scenario.reader().read(&Arc::new(document))?))
 }

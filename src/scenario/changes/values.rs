@@ -26,8 +26,8 @@ const LEADING_KEYS: [&str; 14] = [
 ];
 
 impl Scenario {
-    /// Returns the scenario's keys as a table. A seed that exceeds the range of `toml`'s integers is
-    /// replaced.
+    /// Returns the scenario's keys as a table. A seed that exceeds the range of `toml`'s integers
+    /// is replaced.
     #[doc(hidden)]
     pub fn table(&self) -> Option<Table> {
         let document = &self.definition().ok()?.document;

@@ -56,7 +56,8 @@ impl Aliases {
             clients.insert(former, current);
         }
         clients.retain(|former, current| ids.contains(current) && !ids.contains(former));
-        // The record keys are only validated here, because `renamed_record` takes them from a trace.
+        // The record keys are only validated here, because `renamed_record` takes them from a
+        // trace.
         table.get_or("keys", BTreeMap::new(), pairs)?;
         Ok(Self { clients })
     }

@@ -17,8 +17,9 @@ pub(crate) struct RunContext {
 }
 
 impl Scenario {
-    /// Returns a copy of the scenario with a context that selects other rules of the simulator. Some
-    /// rules apply to the parser, so the keys are resolved again, unless a seed has been applied.
+    /// Returns a copy of the scenario with a context that selects other rules of the simulator.
+    /// Some rules apply to the parser, so the keys are resolved again, unless a seed has been
+    /// applied.
     pub(crate) fn with_rules(&self, context: RunContext) -> Self {
         let resolve_again = || {
             let definition = self.definition().ok()?;

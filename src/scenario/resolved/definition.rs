@@ -39,8 +39,8 @@ impl Definition {
 }
 
 impl Scenario {
-    /// Returns the definition that `text`, `file` and `settings` describe. The text is parsed only if
-    /// a program has edited it.
+    /// Returns the definition that `text`, `file` and `settings` describe. The text is parsed only
+    /// if a program has edited it.
     pub(crate) fn definition(&self) -> ParseResult<Arc<Definition>> {
         let stored = self.resolved().definition.as_ref();
         let document = match stored.filter(|stored| stored.document.text() == self.text) {

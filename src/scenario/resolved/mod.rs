@@ -1,10 +1,13 @@
 //! The resolved scenario, which has everything that the frozen [`Scenario`] has no field for.
 //!
 //! The parser builds both in one pass, so no later stage reads a scenario's text. To add a scenario
-//! key, declare it in `format`, add a field to [`Options`] or [`ConsumerOptions`], and set that field
-//! in `assemble`.
+//! key, declare it in `format`, add a field to [`Options`] or [`ConsumerOptions`], and set that
+//! field in `assemble`.
 //!
-//! A program may edit the public fields of a `Scenario`, so a run takes those values from the fields.
+//! A program may edit the public fields of a `Scenario`, so a run takes those values from the
+//! fields.
+//!
+//! Tests: `tests/runs/scenarios/resolved.rs`.
 
 pub(crate) mod context;
 pub(crate) mod definition;

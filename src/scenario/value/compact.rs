@@ -36,8 +36,8 @@ const ID_KEYS: [&str; 6] = ["name", "id", "at", "after", "topic", "group"];
 const COLUMNS: usize = 120;
 
 impl Document {
-    /// Returns a copy in the compact layout. The settings of `topics` keep their order, and all other
-    /// settings are sorted.
+    /// Returns a copy in the compact layout. The settings of `topics` keep their order, and all
+    /// other settings are sorted.
     pub(crate) fn compact(&self, topics: &[NewTopic]) -> Self {
         let (mut sections, mut top_level): (Vec<_>, Vec<_>) =
             self.root.sorted().into_iter().partition(|(_, value)| is_section(value));

@@ -4,8 +4,8 @@
 //! headers with inline tables. A program that edits a scenario therefore prints the result in a
 //! fixed layout, such as [`Document::sorted_text`].
 //!
-//! A nested value is returned as a cheap copy, and an edit takes time in proportion to the length of
-//! the list or table that it changes.
+//! A nested value is returned as a cheap copy, and an edit takes time in proportion to the length
+//! of the list or table that it changes.
 
 use std::collections::BTreeMap;
 

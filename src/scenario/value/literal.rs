@@ -1,5 +1,5 @@
-//! The typed values of a [`Document`]. Lists and tables are shared between clones, so an edit copies
-//! only the path to the value that it changes.
+//! The typed values of a [`Document`]. Lists and tables are shared between clones, so an edit
+//! copies only the path to the value that it changes.
 
 use std::fmt;
 use std::ops::Range;

@@ -1,10 +1,10 @@
 //! Scenarios and their tables as values that a program can build and change.
 //!
-//! A [`Document`] is a tree of typed values. The scenario reader takes that tree, and the methods in
-//! `edit` change it. TOML is written only when a caller needs the text.
+//! A [`Document`] is a tree of typed values. The scenario reader takes that tree, and the methods
+//! in `edit` change it. TOML is written only when a caller needs the text.
 //!
-//! A scenario's text is part of its trace, so a document that a user wrote keeps that text, with its
-//! spelling and its order, while values are appended or replaced.
+//! A scenario's text is part of its trace, so a document that a user wrote keeps that text, with
+//! its spelling and its order, while values are appended or replaced.
 //!
 //! Invariant: parsing the text of a document gives the document's values. If the document keeps its
 //! text, the values also have the same locations.
@@ -42,7 +42,8 @@ use tribunal_model::sorted::StableSort;
 #[must_use]
 pub struct Document {
     root: Table,
-    /// The text in which the values are located. Without it, each key is written on a separate line.
+    /// The text in which the values are located. Without it, each key is written on a separate
+    /// line.
     written: Option<String>,
     views: Views,
 }
@@ -229,7 +230,8 @@ impl Document {
         self.written.is_some()
     }
 
-    /// Returns the values. Their locations are valid only if the document [is written](Self::write).
+    /// Returns the values. Their locations are valid only if the document [is
+    /// written](Self::write).
     pub(crate) fn root(&self) -> &Table {
         &self.root
     }
@@ -276,6 +278,25 @@ impl Document {
         Self::from_entries(self.root.iter().filter(|(key, _)| !keys.contains(&&*key.name)))
     }
 
+    /// Returns the text of a written document without the lines that define the given top-level
+    /// keys.
+    pub(crate) fn text_without(&self, keys: &[&str]) -> String {
+        let removed: Table =
+            self.root.iter().filter(|(key, _)| keys.contains(&&*key.name)).cloned().collect();
+        let parts = removed.descendants();
+        let mut text = String::new();
+        let mut start = 0;
+        for line in self.text().split_inclusive('\n') {
+            let end = start + line.len();
+            let overlaps = |span: &Range<usize>| span.start < end && start < span.end;
+            if !parts.iter().any(|(key, value)| overlaps(&key.span) || overlaps(&value.span)) {
+                text += line;
+            }
+            start = end;
+        }
+        text
+    }
+
     /// Returns whether the document has a top-level key.
     #[must_use]
     pub fn has(&self, key: &str) -> bool {
@@ -288,7 +309,8 @@ impl Document {
         self.root.get(key)?.as_str()
     }
 
-    /// Returns the location of a list that is written as `key = [ … ]` rather than with table headers.
+    /// Returns the location of a list that is written as `key = [ … ]` rather than with table
+    /// headers.
     pub(crate) fn inline_list_span(&self, key: &str) -> Option<Range<usize>> {
         let list = self.root.get(key)?;
         (list.value.as_array().is_some() && !self.is_header(list)).then(|| list.span.clone())

@@ -39,6 +39,7 @@ use tribunal_model::security::{
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
 use tribunal_scenario::internal::Effect;
+use tribunal_scenario::internal::resolved;
 use tribunal_scenario::{Holder, Scenario, Security, Validity};
 
 /// The minimum number of stored authentication sessions at which the simulator starts removing the
@@ -97,7 +98,7 @@ impl Handshakes {
 
     /// Returns the initial authentication state, or `None` if the scenario does not enable
     /// security. Schedules the expiry of each certificate and the first change of each token.
-    pub(super) fn new(scenario: &Scenario, seed: u64, env: &mut SimEnv) -> Option<Box<Self>> {
+    pub(super) fn new(scenario: &Scenario, env: &mut SimEnv) -> Option<Box<Self>> {
         let cluster = &scenario.cluster;
         let has_authorizer = cluster.config.has_authorizer()
             || cluster.servers.iter().any(|server| server.config.has_authorizer());
@@ -121,7 +122,7 @@ impl Handshakes {
             certificates: scenario.security.certificates.iter().cloned().collect(),
             passwords: SortedMap::new(),
             tokens: (0..)
-                .zip(scenario.tokens(seed))
+                .zip(resolved(scenario).tokens().iter().cloned())
                 .map(|(number, spec)| UserToken::issue(number, spec, env))
                 .collect(),
             sessions: SortedMap::new(),

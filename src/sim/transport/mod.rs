@@ -125,9 +125,9 @@ impl Transport {
         self.network.skip_idle(start, length);
     }
 
-    pub fn new(scenario: &Scenario, seed: u64, env: &mut SimEnv) -> Self {
+    pub fn new(scenario: &Scenario, env: &mut SimEnv) -> Self {
         let network = network::Network::new(env.setup.indexes().count());
-        Self { network, handshakes: Handshakes::new(scenario, seed, env), ..Self::default() }
+        Self { network, handshakes: Handshakes::new(scenario, env), ..Self::default() }
     }
 
     /// Extends the network to the given number of processes.

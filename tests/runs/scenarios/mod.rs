@@ -8,5 +8,6 @@ mod format;
 mod groups;
 mod guides;
 mod museum;
+mod resolved;
 mod settings;
 mod values;

@@ -2,6 +2,7 @@
 
 use super::{Finding, SearchTotals};
 use crate::event::{CrashKind, event_at};
+use crate::scenario::internal::with_rules_of;
 use crate::scenario::{FaultAction, Scenario};
 use crate::time::{Duration, Instant};
 use crate::trial::batch::Failure;
@@ -100,7 +101,10 @@ impl Trial<'_> {
                 finding.detail
             ));
         };
-        let scenario = Scenario { functions: self.scenario.functions, ..scenario };
+        let scenario = Scenario {
+            functions: self.scenario.functions,
+            ..with_rules_of(scenario, self.scenario)
+        };
         let shrunk = self.search.shrinks.then(|| shrink(&scenario, check, source)).flatten();
         let custom = self.new_checks().names();
         let mut names = custom
@@ -138,6 +142,7 @@ impl Trial<'_> {
             .as_ref()
             .and_then(|text| Scenario::read(text, "unsettled.toml").ok());
         let Some(scenario) = example else { return self.untested(reason) };
+        let scenario = with_rules_of(scenario, self.scenario);
         let trial = Trial::new(&scenario).at_end("search", |_| Err(&reason));
         let failure = Failure::new(scenario.seed, "search", &reason);
         report_failure(

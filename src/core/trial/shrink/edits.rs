@@ -46,7 +46,8 @@ pub(super) fn without_indexes<T: Clone>(items: &[T], removed: &[usize]) -> Vec<T
     kept.map(|(_, item)| item.clone()).collect()
 }
 
-/// Removes the elements of a list for which `keep` returns `false`, and the list if it becomes empty.
+/// Removes the elements of a list for which `keep` returns `false`, and the list if it becomes
+/// empty.
 fn retain(keys: &mut Document, list: &str, keep: impl Fn(&Literal) -> bool) {
     if let Some(mut items) = keys.get(list).and_then(|list| list.to_list()) {
         items.retain(keep);
@@ -135,8 +136,8 @@ type Simplify = dyn Fn(&Literal) -> Vec<Literal>;
 fn variations(table: &Document, removes: bool, simplify: &Simplify) -> Vec<Document> {
     let mut candidates = Vec::new();
     for (key, value) in table.entries() {
-        // Keep the seed and the randomness mode. Removing these keys would only restore their default
-        // values and would not make the run easier to understand.
+        // Keep the seed and the randomness mode. Removing these keys would only restore their
+        // default values and would not make the run easier to understand.
         if ["seed", "name", "randomness", "luck"].contains(&key) {
             continue;
         }
@@ -236,7 +237,8 @@ fn remove_late_ending(fault: &mut Document, end: Duration) {
     for key in Ending::KEYS {
         if time_of(fault, key).is_some_and(|after| start.plus(after) >= end) {
             fault.remove(key);
-            // Except for a crash or a clock jump, a fault that never ends requires `heal = "never"`.
+            // Except for a crash or a clock jump, a fault that never ends requires `heal =
+            // "never"`.
             let ending = FaultKind::from_document(fault).map(|kind| kind.ending);
             if !matches!(ending, Some(Ending::Restart | Ending::Undo)) {
                 fault.set("heal", "never");

@@ -3,8 +3,8 @@
 //! The search removes faults, clients, topics and settings, rounds times, and disables any
 //! randomness that the failure does not need.
 //!
-//! A candidate is a [`Document`], which shares its unchanged values with the best scenario so far. No
-//! candidate is parsed.
+//! A candidate is a [`Document`], which shares its unchanged values with the best scenario so far.
+//! No candidate is parsed.
 //!
 //! Invariant: a candidate scenario is accepted only after it has been run and has failed in the
 //! same way as the original.
@@ -280,7 +280,7 @@ pub fn shrink_until(
     search.run();
     let was_canceled = is_canceled();
     let size = search.size();
-    let scenario = describe(search.best, scenario, goal, &symptom);
+    let scenario = describe(search.best, scenario, seed, goal, &symptom);
     if was_canceled {
         notes.push(
             "The search was stopped early, so this is the smallest scenario so far. To continue, \
@@ -315,8 +315,9 @@ pub fn shrink_until(
 /// Returns an error if the scenario cannot be expressed as text.
 pub fn script_random_faults(scenario: &Scenario, seed: u64) -> Result<Scenario, ShrinkError> {
     let script = || {
-        let keys = keys_for_seed(scenario, seed, &["expect"])
-            .filter(|_| matches_text_with_any_seed(scenario))?;
+        let mut keys =
+            keys_for_seed(scenario, seed, &[]).filter(|_| matches_text_with_any_seed(scenario))?;
+        set_expectation(&mut keys, &super::verdict::expectation::for_file(scenario));
         let scripted = scripted::with_scripted_faults(&keys, &resolve(&keys, scenario, &[]).ok()?)?;
         resolve(&scripted, scenario, &scenario.for_seed(seed).topics).ok()
     };
@@ -332,7 +333,13 @@ fn remaining_problems(scenario: &Scenario) -> Vec<Allowance> {
 }
 
 /// Adds a name, a description and the expected result to the shrunk scenario.
-fn describe(mut keys: Document, original: &Scenario, goal: &Goal, symptom: &Symptom) -> Scenario {
+fn describe(
+    mut keys: Document,
+    original: &Scenario,
+    seed: u64,
+    goal: &Goal,
+    symptom: &Symptom,
+) -> Scenario {
     let scenario = resolve(&keys, original, &[])
         .expect("the smallest failing scenario has already been resolved and run");
     // The expectation names the goal's check, so that `run` reports the violation even if no
@@ -344,6 +351,7 @@ fn describe(mut keys: Document, original: &Scenario, goal: &Goal, symptom: &Symp
         (Goal::Twice, _) => "duplicates",
         (Goal::Waited(_), _) => "a-long-wait",
         (_, Some(violation)) => violation.name,
+        (Goal::Violated(rule), None) => rule,
         (_, None) => "a-lost-record",
     };
     keys.set("name", name);
@@ -352,10 +360,11 @@ fn describe(mut keys: Document, original: &Scenario, goal: &Goal, symptom: &Symp
     let violated: Vec<String> = violated.map(|check| check.name.to_owned()).collect();
     let mut expect =
         Expectation { is_stated: !violated.is_empty(), violated, ..Expectation::default() };
-    // The remaining problems are allowed, so that `run` passes for as long as it reproduces the failure.
+    // The remaining problems are allowed, so that `run` passes for as long as it reproduces the
+    // failure.
     expect.allow = remaining_problems(&Scenario { expect: expect.clone(), ..scenario.clone() });
     expect.is_stated |= !expect.allow.is_empty();
-    set_expectation(&mut keys, &expect);
+    set_expectation(&mut keys, &finding::keep_failing(original, seed, expect));
     let undescribed = resolve(&keys, original, &[]);
     let description = violation
         .map(|violation| violation.detail.clone())

@@ -17,7 +17,8 @@ pub(super) struct Runner<'a> {
     /// The total number of events simulated so far.
     pub spent: u64,
     pub is_stopped: bool,
-    /// Returns whether the caller needs the result now. The function is called after each candidate.
+    /// Returns whether the caller needs the result now. The function is called after each
+    /// candidate.
     pub is_canceled: &'a dyn Fn() -> bool,
 }
 
@@ -30,8 +31,8 @@ impl Runner<'_> {
         Self::new(Plan::from_seeds(0..0).jobs, budget)
     }
 
-    /// Returns the index and the result of the first candidate for which `run` has a result. `run` also
-    /// returns the number of events that it simulated.
+    /// Returns the index and the result of the first candidate for which `run` has a result. `run`
+    /// also returns the number of events that it simulated.
     pub(super) fn find_first<C: Sync, R: Send>(
         &mut self,
         candidates: &[C],

@@ -9,8 +9,8 @@ const DESCRIPTIVE_KEYS: [&str; 9] =
     ["story", "fixed-by", "sources", "kind", "expect", "rules", "lesson", "guide", "services"];
 
 /// Returns the keys of a scenario as it runs with `seed`, including any overridden settings. The
-/// keys that only describe the scenario are omitted, unless they are listed in `kept`. Returns `None`
-/// if the scenario cannot be expressed as text.
+/// keys that only describe the scenario are omitted, unless they are listed in `kept`. Returns
+/// `None` if the scenario cannot be expressed as text.
 pub(super) fn keys_for_seed(scenario: &Scenario, seed: u64, kept: &[&str]) -> Option<Document> {
     let mut keys = internal::keys(scenario)?;
     keys.retain(|key| kept.contains(&key) || !(DESCRIPTIVE_KEYS.contains(&key) || key == "vary"));
@@ -39,8 +39,8 @@ pub(super) fn keys_for_seed(scenario: &Scenario, seed: u64, kept: &[&str]) -> Op
     Some(if is_unused { shorter } else { keys })
 }
 
-/// Adds a setting. A switch for an older Kafka behavior goes into `[variants]`, and any other setting
-/// becomes a `[[vary]]` entry with a single value.
+/// Adds a setting. A switch for an older Kafka behavior goes into `[variants]`, and any other
+/// setting becomes a `[[vary]]` entry with a single value.
 fn add_setting(keys: &mut Document, key: &str, value: &str) {
     if Variants::ALL.iter().any(|variant| variant.name == key) {
         keys.edit_table("variants", |variants| variants.set(key, value));

@@ -2,8 +2,8 @@
 
 use super::Allowance;
 use crate::check::{CheckId, CheckResult, Counts};
-use crate::scenario::internal::{demands_predictions, nearest_expectation};
-use crate::scenario::{Comparison, CountSpec, Expectation, Scenario};
+use crate::scenario::internal::{demands_predictions, nearest_expectation, with_expectation};
+use crate::scenario::{Comparison, CountSpec, Expectation, Scenario, ScenarioError};
 use crate::trial::is_violated;
 
 /// The checks that report skipped records. A scenario that expects one of these checks to be
@@ -37,6 +37,28 @@ pub(in crate::trial) fn for_run(
         expectation.counts.clear();
     }
     expectation
+}
+
+/// Returns the `[expect]` table for a file that includes the scenario's options. A run of that file
+/// has no options, so the table must not demand a prediction that was written for another run.
+pub(in crate::trial) fn for_file(scenario: &Scenario) -> Expectation {
+    let mut expectation = nearest_expectation(scenario).clone();
+    let has_predictions = !expectation.violated.is_empty() || !expectation.counts.is_empty();
+    if has_predictions && !demands_predictions(scenario) {
+        expectation.allow = allowances(&expectation);
+        expectation.allow.sort_unstable();
+        expectation.allow.dedup();
+        expectation.may_violate.append(&mut expectation.violated);
+        expectation.counts.clear();
+    }
+    expectation
+}
+
+/// Returns a scenario whose text alone has the runs and the requirements of `scenario`.
+pub fn self_contained(scenario: &Scenario) -> Result<Scenario, ScenarioError> {
+    let expectation = for_file(scenario);
+    let saved = scenario.with_settings_in_text()?;
+    if saved.expect == expectation { Ok(saved) } else { with_expectation(&saved, &expectation) }
 }
 
 /// Returns whether a violated check, or another failure, contradicts what a scenario expects.

@@ -24,7 +24,7 @@ mod admin;
 mod applications;
 mod conclusion;
 mod differences;
-pub(super) mod expectation;
+pub(crate) mod expectation;
 mod faults;
 mod findings;
 mod hidden_gaps;

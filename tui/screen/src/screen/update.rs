@@ -372,7 +372,7 @@ fn save(model: &mut Model) {
             Some("there are no changes to save; press f to try a setting or a fault".to_owned());
         return;
     };
-    match scenario.with_settings_in_text() {
+    match tribunal_core::internal::self_contained(scenario) {
         Ok(saved) => {
             model.effect = Some(ScreenEffect::Save {
                 name: format!("{}-fork", scenario.name),
