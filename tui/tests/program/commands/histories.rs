@@ -144,6 +144,47 @@ fn prints_verdict_despite_full_disk() {
     assert!(message.contains("cannot write /dev/full: No space left on device"), "{message}");
 }
 
+const EQUAL_PAUSES: &str = r#"name = "fault-labels"
+edition = 3
+duration = "90s"
+faults = [
+  { at = "3s", pause = "b2", resume-after = "1s" },
+  { at = "1m", pause = "b2", resume-after = "1s" },
+  { after = "shop ack 20", delay-after = "1s", pause = "b2", resume-after = "1s" },
+  { at = "20s", clock-jump = { process = "b2", by = "1s" }, heal-after = "1s" },
+]
+
+[cluster]
+brokers = 3
+
+[[topics]]
+name = "orders"
+replication-factor = 3
+
+[[producers]]
+id = "shop"
+topic = "orders"
+load = { rate = 2 }
+"#;
+
+#[test]
+fn equal_faults_have_equal_labels() {
+    let scenario = file("fault-labels.toml", EQUAL_PAUSES);
+    let path = file("fault-labels.edn", "");
+    tribunal(&["run", &scenario, "--quiet", "--history", &path]);
+    let history = std::fs::read_to_string(&path).expect("the file was written");
+    assert_eq!(history.matches(r#""pause b2""#).count(), 3);
+    assert_eq!(history.matches(r#""end of pause b2""#).count(), 3);
+    assert_eq!(history.matches(r#""end of jump the clock of b2 by 1s""#).count(), 1);
+
+    let (_, printed, _) = tribunal(&["export", &scenario, "--format", "perfetto"]);
+    let trace: Value = serde_json::from_str(&printed).expect("the output is one JSON object");
+    let rows = trace["traceEvents"].as_array().expect("`traceEvents` is a JSON array");
+    for label in ["pause b2", "end of fault: pause b2 [b2]"] {
+        assert_eq!(rows.iter().filter(|row| row["name"] == label).count(), 3, "{label}");
+    }
+}
+
 #[test]
 fn perfetto_export_is_well_formed() {
     let path = file("lost-ack.json", "");

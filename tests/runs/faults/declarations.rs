@@ -1,0 +1,106 @@
+//! Tests the notation, the keys and the public views that are derived from the fault declarations.
+
+use tribunal::event::FaultIndex;
+use tribunal::scenario::{FaultAction, Target};
+use tribunal::{Duration, Names, Scenario};
+use tribunal_core::scenario::internal::{Effect, Fault, Selector, read_fault, typed_faults};
+
+const CLUSTER: &str = "\
+name = 'faults'
+duration = '3s'
+cluster = { brokers = 3 }
+topics = [{ name = 'o', replication-factor = 3 }]
+consumers = [{ id = 'c1', group = 'g', topics = ['o'] }]
+users = [{ name = 'alice', acls = 'write topic o' }, { name = 'bob', token-lifetime = '1h' }]
+";
+
+fn scenario(keys: &str) -> Scenario {
+    let text = format!("{CLUSTER}faults = [{{ at = '1s', {keys} }}]");
+    Scenario::read(&text, "faults.toml").expect(keys)
+}
+
+fn first_fault(scenario: &Scenario) -> Fault {
+    typed_faults(scenario).next().expect("the scenario has a fault")
+}
+
+/// Returns a scenario for each recorded fault, with the fault's notation.
+fn recorded() -> impl Iterator<Item = (Scenario, &'static str)> {
+    include_str!("../../data/fault-notations.tsv").lines().skip(1).map(|row| {
+        let (keys, notation) = row.split_once('\t').expect("a row has two columns");
+        (scenario(keys), notation)
+    })
+}
+
+#[test]
+fn stored_notation_never_changes() {
+    for (scenario, notation) in recorded() {
+        assert_eq!(first_fault(&scenario).notation, notation);
+    }
+}
+
+#[test]
+fn keys_round_trip() {
+    for (scenario, notation) in recorded() {
+        let mut names = Names::default();
+        for (process, name) in scenario.processes() {
+            names.set_process(process, name);
+        }
+        let fault = first_fault(&scenario);
+        let keys = fault.to_keys(&|process| names.process(process).into_owned()).expect(notation);
+        let is_permanent = notation.contains(", never ");
+        let keys = keys.with_some("heal", is_permanent.then_some("never"));
+        let read = read_fault(&scenario, &keys).expect(notation);
+        assert_eq!((read.when, read.action, read.lasts), (fault.when, fault.action, fault.lasts));
+    }
+}
+
+#[test]
+fn public_views_round_trip() {
+    for (scenario, _) in recorded() {
+        let fault = first_fault(&scenario);
+        assert_eq!(Fault::from_spec(&fault.to_spec()), fault);
+    }
+}
+
+#[test]
+fn edits_of_a_public_view_take_effect() {
+    let mut scenario = scenario("crash = 'b1'");
+    let spec = scenario.faults.first_mut().expect("the scenario has a fault");
+    spec.action = FaultAction::Pause { targets: spec.action.victims().to_vec() };
+    spec.lasts = Some(Duration::from_secs(1));
+    let fault = first_fault(&scenario);
+    assert_eq!(fault.action.effect, Effect::Pause);
+    assert_eq!(fault.lasts, Some(Duration::from_secs(1)));
+}
+
+#[test]
+fn external_members_keep_their_public_view() {
+    let text = "name = 'external'
+        duration = '3s'
+        cluster = { brokers = 1 }
+        services = [{ id = 'app' }]
+        faults = [{ at = '1s', crash = 'members(g)' }]";
+    let fault = first_fault(&Scenario::read(text, "external.toml").expect("the text is valid"));
+    assert_eq!(fault.action.targets, [Selector::ExternalMembers("g".to_owned())]);
+    let spec = fault.to_spec();
+    let [Target::Role(role)] = spec.action.victims() else { panic!("{spec:?}") };
+    assert_eq!(role.external_group().map(String::as_str), Some("g"));
+    assert_eq!(Fault::from_spec(&spec), fault);
+}
+
+#[test]
+fn labels_omit_every_start_and_ending() {
+    let times = ["3s", "500ms", "250us", "1m", "1h30min", "1 m30 s", "2s "];
+    let events =
+        ["after shop ack 20:", "1m after group g: is Empty:", "2.000s after election at b1,"];
+    let endings = ["", ", resume after 1s", ", never resumed", ", for 2s", ", back after 2s"];
+    let mut names = Names::default();
+    for start in times.into_iter().chain(events) {
+        for action in ["pause b2", "pause members(a, heal after b)"] {
+            for ending in endings {
+                names.set_fault(FaultIndex(0), format!("{start} {action}{ending}"));
+                assert_eq!(names.fault_summary(FaultIndex(0)), action, "{start} {ending}");
+            }
+        }
+    }
+}
