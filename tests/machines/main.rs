@@ -10,6 +10,7 @@ mod broker_cleanup;
 mod checks;
 mod cleaning_vectors;
 mod cluster;
+mod former_rules;
 mod golden;
 mod kafka_config;
 mod log_cleanup;

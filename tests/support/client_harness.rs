@@ -1,17 +1,21 @@
 //! Runs a single client's state machine one input at a time, without a simulator.
 
 use tribunal::choice::Choices;
+use tribunal::config::Profile;
 use tribunal::context::{Context, Input, Machine, Outbox, StepInfo};
 use tribunal::ids::{Incarnation, ProcessId};
 use tribunal::sim::disk::SimDisk;
 use tribunal::time::{CausalContext, Instant, Timestamp};
+use tribunal_model::internal::RuleSetup;
 
 /// The process ID of the client under test.
 pub const CLIENT_ID: ProcessId = ProcessId::Client(1);
 
-/// Delivers one input to the state machine at `now`, with no clock skew.
+/// Delivers one input to the state machine at `now`, with no clock skew. The state machine follows
+/// the rules of `profile`.
 pub fn step_client(
     machine: &mut dyn Machine,
+    profile: Profile,
     input: Input,
     now: Instant,
     choices: &mut Choices,
@@ -28,9 +32,9 @@ pub fn step_client(
         trail: CausalContext::NONE,
     };
     let mut out = Outbox::default();
-    machine.step(
-        input,
-        &mut crate::with_edition(Context::new(moment, &mut SimDisk::default(), choices, &mut out)),
-    );
+    let mut disk = SimDisk::default();
+    let mut context = Context::new(moment, &mut disk, choices, &mut out);
+    context.set_rule_setup(RuleSetup::new(crate::test_rules(profile), None, &[]));
+    machine.step(input, &mut context);
     out
 }

@@ -16,6 +16,7 @@ use tribunal::error::ErrorCode;
 use tribunal::event::{GroupFact, GroupId, MemberId};
 use tribunal::protocol::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use tribunal::time::{Duration, Instant};
+use tribunal_kafka::internal::new_consumer_group;
 
 /// The purpose of a deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,7 +45,10 @@ pub struct GroupHarness {
 impl GroupHarness {
     pub fn new() -> Self {
         Self {
-            group: ConsumerGroup::new(GroupId::new("g1".to_owned())),
+            group: new_consumer_group(
+                GroupId::new("g1".to_owned()),
+                crate::test_rules(Profile::Kafka),
+            ),
             topics: TopicsView::default(),
             // Compute assignments without delay, because most golden scripts and property tests
             // check the assignment and not its timing.
@@ -207,7 +211,8 @@ impl GroupHarness {
 
     /// Returns the group as a new coordinator would rebuild it from the log.
     pub fn replay_log(&self) -> ConsumerGroup {
-        let mut group = ConsumerGroup::new(self.group.id.clone());
+        let mut group =
+            new_consumer_group(self.group.id.clone(), crate::test_rules(Profile::Kafka));
         self.log.iter().for_each(|record| group.apply(record));
         assert_eq!(self.replay_compacted_log(), group, "compaction must not change the group");
         group
@@ -219,7 +224,8 @@ impl GroupHarness {
         };
         let latest: BTreeMap<_, _> =
             self.log.iter().map(key).zip(self.log.iter().enumerate()).collect();
-        let mut group = ConsumerGroup::new(self.group.id.clone());
+        let mut group =
+            new_consumer_group(self.group.id.clone(), crate::test_rules(Profile::Kafka));
         BTreeMap::from_iter(latest.into_values()).values().for_each(|record| group.apply(record));
         group
     }

@@ -6,7 +6,6 @@
 pub mod client_harness;
 pub mod cluster;
 mod disk;
-mod edition;
 mod files;
 pub mod fixtures;
 pub mod generated;
@@ -14,6 +13,7 @@ pub mod groups;
 mod harness;
 mod proptest_config;
 pub mod quorum;
+mod rules;
 mod runs;
 mod sampling;
 mod server;
@@ -24,10 +24,10 @@ mod waiting;
 
 pub use cluster::{Cluster, Envelope, ReceivedResponse};
 pub use disk::{TestDisk, empty_disk};
-pub use edition::{in_current_edition, with_edition};
 pub use files::files_below;
 pub use harness::Harness;
 pub use proptest_config::cases;
+pub use rules::{test_rules, with_server_rules, without_rule};
 pub use runs::{parse_valid, run_text};
 pub use sampling::{first_or_all, is_thorough, quick_or, sample};
 pub use server::Server;

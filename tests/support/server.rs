@@ -56,7 +56,7 @@ impl<M> Server<M> {
         };
         action(
             &mut self.machine,
-            &mut crate::with_edition(Context::new(
+            &mut crate::with_server_rules(Context::new(
                 moment,
                 &mut self.disk,
                 &mut self.choices,

@@ -264,7 +264,13 @@ impl Harness {
 
     fn step(&mut self, input: Input) -> Outcome<String> {
         let machine = self.machine.as_mut().ok_or("make a client first")?;
-        let out = client_harness::step_client(machine.as_mut(), input, self.now, &mut self.choices);
+        let out = client_harness::step_client(
+            machine.as_mut(),
+            Profile::Kafka,
+            input,
+            self.now,
+            &mut self.choices,
+        );
         let mut requests = Vec::new();
         let mut closed = String::new();
         for effect in out.effects {

@@ -47,8 +47,6 @@ pub struct World {
     request_wait: Duration,
     /// Whether the current request is delivered without letting any time pass afterward.
     skips_wait: bool,
-    /// Whether the script has selected the current scenario edition.
-    has_current_edition: bool,
     watched: BTreeSet<String>,
     responses_printed: usize,
     events_printed: usize,
@@ -90,22 +88,6 @@ impl goldenscript::Runner for World {
     type Command = Command;
 
     fn run(&mut self, command: &Command, script_context: &ScriptContext) -> Outcome<String> {
-        self.has_current_edition |=
-            command.name == "cluster" && command.consume_args().take_key("edition").is_some();
-        if self.has_current_edition {
-            tribunal_tests::in_current_edition(|| self.run_command(command, script_context))
-        } else {
-            self.run_command(command, script_context)
-        }
-    }
-}
-
-impl World {
-    fn run_command(
-        &mut self,
-        command: &Command,
-        script_context: &ScriptContext,
-    ) -> Outcome<String> {
         let Some(mut command) = ClusterCommand::run(command, &mut self.cluster)? else {
             return Ok(self.report());
         };
@@ -185,7 +167,6 @@ impl World {
             requests: BTreeMap::new(),
             request_wait: Duration::ZERO,
             skips_wait: false,
-            has_current_edition: false,
             watched: BTreeSet::new(),
             responses_printed: 0,
             events_printed: 0,
@@ -201,9 +182,6 @@ impl World {
                 controllers.parse()?,
                 Choices::new(7, Randomness::Seeded, &[]),
             );
-        }
-        if args.take_key("edition").is_some_and(|edition| edition != "current") {
-            return Err("expected edition=current".into());
         }
         if let Some(voter) = args.take_key("voter") {
             self.cluster.settings.controllers = vec![voter.parse::<Process>()?.0];

@@ -9,7 +9,8 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use goldenscript::{ArgumentConsumer, Command};
-use tribunal::coordinator::group::consumer::{ClassicHandover, ConsumerGroup};
+use tribunal::config::Profile;
+use tribunal::coordinator::group::consumer::ClassicHandover;
 use tribunal::error::ErrorCode;
 use tribunal::event::{GroupFact, GroupKind, GroupState, InstanceId, MemberId};
 use tribunal::ids::{PartitionIndex, TopicId, TopicPartition};
@@ -18,6 +19,7 @@ use tribunal::protocol::{
     NamedPartition,
 };
 use tribunal::time::Duration;
+use tribunal_kafka::internal::upgrade_consumer_group;
 
 use crate::golden::scripts::{Outcome, parse_duration, run_all};
 use tribunal_tests::groups::GroupHarness;
@@ -195,7 +197,9 @@ impl ScriptRunner {
         let response = if is_upgrade {
             let classic = self.classic.take().ok_or("no classic group")?;
             let environment = self.harness.environment();
-            match ConsumerGroup::upgrade(&self.harness.group.id, &classic, &request, environment) {
+            let rules = tribunal_tests::test_rules(Profile::Kafka);
+            let id = &self.harness.group.id;
+            match upgrade_consumer_group(id, &classic, &request, environment, rules) {
                 Ok(decision) => Ok(self.harness.apply(decision)),
                 Err(code) => {
                     self.classic = Some(classic);

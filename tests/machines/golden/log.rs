@@ -33,7 +33,7 @@ use self::batches::{corrupt_batch, in_transaction, rewrite_batch};
 use crate::golden::log_print::{segments, since_start, write_facts};
 use crate::golden::scripts::{Outcome, run_all};
 use tribunal_tests::fixtures::CLEANER_RULES;
-use tribunal_tests::{Harness, TestDisk, empty_disk, in_current_edition};
+use tribunal_tests::{Harness, TestDisk, empty_disk};
 
 pub const PARTITION: TopicPartition =
     TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
@@ -225,7 +225,6 @@ pub struct Runner {
     config: TopicConfig,
     log: Option<PartitionLog>,
     shows_writes: bool,
-    is_current_edition: bool,
 }
 
 impl Runner {
@@ -238,7 +237,6 @@ impl Runner {
             config: TopicConfig::of(Profile::Fast),
             log: None,
             shows_writes,
-            is_current_edition: false,
         }
     }
 
@@ -305,7 +303,6 @@ impl Runner {
                     self.location.folder_sync =
                         if value == "off" { Switch::Off } else { Switch::On }
                 }
-                "edition" if value == "current" => self.is_current_edition = true,
                 key => self.config.set(key, value)?,
             }
         }
@@ -707,11 +704,7 @@ impl goldenscript::Runner for Runner {
 
     fn run(&mut self, command: &Command, _: &goldenscript::Context) -> Outcome<String> {
         let mut output = String::new();
-        let result = if self.is_current_edition {
-            in_current_edition(|| self.write(command, &mut output))
-        } else {
-            self.write(command, &mut output)
-        };
+        let result = self.write(command, &mut output);
         for faulted in self.harness.disk.take_faulted() {
             let at = faulted.corrupted_at.map_or(String::new(), |at| format!(" at byte {at}"));
             writeln!(output, "disk: {:?} {}{at}", faulted.fault, faulted.file)?;

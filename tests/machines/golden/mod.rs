@@ -25,7 +25,7 @@ mod log;
 mod log_print;
 mod raft;
 mod replica;
-mod scripts;
+pub mod scripts;
 mod transactions;
 mod transactions_print;
 mod transactions_requests;

@@ -430,7 +430,7 @@ fn with_context<T>(
         trail: CausalContext::NONE,
     };
     let (mut choices, mut out) = (Choices::new(1, Randomness::None, &[]), Outbox::default());
-    let result = operation(&mut tribunal_tests::with_edition(Context::new(
+    let result = operation(&mut tribunal_tests::with_server_rules(Context::new(
         moment,
         disk,
         &mut choices,

@@ -7,6 +7,8 @@ use goldenscript::ArgumentConsumer;
 use tribunal::error::ErrorCode;
 use tribunal::ids::{BrokerId, ProcessId};
 use tribunal::time::Duration;
+use tribunal_model::internal::Rule;
+use tribunal_tests::without_rule;
 
 use crate::golden::commands::{DurationArg, Process};
 
@@ -21,20 +23,38 @@ pub fn run_all<R: goldenscript::Runner>(directory: &str, runner: impl Fn() -> R)
     assert!(own.len() + drawn.len() > 0, "no scripts found in {directory}");
     #[allow(clippy::disallowed_methods, reason = "the variable only selects the scripts")]
     let filter = std::env::var("TRIBUNAL_SCRIPTS").unwrap_or_default();
-    // A script panics if its output differs, so catch the panic and run the remaining scripts.
-    let run = |path: &String| {
-        let error = catch_unwind(AssertUnwindSafe(|| goldenscript::run(&mut runner(), path)))
-            .map_or_else(
-                |_| Some("another output, see above".to_owned()),
-                |result| Some(result.err()?.to_string()),
-            );
-        Some(format!("{path}: {}", error?))
-    };
-    let failures = |paths: &[String]| {
-        Vec::from_iter(paths.iter().filter(|it| it.contains(&filter)).filter_map(run))
-    };
-    let failed = [failures(&own), tribunal_tests::in_current_edition(|| failures(&drawn))].concat();
+    let mut failed = Vec::new();
+    for path in own.iter().chain(&drawn).filter(|path| path.contains(&filter)) {
+        let rule = Rule::ALL.iter().copied().find(|rule| path.ends_with(&former_script(*rule)));
+        // A script panics if its output differs, so catch the panic and run the remaining scripts.
+        let run = AssertUnwindSafe(|| goldenscript::run(&mut runner(), path));
+        match without_rule(rule, || catch_unwind(run)) {
+            Err(_) => failed.push(format!("{path}: another output, see above")),
+            Ok(Err(error)) => failed.push(format!("{path}: {error}")),
+            Ok(Ok(())) if rule.is_some() && has_expected_output(&mut runner(), path) => {
+                failed.push(format!("{path}: the output does not depend on the rule"));
+            }
+            Ok(Ok(())) => {}
+        }
+    }
     assert!(failed.is_empty(), "{}", failed.join("\n"));
+}
+
+/// Returns the file name of the script that runs without `rule`.
+pub fn former_script(rule: Rule) -> String {
+    let mut name = "without".to_owned();
+    for letter in rule.name().chars() {
+        if letter.is_ascii_uppercase() {
+            name.push('_');
+        }
+        name.push(letter.to_ascii_lowercase());
+    }
+    name + ".script"
+}
+
+fn has_expected_output(runner: &mut impl goldenscript::Runner, path: &str) -> bool {
+    let script = std::fs::read_to_string(path).expect("the script is readable");
+    goldenscript::generate(runner, &script).is_ok_and(|output| output == script)
 }
 
 fn scripts(directory: &str) -> Vec<String> {
@@ -117,8 +137,8 @@ fn readme_documents_every_command() {
             {
                 let token = line
                     .trim_start_matches("[uncommitted]")
-                    .trim_start_matches('!')
-                    .split(' ')
+                    .trim_start_matches(['!', '('])
+                    .split([' ', ')'])
                     .next()
                     .unwrap_or_default();
                 if !text.contains(&format!("`{token} ")) && !text.contains(&format!("`{token}`")) {

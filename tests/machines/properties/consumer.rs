@@ -268,8 +268,13 @@ impl World {
     }
 
     fn step(&mut self, input: Input) {
-        let out =
-            client_harness::step_client(&mut self.consumer, input, self.now, &mut self.choices);
+        let out = client_harness::step_client(
+            &mut self.consumer,
+            Profile::Kafka,
+            input,
+            self.now,
+            &mut self.choices,
+        );
         for (event, _) in out.events {
             if let Fact::Client(ClientFact::PollReturned { poll }) = event.fact {
                 let index = usize::try_from(poll.partition.partition.0)

@@ -98,6 +98,8 @@ enum SendOutcome {
 
 struct World {
     producer: Producer,
+    /// The profile whose rules the producer follows.
+    profile: Profile,
     choices: Choices,
     now: Instant,
     pending: Vec<PendingRequest>,
@@ -126,6 +128,7 @@ impl World {
         };
         let mut world = Self {
             producer: Producer::new(Arc::new(setup)),
+            profile: if seed.is_multiple_of(2) { Profile::Kafka } else { Profile::Fast },
             choices: Choices::new(seed, Randomness::Seeded, &[]),
             now: Instant::ZERO,
             pending: Vec::new(),
@@ -229,8 +232,14 @@ impl World {
     }
 
     fn step(&mut self, input: Input) {
-        let out =
-            client_harness::step_client(&mut self.producer, input, self.now, &mut self.choices);
+        let can_wake_sender = self.profile == Profile::Kafka && !matches!(input, Input::Deadline);
+        let out = client_harness::step_client(
+            &mut self.producer,
+            self.profile,
+            input,
+            self.now,
+            &mut self.choices,
+        );
         for (event, _) in out.events {
             let Fact::Client(fact) = event.fact else { continue };
             let (send, outcome) = match fact {
@@ -253,6 +262,11 @@ impl World {
                 Ok(_) => {}
                 Err(closed) => self.close(closed),
             }
+        }
+        // A sender that sleeps in `poll` finds its overdue requests when an input wakes it. One step
+        // must then handle all of them.
+        if can_wake_sender && self.producer.next_deadline().is_some_and(|due| due < self.now) {
+            self.step(Input::Deadline);
         }
     }
 

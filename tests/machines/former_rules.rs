@@ -1,0 +1,150 @@
+//! Tests the former behavior of every rule, on which saved runs depend.
+//!
+//! Most rules have a golden script whose name starts with `without_`. The rules in this file need a
+//! whole simulation.
+
+use std::path::Path;
+
+use tribunal::error::ErrorCode;
+use tribunal::event::{ClientFact, Fact, GroupFact, NetworkFact, RaftFact, ShareFact, WorldFact};
+use tribunal::{Instant, Outcome};
+use tribunal_core::internal::FIRST_REPLAYABLE;
+use tribunal_model::internal::Rule;
+use tribunal_scenario::internal::{with_revision, with_rule};
+use tribunal_tests::{files_below, parse_valid};
+
+use crate::golden::scripts::former_script;
+
+/// Declares a test for each rule. The closure recognizes the former behavior in a run of the
+/// scenario, which must have that behavior only without the rule.
+macro_rules! former_rules {
+    ($($test:ident: $rule:ident, $text:expr, $is_former:expr;)*) => {
+        const SIMULATED: &[Rule] = &[$(Rule::$rule),*];
+
+        $(#[test]
+        fn $test() {
+            assert_only_without(Rule::$rule, $text.as_ref(), $is_former);
+        })*
+    };
+}
+
+/// Returns whether a run has an event that matches a pattern, optionally from a given second on.
+macro_rules! has {
+    ($run:expr, $pattern:pat $(if $guard:expr)? $(, from $second:expr)?) => {
+        $run.events().iter().any(|event| {
+            matches!(&event.fact, $pattern $(if $guard)?)
+                $(&& event.at >= Instant($second * 1_000_000))?
+        })
+    };
+}
+
+former_rules! {
+    idle_time_is_simulated: SkipIdleTime,
+        "name = 'idle'\nedition = 3\nduration = '20min'\ncluster = { brokers = 1 }",
+        |run| !has!(run, Fact::World(WorldFact::IdleTimeSkipped { .. }));
+
+    clock_jump_causes_no_election: WallClockTimeouts,
+        include_str!("../data/clocks/quorum-leader-forward.toml"),
+        |run| !has!(run, Fact::Raft(RaftFact::QuorumLeaderElected { .. }), from 20);
+
+    shutdown_is_always_controlled: UncontrolledShutdown,
+        configured("'controlled.shutdown.enable' = false")
+            + "faults = [{ at = '3s', shutdown = 'leader(t-0)', restart-after = '1s' }]",
+        |run| run.events().iter().any(|event| event.fact.name() == "LeaderElected"
+            && (3_000_000..6_000_000).contains(&event.at.0));
+
+    idle_connection_stays_until_a_request_times_out: CloseIdleConnections,
+        input("broker-idle"),
+        |run| has!(run, Fact::Client(ClientFact::SendAcknowledged { .. }), from 290);
+
+    scheduler_flushes_nothing: SchedulerFlushInterval,
+        input("flush-scheduler"),
+        |run| run.verdict.lost_records > 0;
+
+    kafka_4_starts_in_an_old_cluster: MinimumMetadataVersion,
+        input("upgrade-too-far"),
+        |run| !has!(run, Fact::World(WorldFact::ProcessHalted { .. }));
+
+    upgraded_broker_accepts_future_timestamps: ReleaseTopicDefaults,
+        input("upgrade-timestamps"),
+        |run| !has_error(run, ErrorCode::InvalidTimestamp);
+
+    conflicting_settings_are_accepted: ConfigConstraints,
+        input("base")
+            + "admin = [{ at = '2s', do = 'set topic t min.compaction.lag.ms=6' }, \
+               { at = '3s', do = 'set topic t max.compaction.lag.ms=5' }]",
+        |run| run.verdict.failures.is_empty();
+
+    halting_controller_hides_a_registration: HideUnappliedCommit,
+        input("halt-during-activation"),
+        |run| !run.verdict.failures.is_empty();
+
+    quorum_fetch_outlasts_its_request: FixedQuorumFetchWait,
+        configured(
+            "'controller.quorum.fetch.timeout.ms' = 20000, 'metadata.max.idle.interval.ms' = 0"
+        ),
+        |run| has!(run, Fact::Network(NetworkFact::ConnectionClosed { .. }), from 11);
+
+    unsent_batches_leave_a_gap: ReleaseUnsentSequences,
+        input("stall-after-heal"),
+        |run| has_error(run, ErrorCode::OutOfOrderSequenceNumber);
+
+    assignor_ignores_racks: RackAwareAssignment,
+        input("rack-assignment"),
+        |run| has!(run, Fact::Group(GroupFact::AssignmentDecided { assignment, .. })
+            if assignment.members.iter().take(1).flat_map(|(_, owned)| owned)
+                .any(|owned| owned.partition.0 == 0));
+
+    assignor_class_is_unknown: AssignorClassNames,
+        configured(
+            "'group.consumer.assignors' = \
+             'org.apache.kafka.coordinator.group.assignor.RangeAssignor'"
+        )
+        .replace(
+            "group = \"g\"",
+            "group = 'g', config = { 'group.protocol' = 'consumer', \
+             'group.remote.assignor' = 'range' }",
+        ),
+        |run| has_error(run, ErrorCode::UnsupportedAssignor);
+
+    stuck_share_consumer_stays: SharePollInterval,
+        input("share-stuck"),
+        |run| !has!(run, Fact::Share(ShareFact::ShareMemberLeft { .. }));
+
+    share_consumer_is_not_throttled: ShareFetchQuota,
+        input("base").replace("group =", "share-group =")
+            + "admin = [{ at = '0s', do = 'set client c1 consumer_byte_rate=100' }]",
+        |run| !has!(run, Fact::Network(NetworkFact::ClientThrottled { .. }));
+}
+
+#[test]
+fn every_rule_has_one_test_of_its_former_behavior() {
+    let scripts = files_below(Path::new("machines/golden"), "script");
+    for rule in Rule::ALL {
+        let script = former_script(*rule);
+        let tests = scripts.iter().filter(|path| path.ends_with(&script)).count()
+            + usize::from(SIMULATED.contains(rule));
+        assert_eq!(tests, 1, "{rule:?} needs either the golden script {script} or a row above");
+    }
+}
+
+fn assert_only_without(rule: Rule, text: &str, is_former: fn(&Outcome) -> bool) {
+    // Some scenarios depend on their seed, so later rules must not change their runs.
+    let current = with_revision(&parse_valid(text), rule.info().revision.max(FIRST_REPLAYABLE));
+    let former = tribunal::run(&with_rule(&current, rule, false), current.seed);
+    assert!(is_former(&former), "the former behavior is missing: {}", former.verdict);
+    assert!(!is_former(&tribunal::run(&current, current.seed)), "{rule:?} has no effect");
+}
+
+fn input(name: &str) -> String {
+    std::fs::read_to_string(format!("data/differences/{name}.toml")).expect(name)
+}
+
+/// Returns the base scenario with additional broker settings.
+fn configured(settings: &str) -> String {
+    input("base").replace("brokers = 3", &format!("brokers = 3, config = {{ {settings} }}"))
+}
+
+fn has_error(run: &Outcome, code: ErrorCode) -> bool {
+    has!(run, Fact::Network(NetworkFact::MessageSent { message, .. }) if message.error == Some(code))
+}
