@@ -16,7 +16,9 @@ use flate2::read::GzDecoder;
 use tribunal::trace::fingerprint::RunDigest;
 use tribunal::trace::{PROGRAM, REVISION};
 use tribunal::{Event, Fact, Trace, WorldFact};
-use tribunal_tests::{quick_or, run_text, sample};
+use tribunal_core::internal::is_replayable;
+use tribunal_scenario::internal::with_revision;
+use tribunal_tests::{parse_valid, quick_or, run_text, sample};
 use xxhash_rust::xxh64::xxh64;
 
 const DIRECTORY: &str = "data/frozen";
@@ -62,11 +64,26 @@ fn frozen_runs_change_only_with_revision() {
     assert!(
         changed.is_empty(),
         "the runs of {changed:?} differ from simulator revision {REVISION}. If the change is \
-         intended, increase REVISION in src/trace/revision.rs and run `{RECORD}`"
+         intended, make it a rule of a new revision and run `{RECORD}`"
     );
     if !new_rows.is_empty() {
         assert!(is_recording, "revision {REVISION} lacks some hashes; run `{RECORD}`");
         fs::write(HASHES, recorded + &new_rows).expect("the file is writable");
+    }
+}
+
+#[test]
+fn frozen_runs_repeat_with_the_rules_of_their_revision() {
+    let recorded = fs::read_to_string(HASHES).expect("the file exists");
+    let rows = recorded.lines().filter_map(|row| {
+        let (revision, rest) = row.split_once('\t')?;
+        Some((revision.parse().ok()?, rest.split_once('\t')?))
+    });
+    let rows = rows.filter(|(revision, _)| is_replayable(Some(*revision)));
+    for (revision, (name, expected)) in sample(rows, 6) {
+        let text = fs::read_to_string(Path::new(DIRECTORY).join(name)).expect("the file is text");
+        let outcome = tribunal::run(&with_revision(&parse_valid(&text), revision), SEED);
+        assert_eq!(hash(outcome.events()), expected, "{name} in revision {revision}");
     }
 }
 
@@ -102,7 +119,7 @@ fn released_scenario_files_keep_their_hashes() {
     }
     assert!(
         changed.is_empty(),
-        "these runs have changed, so limit the new behavior to a new scenario edition: \
+        "these runs have changed, so limit the new behavior to a rule of edition 3: \
          {changed:#?}"
     );
 }
