@@ -7,6 +7,7 @@ pub use crate::revisions::{
     recorded_version, run_revision, stamp, trace_scenario,
 };
 pub use crate::scenario::internal::shipped_text;
+pub use crate::trial::search::counterexample::shrink_counterexample;
 pub use tribunal_model::internal::Rule;
 
 /// Returns the later corrections that change the events of a session whose replay has succeeded.

@@ -239,6 +239,13 @@ fn saved_case_runs_first_and_variables_select_the_others() {
     assert!(with_faults(outage).contains("2.345s"));
     assert!(with_faults("[{ at = '1s', crash = 'b9' }]").contains("do not fit the scenario"));
 
+    let (unnamed, revision) = header.rsplit_once("+sim.").expect("the line has a revision");
+    assert_eq!(revision, tribunal::trace::REVISION.to_string());
+    for (suffix, expected) in [("", "2.345s"), ("+sim.5", "2.345s"), ("+sim.9999", "upgrade")] {
+        std::fs::write(&file, format!("{unnamed}{suffix} {outage}")).expect("the file exists");
+        assert!(run("1", "6").contains(expected), "{suffix}");
+    }
+
     // Earlier releases saved only the seed and the test.
     let (seed_only, _) = header.rsplit_once(' ').expect("the line has a model");
     std::fs::write(&file, seed_only).expect("the file exists");

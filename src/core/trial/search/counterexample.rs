@@ -17,9 +17,14 @@ impl Finding {
     /// violate the built-in `check`.
     #[must_use]
     pub fn shrink(&self, check: &str) -> Option<Scenario> {
-        shrink(&Scenario::read(&self.scenario, "counterexample.toml").ok()?, check, None)
-            .map(|(shrunk, _)| shrunk)
+        shrink_counterexample(&Scenario::read(&self.scenario, "counterexample.toml").ok()?, check)
     }
+}
+
+/// Like [`Finding::shrink`], for a counterexample that is already parsed and has its rules.
+#[must_use]
+pub fn shrink_counterexample(example: &Scenario, check: &str) -> Option<Scenario> {
+    shrink(example, check, None).map(|(shrunk, _)| shrunk)
 }
 
 /// Every candidate runs until it has settled, because a property about the end of a run is
@@ -89,10 +94,17 @@ fn unprovoked_replacements(scenario: &Scenario) -> usize {
 impl Trial<'_> {
     /// Returns the error for a finding. `runs` says which runs failed.
     #[track_caller]
-    pub(super) fn refutation(
+    pub(super) fn refutation(&self, finding: (&String, &Finding), runs: String) -> TestFailure {
+        self.refutation_with_rules(finding, runs, self.scenario)
+    }
+
+    /// Like [`Trial::refutation`], for a run that followed the rules of `original`.
+    #[track_caller]
+    pub(super) fn refutation_with_rules(
         &self,
         (check, finding): (&String, &Finding),
         runs: String,
+        original: &Scenario,
     ) -> TestFailure {
         let source = self.check_source();
         let Ok(scenario) = Scenario::read(&finding.scenario, "counterexample.toml") else {
@@ -101,10 +113,8 @@ impl Trial<'_> {
                 finding.detail
             ));
         };
-        let scenario = Scenario {
-            functions: self.scenario.functions,
-            ..with_rules_of(scenario, self.scenario)
-        };
+        let scenario =
+            Scenario { functions: self.scenario.functions, ..with_rules_of(scenario, original) };
         let shrunk = self.search.shrinks.then(|| shrink(&scenario, check, source)).flatten();
         let custom = self.new_checks().names();
         let mut names = custom

@@ -5,7 +5,7 @@
 //! when the cluster has settled.
 
 mod baseline;
-mod counterexample;
+pub(crate) mod counterexample;
 mod exhaustive;
 mod generator;
 mod menu;
@@ -70,6 +70,11 @@ pub enum SearchError {
     InvalidRegression(u64, String),
     #[error("an exhaustive search cannot fork a service; use `check_random`")]
     Services,
+    #[error(
+        "case {0} in {1} was saved by a newer simulator revision; upgrade Tribunal or delete the \
+         case's line"
+    )]
+    NewerRegression(u64, String),
 }
 
 /// What a search that passed has covered.

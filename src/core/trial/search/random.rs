@@ -8,8 +8,10 @@ use super::baseline::Baseline;
 use super::generator::Generator;
 use super::menu::FaultMenu;
 use super::regressions::{Case, Regressions, number_from_env};
-use super::{SearchError, SearchSummary, SearchTotals};
+use super::{Finding, SearchError, SearchSummary, SearchTotals};
 use crate::event::counted;
+use crate::revisions::later::LaterCorrections;
+use crate::revisions::run_revision;
 use crate::scenario::{ChaosKind, FaultModel, Scenario};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::trial::explore::{Plan, explore};
@@ -18,7 +20,7 @@ use crate::trial::simulation::checked_run::CheckedRun;
 use crate::trial::simulation::settled;
 use crate::trial::simulation::setup::RunSetup;
 use crate::trial::{TestFailure, Trial};
-use tribunal_scenario::internal::Effect;
+use tribunal_scenario::internal::{Effect, revision};
 
 /// The maximum number of bursts of faults in a case.
 const BURSTS_MAX: usize = 4;
@@ -160,6 +162,11 @@ impl Trial<'_> {
         {
             // The cases for services all run with the seed of the scenario.
             let seed = if self.services.is_some() { self.scenario.seed } else { seed(index) };
+            let replayed = saved.get(&index).filter(|it| revision(it).is_some() && self.fails(it));
+            if let Some(replayed) = replayed {
+                let runs = format!("Case {} of {} failed", index + 1, seeds.len());
+                return Err(self.replayed_refutation(finding, runs, replayed));
+            }
             let error = regressions.and_then(|regressions| {
                 regressions.save(seed, self.scenario, &finding.1.scenario).err()
             });
@@ -190,6 +197,30 @@ impl Trial<'_> {
             cases.overlap()
         );
         Ok(SearchSummary::print(format!("{}.", totals.conclusion(&covered)), totals))
+    }
+
+    fn fails(&self, scenario: &Scenario) -> bool {
+        settled::run(scenario, true, self.check_source()).violations().next().is_some()
+    }
+
+    /// Returns the error for a saved case that failed with the rules of an earlier revision.
+    #[track_caller]
+    fn replayed_refutation(
+        &self,
+        finding: (&String, &Finding),
+        mut runs: String,
+        replayed: &Scenario,
+    ) -> TestFailure {
+        runs += &format!(" with the rules of simulator revision {}", run_revision(replayed));
+        if let Some(later) = LaterCorrections::find(replayed, |scenario| self.fails(scenario)) {
+            let names: Vec<_> = later.rules.iter().map(|rule| rule.name()).collect();
+            runs += &format!(
+                " (it passes with the correction {}, so you can delete its line in \
+                 proptest-regressions)",
+                names.join(" and ")
+            );
+        }
+        self.refutation_with_rules(finding, runs, replayed)
     }
 
     fn run_case(
@@ -224,7 +255,7 @@ impl Trial<'_> {
         let mut cases = regressions.map(Regressions::cases).unwrap_or_default();
         let saved = SortedSet::from_iter(cases.iter().map(|case| case.seed));
         let new = (first..first + count).filter(|seed| !saved.contains(seed));
-        cases.extend(new.map(|seed| Case { seed, faults: None }));
+        cases.extend(new.map(|seed| Case { seed, revision: None, faults: None }));
         Ok(cases)
     }
 }

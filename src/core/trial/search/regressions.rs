@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::SearchError;
+use crate::revisions::{at_revision, run_revision};
 use crate::scenario::{Document, FaultModel, Scenario};
 use crate::trial::shrink::{AddedFault, Schedule};
 use crate::trial::simulation::setup::RunSetup;
@@ -15,8 +16,9 @@ use tribunal_scenario::internal::read_fault;
 /// The name of a test that runs on the main thread. Such a test shares its cases with all tests in
 /// its file.
 const UNNAMED: &str = "main";
-const HEADER: &str = "# Each line has a case that once failed: its seed, test, fault model and \
-                      faults. The test runs these cases first.\n\
+const REVISION_PREFIX: &str = "+sim.";
+const HEADER: &str = "# Each line has a case that once failed: its seed, test, fault model, \
+                      simulator revision and faults. The test runs these cases first.\n\
                       # Add this file to version control.\n";
 
 /// Returns the number in an environment variable such as `PROPTEST_CASES`, if the variable is set.
@@ -57,9 +59,12 @@ impl Regressions {
         let parse = |line: &str| {
             let mut fields = line.trim().splitn(4, ' ');
             let (seed, test) = (fields.next()?.parse().ok()?, fields.next()?);
-            let faults = fields.next().filter(|it| *it == self.subject).and(fields.next());
+            let suffix = fields.next().and_then(|it| it.strip_prefix(&self.subject));
+            // Earlier releases saved no revision.
+            let revision = suffix.and_then(|it| it.strip_prefix(REVISION_PREFIX)?.parse().ok());
+            let faults = fields.next().filter(|_| suffix == Some("") || revision.is_some());
             let is_own = [self.test.as_str(), UNNAMED].contains(&test) || self.test == UNNAMED;
-            is_own.then(|| Case { seed, faults: faults.map(str::to_owned) })
+            is_own.then(|| Case { seed, revision, faults: faults.map(str::to_owned) })
         };
         std::fs::read_to_string(&self.file).unwrap_or_default().lines().filter_map(parse).collect()
     }
@@ -70,9 +75,11 @@ impl Regressions {
         let faults = keys.get("faults").and_then(toml::Value::as_array).into_iter().flatten();
         let faults =
             toml::Value::Array(faults.skip(base.faults.len()).cloned().collect()).to_string();
+        let revision = run_revision(base);
         if self
             .cases()
             .iter()
+            .filter(|case| case.revision.is_none_or(|saved| saved == revision))
             .any(|case| case.seed == seed && case.faults.as_ref() == Some(&faults))
         {
             return Ok(());
@@ -85,11 +92,15 @@ impl Regressions {
         };
         // Tests run in parallel, so each line is appended in a single write.
         std::fs::File::options().create(true).append(true).open(&self.file)?.write_all(
-            format!("{prefix}{seed} {} {} {faults}\n", self.test, self.subject).as_bytes(),
+            format!(
+                "{prefix}{seed} {} {}{REVISION_PREFIX}{revision} {faults}\n",
+                self.test, self.subject
+            )
+            .as_bytes(),
         )
     }
 
-    /// Returns the scenario with the saved faults of a case, if it has any.
+    /// Returns the scenario with the saved faults and the rules of a case, if it has any faults.
     pub fn scenario(&self, case: &Case, setup: &RunSetup) -> Result<Option<Scenario>, SearchError> {
         let build = |faults: &str| {
             let mut schedule =
@@ -107,12 +118,17 @@ impl Regressions {
             schedule.add_to(&setup.original)
         };
         let invalid = || SearchError::InvalidRegression(case.seed, self.file.display().to_string());
-        case.faults.as_deref().map(|faults| build(faults).ok_or_else(invalid)).transpose()
+        let newer = |_| SearchError::NewerRegression(case.seed, self.file.display().to_string());
+        let Some(faults) = &case.faults else { return Ok(None) };
+        let scenario = build(faults).ok_or_else(invalid)?;
+        at_revision(&scenario, case.revision).map(Some).map_err(newer)
     }
 }
 
 pub(super) struct Case {
     pub seed: u64,
+    /// The simulator revision in which the saved faults failed.
+    pub revision: Option<u32>,
     /// The saved faults, as a TOML array.
     pub faults: Option<String>,
 }

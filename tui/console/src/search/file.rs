@@ -32,6 +32,8 @@ struct FirstLine {
 /// The file to which a search appends its results.
 pub struct ResultsFile {
     journal: Journal,
+    /// The simulator revision whose rules the new runs follow.
+    revision: u32,
     /// The results that the file already contained when it was opened.
     previous: Batch,
     previous_identities: RunIdentities,
@@ -46,8 +48,17 @@ impl ResultsFile {
     /// Resuming matters because a machine can be preempted at any time. The file stays locked until
     /// the process exits, so that a second search cannot write to it.
     pub fn open(path: &Path, header: &ResultsHeader) -> Result<Self, Problem> {
+        Self::open_at(path, header, REVISION)
+    }
+
+    /// Like [`ResultsFile::open`], for a search that follows the rules of `revision`.
+    pub(super) fn open_at(
+        path: &Path,
+        header: &ResultsHeader,
+        revision: u32,
+    ) -> Result<Self, Problem> {
         let name = path.display();
-        let first = FirstLine { header: header.clone(), revision: Some(REVISION) };
+        let first = FirstLine { header: header.clone(), revision: Some(revision) };
         let mut previous = CombinedRuns::default();
         let journal = Journal::open(path, &first, |reader| {
             let info = read_from(reader, &mut previous)?;
@@ -62,10 +73,11 @@ impl ResultsFile {
             if !can_add(&previous.batch, &previous.batch) {
                 return Err(Problem::new(format!("{name} is damaged: its counts are too large")));
             }
-            check_revision(path, info.revision)
+            check_revision(path, info.revision, revision)
         })?;
         Ok(Self {
             journal,
+            revision,
             previous: previous.batch,
             previous_identities: previous.identities,
             pending: Batch::default(),
@@ -108,17 +120,18 @@ impl ResultsFile {
         if pending.seeds == 0 {
             return Ok(());
         }
-        let line = format_line_with(&pending, &std::mem::take(&mut self.pending_digests));
+        let line =
+            format_line_with(&pending, &std::mem::take(&mut self.pending_digests), self.revision);
         self.journal.append_json(&line)
     }
 }
 
-/// Returns an error if another simulator revision began the search, because its seeds now stand for
-/// different runs.
-fn check_revision(path: &Path, revision: Option<u32>) -> Result<(), Problem> {
+/// Returns an error if the search does not follow the revision that began it, because its seeds
+/// then stand for different runs.
+fn check_revision(path: &Path, revision: Option<u32>, followed: u32) -> Result<(), Problem> {
     let name = path.display();
     match revision {
-        Some(REVISION) => {}
+        Some(revision) if revision == followed => {}
         Some(other) => {
             let message = format!(
                 "{name} contains results of simulator revision {other}, but this is revision \

@@ -20,4 +20,5 @@ mod journal;
 pub mod missing;
 pub mod report;
 pub mod results;
+mod revision;
 pub mod run;

@@ -158,12 +158,16 @@ pub fn batch_json_with<const N: usize>(
 
 /// Serializes the results of a batch of runs as one line of a results file.
 pub fn format_line(batch: &Batch) -> String {
-    format_line_with(batch, &BTreeMap::new())
+    format_line_with(batch, &BTreeMap::new(), REVISION)
 }
 
 /// Like [`format_line`], but also stores the digests of the runs that a report can name. `digests`
 /// is indexed by seed.
-pub(super) fn format_line_with(batch: &Batch, digests: &BTreeMap<u64, u64>) -> String {
+pub(super) fn format_line_with(
+    batch: &Batch,
+    digests: &BTreeMap<u64, u64>,
+    revision: u32,
+) -> String {
     let reported: BTreeMap<_, _> =
         reported_seeds(batch).filter_map(|seed| digests.get_key_value(&seed)).collect();
     let nonzero_counts: Map<_, _> = batch
@@ -191,7 +195,7 @@ pub(super) fn format_line_with(batch: &Batch, digests: &BTreeMap<u64, u64>) -> S
     let mut line = json!({
         "seeds": batch.done,
         "digests": reported.into_iter()
-            .map(|(seed, digest)| json!([seed, REVISION, digest]))
+            .map(|(seed, digest)| json!([seed, revision, digest]))
             .collect::<Vec<_>>(),
         "failures": failures.collect::<Vec<_>>(),
         "failure_kinds": failure_kinds.collect::<Vec<_>>(),

@@ -10,10 +10,10 @@ use serde_json::json;
 use tribunal_core::Verdict;
 use tribunal_core::choice::Randomness;
 use tribunal_core::event::counted;
+use tribunal_core::internal::run_revision;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::scenario::internal::following;
 use tribunal_core::sorted::SortedMap;
-use tribunal_core::trace::REVISION;
 use tribunal_core::trace::internal::Verb;
 use tribunal_core::trial::batch::{Batch, Failure};
 use tribunal_core::trial::explore::Plan;
@@ -24,6 +24,7 @@ use super::diagnosis::SeedIncident;
 use super::file::{ResultsFile, ResultsInfo, read};
 use super::report::{RerunCommand, SearchReport};
 use super::results::{ResultsHeader, batch_json_with, failure_json_with};
+use super::revision::note_later_corrections;
 use crate::files::{CommandPaths, replace};
 use crate::fingerprint::ReplayNotice;
 use crate::output;
@@ -118,8 +119,10 @@ impl SeedSearch<'_> {
         paths: &CommandPaths,
         options: ReportOptions,
     ) -> Result<ExitVerdict, Problem> {
-        let Self { scenario, plan, repeat: rerun, .. } = self;
-        let mut file = self.results.map(|path| ResultsFile::open(path, header)).transpose()?;
+        let Self { plan, repeat: rerun, .. } = self;
+        let scenario = &self.resumed_scenario()?;
+        let open = |path| ResultsFile::open_at(path, header, run_revision(scenario));
+        let mut file = self.results.map(open).transpose()?;
         let previous = file.as_mut().map(ResultsFile::take_previous).unwrap_or_default();
         let identities =
             file.as_mut().map(ResultsFile::take_previous_identities).unwrap_or_default();
@@ -178,6 +181,7 @@ impl SeedSearch<'_> {
         batch.add(&previous);
         batch.sort();
         for kind in batch.kinds().iter().filter(|_| !output::is_closed()) {
+            note_later_corrections(scenario, kind.shortest.seed);
             if !streamed_kinds.contains(&(kind.shortest.check, kind.kind.cloned())) {
                 commands.host_comparison.repeat(scenario, kind.shortest.seed);
             }
@@ -215,7 +219,7 @@ impl SeedSearch<'_> {
         if stopped_early {
             return output::early_exit_verdict(!batch.failures.is_empty());
         }
-        self.shrink_failures(&batch, paths)?;
+        self.shrink_failures(scenario, &batch, paths)?;
         Ok((&verdict).into())
     }
 
@@ -243,14 +247,18 @@ impl SeedSearch<'_> {
     }
 
     /// Shrinks one run for each kind of failure, if `--shrink` was given.
-    fn shrink_failures(&self, batch: &Batch, paths: &CommandPaths) -> Result<(), Problem> {
-        let Self { scenario, plan, .. } = self;
+    fn shrink_failures(
+        &self,
+        scenario: &Scenario,
+        batch: &Batch,
+        paths: &CommandPaths,
+    ) -> Result<(), Problem> {
         if let Some(directory) = self.shrink {
             let mut numbers: SortedMap<&str, u32> = SortedMap::new();
             for kind in batch.kinds() {
                 let number = numbers.entry(kind.shortest.check).or_insert(0);
                 let file = next_file(paths, directory, kind.shortest.check, number);
-                let line = write_shrunk(scenario, kind.shortest, &file, plan.jobs)?;
+                let line = write_shrunk(scenario, kind.shortest, &file, self.plan.jobs)?;
                 line.filter(|_| !self.json).map_or(Ok(()), |line| output::line(&line))?;
             }
         }
@@ -336,7 +344,7 @@ impl JsonStream {
         let header = json!({
             "scenario": scenario.name,
             "version": env!("CARGO_PKG_VERSION"),
-            "revision": REVISION
+            "revision": run_revision(scenario)
         })
         .to_string();
         self.write(&format!("{},\"failures\":[", header.trim_end_matches('}')))

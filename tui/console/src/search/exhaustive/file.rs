@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use tribunal_core::internal::run_revision;
+use tribunal_core::scenario::internal::{former_versions, with_rules_of};
 use tribunal_core::scenario::{ChaosKind, Scenario, run_text};
-use tribunal_core::trace::REVISION;
 use tribunal_core::trial::search::{Branch, ExhaustiveReport, SearchSpace};
 
 use crate::problem::Problem;
@@ -20,7 +21,7 @@ pub(super) struct Header {
     /// The scenario's name.
     pub exhaustive: String,
     version: String,
-    revision: u32,
+    pub revision: u32,
     text: String,
     settings: Vec<(String, String)>,
     depth: u32,
@@ -36,7 +37,7 @@ impl Header {
         Self {
             exhaustive: scenario.name.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            revision: REVISION,
+            revision: run_revision(scenario),
             text: run_text(&scenario.text),
             settings: scenario.settings.clone(),
             kinds: space.kinds.iter().map(|kind| kind.word().to_owned()).collect(),
@@ -55,8 +56,11 @@ impl Header {
         space
     }
 
-    pub fn is_current_revision(&self) -> bool {
-        self.revision == REVISION
+    /// Returns the former version of a built-in scenario, if the search began with one.
+    pub fn former_version(&self, current: &Scenario) -> Option<Scenario> {
+        let former =
+            former_versions(current).into_iter().find(|it| run_text(&it.text) == self.text)?;
+        Some(with_rules_of(former.with_settings(&current.settings).ok()?, current))
     }
 }
 

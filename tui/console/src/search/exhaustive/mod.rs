@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use tribunal_core::event::counted;
+use tribunal_core::internal::is_replayable;
 use tribunal_core::trial::explore::Shard;
 use tribunal_core::trial::search::{ExhaustiveReport, ExhaustiveSearch, grouped};
 use tribunal_core::{FaultModel, Trial};
@@ -33,13 +34,14 @@ impl SeedSearch<'_> {
         model: &FaultModel,
         depth: u32,
     ) -> Result<ExitVerdict, Problem> {
-        let (trial, started) = (Trial::new(&self.scenario), Stopwatch::start());
+        let scenario = self.resumed_scenario()?;
+        let stored = self.results.and_then(read_header);
+        let scenario = stored.and_then(|it| it.former_version(&scenario)).unwrap_or(scenario);
+        let (trial, started) = (Trial::new(&scenario), Stopwatch::start());
         let search =
             trial.exhaustive(model, depth).map_err(|error| Problem::new(error.to_string()))?;
-        let (header, mut report) = (
-            Header::new(&self.scenario, search.space()),
-            ExhaustiveReport::new(search.space().clone()),
-        );
+        let (header, mut report) =
+            (Header::new(&scenario, search.space()), ExhaustiveReport::new(search.space().clone()));
         let is_stopped = shutdown::set_on_request(Arc::default())?;
         let mut file =
             self.results.map(|path| BranchFile::open(path, &header, &mut report)).transpose()?;
@@ -69,6 +71,7 @@ impl SeedSearch<'_> {
         bar.clear();
         let options = ReportOptions {
             name: &self.scenario.name,
+            revision: header.revision,
             shard: self.plan.shard,
             shrink: self.shrink,
             json: self.json,
@@ -117,13 +120,19 @@ pub fn merge(files: &[PathBuf], json: bool) -> Result<Option<ExitVerdict>, Probl
     for path in files {
         read_branches(&mut JournalReader::open(path)?, &header, &mut report)?;
     }
-    if !header.is_current_revision() {
+    if !is_replayable(Some(header.revision)) {
         output::note(
             "note: another simulator revision produced these results, so their counterexamples \
              may now run differently",
         );
     }
-    ReportOptions { name: &header.exhaustive, shard: Shard::WHOLE, shrink: None, json }
-        .print(&report)
-        .map(Some)
+    ReportOptions {
+        name: &header.exhaustive,
+        revision: header.revision,
+        shard: Shard::WHOLE,
+        shrink: None,
+        json,
+    }
+    .print(&report)
+    .map(Some)
 }

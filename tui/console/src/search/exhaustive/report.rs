@@ -7,6 +7,7 @@ use serde_json::json;
 use tribunal_core::VerdictStatus;
 use tribunal_core::choice::Randomness;
 use tribunal_core::event::counted;
+use tribunal_core::internal::{at_revision, shrink_counterexample};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::trace::internal::Verb;
 use tribunal_core::trial::explore::Shard;
@@ -18,9 +19,12 @@ use crate::problem::{ExitVerdict, Problem};
 use crate::replay::saved_run;
 use crate::search::diagnosis::SeedIncident;
 use crate::search::host_comparison::HostComparison;
+use crate::search::revision::note_later_corrections;
 
 pub(super) struct ReportOptions<'a> {
     pub name: &'a str,
+    /// The simulator revision whose rules the search followed.
+    pub revision: u32,
     pub shard: Shard,
     /// The directory for shrunk counterexamples. Without it, the counterexamples are saved as they
     /// are in the current directory.
@@ -40,7 +44,10 @@ impl ReportOptions<'_> {
                 grouped(*runs),
                 counted(*faults, "fault")
             ));
-            let example = Scenario::read(scenario, "counterexample.toml").ok();
+            let example = Scenario::read(scenario, "counterexample.toml")
+                .ok()
+                .map(|example| at_revision(&example, Some(self.revision)).unwrap_or(example))
+                .inspect(|example| note_later_corrections(example, example.seed));
             lines.extend(
                 example
                     .iter()
@@ -54,7 +61,7 @@ impl ReportOptions<'_> {
                 example.as_ref().map(|it| HostComparison::for_run(it, it.seed)).unwrap_or_default();
             let command = self
                 .shrink
-                .and_then(|_| finding.shrink(check))
+                .and_then(|_| shrink_counterexample(example.as_ref()?, check))
                 .or(example)
                 .ok_or_else(|| io::Error::other("it is not a valid scenario"));
             let command = command.and_then(|example| self.save(&example, check));
