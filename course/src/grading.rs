@@ -4,7 +4,7 @@
 //! Invariant: the version that a receipt states never affects a grade, because a student can edit
 //! it.
 
-mod marks;
+pub(crate) mod marks;
 mod table;
 
 use std::ops::ControlFlow;
@@ -156,9 +156,9 @@ impl GradingOptions {
             .exercises(&grader.pack, salt.as_deref())
             .map_err(|_| format!("the pack is invalid for the salt of {name}"))?;
         let mark = |exercise: Exercise| {
-            let mark = submission
-                .answer(&exercise)
-                .map_or_else(Mark::default, |answer| grader.mark(&exercise, answer));
+            let mark = submission.answer(&exercise).map_or_else(Mark::default, |answer| {
+                grader.mark(&exercise, answer, submission.course())
+            });
             (exercise, mark)
         };
         let all = if self.assignment.is_some() {

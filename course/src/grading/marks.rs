@@ -9,7 +9,7 @@ use crate::learn::{Exercise, Pack, Report, StudentAnswer, grade, text};
 use tribunal_core::sorted::{SortedMap, StableSort};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Status {
+pub(crate) enum Status {
     #[default]
     Absent,
     Passed,
@@ -21,16 +21,16 @@ pub(super) enum Status {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Mark {
+pub(crate) struct Mark {
     pub status: Status,
     pub points: u64,
     /// The text of each goal, and whether the answer meets it.
     pub goals: Vec<(String, bool)>,
-    /// The reason why the answer has not passed.
+    /// The reason why the answer has not passed, or a note about the rules with which it has.
     pub feedback: String,
 }
 
-pub(super) struct Grader {
+pub(crate) struct Grader {
     pub pack: Pack,
     oldest_version: u32,
     has_compiler: bool,
@@ -80,7 +80,7 @@ impl Grader {
         Self { pack, oldest_version, has_compiler, runs_programs, cache: Mutex::default() }
     }
 
-    pub fn mark(&self, exercise: &Exercise, answer: &str) -> Mark {
+    pub fn mark(&self, exercise: &Exercise, answer: &str, receipt_version: u32) -> Mark {
         if exercise.rust.is_some() && !self.has_compiler {
             return Mark::without_report(
                 Status::Ungraded,
@@ -96,6 +96,22 @@ impl Grader {
         let mark = self.mark_version(exercise, answer);
         if mark.status == Status::Passed {
             return mark;
+        }
+        // The receipt's version selects only the rules and not the task, because students can edit it.
+        if let Some(revision) = self.pack.earlier_revision(receipt_version)
+            && !exercise.is_lab()
+        {
+            let mut replayed = exercise.clone();
+            replayed.revision = Some(revision);
+            let replayed = self.mark_version(&replayed, answer);
+            if replayed.status == Status::Passed {
+                let feedback = format!(
+                    "{} passes with simulator revision {revision} of its course version, \
+                     but not with the latest revision",
+                    exercise.id
+                );
+                return Mark { feedback, ..replayed };
+            }
         }
         let mut earlier = exercise.earlier_versions();
         earlier.stable_sort_by_key(|(version, _)| std::cmp::Reverse(*version));
@@ -138,9 +154,11 @@ impl Grader {
         };
         // The student's seed range matters only if the answer is a seed or Rust code.
         let own_seed = (exercise.may.seed || exercise.rust.is_some()).then_some(seed);
-        let Exercise { id, story, set, faults, on_call, seed_range, goals, .. } = exercise;
+        let Exercise { id, story, set, faults, on_call, seed_range, goals, revision, .. } =
+            exercise;
         let key = format!(
-            "{id} {story} {set:?} {faults:?} {on_call:?} {goals:?} {own_seed:?} {seed_range:?} {}",
+            "{id} {story} {set:?} {faults:?} {on_call:?} {goals:?} {own_seed:?} {seed_range:?} \
+             {revision:?} {}",
             normalized(&answer)
         );
         let cell = Arc::clone(

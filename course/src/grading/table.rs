@@ -50,8 +50,9 @@ pub(super) fn print(
     let Student { name, salt, submission, marks } = student;
     let reasons: SortedSet<&str> = marks
         .iter()
-        .filter(|(_, mark)| mark.status == Status::Ungraded)
+        .filter(|(_, mark)| matches!(mark.status, Status::Ungraded | Status::Passed))
         .map(|(_, mark)| mark.feedback.as_str())
+        .filter(|feedback| !feedback.is_empty())
         .collect();
     reasons.iter().for_each(|reason| output::note(&escape_line(&format!("{name}: {reason}"))));
     if *salt != submission.salt {

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use tribunal_core::config::nearest;
-use tribunal_core::scenario::{Scenario, ScenarioError, embedded};
+use tribunal_core::internal::shipped_text;
+use tribunal_core::scenario::{Scenario, ScenarioError};
 
 use super::acls::AclBounds;
 use super::answer::AnswerSource;
@@ -47,6 +48,9 @@ pub struct Exercise {
     /// The additional seeds with which the teacher grades an answer.
     #[serde(skip)]
     pub(crate) private_seeds: Vec<u64>,
+    /// The earlier simulator revision whose rules and built-in scenarios the runs use, if any.
+    #[serde(skip)]
+    pub(crate) revision: Option<u32>,
     /// The built-in scenario or the file of the pack that the answer modifies.
     #[serde(default, alias = "scenario")]
     pub story: String,
@@ -300,19 +304,33 @@ impl Exercise {
             Some(_) => (course, Self { goals: earlier.goals, ..self.clone() }),
             None => (course, Self { private_seeds: self.private_seeds.clone(), ..earlier }),
         };
-        self.pack
+        let mut versions: Vec<_> = self
+            .pack
             .earlier_versions(self.id, self.salt.as_deref())
             .unwrap_or_default()
             .into_iter()
             .map(complete)
-            .collect()
+            .collect();
+        // A version can also differ only in the rules of the simulator, which no lab selects.
+        for version in self.pack.versions_with_earlier_rules() {
+            let task =
+                versions.iter().filter(|(last, _)| *last >= version).min_by_key(|(last, _)| *last);
+            let is_listed = task.is_some_and(|(last, _)| *last == version);
+            if !is_listed && !self.is_lab() && self.since <= version {
+                versions.push((version, task.map_or(self, |(_, task)| task).clone()));
+            }
+        }
+        for (version, exercise) in &mut versions {
+            exercise.revision = self.pack.earlier_revision(*version);
+        }
+        versions
     }
 
     /// Returns the exercise's unmodified scenario.
     pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
         match self.pack.file(&self.story) {
             Some(text) => Scenario::read(text, &self.story),
-            None => built_in_scenario(&self.story)
+            None => built_in_scenario(&self.story, self.revision)
                 .and_then(|(name, text)| Scenario::read(text, &format!("{name}.toml"))),
         }
     }
@@ -457,8 +475,11 @@ impl Exercise {
 }
 
 /// Returns the name and the text of a built-in scenario.
-pub(super) fn built_in_scenario(name: &str) -> Result<(&'static str, &'static str), ScenarioError> {
-    embedded(name).ok_or_else(|| {
+pub(super) fn built_in_scenario(
+    name: &str,
+    revision: Option<u32>,
+) -> Result<(&'static str, &'static str), ScenarioError> {
+    shipped_text(name, revision).ok_or_else(|| {
         AnswerSource { file: name, text: "" }.error(
             &(0..0),
             "there is no such built-in scenario",

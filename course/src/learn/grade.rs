@@ -13,6 +13,7 @@ use tribunal_core::check::{self, Status};
 use tribunal_core::choice::Randomness;
 use tribunal_core::guide::Guide;
 use tribunal_core::ids::{ProcessId, Step};
+use tribunal_core::scenario::internal::with_revision;
 use tribunal_core::scenario::{
     Document, Expectation, Functions, RuleBlock, Scenario, ScenarioError,
 };
@@ -280,7 +281,7 @@ fn measure_goal(
     }
     let mut run = run_spec(exercise, goal, answer);
     let mut scenario =
-        Scenario { functions: functions.unwrap_or_default(), ..scenario(goal, &run)? };
+        Scenario { functions: functions.unwrap_or_default(), ..scenario(exercise, goal, &run)? };
     let run_trial = |scenario: &Scenario, seed, keep_trace| {
         let outcome = Trial::new(scenario).keep_trace(keep_trace).with_client_summary().run(seed);
         meter.observe(goal, scenario, &outcome);
@@ -317,7 +318,7 @@ fn measure_goal(
         // Most lessons disable randomness so that the run always matches the lesson's guide. Enable
         // randomness here, so that other seeds produce different runs.
         let others = RunSpec { is_lucky: scenario.luck == Randomness::None, ..run.clone() };
-        let randomized = self::scenario(goal, &others)?;
+        let randomized = self::scenario(exercise, goal, &others)?;
         // Use the same seeds for every student. Each seed produces different latencies, so a limit
         // that works for these seeds might not work for a student's personal seeds.
         let seeds = FIRST_SEED..FIRST_SEED + EXTRA_SEEDS;
@@ -470,10 +471,14 @@ pub(super) fn run_spec(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer)
 
 /// Builds the scenario for a run. The scenario's expectations come from the goal, and its guide
 /// contains only the goal's queries.
-pub(super) fn scenario(goal: &Goal, run: &RunSpec) -> Result<Scenario, ScenarioError> {
+pub(super) fn scenario(
+    exercise: &Exercise,
+    goal: &Goal,
+    run: &RunSpec,
+) -> Result<Scenario, ScenarioError> {
     let (name, text) = match &run.scenario {
         Some(text) => (run.story.strip_suffix(".toml").unwrap_or("shop"), text.as_str()),
-        None => built_in_scenario(&run.story)?,
+        None => built_in_scenario(&run.story, exercise.revision)?,
     };
     let mut text = format!("{text}\n{}\n", goal.adds);
     for (index, value) in goal.values.iter().enumerate() {
@@ -484,6 +489,9 @@ pub(super) fn scenario(goal: &Goal, run: &RunSpec) -> Result<Scenario, ScenarioE
     }
     let mut scenario =
         Scenario::read(&text, &format!("{name}.toml"))?.with_settings(&run.settings)?;
+    if let Some(revision) = exercise.revision {
+        scenario = with_revision(&scenario, revision);
+    }
     for fault in &run.faults {
         scenario = scenario.with_fault(fault)?;
     }

@@ -226,8 +226,11 @@ impl OnCallTask {
 
     fn symptoms(&self, exercise: &Exercise) -> Result<Symptoms, ScenarioError> {
         let goal: Goal = toml::from_str("text = 'incident'").expect("a goal needs only a text");
-        let scenario =
-            grade::scenario(&goal, &grade::run_spec(exercise, &goal, &StudentAnswer::default()))?;
+        let scenario = grade::scenario(
+            exercise,
+            &goal,
+            &grade::run_spec(exercise, &goal, &StudentAnswer::default()),
+        )?;
         let trace = Trial::new(&scenario)
             .run(scenario.seed)
             .trace

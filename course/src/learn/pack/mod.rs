@@ -9,6 +9,8 @@
 mod load;
 #[cfg(not(target_family = "wasm"))]
 mod publish;
+#[cfg(test)]
+mod revision_tests;
 mod variables;
 
 use std::collections::BTreeMap;
@@ -18,6 +20,7 @@ use std::sync::{Arc, LazyLock};
 
 use serde::Deserialize;
 use thiserror::Error;
+use tribunal_core::internal::earlier_revision;
 
 use super::exercise::Exercise;
 use super::{project, shop};
@@ -54,6 +57,8 @@ pub struct Assignment {
 #[serde(deny_unknown_fields, default)]
 struct Manifest {
     version: Option<u32>,
+    /// The simulator revision of each version. The keys of a TOML table are strings.
+    revisions: BTreeMap<String, u32>,
     assignments: Vec<Assignment>,
 }
 
@@ -70,6 +75,8 @@ struct Contents {
     /// The text of each file, keyed by its relative path with `/` as the separator.
     files: BTreeMap<String, String>,
     manifest: Manifest,
+    /// The earlier simulator revision of each listed version, or `None` for the latest rules.
+    revisions: BTreeMap<u32, Option<u32>>,
     private: PrivateManifest,
 }
 
@@ -122,7 +129,7 @@ impl Pack {
     ) -> Result<Self, PackError> {
         let mut contents = Contents { root, files, ..Contents::default() };
         let text = |path: &str| contents.files.get(path).map_or("", String::as_str);
-        let manifest =
+        let manifest: Manifest =
             toml::from_str(text(MANIFEST)).map_err(|error| contents.error(MANIFEST, error))?;
         let private: PrivateManifest = toml::from_str(text(PRIVATE_MANIFEST))
             .map_err(|error| contents.error(PRIVATE_MANIFEST, error))?;
@@ -132,6 +139,18 @@ impl Pack {
                 format!("a pack can have at most {PRIVATE_SEEDS_MAX} private seeds"),
             ));
         }
+        for (version, revision) in &manifest.revisions {
+            let version = version.parse().map_err(|_| {
+                contents
+                    .error(MANIFEST, format!("`{version}` in `revisions` is not a version number"))
+            })?;
+            let earlier = earlier_revision(Some(*revision)).map_err(|_| {
+                let message =
+                    format!("the pack needs simulator revision {revision}; upgrade Tribunal");
+                contents.error(MANIFEST, message)
+            })?;
+            contents.revisions.insert(version, earlier);
+        }
         (contents.manifest, contents.private) = (manifest, private);
         Ok(Self(Arc::new(contents)))
     }
@@ -140,6 +159,17 @@ impl Pack {
     #[must_use]
     pub fn version(&self) -> u32 {
         self.0.manifest.version.unwrap_or(1)
+    }
+
+    /// Returns the earlier simulator revision with which the answers of a version were written. An
+    /// unlisted version has the revision of the next listed version.
+    pub(crate) fn earlier_revision(&self, version: u32) -> Option<u32> {
+        *self.0.revisions.range(version..).next()?.1
+    }
+
+    /// Returns the listed versions that have an earlier simulator revision.
+    pub(crate) fn versions_with_earlier_rules(&self) -> impl Iterator<Item = u32> {
+        self.0.revisions.iter().filter_map(|(version, revision)| revision.map(|_| *version))
     }
 
     #[must_use]

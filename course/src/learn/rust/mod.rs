@@ -216,7 +216,7 @@ fn grade_property(
     let mut goals = Vec::new();
     for goal in &exercise.goals {
         let mut run = run_spec(exercise, goal, answer);
-        let scenario = scenario(goal, &run)?;
+        let scenario = scenario(exercise, goal, &run)?;
         let seeds = if goal.seeds == 0 {
             scenario.seed..scenario.seed + 1
         } else {
