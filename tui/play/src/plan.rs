@@ -11,6 +11,7 @@ use std::sync::Arc;
 use tribunal_core::config::{GroupProtocol, Value as _};
 use tribunal_core::event::Acks;
 use tribunal_core::ids::{BrokerSet, ProcessId};
+use tribunal_core::scenario::internal::with_rules_of;
 use tribunal_core::scenario::{Document, FaultAction, Literal, Load, Scenario, ScenarioError};
 use tribunal_core::time::{Duration, Instant};
 
@@ -181,6 +182,7 @@ impl Plan {
             });
         }
         Scenario::from_document(&values, self.seed, "playground.toml")
+            .map(|scenario| with_rules_of(scenario, &self.scenario))
             .map_err(|error| error_text(&error))
     }
 
