@@ -4,6 +4,8 @@
 use std::fs;
 
 use tribunal_core::check::CLAIMS;
+use tribunal_core::config::Profile;
+use tribunal_core::internal::Rule;
 
 use super::{book, code_spans, compare, files_below, links, report, root, text};
 use crate::support::directory::Directory;
@@ -16,6 +18,30 @@ fn checks_page_lists_every_check() {
         table += &format!("| `{}` | {} | {} |\n", check.name, check.sentence, check.needs);
     }
     compare_table("checks.md", &table);
+}
+
+#[test]
+fn editions_page_lists_every_rule() {
+    let mut table = String::from(
+        "| rule | without the rule | edition | revision | source in Kafka |\n|---|---|---|---|---|\n",
+    );
+    for rule in Rule::ALL {
+        let info = rule.info();
+        let profile = match info.profile {
+            Some(Profile::Kafka) => ", not with `fast`",
+            Some(Profile::Fast) => ", only with `fast`",
+            None => "",
+        };
+        let source = info.source.map_or_else(|| "none".to_owned(), |source| format!("`{source}`"));
+        table += &format!(
+            "| `{}` | {} | {}{profile} | {} | {source} |\n",
+            rule.name(),
+            info.former,
+            info.edition,
+            info.revision
+        );
+    }
+    compare_table("editions.md", &table);
 }
 
 #[test]
