@@ -56,7 +56,9 @@ use super::Trial;
 use super::batch::{COUNTS, Failure};
 use super::explore::Plan;
 use crate::check::Status;
-use crate::scenario::internal::{matches_text_with_any_seed, resolve, set_expectation};
+use crate::scenario::internal::{
+    followed_check, matches_text_with_any_seed, resolve, set_expectation,
+};
 use crate::scenario::{Allowance, Document, Expectation, Scenario};
 use crate::time::Duration;
 
@@ -267,6 +269,10 @@ pub fn shrink_until(
         ));
     }
     let evaluate = |candidate: &Scenario, limit: u64| {
+        // An earlier edition has other rules and defaults, so its failure could need another fix.
+        if followed_check(scenario).is_some() && candidate.edition != scenario.edition {
+            return (None, 0);
+        }
         let (summary, cost) = symptom.test(candidate, limit);
         (summary.map(|summary| Measurement::from_run(candidate, &summary)), cost)
     };

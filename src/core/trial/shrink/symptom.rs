@@ -7,7 +7,9 @@
 use super::Goal;
 use crate::check::client_summary::{SkipCause, Span};
 use crate::check::loss::LossCause;
-use crate::check::{CheckResult, Checks, ClientSummary, KnownKafkaBug, Status, ViolationKind};
+use crate::check::{
+    CheckResult, Checks, ClientSummary, Harm, KnownKafkaBug, Status, ViolationKind,
+};
 use crate::scenario::Scenario;
 use crate::scenario::internal::followed_check;
 use crate::sim::host::{RunOptions, RunSummary, Session};
@@ -114,11 +116,15 @@ impl RunResult {
         Some(reader.skipped.iter().find(|skip| skip.step == failure.step)?.cause)
     }
 
-    /// Returns the cause of the loss that the first finding of a check is about.
-    fn loss_cause(&self, check: &str) -> Option<LossCause> {
-        let finding = self.verdict.findings().into_iter().find(|it| it.checks.contains(&check))?;
-        let losses = &self.client_summary.health.losses;
-        losses.iter().find(|loss| loss.subject() == finding.subject)?.cause
+    /// Returns the findings that a check reports, starting with the one that a replay follows.
+    fn findings(&self, check: &'static str) -> impl Iterator<Item = FindingKind> {
+        let findings =
+            self.verdict.findings().into_iter().filter(move |it| it.checks.contains(&check));
+        findings.map(move |finding| {
+            let losses = &self.client_summary.health.losses;
+            let loss = losses.iter().find(|loss| loss.subject() == finding.subject);
+            FindingKind { check, harm: finding.harm, loss_cause: loss.and_then(|loss| loss.cause) }
+        })
     }
 
     /// Returns the longest wait of each kind for each client.
@@ -175,12 +181,21 @@ struct Violation {
     known_bug: Option<KnownKafkaBug>,
 }
 
+/// The parts of a finding that do not depend on the size of the run. A finding with another harm or
+/// another cause would need another fix.
+#[derive(PartialEq, Eq)]
+struct FindingKind {
+    check: &'static str,
+    harm: Harm,
+    loss_cause: Option<LossCause>,
+}
+
 /// An effect on clients, which need not violate any check.
 enum ClientImpact {
     /// An acknowledged record is lost.
     Lost,
-    /// A check reports the loss of a record with this cause.
-    LostBy(&'static str, LossCause),
+    /// The finding that a command follows.
+    Finding(FindingKind),
     /// A rule of the verdict fails. If a consumer has skipped records, it did so for this reason.
     FailsRule(&'static str, Option<SkipCause>),
     /// A record that was sent with `acks=0` is lost.
@@ -245,12 +260,13 @@ impl Symptom {
                     Some(ClientImpact::FailsRule(failure.check, run_result.skip_cause(failure))),
                 ),
                 None => {
-                    // A loss with another cause would be another finding, with another fix.
                     let followed = followed_check(scenario).filter(|check| check == name);
-                    let loss = followed.and_then(|check| {
-                        Some(ClientImpact::LostBy(check, run_result.loss_cause(check)?))
-                    });
-                    (violation(&run_result, false).or_else(forced_violation), loss)
+                    let finding =
+                        followed.and_then(|check| FindingKind::find(scenario, seed, check));
+                    (
+                        violation(&run_result, false).or_else(forced_violation),
+                        finding.map(ClientImpact::Finding),
+                    )
                 }
             },
             Goal::Lost if ClientImpact::Lost.occurs_in(&run_result) => {
@@ -312,7 +328,8 @@ impl Symptom {
     pub(super) fn describe(&self, run_result: &RunResult) -> Option<String> {
         let text = match self.impact.as_ref()? {
             ClientImpact::FailsRule(rule, _) => &run_result.rule_failure(rule)?.detail,
-            ClientImpact::Lost | ClientImpact::LostBy(..) => "An acknowledged record is lost.",
+            ClientImpact::Finding(_) => return None,
+            ClientImpact::Lost => "An acknowledged record is lost.",
             ClientImpact::LostUnacknowledged => "A record that was sent with acks=0 is lost.",
             ClientImpact::Skipped => "A consumer skips an acknowledged record.",
             ClientImpact::Duplicated => "A record is stored more than once.",
@@ -334,6 +351,16 @@ impl Symptom {
     }
 }
 
+impl FindingKind {
+    fn find(scenario: &Scenario, seed: u64, check: &'static str) -> Option<Self> {
+        let forced_check = scenario.listed_checks().contains(check).then_some(check);
+        RunConfig { forced_check, keeps_client_summary: true }
+            .run_to_end(scenario, seed)
+            .findings(check)
+            .next()
+    }
+}
+
 impl Violation {
     fn occurs_in(&self, run_result: &RunResult) -> bool {
         run_result.violation(&self.check).is_some_and(|result| {
@@ -347,7 +374,7 @@ impl ClientImpact {
         let ClientSummary { producers, readers: consumers, .. } = &run_result.client_summary;
         match self {
             Self::Lost => run_result.client_summary.lost_records() > 0,
-            Self::LostBy(check, cause) => run_result.loss_cause(check) == Some(*cause),
+            Self::Finding(kind) => run_result.findings(kind.check).any(|other| other == *kind),
             Self::FailsRule(rule, cause) => run_result
                 .rule_failure(rule)
                 .is_some_and(|failure| run_result.skip_cause(failure) == *cause),

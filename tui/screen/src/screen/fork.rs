@@ -263,9 +263,12 @@ fn after_start(events: &[Event]) -> &[Event] {
 #[must_use]
 pub fn names(original: &Recording, forked: &Recording) -> [String; 2] {
     let original_label = || "original".to_owned();
+    let seed = original.trace.run().map(|run| run.seed);
     let (Some(original), Some(forked)) = (&original.scenario, &forked.scenario) else {
         return [original_label(), String::new()];
     };
+    // A value can come from `[[vary]]`, which is also where a small version has its settings.
+    let sampled = original.for_seed(seed.unwrap_or(original.seed));
     let mut before = Vec::new();
     let mut after = Vec::new();
     let mut keys: Vec<&str> = Vec::new();
@@ -276,7 +279,7 @@ pub fn names(original: &Recording, forked: &Recording) -> [String; 2] {
         }
         keys.push(key);
         before
-            .extend(settings::value(original, key).map(|value| settings::abbreviate(key, &value)));
+            .extend(settings::value(&sampled, key).map(|value| settings::abbreviate(key, &value)));
         let value = settings::value(forked, key).or_else(|| settings::override_value(forked, key));
         after.extend(value.map(|value| settings::abbreviate(key, &value)));
     }

@@ -13,7 +13,7 @@ use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
 use tribunal_core::trial::verdict::{Finding, Standing};
 use tribunal_screen::internal::{RecordingSource as _, compared_model};
 use tribunal_screen::screen::command::Command;
-use tribunal_screen::screen::{Model, Recording, ScreenMessage, update};
+use tribunal_screen::screen::{Model, Recording, ScreenMessage, ViewKind, update};
 use tribunal_site::page::link::FrameLink;
 use tribunal_site::page::run::{ScenarioSources, open};
 use tribunal_tests::generated::{Random, cases};
@@ -98,7 +98,10 @@ fn watch(directory: &Directory, run: &RunReference) -> Model {
     if directory.path(&run.scenario).exists() {
         run.scenario = directory.path(&run.scenario).display().to_string();
     }
-    compared_model(record(&run).expect("the run is valid"), &run).expect("the run is valid")
+    let recorded = record(&run).expect("the run is valid");
+    let mut model = compared_model(recorded, &run).expect("the baseline is valid");
+    model.shows = ViewKind::Flow;
+    model
 }
 
 fn verdict(recording: &Recording) -> Verdict {
@@ -144,7 +147,9 @@ fn assert_small_version_fails(directory: &Directory, mut model: Model, check: &s
     assert!(small.checks.contains(&check) && result.starts_with("FAILED"), "{result}");
 
     let run = model.recording.run();
-    directory.write(&run.scenario, &model.recording.scenario.as_ref().expect("it was shrunk").text);
+    let scenario = model.recording.scenario.as_ref().expect("a small version has a scenario");
+    assert_eq!(Some(scenario.edition), full.scenario.as_ref().map(|it| it.edition));
+    directory.write(&run.scenario, &scenario.text);
     for run in [run.without_fingerprint(), run] {
         let (status, printed) = directory.run(&(arguments(&run, Verb::Run) + " --quiet"));
         assert!(status == 1 && printed.contains(&result), "{result}\n{printed}");
@@ -203,7 +208,7 @@ fn random_failures_keep_their_verdict_and_finding() {
         let directory = Directory::empty();
         std::panic::catch_unwind(|| follow(&directory, &random_failure(&directory, *case))).is_err()
     };
-    assert_eq!(Vec::from_iter(cases(2, 200).filter(has_failed)), [0_u64; 0]);
+    assert_eq!(Vec::from_iter(cases(1, 200).filter(has_failed)), [0_u64; 0]);
 }
 
 #[test]
@@ -227,7 +232,7 @@ fn fix_is_compared_with_the_failing_run_without_a_fingerprint() {
         Verb::Watch,
     );
     let mut model = watch(&Directory::empty(), &run.expect("the command is valid"));
-    model.shows = tribunal_screen::screen::ViewKind::Flow;
+
     assert!(ending(&mut model)[1].starts_with("FAILED"));
     assert!(try_fix(model).is_some_and(|fixed| verdict(&fixed).is_passed()));
 }
