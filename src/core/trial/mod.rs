@@ -241,9 +241,8 @@ impl Outcome {
             .filter(|it| !it.is_binding && it.kind != verdict::FailureKind::Undecided);
         let not_binding = not_binding.map(|failure| {
             format!(
-                "{}, but the scenario declares no expected result, so this counts as a failure \
-                 only with --strict",
-                failure.summary
+                "{}, but {}, so this counts as a failure only with --strict",
+                failure.summary, verdict.non_fatal_reason
             )
         });
         Self {

@@ -6,6 +6,7 @@
 use crate::Scenario;
 use crate::editions::follows;
 use crate::model::data_loss;
+use crate::model::expectation::nearest_expectation;
 use tribunal_checks::check::Harm;
 use tribunal_checks::check::{Checks, Deadline, Tolerances};
 use tribunal_kafka::client::consumer::ConsumerSetup;
@@ -47,8 +48,7 @@ impl Scenario {
         }
         // A scenario that chooses its own `heal-time`, or that expects to miss it, has stated the
         // deadline.
-        let mut expected =
-            self.expectation().into_iter().flat_map(|expectation| &expectation.violated);
+        let mut expected = nearest_expectation(self).violated.iter();
         if self.heal_time != default_heal_time(self.profile)
             || expected.any(|check| Harm::from_check(check) == Harm::Stalled)
         {

@@ -272,8 +272,8 @@ fn explanation_of_lost_acknowledged_record_fits_in_twelve_lines() {
   Now       b2 is the leader in epoch 1 and has a different record at that offset (key "6", value "6", epoch 1)
   Cause     With acks=1, the leader responds without waiting for its followers.
   Fix       Try producer.p1.acks=all: the leader then waits for all in-sync replicas.
-            tribunal run lost-ack --seed 0x2A17 --set producer.p1.acks=all
-  Replay    tribunal run lost-ack --seed 0x2A17
+            tribunal run lost-ack --seed 0x2a17 --set producer.p1.acks=all
+  Replay    tribunal run lost-ack --seed 0x2a17
 "#;
     assert_eq!(verdict.to_string(), expected);
 }

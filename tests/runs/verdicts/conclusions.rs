@@ -81,7 +81,7 @@ fn last_line_names_violations_under_changed_settings() {
         .expect("the setting is valid"))
     .verdict;
     assert!(
-        verdict.conclusion().starts_with("NO VERDICT")
+        verdict.conclusion().starts_with("FAILED")
             && verdict.conclusion().contains("acks-all-durable"),
         "{verdict}"
     );

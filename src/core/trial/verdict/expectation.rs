@@ -1,8 +1,10 @@
 //! Applies a scenario's expectation to one run.
 
-use super::Allowance;
+use super::{Allowance, FailureKind, Verdict};
 use crate::check::{CheckId, CheckResult, Counts};
-use crate::scenario::internal::{demands_predictions, nearest_expectation, with_expectation};
+use crate::scenario::internal::{
+    demands_predictions, followed_check, nearest_expectation, with_expectation,
+};
 use crate::scenario::{Comparison, CountSpec, Expectation, Scenario, ScenarioError};
 use crate::trial::is_violated;
 
@@ -59,6 +61,31 @@ pub fn self_contained(scenario: &Scenario) -> Result<Scenario, ScenarioError> {
     let expectation = for_file(scenario);
     let saved = scenario.with_settings_in_text()?;
     if saved.expect == expectation { Ok(saved) } else { with_expectation(&saved, &expectation) }
+}
+
+impl Verdict {
+    /// Decides which failures fail the run. `applied` is the result of [`for_run`].
+    pub(super) fn bind_failures(&mut self, scenario: &Scenario, applied: &Expectation) {
+        self.followed_check = followed_check(scenario);
+        // A search fails for any failure, so the replay of its finding does too.
+        let is_replay = self.failures.iter().any(|it| Some(it.check) == self.followed_check);
+        // A fix can also prevent the events that a trigger or a required check depends on. The run
+        // then lacks evidence, but contradicts nothing.
+        let written = nearest_expectation(scenario);
+        let prevents_prediction =
+            applied.violated != written.violated || applied.counts != written.counts;
+        for failure in &mut self.failures {
+            let lacks_evidence = prevents_prediction
+                && matches!(failure.kind, FailureKind::NothingTested | FailureKind::FaultNotFired);
+            failure.is_binding =
+                is_replay || (!lacks_evidence && is_binding(scenario, failure.is_violated_check));
+        }
+        self.non_fatal_reason = if prevents_prediction {
+            format!("the options prevent what {} predicts", self.subject)
+        } else {
+            format!("{} has no [expect] table", self.subject)
+        };
+    }
 }
 
 /// Returns whether a violated check, or another failure, contradicts what a scenario expects.

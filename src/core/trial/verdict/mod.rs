@@ -166,7 +166,7 @@ pub struct Verdict {
     /// The name of the scenario, as it appears in the conclusion.
     subject: String,
     /// A clause that explains why the failures that are not binding do not fail the run.
-    non_fatal_reason: String,
+    pub(super) non_fatal_reason: String,
     /// Whether the run is the replay of a session that lost records. Only the test that recorded
     /// the session knows whether that loss is allowed.
     is_replayed_loss: bool,

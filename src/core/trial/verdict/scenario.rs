@@ -2,7 +2,7 @@
 //! its expected results.
 
 use super::conclusion::LOSS_ALLOWED;
-use super::expectation::{self, is_binding, unmet_counts};
+use super::expectation::{self, unmet_counts};
 use super::reason::{RECORDS, SERVICE, TOPICS};
 use super::{
     Allowance, FailureKind, FailureReason, Verdict, check_names, faults, lost_clause, test_gaps,
@@ -13,7 +13,6 @@ use crate::check::{
     check_info,
 };
 use crate::ids::ProcessId;
-use crate::scenario::internal::followed_check;
 use crate::scenario::{Expectation, Scenario, Tail, Target};
 use crate::sim::host::RunSummary;
 use crate::sorted::SortedSet;
@@ -140,13 +139,7 @@ impl Verdict {
         verdict.add_open_questions(evidence, expectation);
         verdict.add_late_faults(&scenario.faults, client_summary);
 
-        verdict.followed_check = followed_check(scenario);
-        // A search fails for any failure, so the replay of its finding does too.
-        let is_replay = verdict.failures.iter().any(|it| Some(it.check) == verdict.followed_check);
-        for failure in &mut verdict.failures {
-            failure.is_binding = is_replay || is_binding(scenario, failure.is_violated_check);
-        }
-        verdict.non_fatal_reason = format!("{} has no [expect] table", verdict.subject);
+        verdict.bind_failures(scenario, expectation);
         let loss = verdict.describe_loss(expectation);
         verdict.loss_label = loss.as_ref().map(|(label, _)| *label);
         verdict.confirmed =

@@ -290,42 +290,24 @@ fn json_output_of_run_and_explore_has_all_expected_fields() {
 }
 
 #[test]
-fn run_without_expectations_exits_0_without_verdict() {
+fn run_with_other_settings_has_a_verdict() {
     let output =
         tribunal(&["run", "06-lost-ack", "--json", "--set", "topic.orders.min.insync.replicas=2"]);
     let object: serde_json::Value =
         serde_json::from_slice(&output.stdout).expect("the output is one JSON object");
-    assert_eq!(object["met"], serde_json::Value::Null);
+    assert_eq!(object["met"], true);
     assert_eq!(status(&output), 0);
 }
 
 #[test]
-fn run_without_expectations_reports_data_loss() {
-    let run = ["run", "r1-truncate-hw", "--quiet", "--set", "producer.p1.linger.ms=1"];
-    let output = tribunal(&run);
-    let text = combined_output(&output);
-    assert_eq!(status(&output), 0, "{text}");
-    assert!(text.starts_with("Problem: the check acks-all-durable was violated"), "{text}");
-    assert!(text.contains("NO VERDICT: 1 acknowledged record was lost"), "{text}");
-    assert_eq!(status(&tribunal(&[&run[..], &["--strict"]].concat())), 1);
-}
-
-#[test]
-fn strict_run_fails_for_unprotected_loss_unless_it_is_expected() {
-    let run = |settings: &[&str]| {
-        tribunal(&[&["run", "06-lost-ack", "--quiet", "--strict"], settings].concat())
-    };
-    let output = run(&["--set", "producer.shop.linger.ms=1"]);
-    let text = combined_output(&output);
-    assert!(
-        status(&output) == 1 && text.contains("FAILED: 1 acknowledged record was lost"),
-        "{text}"
-    );
-    assert_eq!(status(&run(&[])), 0);
-    assert_eq!(
-        status(&run(&["--set", "producer.shop.linger.ms=1", "--set", "producer.shop.acks=all"])),
-        0
-    );
+fn unrelated_setting_keeps_an_expected_loss() {
+    for name in ["r1-truncate-hw", "06-lost-ack"] {
+        let output =
+            tribunal(&["run", name, "--quiet", "--strict", "--set", "producer.p1.linger.ms=1"]);
+        let text = combined_output(&output);
+        assert_eq!(status(&output), 0, "{text}");
+        assert!(text.contains("AS EXPECTED: 1 acknowledged record was lost"), "{text}");
+    }
 }
 
 #[test]

@@ -49,6 +49,24 @@ fn prediction_tolerates_no_other_damage() {
 }
 
 #[test]
+fn requirement_that_a_setting_leaves_untested_does_not_pass() {
+    let directory = directory_with(&format!("{TINY}expect = {{ holds = ['acks-all-durable'] }}"));
+    assert_result(&directory, "run test.toml --set producer.p1.acks=1", "FAILED");
+    // The setting prevents the predicted deletion, which is all that exercised the check.
+    assert_result(
+        &directory,
+        "run 11-retention --quiet --set topic.readings.retention.ms=9500",
+        "NO VERDICT",
+    );
+}
+
+#[test]
+fn predicted_stall_keeps_its_deadline() {
+    let line = "run c7-static-ghost --quiet --set offset.metadata.max.bytes=4000";
+    assert_result(&Directory::empty(), line, "PASSED: c7-static-ghost expects");
+}
+
+#[test]
 fn added_fault_lifts_predictions_in_a_saved_trace_too() {
     let directory =
         directory_with(&format!("{TINY}expect = {{ counts = {{ acked = \"= 2\" }} }}\n"));

@@ -43,7 +43,7 @@ fn opening_shared_link_restores_same_screen() {
     open(&mut page, "06-lost-ack?seed=3&set=producer.p1.acks=all");
     let frame = press(&mut page, &["ArrowRight", "ArrowRight", "3"]);
     assert!(
-        frame.link.starts_with("06-lost-ack?seed=3&set=producer.p1.acks=all&at="),
+        frame.link.starts_with("06-lost-ack?seed=0x3&set=producer.p1.acks=all&at="),
         "{}",
         frame.link
     );
