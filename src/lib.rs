@@ -134,6 +134,12 @@ pub mod trial {
     pub use tribunal_core::trial::{InjectedFault, PropertyResult, Services, diagnosis};
 }
 
+#[allow(
+    hidden_glob_reexports,
+    reason = "this hides the module of `tribunal_core`, which is not an API"
+)]
+mod internal {}
+
 #[cfg_attr(full_docs, doc(inline))]
 #[cfg_attr(not(full_docs), doc(hidden))]
 pub use tribunal_core::*;

@@ -52,6 +52,7 @@ macro_rules! declare_effects {
             $($variant,)+
         }
 
+        #[allow(clippy::indexing_slicing, reason = "the indexes are checked at compile time")]
         pub(crate) const KINDS: &[FaultKind] = &[$(FaultKind {
             key: ACTION_KEYS[Position::$variant as usize][0].name,
             targets: TargetSyntax::$syntax $(($side))?,
@@ -64,6 +65,7 @@ macro_rules! declare_effects {
         /// The key of each action, followed by the keys that modify that action.
         pub(crate) const ACTION_KEYS: &[&[KeySpec]] = &[$(&[$action_key $(, $modifier)*]),+];
 
+        #[allow(clippy::indexing_slicing, reason = "the indexes are checked at compile time")]
         #[allow(unused_variables, reason = "a clause may use any subset of the fields")]
         impl Effect {
             #[must_use]

@@ -179,7 +179,7 @@ impl Document {
             // The scenario reader reports that the key does not hold a list.
             Some(_) => {}
             None => {
-                self.root.insert(key, Literal { span: table.span.clone(), ..vec![table].into() })
+                self.root.insert(key, Literal { span: table.span.clone(), ..vec![table].into() });
             }
         }
     }

@@ -155,7 +155,7 @@ impl Splice<'_> {
     fn nested(&self, value: &mut Value) {
         match value {
             Value::Array(items) => {
-                Arc::make_mut(items).iter_mut().for_each(|item| self.literal(item))
+                Arc::make_mut(items).iter_mut().for_each(|item| self.literal(item));
             }
             Value::Table(table) => self.table(table),
             _ => {}
