@@ -8,6 +8,7 @@ use tribunal_console::files::quoted;
 use tribunal_console::output::escape_line;
 use tribunal_core::event::counted;
 use tribunal_core::sorted::SortedSet;
+use tribunal_core::trace::internal::CommandLine;
 
 use super::{Audit, Damage, Failure, Finding, Row, Setting};
 use crate::import::Gap;
@@ -34,10 +35,8 @@ pub struct Report<'r> {
 /// Formats settings as `--set` options, each with a leading space.
 #[must_use]
 pub fn as_options(settings: &[Setting]) -> String {
-    settings
-        .iter()
-        .map(|(key, value)| format!(" --set {}", quoted(&format!("{key}={value}"))))
-        .collect()
+    let options = settings.iter().map(|(key, value)| ("set", format!("{key}={value}")));
+    CommandLine::default().options(options.collect()).to_suffix()
 }
 
 /// Returns the number of the problem that a cell belongs to.

@@ -2,10 +2,11 @@
 
 use tribunal_core::event::counted;
 use tribunal_core::sorted::{SortedSet, StableSort};
+use tribunal_core::trace::internal::CommandLine;
 use tribunal_core::trial::diagnosis::Incident;
 
+use super::Report;
 use super::layout::Block;
-use super::{Report, as_options};
 use crate::audit::fixes::{Fix, settings_of};
 use crate::audit::targets::{Lag, Target};
 use crate::audit::{Audit, Damage, Failure, Finding};
@@ -214,22 +215,22 @@ impl Audit {
 
 impl Report<'_> {
     pub(super) fn replay_command(&self, finding: &Finding) -> String {
-        finding.fingerprint.append_to(&format!(
-            "{} --replay {} --seed {}",
-            self.command,
-            finding.failure.name(),
-            finding.seed
-        ))
+        CommandLine::decode(&self.command)
+            .option("replay", finding.failure.name())
+            .option("seed", finding.seed)
+            .option("fingerprint", &finding.fingerprint)
+            .to_string()
     }
 
     /// Returns the command that verifies a fix.
     pub(super) fn fix_command(&self, finding: &Finding, fix: &Fix) -> String {
-        let only = if finding.failure == Failure::None {
-            String::new()
-        } else {
-            format!(" --only {}", finding.failure.name())
-        };
-        format!("{}{only}{}", self.command, as_options(&settings_of(&fix.changes)))
+        let only = (finding.failure != Failure::None).then(|| finding.failure.name());
+        let settings = settings_of(&fix.changes);
+        let settings = Vec::from_iter(settings.iter().map(|(key, value)| format!("{key}={value}")));
+        CommandLine::decode(&self.command)
+            .optional("only", only)
+            .with_settings(&settings)
+            .to_string()
     }
 
     pub(super) fn problem_blocks(&self, number: usize, findings: &[&Finding]) -> Vec<Block> {
