@@ -126,7 +126,7 @@ impl Model {
         earlier.or_else(|| self.recording.findings.iter().find(|finding| finding.is_violation()))
     }
 
-    fn seed(&self) -> u64 {
+    pub(super) fn seed(&self) -> u64 {
         let existing = self.recording.scenario.as_ref().map_or(0, |scenario| scenario.seed);
         self.recording.trace.run().map_or(existing, |run| run.seed)
     }

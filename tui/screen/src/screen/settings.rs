@@ -146,6 +146,8 @@ impl Model {
     /// the scenario's `[[rules]]` alternatives and the settings that are relevant at the cursor.
     pub(super) fn settings_to_try(&self) -> Vec<Change> {
         let Some(scenario) = self.recording.scenario.as_deref() else { return Vec::new() };
+        // The current value of a setting can come from `[[vary]]`.
+        let scenario = &*scenario.for_seed(self.seed());
         let mut all: Vec<Change> = Vec::new();
         let pairs = |settings: &[String]| -> Vec<(String, String)> {
             let pairs = settings.iter().filter_map(|setting| setting.split_once('='));
