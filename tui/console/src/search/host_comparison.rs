@@ -1,7 +1,7 @@
 //! Repeats a failing run on madsim's `nodes` host before a search reports it.
 //!
 //! A search uses the plain loop, which cannot notice that a run depends on anything but its seed.
-//! madsim replaces the system's clock and randomness, so such a run gets another hash there.
+//! madsim replaces the system's clock and randomness, so such a run has a different hash there.
 
 use serde_json::{Value, json};
 use tribunal_core::event::counted;

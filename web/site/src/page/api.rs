@@ -189,7 +189,7 @@ impl Page {
                 let run = OpenRun::new(&link, &mut files).or_else(|_| {
                     OpenRun::new(&link.without(&["set", "fault", "choose"]), &mut files)
                 })?;
-                let (link, _) = files.shareable(&run.link);
+                let (link, _) = files.shareable(&run.link, &run.model().recording);
                 (self.files, self.run) = (files, Some(run.into()));
                 SiteReply::Link(link.to_string())
             }

@@ -20,9 +20,9 @@ use flate2::read::{DeflateDecoder, DeflateEncoder};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use tribunal_core::trace::internal::{InvalidOption, RunReference};
 
-/// The options that may follow the scenario name in a link. All but the last four entries are also
+/// The options that may follow the scenario name in a link. All but the last five entries are also
 /// options of `tribunal watch`.
-const OPTIONS: [&str; 14] = [
+const OPTIONS: [&str; 15] = [
     "seed",
     "set",
     "fault",
@@ -36,6 +36,7 @@ const OPTIONS: [&str; 14] = [
     "moment",
     "compare",
     "figure",
+    "revision",
     "toml",
 ];
 /// The maximum decompressed size of a scenario in a link, in bytes. Without a limit, a few

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use tribunal_console::catalog::{builtin, suggestion};
 use tribunal_console::position::{find_records, find_step};
 use tribunal_core::event::Event;
-use tribunal_core::internal::{ReplayError, later_corrections, scenario_for};
+use tribunal_core::internal::{
+    ReplayError, at_revision, later_corrections, scenario_for, shipped_text,
+};
 use tribunal_core::scenario::internal::following;
 use tribunal_core::scenario::{Scenario, embedded};
 use tribunal_core::trace::fingerprint::RunDigest;
@@ -84,8 +86,9 @@ pub(super) fn replay(mut run: RunReference, named: Scenario) -> Result<Recording
 
 /// Returns a note if a run differs from its fingerprint, or if a later correction would change it.
 pub(super) fn replay_note(recording: &Recording) -> Option<String> {
-    let expected = recording.run().fingerprint?;
-    if expected.run.matches(RunDigest::from_events(recording.events())) == Some(false) {
+    if let Some(expected) = recording.run().fingerprint
+        && expected.run.matches(RunDigest::from_events(recording.events())) == Some(false)
+    {
         return Some("This run differs from the run for which the link was created.".to_owned());
     }
     Some(
@@ -93,7 +96,7 @@ pub(super) fn replay_note(recording: &Recording) -> Option<String> {
     )
 }
 
-/// Returns the full name and contents of a link's scenario.
+/// Returns the full name and contents of a link's scenario, as of the revision that the link names.
 pub(super) fn scenario(
     link: &FrameLink,
     sources: &mut ScenarioSources,
@@ -101,12 +104,18 @@ pub(super) fn scenario(
     if let Some(compressed) = link.get("toml") {
         sources.insert(link.story.clone(), decompress(compressed)?);
     }
+    let invalid = |text| format!("invalid revision `{text}` in the link: expected a number");
+    let revision =
+        link.get("revision").map(|text| text.parse().map_err(|_| invalid(text))).transpose()?;
+    let read = |text: &str, file: &str| -> Result<Scenario, ReplayError> {
+        Ok(at_revision(&Scenario::read(text, file)?, revision)?)
+    };
     let name = link.story.as_str();
     if let Some(text) = sources.get(name) {
-        return Ok((name.to_owned(), Scenario::read(text, name)?));
+        return Ok((name.to_owned(), read(text, name)?));
     }
-    match builtin(name) {
-        Some((full, text)) => Ok((full.to_owned(), Scenario::read(text, &format!("{full}.toml"))?)),
+    match builtin(name).and_then(|(full, _)| shipped_text(full, revision)) {
+        Some((full, text)) => Ok((full.to_owned(), read(text, &format!("{full}.toml"))?)),
         None if name.contains('.') => Err(PageError {
             help: Some("drop the file on this page".to_owned()),
             ..PageError::new(format!("the link refers to the file {name} but does not contain it"))

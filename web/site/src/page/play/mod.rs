@@ -9,6 +9,7 @@ mod view;
 
 use serde::{Deserialize, Serialize};
 use tribunal_console::position::read_time;
+use tribunal_core::trace::REVISION;
 use tribunal_play::{Display, Effect, Menu, MenuId, Message, Playground, Setting, Severity};
 
 use super::link::{FrameLink, compress};
@@ -67,6 +68,7 @@ fn link(playground: &mut Playground) -> Result<String, PageError> {
     let link = FrameLink { story: format!("{PLAY}/{FILE}"), options: Vec::new() };
     let link = link
         .with("at", format!("{}us", playground.now().0))
+        .with("revision", REVISION.to_string())
         .with("toml", compress(&saved.text))
         .to_string();
     if link.len() > LINK_MAX {

@@ -35,11 +35,8 @@ impl OpenRun {
             _ => self.faults(subject, &view),
         };
         if self.base.chaos.is_none() {
-            let (link, _) = files.shareable(&files.with_seed(&source_link(&self.link).without(&[
-                "compare",
-                "follow",
-                "partition",
-            ])));
+            let link = source_link(&self.link).without(&["compare", "follow", "partition"]);
+            let (link, _) = files.shareable(&files.with_seed(&link), &self.model().recording);
             let link = FrameLink { story: format!("{PLAY}/{}", link.story), ..link }
                 .with("at", format!("{}us", view.at().0));
             entries.push(MenuEntry::new(
