@@ -9,6 +9,7 @@ use crate::{
 };
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use toml::Spanned;
 use toml::de::{DeInteger, DeTable, DeValue};
 use tribunal_checks::check::Guarantees;
@@ -153,6 +154,22 @@ pub(crate) fn restarting_consumers(
 ) -> Vec<String> {
     let names = consumers.iter().map(|consumer| &consumer.setup.name);
     names.filter(|name| resolved.consumer(name).on_failure == OnFailure::Restart).cloned().collect()
+}
+
+/// Returns the private part of a scenario with a program's edits of
+/// `MixedReleases::restarting_consumers`.
+#[must_use]
+pub fn resolved_with_edits(scenario: &Scenario) -> Arc<Resolved> {
+    let mut resolved = Arc::clone(crate::resolved::resolved(scenario));
+    for name in scenario.consumers.iter().map(|consumer| &consumer.setup.name) {
+        let is_listed = scenario.releases.restarting_consumers.contains(name);
+        if is_listed != (resolved.consumer(name).on_failure == OnFailure::Restart) {
+            let consumer =
+                Arc::make_mut(&mut resolved).options.consumers.entry(name.clone()).or_default();
+            consumer.on_failure = if is_listed { OnFailure::Restart } else { OnFailure::Retry };
+        }
+    }
+    resolved
 }
 
 pub(crate) type TomlTable = DeTable<'static>;

@@ -35,7 +35,7 @@ pub struct MixedReleases {
     /// servers.
     #[doc(hidden)]
     pub explicit_keys: Vec<(Option<ProcessId>, String)>,
-    /// The consumers with `on-failure = "restart"`. Editing this list does not affect a run.
+    /// The consumers with `on-failure = "restart"`, as a view of the resolved scenario.
     #[doc(hidden)]
     pub restarting_consumers: Vec<String>,
     /// The private part of the scenario. A private field in [`Scenario`] itself would break the

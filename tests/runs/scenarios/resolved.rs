@@ -173,6 +173,12 @@ fn private_values_follow_settings_and_survive_edits_of_public_fields() -> TestRe
     scenario.releases = MixedReleases::default();
     assert_eq!(resolved(&scenario).consumer("c1").on_failure, OnFailure::Restart);
 
+    // A run follows the public list, which the program has just emptied.
+    assert_eq!(
+        internal::resolved_with_edits(&scenario).consumer("c1").on_failure,
+        OnFailure::Retry
+    );
+
     scenario.text += VARY;
     assert!(!scenario.matches_text());
     assert_eq!(scenario.with_seed(2)?.vary.len(), 1, "a change reads the edited text");
