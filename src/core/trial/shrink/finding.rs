@@ -3,9 +3,10 @@
 use super::Goal;
 use crate::check::Harm;
 use crate::scenario::internal::{followed_check, following};
-use crate::scenario::{Expectation, Scenario};
+use crate::scenario::{Allowance, Expectation, Scenario};
 use crate::trial::Trial;
 use crate::trial::replay::failure_named;
+use crate::trial::verdict::expectation::allowances;
 use crate::trial::verdict::{Finding, Standing};
 
 /// Returns the check or rule of the finding that a replay follows, or else of the first failure.
@@ -36,9 +37,16 @@ pub(super) fn keep_failing(original: &Scenario, seed: u64, passing: Expectation)
         return passing;
     }
     let Expectation { violated, mut allow, .. } = passing;
-    allow.retain(|allowed| failures.iter().all(|failure| failure.allowance() != Some(*allowed)));
-    let (mut holds, may_violate): (Vec<_>, Vec<_>) =
+    let hides_failure =
+        |allowed: &Allowance| failures.iter().any(|failure| failure.allowance() == Some(*allowed));
+    allow.retain(|allowed| !hides_failure(allowed));
+    let (mut holds, mut may_violate): (Vec<_>, Vec<_>) =
         violated.into_iter().partition(|name| has_failed(name));
+    // Tolerating a check such as `no-poll-skip` would also allow skipped records.
+    may_violate.retain(|name| {
+        let tolerating = Expectation { may_violate: vec![name.clone()], ..Expectation::default() };
+        !allowances(&tolerating).iter().any(hides_failure)
+    });
     // Listing one of Kafka's guarantees would also remove its excuses.
     let required = original.listed_checks();
     holds.retain(|name| required.contains(name));

@@ -96,7 +96,7 @@ pub fn is_binding(scenario: &Scenario, is_check: bool) -> bool {
 
 /// Returns the problems that an expectation allows, either by name or because it expects their
 /// consequences.
-fn allowances(expectation: &Expectation) -> Vec<Allowance> {
+pub(in crate::trial) fn allowances(expectation: &Expectation) -> Vec<Allowance> {
     let allowed_violations = expectation.allowed_violations();
     let limits_consumption = |count: &CountSpec| {
         CONSUMED_COUNTS.contains(&count.count.as_str())

@@ -200,6 +200,7 @@ fn shrink_saves_result_after_signal() {
         crate::support::process::send_signal(id, signal);
         terminal.wait_for("the result", |screen| screen.contains("stopped early"));
         assert_eq!(terminal.wait_for_exit(), 0);
-        assert!(directory.read("small.toml").contains("violated"));
+        let (status, printed) = directory.run("run small.toml --quiet");
+        assert!(status == 1 && printed.contains("violated the check"), "{printed}");
     }
 }
