@@ -216,6 +216,11 @@ impl Flow {
             step.matters =
                 previous.replace(text.as_str()) != Some(text.as_str()) || step.stop.is_some();
         }
+        // The last step shows the verdict. If another check is violated at the end of the run, that
+        // violation takes the place of the result.
+        if let Some((last, ..)) = narrated.last_mut().filter(|_| self.walkthrough.is_some()) {
+            last.matters = true;
+        }
         let counted = |(step, mut caption, count): (_, Caption, _)| {
             match count {
                 1 => {}
