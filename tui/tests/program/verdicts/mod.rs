@@ -233,14 +233,14 @@ fn verdict_fails_if_fault_is_injected_after_last_client_request() {
 
 #[test]
 #[ignore = "slow"]
-fn run_without_expectations_exits_0_and_prints_problem_first() {
+fn skip_is_printed_first_and_fails_only_with_an_expectation() {
     let rule = rules_for(Clients::Simulated)
         .find(|rule| rule.name == "retention")
         .expect("the table has this row");
     let with_expectations = rule.scenario(Clients::Simulated);
-    for (scenario, settings) in [
-        (with_expectations.replace("[expect]\n", ""), &[][..]),
-        (with_expectations, &["--set", "producer.shop.linger.ms=1"]),
+    for (scenario, settings, label, status) in [
+        (with_expectations.replace("[expect]\n", ""), &[][..], "NO VERDICT", 0),
+        (with_expectations, &["--set", "producer.shop.linger.ms=1"], "FAILED", 1),
     ] {
         let directory = directory_with(&scenario);
         let run = |extra: &[&str]| {
@@ -252,10 +252,13 @@ fn run_without_expectations_exits_0_and_prints_problem_first() {
             "{text}"
         );
         assert!(
-            text.contains("\nNO VERDICT: group packers skipped 2 acknowledged records"),
+            text.contains(&format!("\n{label}: group packers skipped 2 acknowledged records")),
             "{text}"
         );
-        assert_eq!((run(&[]).status.code(), run(&["--strict"]).status.code()), (Some(0), Some(1)));
+        assert_eq!(
+            (run(&[]).status.code(), run(&["--strict"]).status.code()),
+            (Some(status), Some(1))
+        );
     }
 }
 
