@@ -185,7 +185,7 @@ impl Experiments {
         original: &Original<'_>,
     ) -> Option<Remedy> {
         for hypothesis in &original.incident.hypotheses {
-            let test = Remedy::new(setup.0, hypothesis.test.clone());
+            let test = Remedy::new(&setup.0.for_seed(setup.0.seed), hypothesis.test.clone());
             match test.and_then(|test| self.try_fix(test, setup, original)) {
                 Some(proof) if proof.seeds == 0 => break,
                 Some(proof) => {
@@ -208,8 +208,11 @@ impl Experiments {
         incident: &mut Incident,
         original: &Original<'_>,
     ) -> Option<Remedy> {
-        let mut remedies = incident.remedies(setup.0);
-        remedies.extend(combined_timeouts(setup.0, incident, &remedies));
+        // A remedy starts from the current values, and the scripted version of a run has the values
+        // of `--set` in `[[vary]]`.
+        let sampled = setup.0.for_seed(setup.0.seed);
+        let mut remedies = incident.remedies(&sampled);
+        remedies.extend(combined_timeouts(&sampled, incident, &remedies));
         remedies.retain(|remedy| remedy.apply(setup.0).is_some());
         incident.search = Search::Tried(remedies.len());
         let mut trade_off = None;

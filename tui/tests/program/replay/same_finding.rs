@@ -236,3 +236,13 @@ fn fix_is_compared_with_the_failing_run_without_a_fingerprint() {
     assert!(ending(&mut model)[1].starts_with("FAILED"));
     assert!(try_fix(model).is_some_and(|fixed| verdict(&fixed).is_passed()));
 }
+
+#[test]
+fn failure_of_the_readme_search_has_a_trigger_and_a_fix_that_passes() {
+    let directory = Directory::empty();
+    let (_, report) = directory.run("run safe-settings --seed 7 --set producer.shop.acks=1");
+    assert!(report.contains("  Trigger  "), "{report}");
+    let fixed = printed_run(&report, Verb::Run).expect(&report);
+    let result = json(&directory, &(arguments(&fixed, Verb::Run) + " --quiet"));
+    assert_eq!(result["verdict"]["status"], "passed");
+}
