@@ -8,6 +8,8 @@
 pub mod check;
 pub mod coverage;
 mod former_names;
+#[doc(hidden)]
+pub mod internal;
 
 #[doc(hidden)]
 pub use tribunal_trace as trace;
