@@ -60,6 +60,10 @@ impl AlterPartitions {
 impl Broker {
     /// Queues a proposal and sends it as soon as no other request is in flight.
     pub(super) fn submit_proposal(&mut self, proposal: Proposal, cx: &mut Context<'_>) {
+        assert!(
+            proposal.members.iter().map(|member| member.broker).eq(proposal.isr.iter()),
+            "an AlterPartition request must list exactly the proposed ISR"
+        );
         self.alter_partitions.unsent.insert(proposal.partition, proposal);
         // During a backoff, the proposal waits for the next attempt.
         if self.alter_partitions.retry.is_none() {

@@ -111,6 +111,13 @@ impl Broker {
                 .then(|| (replica.waiting.produces.clone(), replica.waiting.deletes.clone()));
             if let Some((produces, deletes)) = orphaned {
                 self.complete_produces(&produces, role_changed, cx);
+                for id in produces {
+                    let Some(delayed) = self.purgatory.produce_mut(id) else { continue };
+                    assert!(
+                        delayed.open.iter().all(|pending| pending.partition != partition),
+                        "a Produce request must not wait for a former leader"
+                    );
+                }
                 self.complete_deletes(&deletes, role_changed, cx);
             }
             self.complete_fetches(&fetches, partition, role_changed, cx);
@@ -178,6 +185,7 @@ impl Broker {
                 .purgatory
                 .take_produce(*id, &mut self.core.partitions)
                 .expect("the request was just found in the purgatory");
+            assert!(produce.open.is_empty(), "a response must wait for all of its partitions");
             cx.reply_released(produce.reply_to, produce.into_response(), cause);
         }
     }

@@ -113,6 +113,10 @@ impl Broker {
             Some(epoch) => coordinator.become_leader(partition, epoch, ctx),
             None => coordinator.resign(partition, ctx),
         });
+        assert!(
+            epoch.is_some() || !self.groups.coordinator.is_loaded(partition),
+            "only the leader of a partition may coordinate its groups"
+        );
     }
 
     /// Keeps the coordinator's list of topics up to date.

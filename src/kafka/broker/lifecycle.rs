@@ -292,6 +292,7 @@ impl Lifecycle {
     ) {
         match result {
             Ok(epoch) => {
+                assert!(self.epoch.is_none(), "a broker registers once per incarnation");
                 self.epoch = Some(epoch);
                 self.registration_deadline = None;
                 self.state = LifecycleState::CatchingUp;
@@ -349,6 +350,14 @@ impl Lifecycle {
             self.next = NextRequest::FindController;
             return;
         };
+        assert!(
+            self.epoch.is_none() == (self.state == LifecycleState::Starting),
+            "a broker must be registered before it leaves the Starting state"
+        );
+        assert!(
+            self.epoch.is_none() || self.registration_deadline.is_none(),
+            "a registration must cancel the registration timeout"
+        );
         self.correlation += 1;
         self.has_requested_shutdown = self.state == LifecycleState::ShuttingDown;
         let correlation = CorrelationId(self.correlation);

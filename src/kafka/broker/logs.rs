@@ -335,6 +335,7 @@ impl BrokerCore {
         }
         let config = topic.effective_config(&self.setup.topic_defaults);
         let Some(directory) = self.emptiest_directory() else { return false };
+        assert!(self.logs.is_live(directory), "a log must not be created in a failed directory");
         match PartitionLog::create(self.location(directory, partition), config, cx) {
             Ok(log) => {
                 self.partitions.insert(Partition::new(
@@ -473,6 +474,7 @@ impl Broker {
         cx: &mut Context<'_>,
     ) {
         if let Some(dir_state) = self.core.logs.directories.get_mut(usize::from(directory.0)) {
+            assert!(!dir_state.has_failed, "a log directory fails once per incarnation");
             dir_state.has_failed = true;
         }
         cx.emit(LogFact::LogDirectoryFailed {
@@ -516,6 +518,11 @@ impl Broker {
         for partition in live_partitions {
             if let Some(replica) = self.core.partitions.get_mut(partition) {
                 replica.flush(cx);
+                assert!(
+                    replica.is_offline()
+                        || replica.log().flushed_offset() == replica.log().end_offset(),
+                    "a clean shutdown must flush the whole log"
+                );
             }
         }
         // Write the checkpoints after the flush. If a recovery point were ahead of the flushed

@@ -115,6 +115,7 @@ impl Broker {
         appended: &Appended,
         cx: &mut Context<'_>,
     ) {
+        assert!(appended.base <= appended.last, "an append must cover at least one offset");
         self.periodic_tasks.flush_rolled_soon(partition, &self.core, cx);
         self.complete_after_append(partition, appended.event, cx);
         if let Some(hw_advanced) = appended.high_watermark {
@@ -218,6 +219,9 @@ fn emit_committed(
     let base = entry.result.expect("the append to a pending partition succeeded");
     let min_insync =
         u32::try_from(replica.effective_min_isr()).expect("there are at most 64 brokers");
+    assert!(replica.is_leader(), "only the leader may acknowledge records");
+    assert!(last < replica.high_watermark(), "acks=all must wait for the high watermark");
+    assert!(isr.len() >= replica.effective_min_isr(), "acks=all requires min.insync.replicas");
     cx.emit(ReplicaFact::ProduceCommitted {
         partition: entry.partition,
         base,

@@ -90,6 +90,10 @@ impl Broker {
             // A block that overlaps an earlier block would give two producers the same ID
             // (`RPCProducerIdManager.sanityCheckResponse`).
             Ok((first, count)) if !validates || first.0 >= self.producer_ids.block_end => {
+                assert!(
+                    self.producer_ids.free.is_exhausted(),
+                    "a broker must use up a block of producer IDs before the next one"
+                );
                 self.producer_ids.free.refill(first, count);
                 self.producer_ids.block_end = first.0 + u64::from(count);
             }

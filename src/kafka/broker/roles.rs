@@ -225,6 +225,7 @@ impl Broker {
             self.replicator.follow(partition, replica, cx);
             change
         };
+        self.replicator.assert_matches_role(replica);
         self.complete_after_role_change(partition, change, cx);
     }
 

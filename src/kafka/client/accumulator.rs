@@ -66,6 +66,8 @@ pub(super) struct Accumulator {
     batches: SortedMap<BatchKey, ProducerBatch>,
     next_number: u32,
     available: u64,
+    /// The value of `buffer.memory`, in bytes.
+    capacity: u64,
     is_exhausted: bool,
     batch_size: u64,
     linger: Duration,
@@ -79,6 +81,7 @@ impl Accumulator {
             batches: SortedMap::new(),
             next_number: 0,
             available: config.buffer_memory,
+            capacity: config.buffer_memory,
             is_exhausted: false,
             batch_size: u64::from(config.batch_size),
             linger: config.linger,
@@ -189,6 +192,7 @@ impl Accumulator {
         // With only one request allowed in flight, the next batch waits for the response so that it
         // cannot overtake a retry (Kafka's `guaranteeMessageOrder`; KAFKA-3197).
         queue.is_muted = guarantees_order;
+        assert!(!batch.is_in_flight, "a batch must not be in two requests at the same time");
         batch.is_in_flight = true;
         Some(key)
     }
@@ -268,6 +272,11 @@ impl Accumulator {
         // buffer in that case (KAFKA-19012). The simulator is not affected, because the bytes are
         // shared and immutable. Releasing a batch only updates the free memory counter.
         self.available += batch.reserved;
+        assert!(self.available <= self.capacity, "a batch must release its memory only once");
+        assert!(
+            !self.batches.is_empty() || self.available == self.capacity,
+            "finished batches must release all of their memory"
+        );
         let waiting = &mut self.queue(batch.queue).waiting;
         if let Some(index) = waiting.iter().position(|other| *other == key) {
             waiting.remove(index);

@@ -176,6 +176,8 @@ impl ProducerBatch {
     ///
     /// Panics if the batch is closed, so callers must check [`ProducerBatch::has_room`] first.
     pub(super) fn append(&mut self, partitioned: &PartitionedRecord<'_>) -> u64 {
+        assert!(self.partition == partitioned.partition, "a batch has records of one partition");
+        assert!(!self.is_in_flight, "a batch must not grow while it is in flight");
         let before = self.size();
         let BatchContent::Open(builder) = &mut self.content else {
             unreachable!("cannot append to a closed batch")
@@ -269,6 +271,7 @@ impl ProducerBatch {
             0
         };
         let limit = limit.max(largest);
+        let record_count = records.len();
         let mut parts: Vec<Self> = Vec::new();
         for ((timestamp, record), sent) in records.into_iter().zip(std::mem::take(&mut self.sends))
         {
@@ -303,6 +306,10 @@ impl ProducerBatch {
                 producer.base_sequence = producer.base_sequence.plus(part.record_count());
             }
         }
+        assert!(
+            parts.iter().map(|part| part.sends.len()).sum::<usize>() == record_count,
+            "a split must keep every record"
+        );
         Ok(parts)
     }
 }

@@ -159,7 +159,12 @@ impl Sequences {
     ) {
         let Some(identity) = self.identity.filter(|_| batch.producer.is_none()) else { return };
         let sequences = self.partitions.entry(partition).or_default();
+        assert!(sequences.unresolved.is_none(), "a new batch must wait for unresolved sequences");
         if sequences.identity != Some(identity) {
+            assert!(
+                sequences.unfinished.is_empty(),
+                "a new epoch must wait for the batches of the old epoch"
+            );
             let (next, last_acknowledged) =
                 (self.first, (self.first != Sequence::FIRST).then(|| self.first.previous()));
             *sequences = PartitionSequences {
@@ -175,6 +180,7 @@ impl Sequences {
             base_sequence: sequences.next,
         });
         sequences.next = sequences.next.plus(batch.record_count());
+        assert!(sequences.unfinished.last() != Some(&key), "a retry must keep its sequence number");
         sequences.unfinished.push(key);
     }
 

@@ -194,7 +194,58 @@ impl<'a> LeaderElector<'a> {
             adding: if_changed(target.adding, partition_state.adding),
             removing: if_changed(target.removing, partition_state.removing),
         };
-        (change != PartitionChange::empty(partition)).then_some(change)
+        if change == PartitionChange::empty(partition) {
+            return None;
+        }
+        self.assert_change(partition_state, &change, target.isr, election);
+        Some(change)
+    }
+
+    /// Verifies a change before the controller writes it. `target_isr` is the requested ISR.
+    fn assert_change(
+        &self,
+        before: &PartitionFacts,
+        change: &PartitionChange,
+        target_isr: BrokerSet,
+        election: ElectionKind,
+    ) {
+        let after = change.applied_to(before);
+        let complete = before.isr.union(before.elr);
+        if let Some(leader) = after.leader {
+            assert!(self.acceptable.contains(leader), "a leader must be an active broker");
+            assert!(
+                !self.image.is_offline(leader, change.partition),
+                "a leader must not be on a failed disk"
+            );
+            assert!(
+                election == ElectionKind::Unclean
+                    || complete.union(target_isr).union(before.last_known_elr).contains(leader),
+                "only an unclean election may choose an out-of-sync replica"
+            );
+            assert!(
+                target_isr.contains(leader)
+                    || after.isr.len() == 1
+                    || before.leader == after.leader,
+                "a leader from outside the ISR must become its only member"
+            );
+            assert!(
+                after.last_known_elr.is_empty(),
+                "an election must clear the last known leader"
+            );
+        }
+        assert!(
+            after.epoch > before.epoch || after.replica_set().is_superset(before.replica_set()),
+            "removing a replica must increment the leader epoch"
+        );
+        assert!(complete.is_superset(after.elr), "a replica can enter the ELR only from the ISR");
+        assert!(
+            self.unclean_shutdown.is_none_or(|broker| !after.elr.contains(broker)),
+            "a replica must leave the ELR after an unclean shutdown"
+        );
+        assert!(
+            self.has_elr || before.isr.is_empty() || !after.isr.is_empty(),
+            "without an ELR, the last member must stay in the ISR"
+        );
     }
 
     // Tests: `tests/machines/golden/controller/an_eligible_leader_replica_is_elected.script`,

@@ -81,6 +81,15 @@ fn decide_alter_partition(
             validate_proposal(context.image, request.broker, item, eligibility)
         };
         let result = decision.and_then(|partition_state| {
+            assert!(
+                partition_state.leader == Some(request.broker),
+                "only the leader may change the ISR"
+            );
+            assert!(
+                item.leader_epoch == partition_state.epoch
+                    && item.partition_epoch == partition_state.partition_epoch,
+                "an ISR change must be based on the current partition state"
+            );
             let isr = item.new_isr.iter().map(|member| member.broker).collect();
             let election = elector.default_election(partition.topic);
             let change = elector.partition_change(

@@ -155,6 +155,10 @@ impl<S: ShardState> Runtime<S> {
         // Load only up to the current log end, because this coordinator writes all later records
         // itself and does not need to replay them.
         let loading = Some(LoadProgress { next: log.start_offset(), end: log.end_offset() });
+        assert!(
+            !self.shards.contains_key(&partition.partition),
+            "a coordinator must unload a partition before it loads the partition again"
+        );
         self.shards.insert(partition.partition, CoordinatedPartition { epoch, loading, shard });
         self.timers.set(
             RuntimeTimer::Load(partition.partition).into(),
@@ -249,6 +253,12 @@ impl<S: ShardState> Runtime<S> {
     ) -> Option<DelayedWrite<S::Write>> {
         self.timers.cancel(RuntimeTimer::Commit(write_id).into());
         let write = self.writes.remove(&write_id)?;
+        assert!(
+            ctx.partitions
+                .get(write.partition)
+                .is_some_and(|replica| write.end <= replica.high_watermark()),
+            "a write must be committed before it completes"
+        );
         let cause = ctx.latest();
         ctx.resume(CausalContext { cause, ..write.causal_context });
         Some(write)
@@ -302,6 +312,7 @@ impl<S: ShardState> Runtime<S> {
         if replica.high_watermark() < loading.end {
             return LoadStatus::InProgress;
         }
+        assert!(loading.next >= loading.end, "a coordinator must replay its whole log");
         coordinated.loading = None;
         LoadStatus::Complete
     }

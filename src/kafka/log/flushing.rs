@@ -49,6 +49,7 @@ impl PartitionLog {
     /// Flushes the log up to `to`, which must be the log end offset or the base offset of a
     /// segment. All flushes go through this method.
     fn flush_to(&mut self, to: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
+        assert!(to <= self.end_offset(), "a flush must not extend beyond the log end offset");
         if to <= self.flushed && !self.is_directory_unsynced && !self.is_directory_new {
             return Ok(());
         }
@@ -58,6 +59,10 @@ impl PartitionLog {
         // retrying.
         let synced = self.sync_to(to, cx);
         self.fence_on_error(synced, cx)?;
+        assert!(
+            !self.is_directory_unsynced && !self.is_directory_new,
+            "a flush must include the directory entries of new files"
+        );
         if to > self.flushed {
             self.flushed = to;
             self.flushed_at = cx.mono();

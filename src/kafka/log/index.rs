@@ -50,6 +50,10 @@ pub(super) struct OffsetIndex {
 }
 
 impl OffsetIndex {
+    pub(super) fn entries(&self) -> &[OffsetEntry] {
+        &self.entries
+    }
+
     /// Returns the last entry whose offset is less than or equal to `offset`.
     pub(super) fn floor(&self, offset: Offset) -> Option<OffsetEntry> {
         let after = self.entries.partition_point(|entry| entry.offset <= offset);
@@ -102,6 +106,10 @@ pub(super) struct TimeIndex {
 }
 
 impl TimeIndex {
+    pub(super) fn entries(&self) -> &[TimeEntry] {
+        &self.entries
+    }
+
     /// Returns the last entry whose timestamp is less than or equal to `timestamp`.
     pub(super) fn floor(&self, timestamp: Timestamp) -> Option<TimeEntry> {
         let after = self.entries.partition_point(|entry| entry.timestamp <= timestamp);
@@ -122,6 +130,10 @@ impl TimeIndex {
         if self.entries.last().is_some_and(|last| last.timestamp >= entry.timestamp) {
             return None;
         }
+        assert!(
+            self.entries.last().is_none_or(|last| last.offset < entry.offset),
+            "time index offsets must be increasing"
+        );
         self.entries.push(entry);
         Some(time_bytes(base, entry))
     }

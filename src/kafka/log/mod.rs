@@ -35,6 +35,7 @@
 //! | `reading` · `flushing` | reading by offset and by timestamp; flushing to disk |
 //! | `location` | the partition directory, and directory flushes |
 //! | `fence` | rejecting writes after a disk failure |
+//! | `invariants` | assertions about the offsets, segments and epochs of a log |
 //! | `validator` | validating a producer's batch before the leader appends it |
 //! | `segment` | one segment with its log file, batch positions and two indexes |
 //! | `index` | the sparse offset index and time index |
@@ -61,6 +62,7 @@ mod epochs;
 mod fence;
 mod flushing;
 mod index;
+mod invariants;
 mod load_types;
 mod location;
 mod partition_log;

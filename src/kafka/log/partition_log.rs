@@ -254,6 +254,12 @@ impl PartitionLog {
             cx,
         )
         .map_err(storage_error)?;
+        if let Some(appended) = producer_batch.filter(|batch| batch.first.is_some()) {
+            assert!(
+                matches!(self.producers.check_sequence(&appended), Ok(Some(_))),
+                "a retry of an appended batch must be recognized as a duplicate"
+            );
+        }
         self.flush_if_due(cx).map_err(storage_error)?;
         let log_append_time =
             (timestamp_type == TimestampType::LogAppendTime).then_some(max_timestamp);
@@ -263,6 +269,7 @@ impl PartitionLog {
     /// Builds the append result for a duplicate batch, using the offsets of the original batch.
     fn duplicate_result(&self, duplicate: &BatchMetadata, cx: &mut Context<'_>) -> Appended {
         let BatchMetadata { base, last, timestamp, .. } = *duplicate;
+        assert!(last < self.end_offset(), "a duplicate must not refer to a truncated batch");
         cx.emit(LogFact::BatchRecognised {
             partition: self.partition(),
             base,
@@ -279,7 +286,12 @@ impl PartitionLog {
         let expired = self.producers.expired_count(oldest);
         if expired > 0 {
             self.assert_producer_state();
+            let stable = self.last_stable_offset(self.end_offset());
             Arc::make_mut(&mut self.producers).expire(oldest);
+            assert!(
+                self.last_stable_offset(self.end_offset()) == stable,
+                "a producer with an open transaction must not expire"
+            );
             let producers = u32::try_from(expired).unwrap_or(u32::MAX);
             cx.emit(LogFact::ProducersForgotten { partition: self.partition(), producers });
         }
@@ -382,12 +394,18 @@ impl PartitionLog {
             .leader_epoch
             .expect("leaders set the leader epoch, and followers reject batches without one");
         assert!(header.base_offset >= self.end_offset(), "log offsets must be increasing");
+        assert!(
+            self.is_sparse || header.base_offset == self.end_offset(),
+            "a log must be marked as sparse before it skips offsets"
+        );
+        assert!(!self.is_fenced(), "a fenced log must not be written");
         // Persist the epoch before writing its first record. After a crash, the checkpoint may then
         // contain an extra epoch, which recovery removes. The checkpoint therefore lists every
         // epoch that appears in the log (`LeaderEpochFileCache.assign`).
         if self.latest_epoch() != Some(epoch) {
             self.advance_epoch(epoch, header.base_offset, cx)?;
         }
+        assert!(self.latest_epoch() == Some(epoch), "an epoch must be stored before its records");
         if self.active.should_roll(header, &self.config, cx.wall()) {
             self.roll(cx)?;
         }

@@ -240,6 +240,11 @@ impl ProducerStates {
             (state.coordinator_epoch, state.last_marker) =
                 (marker.coordinator_epoch, Some(new.base));
             if let Some(first) = state.open_since.take() {
+                assert!(first < new.base, "a marker must follow the records of its transaction");
+                assert!(
+                    self.completed.last().is_none_or(|previous| previous.marker < new.base),
+                    "completed transactions must be in the order of their markers"
+                );
                 self.completed.push(CompletedTransaction {
                     id: new.id,
                     first,
@@ -324,6 +329,7 @@ impl ProducerStates {
     /// Forgets the transactions whose markers the cleaner has removed. `removed` lists the offsets
     /// of the removed records in ascending order.
     pub(super) fn remove_markers(&mut self, removed: &[Offset]) {
+        assert!(removed.is_sorted(), "the removed offsets must be sorted");
         self.completed.retain(|completed| removed.binary_search(&completed.marker).is_err());
     }
 

@@ -125,6 +125,14 @@ impl PartitionLog {
             cx,
         )?;
         log.rebuild_producers(&snapshot);
+        log.assert_invariants();
+        log.active.assert_invariants();
+        assert!(log.start >= load_state.log_start, "recovery must not restore deleted records");
+        assert!(log.start >= log.first_segment_base(), "a log must start within its segments");
+        assert!(
+            is_intact || log.flushed <= load_state.recovery_point.max(log.start),
+            "recovery must not mark unflushed records as flushed"
+        );
         let recovery = RecoveryFacts {
             partition: location.partition,
             start: log.start_offset(),

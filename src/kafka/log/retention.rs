@@ -170,6 +170,10 @@ impl PartitionLog {
         reason: RetentionReason,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
+        assert!(
+            self.config.cleanup_policy.delete || matches!(reason, RetentionReason::BelowLogStart),
+            "retention by time or size requires the cleanup policy `delete`"
+        );
         if deletable.len() > self.closed.len() {
             self.roll(cx)?; // The active segment is due too, so the log needs a new active segment.
         }
@@ -192,11 +196,23 @@ impl PartitionLog {
         }
         let end = deletable.last().map_or(self.start, |last| last.end);
         assert!(end <= high_watermark, "retention must not delete uncommitted records");
+        assert!(
+            !matches!(reason, RetentionReason::BelowLogStart) || end <= self.start,
+            "the segment that contains the log start offset must be retained"
+        );
+        assert!(
+            !matches!(reason, RetentionReason::Size)
+                || Some(log_size) >= self.config.retention_bytes.0,
+            "retention by size must keep at least retention.bytes"
+        );
         // Advance the log start offset before removing the segments, so that a read below that
         // offset fails with OFFSET_OUT_OF_RANGE rather than with a missing-file error.
         self.move_start(end, cx)?;
         self.schedule_deletion(0..deletable.len(), cx)?;
         self.flushed = self.flushed.max(end);
+        assert!(self.first_segment_base() == end, "retention must delete exactly the due segments");
+        assert!(self.start >= end, "the log start offset must not be in a deleted segment");
+        self.assert_invariants();
         self.location.sync_partition_dir(cx)
     }
 }

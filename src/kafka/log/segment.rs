@@ -18,6 +18,7 @@
 //! tests in `tests/machines/properties/log.rs`, `tests/machines/properties/recovery.rs`.
 
 mod files;
+mod invariants;
 
 use bytes::Bytes;
 
@@ -321,6 +322,7 @@ impl Segment {
     /// Closes the segment by appending its largest timestamp to the time index. Returns an error if
     /// [`Disk::append`] fails.
     pub(super) fn close(&mut self, disk: &mut dyn Disk) -> Result<(), StorageError> {
+        self.assert_invariants();
         match self.index_largest_timestamp() {
             Some(bytes) => {
                 disk.append(self.time_index_file(), Bytes::copy_from_slice(&bytes)).map(|_| ())
@@ -333,6 +335,7 @@ impl Segment {
     /// method is meant for a segment that was closed before the process started.
     pub(super) fn close_in_memory(&mut self) {
         self.index_largest_timestamp();
+        self.assert_invariants();
     }
 
     /// Returns the end offset that the segment would have after a truncation to `to`, which removes
@@ -377,6 +380,7 @@ impl Segment {
         if let Some(length) = self.time_index.truncate_to(to) {
             disk.truncate(self.time_index_file(), length)?;
         }
+        self.assert_invariants();
         Ok(())
     }
 

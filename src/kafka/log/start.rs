@@ -40,6 +40,10 @@ impl PartitionLog {
         self.check_fence()?;
         let moved = self.move_start(to, cx);
         self.fence_on_error(moved, cx)?;
+        assert!(
+            self.epochs.entries().first().is_none_or(|oldest| oldest.start >= to),
+            "a leader epoch must not start before the log start offset"
+        );
         Ok(true)
     }
 

@@ -144,6 +144,12 @@ impl PartitionLog {
         };
         let appended = LogFact::RecordsAppended { partition, batch: facts };
         self.write(&header, bytes, (appended, Some(ended)), cx).map_err(storage_error)?;
+        assert!(self.epoch_of(id) == Some(epoch), "a marker must set the producer's epoch");
+        assert!(self.open_transaction(end.producer).is_none(), "a marker must end the transaction");
+        assert!(
+            first.is_none_or(|first| self.producers.is_aborted(id, first) != is_committed),
+            "a transaction must have the result of its marker"
+        );
         Ok(Appended { base, last: base, log_append_time: None, is_repeated: false })
     }
 

@@ -44,7 +44,13 @@ impl PartitionLog {
     ) -> Result<(), StorageError> {
         self.check_fence()?;
         let result = self.try_truncate(to, reason, cx);
-        self.fence_on_error(result, cx)
+        self.fence_on_error(result, cx)?;
+        assert!(
+            self.epochs.entries().last().is_none_or(|latest| latest.start < to),
+            "a truncation must remove the epochs of the removed records"
+        );
+        self.assert_invariants();
+        Ok(())
     }
 
     fn try_truncate(
@@ -99,6 +105,9 @@ impl PartitionLog {
         self.on_truncated(end);
         // Truncation removes whole batches, even one that contains the log start offset.
         self.start = self.start.min(end);
+        assert!(end <= to, "a truncation must remove every record from its offset on");
+        assert!(self.first_dirty <= Some(end), "truncated offsets must not count as cleaned");
+        self.assert_producer_state();
         if cx.follows(Rule::TruncateProducerSnapshots) {
             self.truncate_producer_snapshots(cx)?;
         }
@@ -154,6 +163,8 @@ impl PartitionLog {
         self.location.sync_partition_dir(cx)?;
         self.is_directory_unsynced = false;
         self.flushed = self.flushed.max(self.start_offset());
+        assert!(self.first_segment_base() <= start, "the records from the new start must remain");
+        self.assert_invariants();
         Ok(true)
     }
 
@@ -165,7 +176,11 @@ impl PartitionLog {
     pub fn restart_at(&mut self, offset: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.check_fence()?;
         let result = self.try_restart(offset, cx);
-        self.fence_on_error(result, cx)
+        self.fence_on_error(result, cx)?;
+        assert!(self.latest_epoch().is_none(), "a reset log must not keep leader epochs");
+        assert!(self.producers.is_empty(), "a reset log must not keep producer state");
+        self.assert_invariants();
+        Ok(())
     }
 
     fn try_restart(&mut self, offset: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {

@@ -162,6 +162,11 @@ impl QuorumMember {
         let candidate = if is_repeat { node_only } else { candidate };
         let granted = error.is_none() && self.can_grant_vote(candidate, is_up_to_date, pre_vote);
         if granted && !pre_vote {
+            assert!(epoch == self.state.epoch, "a vote must be for the voter's current epoch");
+            assert!(
+                is_up_to_date || self.state.voted_for == Some(candidate),
+                "a voter must not vote for a candidate whose log is behind its own"
+            );
             self.vote_for(candidate, cx)?;
         }
         if !granted {
@@ -200,6 +205,7 @@ impl QuorumMember {
             return Ok(()); // The candidate retried because the response was lost.
         }
         assert!(self.state.voted_for.is_none(), "a voter votes at most once per epoch");
+        assert!(self.state.leader.is_none(), "a voter must not vote in an epoch that has a leader");
         self.state.voted_for = Some(candidate);
         self.state.write(self.setup.variants.folder_sync, cx)?;
         cx.emit(RaftFact::VoteCast { epoch: self.state.epoch, candidate });

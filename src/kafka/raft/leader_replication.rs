@@ -129,8 +129,8 @@ impl QuorumMember {
         if end <= leader.high_watermark.unwrap_or(self.high_watermark) {
             return Ok(false);
         }
-        assert!(end <= local_end, "the high watermark must not exceed the leader's log end offset");
         leader.high_watermark = Some(end);
+        self.assert_commit(end);
         self.high_watermark = end;
         let step = cx.emit(RaftFact::MetadataCommitted { end, epoch: self.state.epoch });
         self.notifications.push(RaftNotification::Committed(Commit { end, step }));
@@ -251,6 +251,7 @@ impl QuorumMember {
     ) -> Result<bool, StorageError> {
         let end = self.log.end();
         let RoleState::Leader(leader) = &mut self.role else { return Ok(false) };
+        assert!(offset <= end, "the fetch offset of a diverged log must not count as progress");
         let has_caught_up = leader.record_fetch(replica, offset, end, cx.mono());
         self.record_fetching_voter(replica, cx);
         // Add the new voter before advancing the high watermark. The voter counts toward the

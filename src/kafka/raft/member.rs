@@ -273,7 +273,7 @@ impl QuorumMember {
         state: QuorumState,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
-        assert!(state.epoch >= self.state.epoch, "the quorum epoch must not decrease");
+        self.assert_transition(&role, state);
         if state != self.state {
             state.write(self.setup.variants.folder_sync, cx)?;
         }
@@ -394,6 +394,9 @@ impl QuorumMember {
             matches!(self.role, RoleState::Candidate(_)),
             "only a candidate can become the leader"
         );
+        let voters = &self.log.voters().voters;
+        let votes = voters.iter().filter(|key| granted.contains(&key.voter)).count();
+        assert!(votes * 2 > voters.len(), "a leader needs the votes of a majority");
         let epoch = self.state.epoch;
         let leader = LeaderState::new(self.log.end(), self.other_voters());
         let state = QuorumState { leader: Some(self.local_key.voter), ..self.state };
@@ -500,6 +503,7 @@ impl QuorumMember {
 
     /// Applies the high watermark received from the leader.
     pub(super) fn update_high_watermark(&mut self, end: Offset, cx: &mut Context<'_>) {
+        assert!(end <= self.log.end(), "a follower must not commit records that it does not have");
         if end > self.high_watermark {
             self.high_watermark = end;
             self.notifications

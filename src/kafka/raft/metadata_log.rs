@@ -168,6 +168,10 @@ impl MetadataLog {
         self.log.end_offset()
     }
 
+    pub(super) fn is_flushed(&self) -> bool {
+        self.log.flushed_offset() == self.end()
+    }
+
     /// Returns the epoch of the last record and the log end offset, which elections use to compare
     /// logs.
     pub(super) fn last_epoch_and_end(&self) -> EpochAndOffset {
@@ -264,6 +268,10 @@ impl MetadataLog {
         let offset = self.end();
         let batch = voters.to_record().batch(cx.wall());
         self.append_as_leader(&batch, epoch, cx)?;
+        assert!(
+            voters.len().abs_diff(self.voters().voters.len()) <= 1,
+            "the quorum must grow or shrink by one voter at a time"
+        );
         self.voters.push(VoterEntry { offset, epoch, voters });
         Ok(())
     }
@@ -458,6 +466,10 @@ impl MetadataLog {
         let size = bytes.len() as u64;
         snapshot::write(id, bytes, self.directory_sync, cx)?;
         cx.emit(RaftFact::SnapshotTaken { end, epoch: id.epoch, bytes: size });
+        assert!(
+            self.newest_snapshot().is_none_or(|newest| newest.end < end),
+            "snapshots must be in offset order"
+        );
         self.snapshots.push(id);
         self.new_bytes = 0;
         // Keep the whole log after the first snapshot, so that slightly lagging followers can still

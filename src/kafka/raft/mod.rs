@@ -46,6 +46,7 @@
 //! | [`node`] | the public interface of a quorum server, and the table of role transitions |
 //! | `interface` | the server's configuration and its notifications to the controller |
 //! | `member` | the state shared by all roles, and the role transitions |
+//! | `invariants` | assertions about a server's role, vote, timers and commits |
 //! | `dispatch` | dispatch of timers, requests and responses |
 //! | `election` | leader election |
 //! | `leader`, `leader_replication` | appending, flushing, committing and serving fetches on the leader |
@@ -63,6 +64,7 @@ mod download;
 mod election;
 mod follower_replication;
 mod interface;
+mod invariants;
 mod leader;
 mod leader_replication;
 mod member;

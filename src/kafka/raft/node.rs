@@ -59,13 +59,20 @@ pub struct RaftNode {
     /// The running server, or `None` before startup or if the disk failed during startup.
     member: Option<Box<QuorumMember>>,
     notifications: VecDeque<RaftNotification>,
+    /// Whether a storage error has interrupted an operation. The process halts after this step.
+    has_failed: bool,
 }
 
 impl RaftNode {
     #[must_use]
     pub fn new(setup: RaftSetup) -> Self {
         assert!(!setup.voters.is_empty(), "a quorum must have at least one voter");
-        Self { setup: Arc::new(setup), member: None, notifications: VecDeque::new() }
+        Self {
+            setup: Arc::new(setup),
+            member: None,
+            notifications: VecDeque::new(),
+            has_failed: false,
+        }
     }
 
     /// Loads the persisted state from disk and enters the corresponding role.
@@ -234,7 +241,10 @@ impl RaftNode {
         let Some(member) = &mut self.member else { return };
         member.follow_wall_clock(cx);
         let result = act(member, cx).and_then(|()| member.send_requests(cx));
-        or_halt(result, cx);
+        self.has_failed |= or_halt(result, cx).is_none();
+        if !self.has_failed {
+            member.assert_invariants();
+        }
         self.notifications.extend(member.notifications.drain(..));
     }
 

@@ -28,7 +28,10 @@ impl Partition {
         // not have fetched them yet (`UnifiedLog.deleteOldSegments`).
         let view = RetentionView { high_watermark: self.high_watermark, by_record_time };
         match self.log.delete_expired_segments(view, cx) {
-            Ok(any_deleted) => any_deleted,
+            Ok(any_deleted) => {
+                self.assert_offsets();
+                any_deleted
+            }
             Err(fault) => {
                 self.become_offline(&fault, cx);
                 false

@@ -73,6 +73,7 @@ impl Partition {
         // log start offset is capped by the high watermark.
         let hw_advanced = self.update_high_watermark(leader.high_watermark, cx);
         self.advance_log_start(leader.log_start.min(self.high_watermark), cx)?;
+        self.assert_offsets();
         Ok(hw_advanced)
     }
 
@@ -185,6 +186,7 @@ impl Partition {
             return;
         }
         self.set_follower_high_watermark(at, cx);
+        self.assert_offsets();
     }
 
     // ANCHOR: fetch-position

@@ -198,6 +198,25 @@ impl Partition {
         let Role::Leader(leader) = &mut self.role else { return None };
         assert!(isr.contains(local_id), "a proposed ISR must include the leader");
         assert!(leader.isr.proposed.is_none(), "only one ISR proposal may be in flight");
+        let committed = leader.isr.committed;
+        assert!(isr != committed, "a proposal must change the ISR");
+        assert!(
+            committed.is_superset(isr) || isr.is_superset(committed),
+            "a proposal must either shrink or expand the ISR"
+        );
+        for follower in &leader.followers {
+            match (committed.contains(follower.broker), isr.contains(follower.broker)) {
+                (false, true) => assert!(
+                    follower.end >= Some(self.high_watermark),
+                    "a replica must reach the high watermark before it joins the ISR"
+                ),
+                (true, false) => assert!(
+                    follower.end != Some(self.log.end_offset()),
+                    "a replica that has the whole log must stay in the ISR"
+                ),
+                (true, true) | (false, false) => {}
+            }
+        }
         // Before KIP-903, proposals carried no broker epochs, so the controller could not detect a
         // member with a stale epoch.
         let includes_epochs = self.setup.variants.isr_eligibility == IsrEligibility::BrokerEpoch;
@@ -238,6 +257,7 @@ impl Partition {
         let Role::Leader(leader) = &mut self.role else { return ProposalOutcome::default() };
         leader.isr = Isr::committed(state.isr);
         self.partition_epoch = state.partition_epoch;
+        self.assert_leader();
         self.emit_isr_adopted(cx);
         // If the ISR shrank, the removed replica may have been the only one holding back the high
         // watermark.

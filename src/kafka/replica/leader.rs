@@ -375,6 +375,10 @@ impl Leader {
     ) -> BrokerSet {
         let (lag_max, eligibility) = (setup.lag_time_max, setup.variants.isr_eligibility);
         let counted = self.isr.required_replicas(setup.variants.hw_isr);
+        assert!(
+            counted.is_superset(self.isr.committed),
+            "the high watermark must wait for every member of the committed ISR"
+        );
         let joining = self.followers.iter().filter(|follower| {
             let is_outside_isr = !counted.contains(follower.broker);
             is_outside_isr

@@ -156,6 +156,7 @@
 mod cleanup;
 pub mod follower;
 mod idle;
+mod invariants;
 pub mod isr;
 pub mod leader;
 mod log_start;

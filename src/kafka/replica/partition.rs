@@ -131,6 +131,7 @@ impl Partition {
         let leader = Leader::new(self.setup.me, state, self.log.end_offset(), before, cx.mono());
         self.apply_state(state);
         self.role = Role::Leader(leader);
+        self.assert_leader();
         let role_changed = cx.emit(ReplicaFact::BecameLeader {
             partition: self.partition(),
             epoch: state.epoch,
@@ -328,6 +329,7 @@ impl Partition {
     /// never exceeds the log end offset. If `to` is below the log start offset, resets the log to
     /// start at `to`.
     pub(super) fn truncate(&mut self, to: Offset, reason: TruncationReason, cx: &mut Context<'_>) {
+        assert!(!self.is_leader(), "a leader must not truncate its log");
         let end = if to < self.log.start_offset() { to } else { self.log.end_after_truncation(to) };
         self.set_follower_high_watermark(self.high_watermark.min(to).min(end), cx);
         let is_below_start = to < self.log.start_offset();
@@ -339,6 +341,7 @@ impl Partition {
         if let Err(fault) = truncated {
             self.become_offline(&fault, cx);
         }
+        self.assert_offsets();
     }
 
     /// Returns the log's error code unchanged, and takes the replica offline if the code indicates
@@ -356,6 +359,10 @@ impl Partition {
     }
 
     fn apply_state(&mut self, state: &PartitionFacts) {
+        assert!(
+            state.partition_epoch >= self.partition_epoch,
+            "a partition epoch must not decrease"
+        );
         self.epoch = Some(state.epoch);
         self.partition_epoch = state.partition_epoch;
         self.replicas.clone_from(&state.replicas);
@@ -384,6 +391,7 @@ impl Partition {
         // A newer partition epoch resolves any in-flight proposal. Either the new state includes
         // the proposal, or the controller will reject the proposal as stale (KIP-497).
         leader.isr = Isr::committed(state.isr);
+        self.assert_leader();
         self.emit_isr_adopted(cx);
         RoleChange {
             high_watermark: self.advance_high_watermark(members, cx),

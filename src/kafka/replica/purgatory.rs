@@ -163,10 +163,13 @@ impl Purgatory {
         partitions: &mut Partitions,
         cx: &Context<'_>,
     ) {
+        assert!(!produce.open.is_empty(), "a complete Produce request must not be delayed");
         let id = self.start_timer(timeout, cx);
         for pending in &produce.open {
             let replica =
                 partitions.get_mut(pending.partition).expect("the replica was just appended to");
+            assert!(replica.is_leader(), "only a leader waits for replication");
+            assert!(pending.last >= replica.high_watermark(), "committed records must not wait");
             replica.waiting.produces.push(id);
         }
         self.produces.insert(id, Arc::new(produce));

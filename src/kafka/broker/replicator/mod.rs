@@ -124,6 +124,17 @@ enum NextAction {
 }
 
 impl Replicator {
+    /// Verifies after a role change that the broker fetches a partition only from its leader.
+    pub(super) fn assert_matches_role(&self, replica: &Partition) {
+        for fetcher in &self.fetchers {
+            assert!(
+                fetcher.index_of(replica.partition()).is_ok()
+                    == (replica.followed_leader() == Some(fetcher.leader)),
+                "a replica must fetch from its leader and from no other broker"
+            );
+        }
+    }
+
     /// Starts fetching a partition from its leader, or stops fetching the partition if it has no
     /// leader.
     pub(super) fn follow(

@@ -201,6 +201,11 @@ impl Broker {
         if replica.log().end_offset() != requested.fetch_offset {
             return;
         }
+        assert!(!replica.is_leader(), "a leader must not apply a response from another replica");
+        assert!(
+            replica.epoch() == Some(requested.epoch),
+            "a follower must not apply a response from an earlier leader epoch"
+        );
         let applied = apply(replica, cx);
         // A failed disk stays offline until the broker restarts, so there is no point in retrying.
         let next_action = if replica.is_offline() { NextAction::Wait } else { applied.next_action };

@@ -89,6 +89,9 @@ impl SharePartitions {
 
     /// Sets the lock timer of a share partition after its window has changed.
     pub(super) fn update_timer(&mut self, key: &SharePartitionKey, cx: &Context<'_>) {
+        if let Some(partition) = self.loaded.get(key) {
+            partition.window.assert_invariants();
+        }
         match self.loaded.get(key).and_then(|partition| partition.window.next_expiry()) {
             Some(at) if self.locks.due(key) == Some(at) => {}
             Some(at) => self.locks.set(key.clone(), at, cx.causal_context()),
@@ -112,6 +115,10 @@ impl SharePartition {
         cx: &mut Context<'_>,
     ) {
         if offset > self.window.start {
+            assert!(
+                is_log_start || offset <= self.window.first_non_terminal(),
+                "the start offset must not pass an unfinished record that is still in the log"
+            );
             self.window.advance_to(offset);
             cx.emit(ShareFact::ShareStartOffsetAdvanced {
                 group: key.group.clone(),
@@ -232,6 +239,7 @@ impl ShareManager {
             batches,
         });
         partition.advance_start(key, cx);
+        partition.window.assert_invariants();
         self.partitions.loaded.insert(key.clone(), partition);
     }
 
@@ -317,6 +325,10 @@ impl ShareManager {
             let Some(partition) = self.partitions.loaded.get_mut(&key) else { continue };
             let config = core.share_config(&key.group);
             let expired = partition.window.expire(cx.mono(), &config);
+            assert!(
+                partition.window.next_expiry().is_none_or(|at| at > cx.mono()),
+                "every lock that is due must expire"
+            );
             if !expired.is_empty() {
                 let request =
                     partition.begin_write(&key, expired.clone(), config.delivery_limit, cx);
@@ -361,6 +373,10 @@ impl ShareManager {
                     }
                 }
             }
+            assert!(
+                partition.window.pending(write).is_empty(),
+                "a finished write must commit or roll back all of its records"
+            );
             partition.advance_start(key, cx);
             self.partitions.update_timer(key, cx);
         }

@@ -100,6 +100,11 @@ impl Span {
     }
 
     pub(super) fn settle(&mut self, to: RecordState, reason: SettleReason) -> StateChange {
+        assert!(!self.state.is_terminal(), "an acknowledged or archived record must not change");
+        assert!(
+            to != RecordState::Acknowledged || self.lock.is_some(),
+            "only an acquired record can be acknowledged"
+        );
         (self.state, self.pending) = (to, None);
         StateChange {
             member: self.lock.take().map(|lock| lock.member).unwrap_or_default(),
@@ -110,6 +115,22 @@ impl Span {
 }
 
 impl Window {
+    /// Verifies that the spans cover the window and that their locks match their states.
+    pub(super) fn assert_invariants(&self) {
+        let mut next = self.start;
+        for span in &self.spans {
+            assert!(span.first == next, "a span must start where the previous one ends");
+            assert!(span.first < span.end, "a span must not be empty");
+            if span.lock.is_some() {
+                assert!(span.state == RecordState::Acquired, "only acquired records have a lock");
+                assert!(span.deliveries > 0, "an acquisition must count as a delivery");
+            } else {
+                assert!(span.pending.is_none(), "records stay locked until their state is stored");
+            }
+            next = span.end;
+        }
+    }
+
     /// Rebuilds a window from the stored state. An offset that no batch covers was either never
     /// delivered, or was still locked when the previous leader stopped. In both cases, the delivery
     /// count starts again at zero.
@@ -294,6 +315,10 @@ impl Window {
 
     /// Moves the start offset forward and drops the state of all earlier offsets.
     pub(super) fn advance_to(&mut self, start: Offset) {
+        assert!(
+            start >= self.start,
+            "the start offset of a loaded share-partition must not decrease"
+        );
         let index = self.split(start);
         self.spans.drain(..index);
         self.start = start;

@@ -264,6 +264,14 @@ impl MetadataImage {
         let (before, current) =
             (Arc::clone(partition_state), Arc::new(record.applied_to(partition_state)));
         assert_invariants(&current);
+        assert!(
+            current.partition_epoch > before.partition_epoch,
+            "every change must increment the partition epoch"
+        );
+        assert!(
+            current.leader == before.leader || current.epoch > before.epoch,
+            "a leader change must increment the leader epoch"
+        );
         *partition_state = Arc::clone(&current);
         Arc::make_mut(&mut self.index).update(partition, Some(&before), Some(&current));
         Change::PartitionChanged { partition, before, now: current }

@@ -22,11 +22,11 @@ mod range;
 pub(super) mod simple;
 mod uniform;
 
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::sorted::{SortedMap, StableSort};
 
 use tribunal_model::config::Names;
 use tribunal_model::event::MemberId;
-use tribunal_model::ids::{TopicId, TopicPartition};
+use tribunal_model::ids::{PartitionIndex, TopicId, TopicPartition};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Assignor {
@@ -105,6 +105,27 @@ pub struct MemberSpec {
 }
 
 impl AssignmentSpec {
+    /// Verifies that `assignment` gives each subscribed partition to exactly one subscriber.
+    pub(super) fn assert_satisfied_by(&self, assignment: &[Vec<TopicPartition>]) {
+        assert!(assignment.len() == self.members.len(), "every member must have a target");
+        let mut assigned = Vec::new();
+        for (member, target) in self.members.iter().zip(assignment) {
+            assert!(target.is_sorted(), "a target must be sorted");
+            assert!(
+                target
+                    .iter()
+                    .all(|partition| member.topics.binary_search(&partition.topic).is_ok()),
+                "a member must be subscribed to the topics in its target"
+            );
+            assigned.extend_from_slice(target);
+        }
+        assigned.stable_sort();
+        let subscribed = self.subscribed_topics().into_iter().flat_map(|(topic, (count, _))| {
+            (0..count).map(move |index| TopicPartition::new(topic, PartitionIndex(index)))
+        });
+        assert!(subscribed.eq(assigned), "each subscribed partition must be in exactly one target");
+    }
+
     /// Returns whether all members subscribe to the same topics.
     fn is_homogeneous(&self) -> bool {
         self.members.windows(2).all(|pair| match pair {

@@ -64,6 +64,10 @@ fn assign_topic(
             .iter()
             .filter(|owned| owned.topic == topic && unassigned.contains(&owned.partition))
         {
+            // The leader of an upgraded classic group may have listed a partition twice.
+            if member_partitions.last() == Some(owned) {
+                continue;
+            }
             // To avoid moving partitions, assign the leftover partitions to members that already
             // own more than the quota.
             if kept < quota || (kept == quota && extras > 0) {
@@ -90,4 +94,24 @@ fn assign_topic(
         }
     }
     assert!(unassigned.is_empty(), "every partition of a subscribed topic is assigned");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::MemberSpec;
+    use super::*;
+
+    #[test]
+    fn ignores_repeated_owned_partition() {
+        let topic = TopicId(1);
+        let [first, second] = [0, 1].map(|index| TopicPartition::new(topic, PartitionIndex(index)));
+        let member = MemberSpec {
+            member: "a".to_owned().into(),
+            topics: vec![topic],
+            owned: vec![first, first],
+        };
+        let spec =
+            AssignmentSpec { members: vec![member], topics: [(topic, 2)].into_iter().collect() };
+        assert_eq!(assign(&spec), [[first, second]]);
+    }
 }

@@ -181,6 +181,15 @@ impl ShareCoordinator {
         let state =
             self.runtime.shards.get(&shard_id.partition).and_then(|shard| shard.states.get(key));
         let (record, response) = decide(request, state)?;
+        if let (Some(old), Some(StateRecord::Snapshot(new) | StateRecord::Update(new))) =
+            (state, &record)
+        {
+            assert!(
+                new.leader_epoch >= old.leader_epoch,
+                "a former leader must not write share state"
+            );
+            assert!(new.state_epoch >= old.state_epoch, "a state epoch must not decrease");
+        }
         self.write(
             shard_id,
             key,

@@ -96,6 +96,14 @@ impl ShareShard {
                 state.delivery_complete = update.delivery_complete;
                 state.batches =
                     combine(&state.batches, &update.batches, state.start.unwrap_or_default());
+                assert!(
+                    state.batches.is_sorted_by(|earlier, later| earlier.last < later.first),
+                    "state batches must be sorted and must not overlap"
+                );
+                assert!(
+                    state.batches.first().is_none_or(|batch| Some(batch.first) >= state.start),
+                    "state below the start offset must be removed"
+                );
             }
         }
     }

@@ -201,6 +201,10 @@ impl TransactionCoordinator {
         let Some(txn) = entry.current.as_ref().filter(|txn| txn.facts.state.is_prepared()) else {
             return;
         };
+        assert!(
+            self.pending_markers.get(id).is_some_and(|markers| markers.missing.is_empty()),
+            "a transaction must not complete before all of its markers are written"
+        );
         let completed = txn.completed(ctx.wall());
         if self.write(shard, id, Some(completed), None, ctx).is_ok() {
             self.pending_markers.remove(id);

@@ -109,6 +109,10 @@ impl TransactionCoordinator {
             }
             Some(txn) => txn.init(request, || ctx.producer_ids.take(), now)?,
         };
+        assert!(
+            next.facts.state == TransactionState::Empty,
+            "a producer must not inherit a transaction"
+        );
         let response = InitProducerIdResponse { result: Ok(next.producer()) }.into();
         let reply = PendingReply { reply_to, response, request: request.clone().into() };
         self.write(shard, id, Some(next), Some(reply), ctx)
@@ -269,6 +273,14 @@ impl TransactionCoordinator {
                     next.facts.started = Some(now);
                 }
                 self.state_for_update(shard, id)?;
+                assert!(
+                    next.facts.state.is_commit() == Some(request.is_commit),
+                    "a transaction must end with the requested result"
+                );
+                assert!(
+                    txn.producer().epoch == producer.epoch,
+                    "a fenced producer must not end a transaction"
+                );
                 let response = EndTxnResponse { result: Ok(next.next_producer()) }.into();
                 let reply = PendingReply { reply_to, response, request: request.clone().into() };
                 self.write(shard, id, Some(*next), Some(reply), ctx)

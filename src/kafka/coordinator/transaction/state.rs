@@ -81,6 +81,21 @@ pub(super) fn is_valid_transition(from: Option<&Transaction>, to: Option<&Transa
 }
 
 impl Transaction {
+    /// Verifies that the fields agree with the state, before the coordinator stores them.
+    pub(super) fn assert_invariants(&self) {
+        let TransactionFacts { state, partitions, started, .. } = &self.facts;
+        if *state == TransactionState::Ongoing || state.is_prepared() {
+            assert!(started.is_some(), "an unfinished transaction must have a start time");
+            assert!(partitions.is_sorted(), "a transaction's partitions must be sorted");
+        } else {
+            assert!(partitions.is_empty(), "only an unfinished transaction has partitions");
+        }
+        assert!(
+            self.next_id.is_none() || state.is_prepared(),
+            "the next producer ID must take effect when the transaction completes"
+        );
+    }
+
     /// Creates the state for a new transactional ID.
     #[must_use]
     pub fn new(id: ProducerId, timeout: Duration, now: Timestamp) -> Self {

@@ -190,6 +190,9 @@ impl TransactionCoordinator {
             ),
             "a transaction must follow its state diagram and keep its partitions"
         );
+        if let Some(next) = &next {
+            next.assert_invariants();
+        }
         let end = runtime::append(shard, [records::encode(id, next.as_ref())], ctx)?;
         let shard_state = self
             .runtime
@@ -239,6 +242,10 @@ impl TransactionCoordinator {
             partition: shard, on_commit: TransactionChange { id, next, reply }, ..
         } = write;
         let Some(shard_state) = self.runtime.shards.get_mut(&shard.partition) else { return };
+        assert!(
+            shard_state.transactions.get(&id).is_some_and(|entry| entry.has_pending_transition),
+            "a committed change must be the change in progress"
+        );
         let Some(next) = next else {
             shard_state.transactions.remove(&id);
             ctx.emit(TransactionFact::TransactionalIdExpired { id });
@@ -303,6 +310,10 @@ impl TransactionCoordinator {
             .filter(|(_, entry)| is_prepared(entry))
             .map(|(id, _)| id.clone());
         let prepared: Vec<_> = prepared.collect();
+        assert!(
+            shard.transactions.values().all(|entry| !entry.has_pending_transition),
+            "a transaction must not change while its partition is loading"
+        );
         ctx.emit(TransactionFact::TransactionsLoaded {
             partition: shard_id,
             epoch: shard.epoch,

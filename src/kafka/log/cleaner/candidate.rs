@@ -62,6 +62,8 @@ impl PartitionLog {
         let is_dirty =
             self.config.min_cleanable_dirty_ratio.is_exceeded_by(cleanable_bytes, total_bytes);
         let needs_cleaning = cleanable_bytes > 0 && (is_dirty || self.is_overdue(first_dirty, now));
+        assert!(end <= self.active.base(), "the active segment must not be cleaned");
+        assert!(!needs_cleaning || end <= high_watermark, "unstable records must not be cleaned");
         needs_cleaning.then_some(Candidate {
             partition: self.partition(),
             first_dirty,

@@ -275,12 +275,23 @@ impl Cleaning {
         };
         let segments: Vec<SegmentSize> =
             log.closed_between(log.first_segment_base(), self.end()).map(to_size).collect();
-        group(&segments, &log.config).into()
+        let groups = group(&segments, &log.config);
+        assert!(
+            groups.iter().flatten().eq(segments.iter().map(|segment| &segment.base)),
+            "each segment must be in exactly one group, in log order"
+        );
+        groups.into()
     }
 
     fn finish(&self, log: &mut PartitionLog, cx: &mut Context<'_>) -> Progress {
         let end = self.end();
         assert!(end <= log.end_offset(), "cleaned segments must be within the log");
+        assert!(
+            end <= self.candidate.end.max(self.candidate.first_dirty),
+            "the cleaner must not mark uncleanable records as clean"
+        );
+        assert!(log.truncations == self.truncations, "a truncation must abort the cleaning");
+        log.assert_invariants();
         log.first_dirty = Some(end);
         let (bytes_before, bytes_after) = (self.bytes_before, self.bytes_after);
         cx.emit(LogFact::CleaningFinished {

@@ -248,6 +248,20 @@ impl PartitionLog {
             dropped.extend(reason.map(|reason| (record.offset, reason)));
             reason.is_none()
         })?;
+        assert!(
+            !is_aborted || is_control || cleaned.kept == 0,
+            "the cleaner must remove the records of an aborted transaction"
+        );
+        assert!(
+            !(is_control && has_batches) || cleaned.kept == header.count,
+            "a marker must remain as long as its transaction has batches"
+        );
+        assert!(
+            cleaned.new_horizon.is_none()
+                || !header.attributes.has_delete_horizon()
+                || !input.rules.keeps_horizons.is_on(),
+            "a delete horizon must not move"
+        );
         new.facts.kept += cleaned.kept;
         new.facts.horizons.extend(cleaned.new_horizon.map(|horizon| (header.base_offset, horizon)));
         cleaned.bytes.map_or(Ok(()), |bytes| self.retain_batch(&bytes, new, input, cx))
@@ -290,6 +304,10 @@ impl PartitionLog {
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         let NewSegment { mut segment, facts, .. } = new;
+        assert!(
+            facts.dropped.iter().all(|(offset, _)| (facts.base..facts.end).contains(offset)),
+            "the cleaner must remove records only from the segments that it replaces"
+        );
         segment.rebuild_indexes(cx)?;
         // Flush the new segment before renaming it, because recovery assumes that a `.swap` file is
         // complete.
@@ -311,6 +329,10 @@ impl PartitionLog {
         self.location.sync_partition_dir(cx)?;
         segment.complete_swap(cx)?;
         self.location.sync_partition_dir(cx)?;
+        assert!(
+            segment.end() == self.closed.get(at).unwrap_or(&self.active).base(),
+            "a cleaned segment must end where the next segment starts"
+        );
         segment.probe_indexes(self.partition(), cx);
         Arc::make_mut(&mut self.closed).insert(at, Arc::new(segment));
         Ok(())

@@ -404,6 +404,10 @@ impl ClassicGroup {
             out.timers.push((ClassicTimer::Join, Some(self.max_rebalance_timeout())));
             return;
         }
+        assert!(
+            self.state == GroupState::PreparingRebalance,
+            "only the end of a join phase starts a generation"
+        );
         self.generation += 1;
         // Persist the empty group, so that the retention period of its offsets starts now and does
         // not restart after a coordinator failover (KIP-211).

@@ -35,6 +35,7 @@
 //! `tests/machines/properties/groups.rs`.
 
 mod heartbeat;
+mod invariants;
 mod join;
 mod member;
 mod sync;
@@ -322,6 +323,7 @@ impl ClassicGroup {
         out: &mut ClassicOutcome,
     ) {
         if self.state != state {
+            self.assert_transition(state);
             self.state = state;
             self.changed_at = rules.wall;
             let (group, epoch) = (self.id.clone(), self.generation);

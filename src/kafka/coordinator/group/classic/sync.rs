@@ -82,6 +82,10 @@ impl ClassicGroup {
             // If the leader's assignment omits a member, that member receives no partitions.
             member.assignment = assignment.remove(id).unwrap_or_default();
         }
+        assert!(
+            request.generation == self.generation,
+            "an assignment must belong to the current generation"
+        );
         self.has_uncommitted_assignment = true;
         out.writes = true;
     }
@@ -129,6 +133,7 @@ impl ClassicGroup {
         id: &MemberId,
         out: &mut ClassicOutcome,
     ) {
+        assert!(self.state == GroupState::Stable, "an assignment must be stored before it is sent");
         let protocol = self.protocol.clone();
         let Some(member) = self.members.get_mut(id) else { return };
         member.has_synced = true;

@@ -204,6 +204,7 @@ impl<'a> UpdateDraft<'a> {
             } else {
                 assignor.assign(&assignment_spec)
             };
+        assignment_spec.assert_satisfied_by(&assignment);
         let mut member_target = Arc::default();
         let mut assigned = Vec::with_capacity(assignment.len());
         for (member, target) in assignment_spec.members.into_iter().zip(assignment) {

@@ -56,8 +56,12 @@ pub(super) fn step(
     if must_wait {
         return Arc::clone(current);
     }
-    let next = next(current, inputs, is_held);
-    if next == **current { Arc::clone(current) } else { Arc::new(next) }
+    let next = next(current, inputs, &is_held);
+    if next == **current {
+        return Arc::clone(current);
+    }
+    assert_step(current, &next, inputs, is_held);
+    Arc::new(next)
 }
 
 // ANCHOR: reconcile
@@ -111,4 +115,35 @@ impl ReconcileInputs<'_> {
             Some(owned) => owned.iter().any(|partition| revoking.binary_search(partition).is_ok()),
         }
     }
+}
+
+/// Verifies that a change of a member's assignment approaches the target and takes no partition
+/// from another member.
+fn assert_step(
+    current: &CurrentAssignment,
+    next: &CurrentAssignment,
+    inputs: ReconcileInputs<'_>,
+    is_held: impl Fn(TopicPartition) -> bool,
+) {
+    let is_revoking = next.state == MemberState::Unrevoked;
+    assert!(is_revoking != next.revoking.is_empty(), "a member's state must show its revocations");
+    assert!(
+        next.epoch == if is_revoking { current.epoch } else { inputs.epoch },
+        "a member must reach the target epoch exactly when it has nothing left to revoke"
+    );
+    for partition in &next.assigned {
+        assert!(
+            inputs.target.binary_search(partition).is_ok(),
+            "an assigned partition must be in the member's target"
+        );
+        if current.assigned.binary_search(partition).is_err() {
+            assert!(!is_held(*partition), "a partition must be released before it is reassigned");
+            assert!(!is_revoking, "a member must revoke partitions before it receives new ones");
+        }
+    }
+    assert!(
+        next.state != MemberState::Stable
+            || inputs.target.iter().all(|partition| next.assigned.binary_search(partition).is_ok()),
+        "a stable member must have its whole target"
+    );
 }

@@ -100,6 +100,10 @@ impl ConsumerGroup {
     fn apply_member_removal(&mut self, id: &MemberId) {
         // Release the departing member's partitions, so that waiting members can receive them.
         self.apply_current(id, &Arc::default());
+        assert!(
+            self.partition_owners.values().all(|owner| owner != id),
+            "a removed member must not own partitions"
+        );
         self.reported.remove(id);
         let Some(member) = self.members.remove(id) else { return };
         if let Some(instance) = &member.metadata.instance
