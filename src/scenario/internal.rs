@@ -14,6 +14,7 @@ pub use crate::fault::{
 pub use crate::former::{former_versions, shipped_text};
 pub use crate::former_names::resolved_with_edits;
 pub use crate::model::expectation::{demands_predictions, nearest_expectation};
+pub use crate::parser::vary::sampled_keys;
 pub use crate::resolved::context::{
     followed_check, following, has_added_faults, revision, with_added_faults, with_revision,
     with_rule, with_rules_of,

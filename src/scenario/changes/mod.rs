@@ -5,5 +5,6 @@ pub(super) mod add;
 pub(super) mod edits;
 pub(super) mod keys;
 pub(super) mod overlay;
+pub(super) mod paths;
 pub(super) mod settings;
 mod values;

@@ -199,6 +199,7 @@ fn value(shape: Shape) -> Json {
                 ),
             ])
         }
+        Shape::Variations => object([("type", text("object"))]),
         Shape::Texts => {
             object([("type", text("object")), ("additionalProperties", value(Shape::Text))])
         }

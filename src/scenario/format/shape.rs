@@ -43,6 +43,8 @@ pub(crate) enum Shape {
     Config(Owner),
     /// A table whose keys use the syntax of `--set`. The values are strings, numbers or booleans.
     Settings,
+    /// A table that maps settings to lists of alternatives.
+    Variations,
     /// A table that maps counter names to comparisons such as `"<= 2"`.
     Counts,
     /// A table that maps the names of regions or clusters to durations.
@@ -120,6 +122,7 @@ impl Shape {
             Self::Table(_)
             | Self::Config(_)
             | Self::Settings
+            | Self::Variations
             | Self::Counts
             | Self::Times
             | Self::Texts => "a table".to_owned(),
@@ -151,6 +154,7 @@ impl Shape {
             Self::Table(_)
             | Self::Config(_)
             | Self::Settings
+            | Self::Variations
             | Self::Counts
             | Self::Times
             | Self::Texts => {
@@ -173,6 +177,7 @@ impl Shape {
             | Self::Table(_)
             | Self::Config(_)
             | Self::Settings
+            | Self::Variations
             | Self::Counts => Ok(()),
             Self::Keywords(keywords) => check_keyword(item, keywords),
             Self::Release if Release::from_name(item.raw_text()).is_some() => Ok(()),

@@ -31,19 +31,31 @@ const HOLDS: &str = "The checks that must pass even though the settings do not g
 
 pub(crate) const VARY: TableSpec = TableSpec {
     title: "[[vary]]",
-    doc: "A setting whose value is chosen randomly for each seed.",
+    doc: "Settings whose values are chosen randomly for each seed.",
     keys: &[
-        required(
+        optional(
             "setting",
             Shape::Text,
             "The name of the setting, such as `producer.p1.acks`. Use the same names as with \
              --set.",
         ),
-        required(
+        optional(
             "values",
             Shape::List(&VALUE),
             "The values to choose from. The setting is skipped if the chosen value conflicts with \
              the value chosen for an earlier [[vary]] entry.",
+        ),
+        optional(
+            "settings",
+            Shape::Variations,
+            "Several settings, each with a list of alternatives, instead of `setting` and \
+             `values`. An alternative is a value, or a table of settings that apply together.",
+        ),
+        optional(
+            "for",
+            Shape::List(&Shape::Text),
+            "The prefixes of the names in `settings`, such as `topic.orders`. The values are \
+             chosen separately for each prefix.",
         ),
     ],
 };

@@ -116,7 +116,8 @@ pub struct Scenario {
     pub settings: Vec<(String, String)>,
 }
 
-/// A setting whose value depends on the run's seed.
+/// A setting whose value depends on the run's seed. An entry without values stands for all
+/// `settings` tables of `[[vary]]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Vary {
     /// The name of the setting in the syntax of `--set`, such as `producer.p1.acks`.

@@ -38,4 +38,5 @@ pub(super) mod timing;
 pub(super) mod topics;
 pub(super) mod trigger;
 pub(super) mod units;
+mod variations;
 pub(super) mod vary;

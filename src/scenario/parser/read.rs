@@ -38,6 +38,7 @@ use crate::parser::security::{security, users};
 use crate::parser::services::services;
 use crate::parser::timing::{clocks, disk, network};
 use crate::parser::topics::{auto_created, topics};
+use crate::parser::variations::Variations;
 use crate::parser::vary::vary;
 use crate::resolved::context::RunContext;
 use crate::resolved::definition::Definition;
@@ -218,6 +219,7 @@ pub(super) fn read_root(reader: Reader<'_>, text: &str, table: &Table) -> ParseR
     if validation == Validation::Full {
         limits::check(&root, &scenario)?;
         validate_alternatives(&root, &rules, &values, context)?;
+        Variations::new(source, table)?.validate(reader)?;
     } else {
         settings_to_try(&root)?;
     }

@@ -37,6 +37,12 @@ impl Scenario {
     /// Returns the kinds of random faults and the clients that a run with `seed` omits.
     #[must_use]
     pub fn omissions(&self, seed: u64) -> Omissions {
+        // `[[vary]]` can select the kinds of fault.
+        if self.has_variations()
+            && let Some(sample) = self.sample(seed)
+        {
+            return sample.scenario.omissions(seed);
+        }
         let Some(chaos) = self.chaos.as_ref().filter(|_| self.is_swarm) else {
             return Omissions::default();
         };

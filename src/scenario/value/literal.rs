@@ -131,6 +131,35 @@ impl Table {
         self.entries_mut().iter_mut().find(|(key, _)| *key.name == *name).map(|(_, value)| value)
     }
 
+    /// Returns the tables of a list for editing.
+    pub(crate) fn tables_mut(&mut self, list: &str) -> impl Iterator<Item = &mut Self> {
+        let items = match self.get_mut(list).map(Literal::edit) {
+            Some(Value::Array(items)) => Arc::make_mut(items).as_mut_slice(),
+            _ => &mut [],
+        };
+        items.iter_mut().filter_map(|item| match item.edit() {
+            Value::Table(table) => Some(table),
+            _ => None,
+        })
+    }
+
+    /// Sets a nested key. Any key or table that has to be created gets the location `span`.
+    pub(crate) fn set_path(&mut self, path: &[&str], span: &Range<usize>, value: &Literal) {
+        let Some((name, rest)) = path.split_first() else { return };
+        if !self.contains_key(name) {
+            let key = Key { span: span.clone(), ..Key::new(*name) };
+            let empty =
+                Literal { span: span.clone(), ..Literal::new(Value::Table(Self::default())) };
+            self.entries_mut().push((key, empty));
+        }
+        let entry = self.get_mut(name).expect("a missing key was added above");
+        if rest.is_empty() {
+            *entry = value.clone();
+        } else if let Value::Table(nested) = entry.edit() {
+            nested.set_path(rest, span, value);
+        }
+    }
+
     pub(crate) fn contains_key(&self, name: &str) -> bool {
         self.get(name).is_some()
     }
@@ -174,6 +203,12 @@ impl FromIterator<(Key, Literal)> for Table {
 }
 
 impl Literal {
+    /// Returns the value for editing, and discards its original text.
+    fn edit(&mut self) -> &mut Value {
+        self.spelling = Spelling::Default;
+        &mut self.value
+    }
+
     pub(crate) fn new(value: Value) -> Self {
         Self { value, spelling: Spelling::Default, span: 0..0 }
     }

@@ -12,10 +12,10 @@ const DESCRIPTIVE_KEYS: [&str; 9] =
 /// keys that only describe the scenario are omitted, unless they are listed in `kept`. Returns
 /// `None` if the scenario cannot be expressed as text.
 pub(super) fn keys_for_seed(scenario: &Scenario, seed: u64, kept: &[&str]) -> Option<Document> {
-    let mut keys = internal::keys(scenario)?;
+    let (mut keys, overrides) = internal::sampled_keys(scenario, seed)?;
     keys.retain(|key| kept.contains(&key) || !(DESCRIPTIVE_KEYS.contains(&key) || key == "vary"));
     keys.set("seed", seed_literal(seed));
-    for (key, value) in scenario.settings.iter().chain(&scenario.sampled_settings(seed)) {
+    for (key, value) in scenario.settings.iter().chain(&overrides) {
         add_setting(&mut keys, key, value);
     }
     if let Some(chaos) = &scenario.for_seed(seed).chaos {
