@@ -17,6 +17,7 @@ use crate::time::Duration;
 #[allow(deprecated, reason = "the deprecated names are still exported")]
 pub use crate::former_names::replaced::batch::*;
 
+pub use super::useful_work::LittleWork;
 pub use super::verdict::FailureKind;
 
 /// The check name that is reported when a counter does not meet the scenario's expectation.
@@ -177,6 +178,8 @@ pub struct RunCounts {
     pub waits: u64,
     /// The runs among `doubts` that ended before the cluster had recovered.
     pub unrecovered: u64,
+    /// The runs that did little useful work, whether or not they failed. No list contains them.
+    pub little_work: LittleWork,
 }
 
 impl RunCounts {
@@ -188,6 +191,7 @@ impl RunCounts {
             repeats: self.repeats + other.repeats,
             waits: self.waits + other.waits,
             unrecovered: self.unrecovered + other.unrecovered,
+            little_work: self.little_work.plus(other.little_work),
         }
     }
 }
@@ -267,6 +271,7 @@ impl Batch {
             short_tails: u64::from(verdict.skips_tail),
             omitted: RunCounts {
                 unrecovered: verdict.is_unrecovered.into(),
+                little_work: LittleWork::from_run(&outcome.counts),
                 ..RunCounts::default()
             },
         };
@@ -373,7 +378,7 @@ impl Batch {
             refusing: rejecting,
             repeats: duplicates,
             waits,
-            unrecovered: 0,
+            ..RunCounts::default()
         })
     }
 
@@ -396,7 +401,7 @@ impl Batch {
                 (Reverse(duplicates.stored + duplicates.read), duplicates.seed)
             }),
             waits: keep_min(&mut self.waits, |wait| (Reverse(wait.length), wait.seed)),
-            unrecovered: 0,
+            ..RunCounts::default()
         });
         self.done = self.done.first().copied().into_iter().collect();
     }

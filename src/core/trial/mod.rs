@@ -33,6 +33,7 @@ pub mod shrink;
 mod simulation;
 #[doc(hidden)]
 pub mod test_output;
+mod useful_work;
 pub mod verdict;
 pub mod what_if;
 

@@ -83,6 +83,9 @@ impl SearchReport<'_> {
         if is_long || batch.failures.is_empty() {
             self.add_examples(&mut page, rerun, is_long);
         }
+        for note in batch.little_work_notes() {
+            page.row(Rank::Required, Color::Warning, "! ", &note);
+        }
         let mut add = |text: String| page.row(Rank::Required, Color::Plain, "", &text);
         let counts = batch.run_counts();
         let mut totals =

@@ -16,7 +16,7 @@ use tribunal_core::time::Duration;
 use tribunal_core::trace::REVISION;
 use tribunal_core::trace::internal::RunReference;
 use tribunal_core::trial::batch::{
-    Batch, Duplicates, Failure, FailureKind, Loss, ProtectedDisks, Wait,
+    Batch, Duplicates, Failure, FailureKind, LittleWork, Loss, ProtectedDisks, Wait,
 };
 use tribunal_core::trial::verdict::Verdict;
 
@@ -131,6 +131,7 @@ pub fn batch_json_with<const N: usize>(
             })
             .collect()
     };
+    let little_work = batch.omitted.little_work;
     let mut object = json!({
         "seeds": batch.seeds,
         "failed": batch.failed,
@@ -140,6 +141,12 @@ pub fn batch_json_with<const N: usize>(
         "refusing": batch.refusing,
         "repeats": duplicates.collect::<Vec<_>>(),
         "waits": waits.collect::<Vec<_>>(),
+        "little_work": {
+            "sends": little_work.sends,
+            "transactions": little_work.transactions,
+            "processing": little_work.processing,
+            "notes": batch.little_work_notes(),
+        },
         "spared_disks": batch.spared.disks,
         "known_faults": known_bugs.collect::<Vec<_>>(),
         "coverage": coverage(|coverage_point| coverage_point.label),
@@ -213,6 +220,11 @@ pub(super) fn format_line_with(
         "short_tails": batch.short_tails,
     });
     if let Some(object) = line.as_object_mut() {
+        let runs = batch.omitted.little_work;
+        if runs != LittleWork::default() {
+            let stored = json!([runs.sends, runs.transactions, runs.processing]);
+            object.insert("little_work".to_owned(), stored);
+        }
         object.retain(|_, value| value.as_array().is_none_or(|items| !items.is_empty()));
     }
     line.to_string()
@@ -285,6 +297,8 @@ struct ResultsLine {
     counts: BTreeMap<String, u64>,
     #[serde(default)]
     short_tails: u64,
+    #[serde(default)]
+    little_work: [u64; 3],
 }
 
 /// Parses a line written by [`format_line`].
@@ -354,6 +368,9 @@ pub(super) fn read_line_with_digests(text: &str) -> Result<(Batch, Vec<StoredDig
     }
     (batch.events, batch.turns) = (line.events, line.turns);
     batch.short_tails = line.short_tails.min(batch.seeds);
+    let runs = &mut batch.omitted.little_work;
+    [runs.sends, runs.transactions, runs.processing] =
+        line.little_work.map(|count| count.min(batch.seeds));
     batch.counts = Counts::default();
     for (name, count) in line.counts {
         *batch.counts.by_name_mut(&name).ok_or_else(|| format!("unknown counter `{name}`"))? =
@@ -369,6 +386,21 @@ mod tests {
     use tribunal_core::trial::batch::COUNTS;
 
     use super::*;
+
+    #[test]
+    fn runs_with_little_work_add_up_across_lines() {
+        let mut merged = Batch::default();
+        for seeds in [[1, 2], [3, 4]] {
+            let mut batch = Batch { seeds: 2, done: seeds.into(), ..Batch::default() };
+            batch.omitted.little_work.sends = 1;
+            batch.omitted.little_work.transactions = 2;
+            merged.add(&read_line(&format_line(&batch)).expect("the line is valid"));
+            merged.condense();
+        }
+        let runs = merged.run_counts().little_work;
+        assert_eq!([runs.sends, runs.transactions, runs.processing], [2, 4, 0]);
+        assert_eq!(merged.little_work_notes().len(), 1, "half of the runs are not most of them");
+    }
 
     #[test]
     fn failure_kinds_round_trip_through_results_file_line() {
