@@ -13,7 +13,8 @@ use crate::event::{
     ApiKey, ClientFact, ControllerFact, Event, Fact, GroupFact, OFFSETS_TOPIC, PositionReason,
     ReplicaFact, counted, event_at,
 };
-use crate::ids::{Step, TopicPartition};
+use crate::ids::{ProcessId, Step, TopicPartition};
+use crate::pattern::Pattern;
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 use crate::trial::remedies::catalog;
@@ -131,9 +132,14 @@ pub(super) fn late_discovery(group: &Group<'_>, partition: TopicPartition) -> Op
             [deletion.step, created.step],
         ));
     }
-    group.events.first().filter(|first| first.at.plus(MIN_WAIT) < created.at)?;
-    let text =
-        format!("{} was created after the group had started.", run.partition_name(partition));
+    let partition_name = run.partition_name(partition);
+    let text = if group.events.first()?.at.plus(MIN_WAIT) < created.at {
+        format!("{partition_name} was created after the group had started.")
+    } else if is_missed_by_pattern(group, partition) {
+        format!("{partition_name} was not yet in the metadata when the group resolved its pattern.")
+    } else {
+        return None;
+    };
     // With KIP-848, the coordinator finds the partition, whatever metadata the consumers have.
     let config = group.config(*group.processes.first()?)?;
     if config.group_protocol != crate::config::GroupProtocol::Classic {
@@ -147,6 +153,21 @@ pub(super) fn late_discovery(group: &Group<'_>, partition: TopicPartition) -> Op
         Mechanism::new("new-partition", text, [created.step])
             .with_fix(group.for_all(catalog::METADATA_AGE.to(age))),
     )
+}
+
+/// Returns whether the group's first assignment lacked a partition that its members' patterns match.
+fn is_missed_by_pattern(group: &Group<'_>, partition: TopicPartition) -> bool {
+    let topic = group.run.topic_name(partition);
+    let is_match = |process: &ProcessId| {
+        let pattern = group.run.consumer(*process).and_then(|it| it.setup.pattern.as_deref());
+        pattern.is_some_and(|text| Pattern::compile(text).is_ok_and(|it| it.matches(&topic)))
+    };
+    let first = group.events.iter().find_map(|event| match &event.fact {
+        Fact::Group(GroupFact::AssignmentDecided { assignment, .. }) => Some(assignment),
+        _ => None,
+    });
+    group.processes.iter().all(is_match)
+        && first.is_some_and(|it| it.members.iter().all(|(_, owned)| !owned.contains(&partition)))
 }
 
 /// Explains why the log no longer reached a position that the group had had before `event`.

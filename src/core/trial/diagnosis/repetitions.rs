@@ -4,8 +4,8 @@ use super::cases::Cases;
 use super::groups::Group;
 use super::reads::{missing_offset, operator_reset, reset};
 use super::run::{before, fraction, is_end, seconds, within};
-use super::waits::explain;
-use super::{Incident, IncidentKind, Mechanism, causes};
+use super::waits::{Period, explain};
+use super::{Incident, IncidentKind, Mechanism, causes, transactions};
 use crate::client::application::CommitMode;
 use crate::event::{
     ApiKey, ClientFact, Event, Fact, GroupFact, NetworkFact, PositionReason, TransactionCall,
@@ -171,30 +171,11 @@ fn uncommitted(
                 .with_advice("Commit in onPartitionsRevoked.")
             })
     };
-    let abort = || {
-        within(own, period)
-            .find(|event| {
-                matches!(
-                    &event.fact,
-                    Fact::Client(ClientFact::TransactionCalled {
-                        call: TransactionCall::Abort,
-                        ..
-                    })
-                )
-            })
-            .map(|event| {
-                Mechanism::new(
-                    "aborted-transaction",
-                    format!("{name} aborted its transaction."),
-                    [event.step],
-                )
-            })
-    };
     let cause = within(run.index.processes.get(owner), period)
         .find(|event| is_end(event))
         .map(|stop| causes::stop(run, stop))
         .or_else(rebalance)
-        .or_else(abort)?;
+        .or_else(|| abort(group, owner, period))?;
     let failure = within(own, period)
         .find(|event| {
             matches!(&event.fact, Fact::Client(ClientFact::CommitAnswered { code: Some(_), .. }))
@@ -226,6 +207,9 @@ fn uncommitted(
         });
     if run.consumer(owner).is_some_and(|it| it.setup.application.commit == CommitMode::Transaction)
     {
+        if let Some(timeout) = transaction_timeout(group, owner, period) {
+            return Some(timeout.and(Some(rule)));
+        }
         let rule = rule.intended("a transaction commits the output only together with its offsets");
         return Some(rule.caused_by(Some(cause)));
     }
@@ -251,6 +235,25 @@ fn uncommitted(
         .with_fix(group.for_all(catalog::COMMIT_EACH))
         .with_advice("Make the processing idempotent or transactional.");
     Some(rule.caused_by(Some(cause)).and(failure))
+}
+
+fn abort(group: &Group<'_>, owner: ProcessId, period: Period) -> Option<Mechanism> {
+    let call = within(group.run.index.clients.get(owner), period).find(|event| {
+        matches!(
+            event.fact,
+            Fact::Client(ClientFact::TransactionCalled { call: TransactionCall::Abort, .. })
+        )
+    })?;
+    let text = format!("{} aborted its transaction.", group.run.name(owner));
+    Some(Mechanism::new("aborted-transaction", text, [call.step]))
+}
+
+/// Explains a transaction that timed out without a fault. Its batch can be repeated forever.
+fn transaction_timeout(group: &Group<'_>, owner: ProcessId, period: Period) -> Option<Mechanism> {
+    let failed = within(group.run.index.clients.get(owner), period).find(|it| {
+        matches!(it.fact, Fact::Client(ClientFact::TransactionReturned { code: Some(_), .. }))
+    })?;
+    transactions::failure(group.run, failed).filter(|it| it.rules().eq(["transaction-timeout"]))
 }
 
 /// Returns the changes with which the consumers of an application's output see each record once.

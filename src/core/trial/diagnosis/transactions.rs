@@ -531,12 +531,19 @@ pub(super) fn failed_calls(run: &Run<'_>) -> Vec<Incident> {
         .filter(|_| run.summary.calls.iter().any(|calls| !calls.failed.is_empty()))
     {
         let mut cases = Cases::default();
+        // Once a transaction has failed, each further send fails with the same error and cause.
+        let mut first_failure = None;
         for event in events {
+            if let Fact::Client(ClientFact::TransactionCalled { .. }) = event.fact {
+                first_failure = None;
+            }
             let Fact::Client(ClientFact::TransactionReturned { code: Some(code), .. }) = event.fact
             else {
                 continue;
             };
-            cases.add(run, (event.step, event), 1, || {
+            first_failure.take_if(|(_, earlier)| *earlier != code);
+            let (origin, _) = *first_failure.get_or_insert((event.step, code));
+            cases.add(run, (origin, event), 1, || {
                 if matches!(code, ErrorCode::IllegalGeneration | ErrorCode::UnknownMemberId) {
                     let text = format!(
                         "The group coordinator rejected the offsets of {} with {code}, because the \
