@@ -6,6 +6,7 @@
 use super::assertions_hold::AssertionsHold;
 use super::authorization::no_unauthorized_read::NoUnauthorizedRead;
 use super::authorization::rejected_write_not_stored::RejectedWriteNotStored;
+use super::bounds::BoundedDamage;
 use super::change::ObservedChange;
 use super::converges::Converges;
 use super::coordinator_commits::CoordinatorCommits;
@@ -267,12 +268,12 @@ checks! {
     justified_fencing: JustifiedFencing => Inconsistent [FormerCoordinator],
     no_foreign_values: NoForeignValues => Inconsistent [],
     poll_order: PollOrder => Inconsistent [],
-    no_poll_skip: NoPollSkip => Skipped [],
+    no_poll_skip: NoPollSkip => Skipped [OffsetReset],
     no_stale_commit: NoStaleCommit => Inconsistent [FormerOwner],
     fetched_offset: FetchedOffset => Reprocessed [LostOffsets],
     latest_offset: LatestOffset => Inconsistent [LowerEndOffset],
     one_owner_per_partition: OneOwnerPerPartition => Inconsistent [TwoOwners],
-    processed: ProcessedAtLeastOnce => Skipped [InheritedPosition],
+    processed: ProcessedAtLeastOnce => Skipped [InheritedPosition OffsetReset],
     processed_at_most_once: ProcessedAtMostOnce => Reprocessed [LateCommit],
     share_one_holder: ShareOneHolder => Inconsistent [],
     share_no_redelivery: ShareNoRedelivery => Reprocessed [ShareState],
@@ -299,4 +300,5 @@ checks! {
     valid_assignment: ValidAssignment => Inconsistent [TwoOwners],
     late_responses: LateResponses => Inconsistent [],
     quorum_commits: QuorumCommits => Inconsistent [],
+    bounded_damage: BoundedDamage => Inconsistent [],
 }

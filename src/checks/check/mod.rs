@@ -19,6 +19,7 @@
 //! | `authorization` | No client reads or writes without an ACL that allows it. |
 //! | `storage` | Retention and compaction delete only the records that they are allowed to delete. |
 //! | `quorum` | The metadata quorum follows the rules of its protocol. |
+//! | `bounds` | Damage that a configuration accepts stays within the limits of its settings. |
 //! | `excuse` | This directory decides which violations Apache Kafka shares, and contains no checks. |
 //! | `shared` | This directory holds the shared state and contains no checks. |
 //!
@@ -29,6 +30,7 @@
 
 mod assertions_hold;
 mod authorization;
+pub(crate) mod bounds;
 mod change;
 mod checks;
 pub mod client_summary;

@@ -23,6 +23,8 @@ pub struct Tolerances {
     pub metadata_age: BTreeMap<ProcessId, Duration>,
     /// The `metadata.max.age.ms` of each consumer that assigns partitions by rack (KIP-881).
     pub rack_refresh: BTreeMap<ProcessId, Duration>,
+    #[doc(hidden)]
+    pub bounds: super::bounds::DamageBounds,
     /// Whether a scripted fault destroys synced data on a broker. Random faults stay within what
     /// Kafka tolerates.
     pub has_scripted_disk_loss: bool,

@@ -162,8 +162,13 @@ pub(super) enum Particulars {
     Reordered(Reordering),
     /// This other consumer also owns the partition.
     OtherOwner(ProcessId),
-    /// An output record was derived from this input record.
-    Input(LogPosition),
+    /// An output record was derived from `input`, which already had `repetition` outputs.
+    Input {
+        input: LogPosition,
+        repetition: usize,
+    },
+    /// The group had already processed the record this many times.
+    Repetition(usize),
     /// The group's position in a recreated topic does not exceed its position in the deleted topic.
     InheritedPosition,
     /// The state that a share partition's leader loaded contradicts the state that was stored

@@ -9,8 +9,10 @@ use crate::model::data_loss;
 use crate::model::expectation::nearest_expectation;
 use tribunal_checks::check::Harm;
 use tribunal_checks::check::{Checks, Deadline, Tolerances};
+use tribunal_checks::internal::DamageBounds;
 use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::config::{BrokerConfig, Profile};
+use tribunal_model::event::Acks;
 use tribunal_model::ids::ProcessId;
 use tribunal_model::internal::Rule;
 use tribunal_model::time::Duration;
@@ -46,6 +48,7 @@ impl Scenario {
                 tolerances.rack_refresh.insert(setup.process, setup.config.metadata_max_age);
             }
         }
+        tolerances.bounds = damage_bounds(self);
         // A scenario that chooses its own `heal-time`, or that expects to miss it, has stated the
         // deadline.
         let mut expected = nearest_expectation(self).violated.iter();
@@ -83,6 +86,21 @@ impl Scenario {
         }
         tolerances
     }
+}
+
+fn damage_bounds(scenario: &Scenario) -> DamageBounds {
+    let allows_skips = nearest_expectation(scenario).allow.contains(&crate::Allowance::Skipped);
+    let mut bounds = DamageBounds { allows_skips, ..DamageBounds::default() };
+    for (process, config) in scenario.all_producers() {
+        bounds.retries.insert(process, config.retries);
+        if config.acks != Acks::None {
+            bounds.max_in_flight.insert(process, config.max_in_flight);
+        }
+    }
+    for setup in scenario.consumers.iter().map(|consumer| &consumer.setup) {
+        bounds.reset_policies.insert(setup.process, setup.config.auto_offset_reset);
+    }
+    bounds
 }
 
 fn times(count: u64, duration: Duration) -> Duration {

@@ -63,6 +63,7 @@ const TESTED_ELSEWHERE: &[&str] = &[
     "valid-assignment",
     "late-responses",
     "quorum-commits",
+    "bounded-damage",
 ];
 
 #[test]

@@ -8,7 +8,7 @@ use crate::check::shared::digests::{DigestTable, ResendCause, SendCounts};
 use crate::check::shared::ledger::{CommitAdvance, Ledger, PartitionLedger};
 use crate::check::shared::replica_log::{ComparedRecord, ReplicaLog};
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::{Event, PollFacts};
+use tribunal_model::event::{ClientFact, Event, Fact, PollFacts};
 use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
 use tribunal_trace::record_index::{EventTime, Sends, TrackedSend};
 
@@ -21,6 +21,8 @@ pub(in crate::check) struct ClientSends {
     pub(in crate::check) digests: DigestTable,
     /// The non-idempotent producers that retried a send or had a request duplicated by the network.
     pub(in crate::check) retrying_producers: SortedSet<ProcessId>,
+    /// The producers that have split an oversized batch.
+    pub(in crate::check) splitting_producers: SortedSet<ProcessId>,
     /// The sends that were queued before their topic was deleted and were then redirected to the
     /// recreated topic.
     moved: SortedMap<(ProcessId, SendId), EventTime>,
@@ -262,6 +264,41 @@ impl ClientSends {
         }
     }
 
+    /// Counts a retry that can store a batch once more.
+    pub(in crate::check) fn count_retry(&mut self, index: &Sends, event: &Event) {
+        let Fact::Client(ClientFact::SendRetried { partition, first, records, code }) = event.fact
+        else {
+            return;
+        };
+        match code {
+            ErrorCode::MessageTooLarge => {
+                self.splitting_producers.insert(event.process);
+            }
+            // A leader returns these errors only before it appends the batch.
+            ErrorCode::NotEnoughReplicas | ErrorCode::OutOfOrderSequenceNumber => {}
+            _ => {
+                for send in batch(index, event.process, partition, first, records) {
+                    if let Some(content) = index.content(partition, send.digest) {
+                        self.digests.entry(content).ambiguous_retries += 1;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Returns the later sends of a producer that were acknowledged at lower offsets than `late`.
+    pub(in crate::check) fn overtaking(
+        &self,
+        producer: ProcessId,
+        partition: TopicPartition,
+        late: AcknowledgedSend,
+    ) -> impl Iterator<Item = &AcknowledgedSend> {
+        let all = self.acknowledged.get(&(producer, partition)).into_iter().flatten();
+        all.rev()
+            .take_while(move |it| it.send > late.send)
+            .filter(move |it| it.offset < late.offset)
+    }
+
     /// Notes that a producer retried a batch. `first` is the first send in the batch, and `records`
     /// is the number of records in it.
     pub(in crate::check) fn retry_batch(
@@ -424,10 +461,9 @@ impl ClientSends {
         (first, records): (SendId, u32),
         (cause, step): (ResendCause, Step),
     ) {
-        let is_own = |it: &TrackedSend| (it.producer, it.partition) == (event.process, partition);
-        let from = index.all().iter().rposition(|send| send.id == first && is_own(send));
-        let batch = index.all().iter().skip(from.unwrap_or(usize::MAX)).filter(|send| is_own(send));
-        batch.take(records as usize).for_each(|send| self.resend(index, send, cause, step));
+        for send in batch(index, event.process, partition, first, records) {
+            self.resend(index, send, cause, step);
+        }
     }
 
     /// Notes that the network duplicated the request from step `sent`, which may have contained any
@@ -488,6 +524,19 @@ impl ClientSends {
         self.moved.retain(|(owner, _), _| *owner != producer);
         self.resent_after_later.retain(|(owner, _), _| *owner != producer);
     }
+}
+
+/// Returns the sends in the batch that starts with `first`.
+fn batch(
+    index: &Sends,
+    producer: ProcessId,
+    partition: TopicPartition,
+    first: SendId,
+    records: u32,
+) -> impl Iterator<Item = &TrackedSend> {
+    let is_own = move |it: &&TrackedSend| (it.producer, it.partition) == (producer, partition);
+    let from = index.all().iter().rposition(|send| send.id == first && is_own(&send));
+    index.all().iter().skip(from.unwrap_or(usize::MAX)).filter(is_own).take(records as usize)
 }
 
 /// Returns whether a replica's log contains a pending send at or above `from` although it lacks the

@@ -252,15 +252,16 @@ impl DataLossEvidence {
     }
 
     /// Excuses an end offset that is lower than an earlier one, if the record before the earlier
-    /// end offset has been lost.
+    /// end offset has been lost. The new end offset must include the records that survived.
     pub(super) fn lower_end_offset(&self, case: Case<'_>) -> Option<Excuse> {
-        let (ledger, earlier_end) = (
-            case.state.ledger.partition(case.subject.partition?)?,
-            case.subject.offsets.as_ref()?.end,
-        );
+        let ledger = case.state.ledger.partition(case.subject.partition?)?;
+        let missing = case.subject.offsets.as_ref()?;
+        // The loss of a marker reopens its transaction, which lowers the last stable offset further.
+        let is_stable = case.state.guarantees.read_committed.contains(&case.subject.process?);
+        let must_be_lost = if is_stable { missing.end.previous()? } else { missing.start };
         let mut incidents = self.incidents_since(ledger, case.detection.earlier_step?);
         incidents
-            .find(|(_, survivor)| survivor.matched_end < earlier_end)
+            .find(|(_, survivor)| survivor.matched_end <= must_be_lost)
             .map(|(excuse, _)| excuse.clone())
     }
 

@@ -10,7 +10,7 @@ use crate::check::violation::Particulars;
 use crate::check::{KnownKafkaBug, LogPosition};
 use tribunal_model::event::{
     ApiKey, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupId, GroupKind, GroupState,
-    InstanceId, MemberId, NetworkFact, PositionReason,
+    InstanceId, MemberId, NetworkFact, OFFSETS_TOPIC, PositionReason,
 };
 use tribunal_model::ids::{Offset, ProcessId, Step, TopicId, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
@@ -43,12 +43,22 @@ type Rewind = (Range<Offset>, Step);
 /// An offset from a replaced coordinator, with the steps of the response and of its use.
 type StalePosition = (Offset, [Step; 2]);
 
+#[derive(Clone, Copy, Debug)]
+struct StoredCommit {
+    offset: Offset,
+    /// The step at which the request was sent.
+    sent: Step,
+    coordinator: ProcessId,
+    committed: Step,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct GroupEvidence {
     groups: SortedMap<GroupId, SinceAssignment>,
     instances: SortedMap<MemberId, InstanceId>,
     /// The sender of each SyncGroup request.
     syncs: SortedMap<Step, ProcessId>,
+    creations: SortedMap<TopicId, Step>,
     /// The step at which a topic grew to each number of partitions.
     expansions: SortedMap<(TopicId, u32), Step>,
     /// The members that owned a partition when its topic was deleted, or that received the
@@ -70,8 +80,9 @@ pub(super) struct GroupEvidence {
     unrevoked: SortedMap<(ProcessId, TopicPartition), [Step; 2]>,
     /// The requests of clients that were retransmitted or delayed.
     late_requests: SortedSet<Step>,
-    /// The latest committed offset of each group and partition, and the step of its request.
-    committed: SortedMap<(GroupId, TopicPartition), (Offset, Step)>,
+    /// The commits of each group and partition since its offset was last deleted. Consecutive
+    /// commits of the same offset share an entry.
+    committed: SortedMap<(GroupId, TopicPartition), Vec<StoredCommit>>,
     late_commits: SortedMap<(GroupId, TopicPartition), Vec<Rewind>>,
     /// The consumers whose latest OffsetFetch response came from a replaced coordinator.
     stale_responses: SortedMap<ProcessId, Step>,
@@ -89,6 +100,9 @@ impl GroupEvidence {
             }
             Fact::Controller(ControllerFact::TopicDeleted { topic }) => {
                 self.observe_deletion(event, *topic, state);
+            }
+            Fact::Controller(ControllerFact::TopicCreated { topic }) => {
+                self.creations.entry(topic.id).or_insert(event.step);
             }
             Fact::Controller(ControllerFact::PartitionsAdded { topic, partitions }) => {
                 self.expansions.insert((*topic, *partitions), event.step);
@@ -170,6 +184,9 @@ impl GroupEvidence {
         else {
             return;
         };
+        if let GroupFact::GroupDeleted { .. } = fact {
+            self.committed.retain(|(group, _), _| group != id);
+        }
         let group = self.groups.entry(id.clone()).or_default();
         match fact {
             GroupFact::AssignmentDecided { .. } | GroupFact::GroupDeleted { .. } => {
@@ -218,10 +235,22 @@ impl GroupEvidence {
                         .or_insert(event.step);
                 }
             }
+            GroupFact::OffsetExpired { partition, .. }
+            | GroupFact::OffsetDeleted { partition, .. } => {
+                self.committed.remove(&(id.clone(), *partition));
+            }
             GroupFact::OffsetCommitted { partition, offset, .. } => {
                 let sent = event.trail.origin;
-                if let Some((before, overtook)) =
-                    self.committed.insert((id.clone(), *partition), (*offset, sent))
+                let commits = self.committed.entry((id.clone(), *partition)).or_default();
+                let previous = commits.last().copied();
+                commits.pop_if(|last| last.offset == *offset);
+                commits.push(StoredCommit {
+                    offset: *offset,
+                    sent,
+                    coordinator: event.process,
+                    committed: event.step,
+                });
+                if let Some(StoredCommit { offset: before, sent: overtook, .. }) = previous
                     && *offset < before
                     && sent < overtook
                     && self.late_requests.contains(&sent)
@@ -420,32 +449,90 @@ impl GroupEvidence {
             .group(id)
             .filter(|it| it.kind() == GroupKind::Classic && !it.is_assigned(partition))?;
         let larger = (partition.topic, partition.partition.0 + 1)..(partition.topic, u32::MAX);
-        let (_, added) = self.expansions.range(larger).next()?;
+        let [latest, _] = group.assignments;
+        let created = self.creations.get(&partition.topic).filter(|it| Some(**it) > latest);
+        let added = created.or(self.expansions.range(larger).next().map(|(_, step)| step))?;
         let leader = &case.state.groups.consumer(group.leader?)?.member;
-        let rejoined = group.rejoined.get(self.instances.get(leader)?).filter(|it| *it > added)?;
+        let rejoined = group.rejoined.get(self.instances.get(leader)?)?;
+        // The leader refreshes its metadata between its JoinGroup and SyncGroup requests, so that
+        // metadata can include a partition that was added after the leader had rejoined.
+        let sync = self.syncs.range(*rejoined..).find(|(_, sender)| Some(**sender) == group.leader);
+        if added > sync.map_or(rejoined, |(step, _)| step) {
+            return None;
+        }
         Excuse::citing(ExcuseReason::RestartedGroupLeader, &[*added, *rejoined])
             .filter(|_| case.state.ownership.periods(id, partition).is_empty())
     }
 
-    /// Excuses the reprocessing of a record over which a late commit moved the group's offset
-    /// backward.
-    pub(super) fn late_commit(&self, case: Case<'_>) -> Option<Excuse> {
+    /// Returns whether a consumer resumed below the latest commit that `__consumer_offsets` still
+    /// contains. The loss of later commits does not explain such a position.
+    pub(super) fn ignores_surviving_commit(&self, case: Case<'_>) -> bool {
+        let resumed = match case.event.map(|event| &event.fact) {
+            Some(Fact::Client(ClientFact::PositionSet {
+                offset,
+                why: PositionReason::Committed,
+                ..
+            })) => Some(*offset),
+            _ => None,
+        };
+        resumed < self.lowest_surviving_offset(case)
+    }
+
+    fn lowest_surviving_offset(&self, case: Case<'_>) -> Option<Offset> {
+        let group = case.subject.group.clone()?;
+        let log = case.state.coordinator_log(OFFSETS_TOPIC, &group)?;
+        let ledger = case.state.ledger.partition(log)?;
+        let history = case.state.index.partition(log)?;
+        // Compaction may have removed a commit in favor of one that was then lost.
+        if (0..ledger.committed_end().0).any(|offset| ledger.cleaned.contains(Offset(offset))) {
+            return None;
+        }
+        let mut lowest = Offset(u64::MAX);
+        for commit in self.committed.get(&(group, case.subject.partition?))?.iter().rev() {
+            lowest = lowest.min(commit.offset);
+            // No event names the offset of the commit's record, but the record has survived if the
+            // end of the coordinator's log at that time has.
+            let last = history.log_end_at(commit.coordinator, commit.committed).previous()?;
+            let record = history.record_at(commit.coordinator, last, commit.committed)?;
+            let mut successors =
+                history.leaderships.iter().filter(|it| it.since.step > commit.committed);
+            if successors.all(|it| {
+                let kept = history.record_at(it.leader, last, it.since.step);
+                kept.is_some_and(|kept| kept.epoch == record.epoch)
+            }) && ledger.committed_epoch(last) == Some(record.epoch)
+            {
+                return Some(lowest);
+            }
+        }
+        None
+    }
+
+    /// Excuses one repetition of a record for each late commit that moved the group's offset
+    /// backward over that record.
+    pub(super) fn late_commit(&self, case: Case<'_>, repetition: usize) -> Option<Excuse> {
         let position = case.subject.position()?;
         let rewinds = self.late_commits.get(&(case.subject.group.clone()?, position.partition))?;
-        let (_, commit) =
-            rewinds.iter().rfind(|(offsets, _)| offsets.contains(&position.offset))?;
+        let covering = rewinds.iter().filter(|(offsets, _)| offsets.contains(&position.offset));
+        let (_, commit) = covering.skip(repetition - 1).last()?;
         Excuse::citing(ExcuseReason::LateCommit, &[*commit])
     }
 
-    /// Excuses a second output for `input` if a replaced coordinator sent the group back to that
-    /// record after the first output.
-    pub(super) fn stale_offset(&self, case: Case<'_>, input: LogPosition) -> Option<Excuse> {
+    /// Excuses one more output for `input` for each time that a replaced coordinator sent the group
+    /// back to that record after the first output.
+    pub(super) fn stale_offset(
+        &self,
+        case: Case<'_>,
+        input: LogPosition,
+        repetition: usize,
+    ) -> Option<Excuse> {
         let positions =
             self.stale_positions.get(&(case.subject.group.clone()?, input.partition))?;
         let first_output = case.detection.earlier_step?;
         let (_, evidence) = positions
             .iter()
-            .rfind(|(offset, [_, rewound])| *offset <= input.offset && first_output < *rewound)?;
+            .filter(|(offset, [_, rewound])| *offset <= input.offset && first_output < *rewound)
+            .skip(repetition - 1)
+            .last()?;
         Excuse::citing(KnownKafkaBug::StaleOffset, evidence)
     }
 }

@@ -5,6 +5,7 @@
 //! Invariant: an excuse applies to one violation and cites events that concern the subject of that
 //! violation. A setting alone never excuses anything. For example,
 //! `unclean.leader.election.enable=true` excuses only the records that an unclean election removed.
+//! An excuse is also limited in amount: one resend explains one duplicate, not two.
 //!
 //! Each submodule collects its evidence from the events, before the shared state applies them.
 //!
@@ -13,12 +14,14 @@
 //! | `data_loss` | records that are missing from a log, and state that was lost with those records |
 //! | `producers` | duplicated and reordered records, and fenced producers |
 //! | `groups` | conflicting owners, stale commits, and skipped or reprocessed records |
+//! | `positions` | records that an offset reset skipped |
 //! | `progress` | stalled partitions, groups and transactions |
 
 mod applicability;
 mod data_loss;
 mod disks;
 mod groups;
+mod positions;
 mod producers;
 mod progress;
 mod reason;
@@ -36,6 +39,7 @@ use tribunal_model::ids::{LeaderEpoch, ProcessId, TopicPartition};
 pub(super) struct Evidence {
     data_loss: data_loss::DataLossEvidence,
     groups: groups::GroupEvidence,
+    pub(super) positions: positions::PositionEvidence,
     producers: producers::ProducerEvidence,
     progress: progress::ProgressEvidence,
 }
@@ -50,7 +54,12 @@ impl Evidence {
                 ReplicaFact::RequestRefused { .. } | ReplicaFact::MarkersUnanswered { .. }
             ),
             Fact::Client(fact) => {
-                matches!(fact, ClientFact::GroupJoined { .. } | ClientFact::PositionSet { .. })
+                matches!(
+                    fact,
+                    ClientFact::GroupJoined { .. }
+                        | ClientFact::PositionSet { .. }
+                        | ClientFact::PollReturned { .. }
+                )
             }
             Fact::Network(fact) => !matches!(fact, NetworkFact::ConnectionOpened { .. }),
             Fact::Log(fact) => matches!(fact, LogFact::RecordsAppended { .. }),
@@ -65,6 +74,10 @@ impl Evidence {
         }
         if let Fact::Network(NetworkFact::MessageDelayed { .. }) = event.fact {
             return self.groups.observe(event, state);
+        }
+        self.positions.observe(event);
+        if let Fact::Client(ClientFact::PollReturned { .. }) = event.fact {
+            return;
         }
         self.data_loss.observe(event, state);
         self.groups.observe(event, state);
@@ -121,6 +134,7 @@ pub(super) enum ExcuseRule {
     TwoOwners,
     FormerOwner,
     InheritedPosition,
+    OffsetReset,
     LateCommit,
     StaleOffset,
     ShareState,
@@ -137,7 +151,8 @@ pub(super) fn classify(
     state: Shared<'_>,
 ) -> Option<Excuse> {
     use ExcuseRule as Rule;
-    let Evidence { data_loss, groups, producers, progress } = state.evidence.as_deref()?;
+    let Evidence { data_loss, groups, positions, producers, progress } =
+        state.evidence.as_deref()?;
     let case = Case { check, detection, subject: &detection.subject, event, state };
     // The first rule that applies decides, even if it finds no evidence.
     for rule in check.excuses() {
@@ -158,17 +173,18 @@ pub(super) fn classify(
                 .missing_records(case, *epoch)
                 .filter(|excuse| excuse.reason == ExcuseReason::UncleanShutdowns),
             (Rule::LowerEndOffset, ..) => data_loss.lower_end_offset(case),
-            (Rule::LostOffsets, "stale-offset", _) => data_loss.lost_offsets(case),
+            (Rule::LostOffsets, "stale-offset", _) => {
+                data_loss.lost_offsets(case).filter(|_| !groups.ignores_surviving_commit(case))
+            }
             (Rule::LateIsrChange, ..) => data_loss.late_isr_change(case),
             (Rule::ReusedSequence, _, Particulars::NeverStored) => producers::reused_sequence(case),
             (Rule::MissedMarker, "removed-as-aborted", Particulars::MissedCommit(skipped)) => {
                 Excuse::citing(ExcuseReason::MissedMarker, &[*skipped])
             }
-            (Rule::Duplicate, ..) => producers::duplicate(case),
-            (Rule::Reordering, _, Particulars::Reordered(sends)) => {
-                producers::reordering(case, *sends)
-                    .or_else(|| producers.delayed_request(case, *sends))
-            }
+            (Rule::Duplicate, ..) => producers.duplicate(case),
+            (Rule::Reordering, _, Particulars::Reordered(sends)) => producers
+                .reordering(case, *sends)
+                .or_else(|| producers.delayed_request(case, *sends)),
             (Rule::OvertakenFirstBatch, "wrong-first-sequence", _) => {
                 producers.overtaken_first_batch(case)
             }
@@ -182,8 +198,13 @@ pub(super) fn classify(
             (Rule::InheritedPosition, _, Particulars::InheritedPosition) => {
                 groups::inherited_position(case)
             }
-            (Rule::LateCommit, ..) => groups.late_commit(case),
-            (Rule::StaleOffset, _, Particulars::Input(input)) => groups.stale_offset(case, *input),
+            (Rule::OffsetReset, ..) => positions.offset_reset(case),
+            (Rule::LateCommit, _, Particulars::Repetition(number)) => {
+                groups.late_commit(case, *number)
+            }
+            (Rule::StaleOffset, _, Particulars::Input { input, repetition }) => {
+                groups.stale_offset(case, *input, *repetition)
+            }
             (Rule::ShareState, ..) => {
                 groups::share_state(case).or_else(|| data_loss.lost_share_state(case))
             }

@@ -138,6 +138,105 @@ impl ProducerEvidence {
         Some((stored, digest, std::iter::successors(origin(&stored.written), origin).last()?))
     }
 
+    /// Excuses one additional copy of a record for each time that the record was resent in a form that
+    /// a broker cannot recognize.
+    pub(super) fn duplicate(&self, case: Case<'_>) -> Option<Excuse> {
+        let position = case.subject.position()?;
+        let digest =
+            case.state.ledger.partition(position.partition)?.committed(position.offset)?.digest;
+        let content = case.state.index.sends.content(position.partition, digest)?;
+        let (sent, counts) = (content.times_sent(), case.state.sends.digests.get(content));
+        // Some causes are noted for every pending send, even if it is never transmitted again.
+        let unexplained =
+            counts.stored.saturating_sub(sent.saturating_add(counts.ambiguous_retries));
+        if unexplained > 0
+            && self.network_copies(case, digest, counts.stored)? < unexplained as usize
+        {
+            return None;
+        }
+        resent(
+            counts
+                .resend
+                .filter(|resend| counts.stored <= sent.saturating_add(resend.times.into()))?,
+        )
+    }
+
+    pub(super) fn reordering(&self, case: Case<'_>, reordering: Reordering) -> Option<Excuse> {
+        let (partition, producer, sends) =
+            (case.subject.partition?, case.subject.process?, &case.state.sends);
+        // The leader of a recreated topic has no state for the producer, so it can accept the first
+        // batches in any order.
+        if let Some(moved) = sends.moved_at(producer, reordering) {
+            return Excuse::citing(ExcuseReason::RecreatedTopic, &[moved]);
+        }
+        if let Some(new_epoch) =
+            sends.resent_after_later(producer, partition, reordering.first.send)
+        {
+            return Excuse::citing(KnownKafkaBug::AnyFirstSequence, &[new_epoch]);
+        }
+        let can_reorder = |resend: &Resend| match resend.cause {
+            ResendCause::WithoutIdempotence => !case.state.guarantees.preserves_order(producer),
+            ResendCause::AfterOutOfOrder => true,
+            ResendCause::AfterExpiry
+            | ResendCause::AfterStaleRejection
+            | ResendCause::AfterTimeout
+            | ResendCause::FirstCopyRemoved
+            | ResendCause::Renumbered => false,
+        };
+        // Only a resend of the earlier record can place it after the later record.
+        let content = case.state.index.sends.content(partition, reordering.first.digest)?;
+        let resend = sends.digests.get(content).resend.filter(can_reorder)?;
+        if resend.cause == ResendCause::WithoutIdempotence
+            && self.exceeds_flight(case, reordering, resend) == Some(true)
+        {
+            return None;
+        }
+        resent(resend)
+    }
+
+    /// Returns how many of the requests that stored a record were duplicated by the network.
+    fn network_copies(&self, case: Case<'_>, digest: Digest, stored: u32) -> Option<usize> {
+        let ledger = case.state.ledger.partition(case.subject.partition?)?;
+        let offsets = (0..ledger.committed_end().0).rev().map(Offset);
+        let copies =
+            offsets.filter(|it| ledger.committed(*it).is_some_and(|it| it.digest == digest));
+        let mut requests = SortedSet::new();
+        for offset in copies.take(stored as usize) {
+            if let Some((_, _, request)) = self.append(case, offset, Some(digest))
+                && self.copies.contains_key(&request)
+            {
+                requests.insert(request);
+            }
+        }
+        Some(requests.len())
+    }
+
+    /// Returns whether a resent record was overtaken by a batch that cannot have been in flight with
+    /// a failed attempt, or `None` if the requests or the producer's settings are unknown.
+    fn exceeds_flight(&self, case: Case<'_>, sends: Reordering, resend: Resend) -> Option<bool> {
+        let partition = case.subject.partition?;
+        let producer = case.subject.process?;
+        let (_, _, request) = self.append(case, sends.second.offset, Some(sends.second.digest))?;
+        if request > resend.step {
+            return Some(true);
+        }
+        // The limit applies to one connection, so any number of batches can reach a new leader while
+        // an attempt waits for the former one. Splitting multiplies the batches.
+        let history = case.state.index.partition(partition)?;
+        let leaders: SortedSet<_> =
+            history.metadata.iter().filter_map(|it| it.facts.leader).collect();
+        if leaders.len() > 1 || case.state.sends.splitting_producers.contains(&producer) {
+            return Some(false);
+        }
+        let limit = case.state.tolerances.bounds.max_in_flight.get(&producer)?;
+        let overtaking = case.state.sends.overtaking(producer, partition, sends.first);
+        let appends = overtaking.filter_map(|it| self.append(case, it.offset, Some(it.digest)));
+        // A record that was lost has not overtaken the record that later received a higher offset.
+        let kept = appends.filter(|(stored, ..)| stored.removal.is_none());
+        let batches: SortedSet<Step> = kept.map(|(stored, ..)| stored.written).collect();
+        Some(batches.len() > limit.saturating_sub(1).saturating_mul(resend.times.into()) as usize)
+    }
+
     /// Excuses a record whose request was still on its way to one broker when the producer sent a later
     /// record to another. The first broker then became the leader again.
     pub(super) fn delayed_request(&self, case: Case<'_>, sends: Reordering) -> Option<Excuse> {
@@ -181,44 +280,6 @@ fn resent(resend: Resend) -> Option<Excuse> {
         ResendCause::Renumbered => KnownKafkaBug::ReusedSequence.into(),
     };
     Excuse::citing(reason, &[resend.step])
-}
-
-/// Excuses one additional copy of a record for each time that the record was resent in a form that
-/// a broker cannot recognize.
-pub(super) fn duplicate(case: Case<'_>) -> Option<Excuse> {
-    let position = case.subject.position()?;
-    let digest =
-        case.state.ledger.partition(position.partition)?.committed(position.offset)?.digest;
-    let content = case.state.index.sends.content(position.partition, digest)?;
-    let (sent, counts) = (content.times_sent(), case.state.sends.digests.get(content));
-    resent(
-        counts.resend.filter(|resend| counts.stored <= sent.saturating_add(resend.times.into()))?,
-    )
-}
-
-pub(super) fn reordering(case: Case<'_>, reordering: Reordering) -> Option<Excuse> {
-    let (partition, producer, sends) =
-        (case.subject.partition?, case.subject.process?, &case.state.sends);
-    // The leader of a recreated topic has no state for the producer, so it can accept the first
-    // batches in any order.
-    if let Some(moved) = sends.moved_at(producer, reordering) {
-        return Excuse::citing(ExcuseReason::RecreatedTopic, &[moved]);
-    }
-    if let Some(new_epoch) = sends.resent_after_later(producer, partition, reordering.first.send) {
-        return Excuse::citing(KnownKafkaBug::AnyFirstSequence, &[new_epoch]);
-    }
-    let can_reorder = |resend: &Resend| match resend.cause {
-        ResendCause::WithoutIdempotence => !case.state.guarantees.preserves_order(producer),
-        ResendCause::AfterOutOfOrder => true,
-        ResendCause::AfterExpiry
-        | ResendCause::AfterStaleRejection
-        | ResendCause::AfterTimeout
-        | ResendCause::FirstCopyRemoved
-        | ResendCause::Renumbered => false,
-    };
-    // Only a resend of the earlier record can place it after the later record.
-    let content = case.state.index.sends.content(partition, reordering.first.digest)?;
-    resent(sends.digests.get(content).resend.filter(can_reorder)?)
 }
 
 /// Excuses a record that a broker took for the retry of an aborted record with the same sequence

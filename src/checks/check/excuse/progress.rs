@@ -16,13 +16,27 @@ use tribunal_model::time::{Duration, Instant};
 /// The time allowed for writing the markers that a coordinator resends.
 const RESEND_GRACE: Duration = Duration::from_secs(1);
 
+/// A failure of authentication or authorization.
+#[derive(Clone, Copy, Debug)]
+struct Denial {
+    first: Step,
+    /// The time at which access may have been restored, unless it has been denied again since.
+    ended: Option<Instant>,
+}
+
+impl Denial {
+    fn new(event: &Event) -> Self {
+        Self { first: event.step, ended: None }
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct ProgressEvidence {
-    /// The first rejected password, token or certificate between each pair of processes. Such an
-    /// error can stop a client for good.
-    rejections: SortedMap<(ProcessId, ProcessId), Step>,
-    /// The first request for each resource that the ACLs denied to each client.
-    denials: SortedMap<(ProcessId, ResourceKind, String), Step>,
+    /// The rejected password, token or certificate between each pair of processes. Such an error
+    /// can stop a client for good, so it ends only when the client authenticates.
+    rejections: SortedMap<(ProcessId, ProcessId), Denial>,
+    /// The resources that the ACLs denied to each client.
+    denials: SortedMap<(ProcessId, ResourceKind, String), Denial>,
     /// The WriteTxnMarkers requests that will never receive a response, keyed by coordinator and
     /// leader. Each value includes the time at which the coordinator timed out the request.
     unanswered: SortedMap<(ProcessId, ProcessId), (Step, Option<Instant>)>,
@@ -39,11 +53,34 @@ impl ProgressEvidence {
                 NetworkFact::LoginRefused { client: peer, .. }
                 | NetworkFact::TokenRefused { client: peer, .. }
                 | NetworkFact::CertificateRefused { peer, .. },
-            ) => _ = self.rejections.entry((event.process, *peer)).or_insert(event.step),
+            ) => {
+                self.rejections.entry((event.process, *peer)).or_insert(Denial::new(event)).ended =
+                    None;
+            }
+            Fact::Network(NetworkFact::ClientAuthenticated { client, .. }) => {
+                for link in [(event.process, *client), (*client, event.process)] {
+                    if let Some(rejection) = self.rejections.get_mut(&link) {
+                        rejection.ended.get_or_insert(event.at);
+                    }
+                }
+            }
+            Fact::Controller(ControllerFact::AclChanged { acl, is_created, .. })
+                if acl.allows == *is_created =>
+            {
+                for ((_, kind, name), denial) in &mut self.denials {
+                    let is_match = acl.name == "*"
+                        || acl.name == *name
+                        || (acl.is_prefixed && name.starts_with(&acl.name));
+                    if acl.kind == *kind && is_match {
+                        denial.ended = Some(event.at);
+                    }
+                }
+            }
             Fact::Network(NetworkFact::AccessDenied { client, denial, .. }) => {
                 self.denials
                     .entry((*client, denial.kind, denial.name.clone()))
-                    .or_insert(event.step);
+                    .or_insert(Denial::new(event))
+                    .ended = None;
             }
             Fact::Replica(ReplicaFact::MarkersUnanswered { coordinator, .. }) => {
                 self.unanswered.insert((*coordinator, event.process), (event.step, None));
@@ -176,16 +213,25 @@ impl ProgressEvidence {
                 }
                 _ => subject.process == Some(client),
             };
-        let mut rejections = self.rejections.iter();
+        // A client may notice that a topic is accessible only at its next metadata refresh.
+        let ages =
+            dependencies.processes.iter().filter_map(|it| state.tolerances.metadata_age.get(it));
+        let recovery =
+            dependencies.deadline(state).length.plus(ages.max().copied().unwrap_or_default());
+        let is_recent =
+            |denial: &Denial| denial.ended.is_none_or(|at| state.now.since(at) <= recovery);
+        let mut rejections = self.rejections.iter().filter(|(_, it)| is_recent(it));
         let rejection = rejections.find(|((from, to), _)| {
             dependencies.has_link((*from, *to)) && matters(*from) && matters(*to)
         });
-        let denial = self.denials.iter().find(|((client, kind, name), _)| {
-            dependencies.processes.contains(client)
-                && matters(*client)
-                && is_needed(*client, *kind, name)
-        });
-        let step = rejection.map(|(_, step)| *step).or(denial.map(|(_, step)| *step))?;
+        let denial = self.denials.iter().filter(|(_, it)| is_recent(it)).find(
+            |((client, kind, name), _)| {
+                dependencies.processes.contains(client)
+                    && matters(*client)
+                    && is_needed(*client, *kind, name)
+            },
+        );
+        let step = rejection.map(|(_, it)| it.first).or(denial.map(|(_, it)| it.first))?;
         Excuse::citing(ExcuseReason::DeniedAccess, &[step])
     }
 }

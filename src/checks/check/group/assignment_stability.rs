@@ -10,8 +10,12 @@
 //!
 //! After a topic is created or deleted, each group may receive one more assignment at any later
 //! time. Members with a pattern subscription notice the change only when they refresh their
-//! metadata after `metadata.max.age.ms`.
+//! metadata after `metadata.max.age.ms`. Each such refresh justifies a rebalance, even if the topic
+//! is older than the group.
 
+use std::ops::Range;
+
+use tribunal_model::ids::ProcessId;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::Instant;
 
@@ -31,6 +35,10 @@ pub(in super::super) struct AssignmentStability {
     /// The time until which each group may react to a change of racks, and the number of assignments
     /// that it has left for that.
     rack_changes: SortedMap<GroupId, (Instant, u32)>,
+    /// Like `rack_changes`, for the topics that members with a pattern subscription have found.
+    discoveries: SortedMap<GroupId, (Instant, u32)>,
+    /// The number of topics in the latest metadata of each client.
+    pub(in super::super) known_topics: SortedMap<ProcessId, u32>,
 }
 
 impl AssignmentStability {
@@ -57,6 +65,18 @@ impl AssignmentStability {
         self.rack_changes.insert(group.clone(), (until, 2));
     }
 
+    /// Allows a group to receive more `assignments` during `period`.
+    pub(in super::super) fn discover_topics(
+        &mut self,
+        group: &GroupId,
+        period: Range<Instant>,
+        assignments: u32,
+    ) {
+        let (until, left) = self.discoveries.entry(group.clone()).or_default();
+        *left = if *until < period.start { assignments } else { *left + assignments };
+        *until = period.end;
+    }
+
     /// Allows assignments to change again after a disruption or an admin operation.
     pub(in super::super) fn end(&mut self) {
         self.is_enforced = false;
@@ -71,6 +91,13 @@ impl AssignmentStability {
         (now, fact): (Instant, &'a GroupFact),
         is_settled: bool,
     ) -> Option<&'a GroupId> {
+        if let GroupFact::AssignmentDecided { group, .. } = fact
+            && let Some((until, left @ 1..)) = self.discoveries.get_mut(group)
+            && now <= *until
+        {
+            *left -= 1;
+            return None;
+        }
         if !(self.is_enforced || is_settled) {
             return None;
         }

@@ -350,6 +350,11 @@ impl Check for FetchedOffset {
             }
             Fact::Client(ClientFact::CommitInvoked { commit }) => {
                 self.committers.insert(ctx.event.process, Arc::clone(commit));
+                // A consumer with manually assigned partitions names its group only in commits. A
+                // service can have consumers in several groups.
+                if shared.guarantees.processing.contains_key(&ctx.event.process) {
+                    self.group_by_consumer.insert(ctx.event.process, commit.group.clone());
+                }
                 self.count_pending(commit, true);
             }
             Fact::Client(ClientFact::CommitAnswered { commit, code: None }) => {

@@ -69,7 +69,8 @@ pub(in super::super) struct ProcessedAtLeastOnce {
 pub(in super::super) struct ProcessedAtMostOnce {
     /// The offsets that each at-most-once group has processed.
     processed: SortedMap<(usize, TopicPartition), Ranges>,
-
+    /// The number of times that each group has processed a record again.
+    repetitions: SortedMap<(usize, LogPosition), usize>,
     finding: Finding,
 }
 
@@ -397,6 +398,7 @@ impl ProcessedAtMostOnce {
     fn forget(&mut self, partition: TopicPartition, from: Offset) {
         let in_partition = self.processed.iter_mut().filter(|((_, other), _)| *other == partition);
         in_partition.for_each(|(_, processed)| processed.truncate(from));
+        self.repetitions.retain(|(_, it), _| it.partition != partition || it.offset < from);
     }
 }
 
@@ -429,12 +431,11 @@ impl Check for ProcessedAtMostOnce {
                 "{} processed {location_text}, which its group had already processed",
                 ctx.names.process(ctx.event.process)
             );
-            self.finding.violate(
-                ctx,
-                ViolationKind("reprocessed"),
-                Some(LogPosition::new(*partition, *offset)),
-                detail,
-            );
+            let position = LogPosition::new(*partition, *offset);
+            let repetitions = self.repetitions.entry((processing.group, position)).or_default();
+            *repetitions += 1;
+            let detection = ctx.detection(ViolationKind("reprocessed"), Some(position), detail);
+            self.finding.report(ctx, detection.with(Particulars::Repetition(*repetitions)));
         }
     }
 

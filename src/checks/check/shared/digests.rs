@@ -16,6 +16,8 @@ pub(in crate::check) struct SendCounts {
     pub(in crate::check) read_end: Offset,
     /// Whether and why the record was resent in a form that a broker cannot recognize as a retry.
     pub(in crate::check) resend: Option<Resend>,
+    /// The number of retries that followed an attempt that a leader may have appended.
+    pub(in crate::check) ambiguous_retries: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -184,8 +184,8 @@ impl ExactlyOnce {
                 let detection =
                     Detection::new(ViolationKind("duplicate-output"), Some(*second), detail)
                         .in_group(group);
-                self.finding
-                    .report(ctx, detection.after(acknowledged).with(Particulars::Input(input)));
+                let particulars = Particulars::Input { input, repetition: outputs.len() - 1 };
+                self.finding.report(ctx, detection.after(acknowledged).with(particulars));
             }
         }
     }

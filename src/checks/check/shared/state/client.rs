@@ -53,6 +53,7 @@ impl SharedState {
             }
             ClientFact::ProducerIdSet { .. } => self.sends.begin_epoch(index, event, &self.ledger),
             ClientFact::SendRetried { partition, first, records, code, .. } => {
+                self.sends.count_retry(index, event);
                 if *code == ErrorCode::OutOfOrderSequenceNumber {
                     self.sends.retry_out_of_order(index, event, *partition, *first, *records);
                 }
@@ -107,6 +108,7 @@ impl SharedState {
                 self.groups.subscribe(event.process, group, topics);
                 self.quiet_period.on_disruption(event.at);
             }
+            ClientFact::MetadataRefreshed { topics, .. } => self.refresh_metadata(event, *topics),
             ClientFact::GroupJoined { group, member, epoch } => {
                 self.groups.join(event.process, group, member, *epoch);
             }
@@ -139,6 +141,25 @@ impl SharedState {
             // until its next poll reveals that the consumer has left the group.
             ClientFact::PollOverdue { .. } => self.groups.stop_polling(event.process),
             _ => {}
+        }
+    }
+
+    /// Lets a group rebalance when a member with a pattern subscription finds different topics.
+    fn refresh_metadata(&mut self, event: &Event, topics: u32) {
+        let stability = &mut self.quiet_period.assignment_stability;
+        let Some(before) = stability.known_topics.insert(event.process, topics) else { return };
+        let Some(consumer) = self.groups.consumer(event.process).filter(|_| before != topics)
+        else {
+            return;
+        };
+        // The event of a subscription lists a pattern in place of the topics.
+        let [subscription] = consumer.topics.as_slice() else { return };
+        if before.max(topics) > 1 || self.names.topics().all(|(_, name)| name != subscription) {
+            let rebalance = self.tolerances.rebalance.get(&event.process).copied();
+            let until =
+                event.at.plus(self.guarantees.heal_time).plus(rebalance.unwrap_or_default());
+            let assignments = 1 + u32::from(self.idle_times.is_cooperative(&consumer.group));
+            stability.discover_topics(&consumer.group, event.at..until, assignments);
         }
     }
 
