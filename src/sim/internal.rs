@@ -1,6 +1,7 @@
 //! The items that this crate shares with Tribunal's other crates. This module is not an API, and
 //! any release may change it.
 
+pub use crate::recovery::{RECOVERY_EVENTS_MAX, RECOVERY_TIME_MAX, recover};
 use crate::world::World;
 use tribunal_scenario::internal::{Action, Fault};
 

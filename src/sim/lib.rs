@@ -54,6 +54,7 @@ mod latencies;
 mod lifecycle;
 mod process;
 mod queue;
+mod recovery;
 pub mod report;
 mod roles;
 mod script;

@@ -276,6 +276,22 @@ impl EventQueue {
         }));
     }
 
+    /// Gives each fault task a new time, or removes the task if `reschedule` returns `None`.
+    pub(super) fn reschedule_faults(
+        &mut self,
+        reschedule: impl Fn(FaultTask, Instant) -> Option<Instant>,
+    ) {
+        for Reverse(entry) in std::mem::take(&mut self.faults) {
+            if let Some(at) = reschedule(entry.payload, entry.at) {
+                self.faults.push(Reverse(QueueEntry { at, ..entry }));
+            }
+        }
+    }
+
+    pub(super) fn fault_tasks(&self) -> impl Iterator<Item = FaultTask> {
+        self.faults.iter().map(|Reverse(entry)| entry.payload)
+    }
+
     /// Schedules a message to arrive at time `at`.
     pub(super) fn push_message(&mut self, at: Instant, message: BoxedMessage) {
         let (process, source, sequence) =

@@ -18,6 +18,7 @@ mod extend;
 mod external_clients;
 mod faults;
 mod observe;
+mod recovery;
 mod report;
 mod service;
 mod skipping;
@@ -82,6 +83,10 @@ pub struct World {
     turns: u64,
     spare_turn: SpareTurn,
     is_over: bool,
+    /// Whether the run has continued beyond its scripted part.
+    is_recovering: bool,
+    /// The start of the skip during which the run ended. The processes have not moved their timers.
+    final_skip: Option<Instant>,
     failed_assertion: Option<Arc<String>>,
 }
 
@@ -199,6 +204,8 @@ impl World {
             turns: 0,
             spare_turn: SpareTurn(None),
             is_over: false,
+            is_recovering: false,
+            final_skip: None,
             failed_assertion: None,
         };
         let run = Arc::new(setup.run_facts(scenario, seed, &pins));
@@ -260,7 +267,7 @@ impl World {
     /// exists, advances the time to `end` and returns `None`.
     pub fn begin_by(&mut self, end: Instant) -> Option<Turn> {
         self.inputs.record_advance(end, &self.env.queue);
-        let end = end.min(self.env.setup.end);
+        let end = if self.is_recovering { end } else { end.min(self.env.setup.end) };
         while !self.is_over {
             if let ControlFlow::Break(turn) = self.skip_idle_time(end) {
                 return turn;
@@ -565,6 +572,7 @@ impl World {
 
     pub(crate) fn finish(&mut self) {
         self.is_over = true;
+        self.final_skip = self.idle_since();
         self.end_skip();
         self.env.emit(
             ProcessId::World,

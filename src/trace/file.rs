@@ -16,7 +16,7 @@ use xxhash_rust::xxh64::Xxh64;
 
 use super::container::{self, ContainerError, ContainerWriter, Kind};
 use super::recorder::CHECKPOINT_EVENTS;
-use super::trace::{Source, Trace};
+use super::trace::{Source, Trace, is_run_end};
 use super::{FORMAT, PROGRAM};
 use tribunal_model::error::StorageError;
 use tribunal_model::event::Event;
@@ -175,6 +175,7 @@ impl Trace {
         let (mut events, mut source_indexes, mut checkpoints) =
             (Vec::new(), Vec::new(), Vec::new());
         let mut hasher = Xxh64::new(0);
+        let mut has_ended = false;
         for index in 0..count {
             let event_index = events.len();
             let before = body;
@@ -182,7 +183,10 @@ impl Trace {
             let used = before.len() - body.len();
             // The hash must not depend on the build that recorded the run, so do not hash the
             // source location index that follows each event.
-            hasher.update(before.get(..used).unwrap_or_default());
+            if !has_ended {
+                hasher.update(before.get(..used).unwrap_or_default());
+                has_ended = is_run_end(&event);
+            }
             if u64::from(event.step.0) != index {
                 let reason = format!("the event is labeled as step {}", event.step.0);
                 return Err((event_index, StorageError::Corrupt { what: "step", why: reason }));

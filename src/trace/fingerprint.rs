@@ -20,7 +20,7 @@ use tribunal_model::event::canonical::Field as _;
 /// The text of a part that a results file of an earlier release does not store.
 const UNKNOWN: &str = "x";
 
-/// A digest of the type, the time and the cause of every event in a run.
+/// A digest of the type, the time and the cause of every event in the scripted part of a run.
 ///
 /// Unlike the trace hash, the digest does not depend on the program's version or the scenario's
 /// description, and a search can compute it without encoding the events.
@@ -28,6 +28,7 @@ const UNKNOWN: &str = "x";
 pub struct RunDigest {
     state: u64,
     events: u64,
+    has_ended: bool,
 }
 
 impl RunDigest {
@@ -41,6 +42,10 @@ impl RunDigest {
     }
 
     pub fn observe(&mut self, event: &Event) {
+        if self.has_ended {
+            return;
+        }
+        self.has_ended = crate::trace::is_run_end(event);
         let type_and_cause = (u64::from(event.fact.tag()) << 32) | u64::from(event.trail.cause.0);
         for value in [event.at.0, type_and_cause] {
             self.state = (self.state.rotate_left(23) ^ value).wrapping_mul(0x9e37_79b9_7f4a_7c15);

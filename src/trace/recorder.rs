@@ -5,6 +5,9 @@
 //! does not depend on source locations, event texts or the build, so two runs are identical exactly
 //! when their hashes are equal.
 //!
+//! The hash ends at the first `RunEnded`, so it does not depend on whether a trace includes the
+//! recovery phase.
+//!
 //! The recorder handles every event, so its performance affects every run.
 
 use std::panic::Location;
@@ -12,7 +15,7 @@ use tribunal_model::sorted::SortedMap;
 
 use xxhash_rust::xxh64::Xxh64;
 
-use super::trace::{Source, Trace};
+use super::trace::{Source, Trace, is_run_end};
 use tribunal_model::event::Event;
 use tribunal_model::internal::source_path;
 
@@ -28,6 +31,7 @@ pub struct Recorder {
     hasher: Xxh64,
     pending: Vec<u8>,
     count: u64,
+    has_ended: bool,
     checkpoints: Vec<u64>,
     retained: Option<RetainedEvents>,
 }
@@ -46,6 +50,7 @@ impl Recorder {
             hasher: Xxh64::new(0),
             pending: Vec::with_capacity(2 * HASH_CHUNK_BYTES),
             count: 0,
+            has_ended: false,
             checkpoints: Vec::new(),
             retained: keep.then(RetainedEvents::default),
         }
@@ -58,7 +63,10 @@ impl Recorder {
             self.count,
             "trace steps must be consecutive, starting at 0"
         );
-        event.put(&mut self.pending);
+        if !self.has_ended {
+            event.put(&mut self.pending);
+            self.has_ended = is_run_end(event);
+        }
         self.count += 1;
         // Hashing many events in one call is faster and produces the same hash.
         if self.pending.len() >= HASH_CHUNK_BYTES {

@@ -46,7 +46,7 @@ impl fmt::Display for Source {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Trace {
-    /// All events, in order.
+    /// All events, in order. Any events after the first `RunEnded` belong to the recovery phase.
     pub events: Vec<Event>,
     /// The distinct source locations that emitted the events. A last entry with line 0 is not a
     /// location, but stores the verdict of a test.
@@ -55,11 +55,16 @@ pub struct Trace {
     pub source_of: Vec<u16>,
     /// The hash after every 1,000 events.
     pub checkpoints: Vec<u64>,
-    /// The hash of all events.
+    /// The hash of all events, except those of the recovery phase.
     pub hash: u64,
     /// The version of the program that recorded the trace, with its simulator revision as build
     /// metadata (`0.1.0+sim.2`).
     pub written_by: String,
+}
+
+#[inline]
+pub(crate) fn is_run_end(event: &Event) -> bool {
+    matches!(event.fact, Fact::World(WorldFact::RunEnded { .. }))
 }
 
 impl Trace {
@@ -106,10 +111,14 @@ impl Trace {
     /// Returns whether the run was recorded to its end.
     #[must_use]
     pub fn is_complete(&self) -> bool {
-        matches!(
-            self.events.last().map(|event| &event.fact),
-            Some(Fact::World(WorldFact::RunEnded { .. }))
-        )
+        self.events.last().is_some_and(is_run_end)
+    }
+
+    /// Returns the step at which the scripted part ends, if the trace also has the recovery phase.
+    #[must_use]
+    pub fn recovery_start(&self) -> Option<Step> {
+        let (_, earlier) = self.events.split_last()?;
+        earlier.iter().find(|event| is_run_end(event)).map(|event| event.step)
     }
 
     /// Returns the last step, or `None` if no events were retained.

@@ -11,6 +11,7 @@ use super::group::idle_time::IdleTime;
 use super::guarantees::Guarantees;
 use super::list::CheckList;
 use super::records::RecordHistory;
+use super::recovery::{Phase, Snapshots};
 use super::{CheckReport, CheckResult, Tolerances};
 use crate::check::shared::run_state::RunState;
 use crate::check::shared::state::{Listeners, SharedState};
@@ -24,9 +25,11 @@ use tribunal_trace::Names;
 #[derive(Clone, Debug)]
 pub struct Checks {
     pub(super) state: SharedState,
-    checks: CheckList,
+    pub(super) checks: CheckList,
     client_summary: Option<Box<SummaryBuilder>>,
     pub(super) records: Option<Box<RecordHistory>>,
+    /// The results that the recovery phase must not change, once that phase has begun.
+    pub(super) snapshots: Option<Box<Snapshots>>,
 }
 
 impl Default for Checks {
@@ -46,6 +49,7 @@ impl Checks {
             state: SharedState::new(guarantees),
             client_summary: None,
             records: None,
+            snapshots: None,
         }
     }
 
@@ -92,6 +96,9 @@ impl Checks {
     /// Returns the client summary so far, or `None` if no summary is being collected.
     #[must_use]
     pub fn client_summary(&self) -> Option<ClientSummary> {
+        if let Some(damage) = self.final_damage() {
+            return damage.client_summary.clone();
+        }
         let report =
             self.client_summary.as_ref().map(|client_summary| client_summary.report(&self.state));
         let leaderless = self
@@ -120,28 +127,34 @@ impl Checks {
 
     #[must_use]
     pub fn counts(&self) -> &Counts {
-        &self.state.counts
+        self.snapshots.as_ref().map_or(&self.state.counts, |it| &it.scripted.counts)
     }
 
     /// Returns the number of acknowledged records affected by the run's first data loss. Later
     /// losses are not counted.
     #[must_use]
     pub fn lost_records(&self) -> u64 {
-        self.checks.any_ack_durable.0.lost
+        self.final_damage().map_or(self.checks.any_ack_durable.0.lost, |it| it.lost_records)
     }
 
     /// Returns the number of duplicates, which are records that were stored more often than their
     /// applications sent them.
     #[must_use]
     pub fn duplicate_records(&self) -> u64 {
-        self.state.index.duplicates(Step(u32::MAX)).count() as u64
+        match self.final_damage() {
+            Some(damage) => damage.duplicate_records,
+            None => self.state.index.duplicates(Step(u32::MAX)).count() as u64,
+        }
     }
 
     /// Returns how long the partitions of each group had no owner. Call this method after the run
     /// has ended.
     #[must_use]
     pub fn idle_times(&self) -> Vec<IdleTime> {
-        self.state.idle_times.by_group()
+        match &self.snapshots {
+            Some(snapshots) => snapshots.scripted.idle_times.clone(),
+            None => self.state.idle_times.by_group(),
+        }
     }
 
     /// Evaluates an event. Events must be passed in step order.
@@ -152,6 +165,9 @@ impl Checks {
     /// Evaluates an event. If the event concerns a record, `sender` is the connection that the
     /// record was sent on.
     pub(super) fn observe_from(&mut self, event: &Event, sender: ConnectionNumber) {
+        if self.state.phase != Phase::Scripted {
+            self.follow_recovery(event);
+        }
         match &event.fact {
             Fact::Network(NetworkFact::MessageSent { .. }) => self.observe_message::<true>(event),
             Fact::Network(NetworkFact::MessageDelivered { .. }) => {
@@ -224,7 +240,15 @@ impl Checks {
     /// afterward.
     #[must_use]
     pub fn results(&self) -> Vec<CheckResult> {
-        self.checks.clone().finish(&self.state).results
+        self.report().results
+    }
+
+    pub(super) fn report(&self) -> CheckReport {
+        let report = self.checks.clone().finish(&self.state);
+        match &self.snapshots {
+            Some(snapshots) => snapshots.merge(report),
+            None => report,
+        }
     }
 
     /// Returns the results of all checks, in the order of [`super::CLAIMS`].
@@ -236,6 +260,6 @@ impl Checks {
     /// Like [`Checks::finish`], but also returns every violation with its subject and its excuse.
     #[must_use]
     pub fn into_report(self) -> CheckReport {
-        self.checks.finish(&self.state)
+        if self.snapshots.is_some() { self.report() } else { self.checks.finish(&self.state) }
     }
 }

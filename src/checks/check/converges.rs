@@ -21,10 +21,9 @@
 //! `group::assignment_stability`).
 //!
 //! A partition that has a live replica but no replica that the controller can elect fails the check
-//! at the end of the run. No quiet period is needed in that case, because waiting does not help. A
-//! run that skips its tail is exempt.
+//! at the end of the run. No quiet period is needed in that case, because waiting does not help.
 //!
-//! The check is not exercised if the run ends before a quiet period has passed.
+//! The end of a complete recovery phase also counts as a quiet period.
 
 use super::change::ObservedChange;
 use super::clients::stall::StallDetector;

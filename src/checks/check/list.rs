@@ -20,6 +20,7 @@ use super::group::one_owner_per_partition::OneOwnerPerPartition;
 use super::group::processed::{ProcessedAtLeastOnce, ProcessedAtMostOnce};
 use super::group::valid_assignment::ValidAssignment;
 use super::guarantees::Guarantees;
+use super::recovery::RecoveryCompletes;
 use super::share::completes::ShareCompletes;
 use super::share::no_redelivery::ShareNoRedelivery;
 use super::share::one_holder::ShareOneHolder;
@@ -66,6 +67,7 @@ use crate::check::replicas::log_matching::LogMatching;
 use crate::check::replicas::offset_bounds::OffsetBounds;
 use crate::check::replicas::recovery_prefix::RecoveryPrefix;
 use crate::check::replicas::single_leader_per_epoch::SingleLeaderPerEpoch;
+use crate::check::shared::stalls::Stall;
 use crate::check::shared::state::SharedState;
 use tribunal_model::event::{Event, Fact};
 
@@ -110,6 +112,9 @@ pub(super) trait Check: Default {
 
     /// Evaluates an event before the shared state applies it.
     fn before(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>) {}
+
+    /// Appends the background work that is due, for which the recovery phase then waits.
+    fn owed(&self, _shared: Shared<'_>, _owed: &mut Vec<Stall>) {}
 
     /// Writes the check's own counters to the run's counters.
     fn count(&self, _counts: &mut Counts) {}
@@ -222,6 +227,13 @@ macro_rules! checks {
                 )*
             }
 
+            /// Returns the background work that is due.
+            pub(super) fn owed(&self, shared: Shared<'_>) -> Vec<Stall> {
+                let mut owed = Vec::new();
+                $(self.$name.owed(shared, &mut owed);)*
+                owed
+            }
+
             /// Collects the counters that the checks maintain.
             pub(super) fn count(&self, counts: &mut Counts) {
                 $(self.$name.count(counts);)*
@@ -301,4 +313,5 @@ checks! {
     late_responses: LateResponses => Inconsistent [],
     quorum_commits: QuorumCommits => Inconsistent [],
     bounded_damage: BoundedDamage => Inconsistent [],
+    recovery_completes: RecoveryCompletes => Stalled [Stall],
 }

@@ -20,6 +20,7 @@
 //! | `storage` | Retention and compaction delete only the records that they are allowed to delete. |
 //! | `quorum` | The metadata quorum follows the rules of its protocol. |
 //! | `bounds` | Damage that a configuration accepts stays within the limits of its settings. |
+//! | `recovery` | All work gets done once the load and the temporary faults have ended. |
 //! | `excuse` | This directory decides which violations Apache Kafka shares, and contains no checks. |
 //! | `shared` | This directory holds the shared state and contains no checks. |
 //!
@@ -53,6 +54,7 @@ mod list;
 pub mod loss;
 mod quorum;
 mod records;
+pub(crate) mod recovery;
 mod replicas;
 mod report;
 mod settling;

@@ -84,19 +84,13 @@ fn result(check: CheckId, finding: &Finding, state: Shared<'_>) -> CheckResult {
     if let Some(reason) = missing_guarantee(check, finding, state).filter(|_| !is_required) {
         return CheckResult { decides: false, ..result(Status::NotPromised, reason) };
     }
-    let question = finding.open_questions.iter().min_by_key(|open| open.timeout.is_none());
-    match (question, &finding.risk) {
-        (Some(OpenQuestion { timeout: Some(timeout), .. }), _) => result(
-            Status::NotExercised,
-            &format!("the run is too short to decide, because {timeout}"),
-        ),
-        (Some(_), _) if !is_required => {
-            result(Status::NotExercised, "a fault was active or recent at the end of the run")
-        }
+    let is_stalled = finding.open_questions.iter().any(|it| !is_required || it.timeout.is_some());
+    match &finding.risk {
+        _ if is_stalled => result(Status::NotExercised, "the events end during a stall"),
         _ if finding.cases == 0 => result(Status::NotExercised, info.unexercised),
-        (_, Some((location, detail))) => {
+        Some((location, detail)) => {
             CheckResult { place: Some(*location), ..result(Status::AtRisk, detail) }
         }
-        (_, None) => result(Status::Ok, &format!("{}: {}", info.needs, finding.cases)),
+        None => result(Status::Ok, &format!("{}: {}", info.needs, finding.cases)),
     }
 }

@@ -1,10 +1,10 @@
-//! Decides whether a cluster has recovered from its faults, and whether it has also finished all of
-//! its work. Searches use these conditions to start the next fault and to end a run early. They are
-//! the conditions of the liveness checks, without the deadlines.
+//! Decides whether a cluster has recovered from its faults while its workload continues. A search
+//! then starts its next fault.
 
 use super::Checks;
 use super::group::convergence::group_stalls;
-use super::shared::convergence::{cluster_stalls, unelectable};
+use super::recovery::recovery_state;
+use super::shared::convergence::cluster_stalls;
 use super::shared::stalls::Stall;
 use tribunal_model::time::Duration;
 
@@ -27,21 +27,12 @@ impl Checks {
     /// Returns whether the cluster has recovered, every send has completed, the replicas are
     /// identical and no transaction is open.
     pub fn is_settled(&self) -> bool {
-        self.is_settled_in_skip()
-            && !self.state.liveness.is_any_lagging()
-            && cluster_stalls(&self.state, self.state.now).is_empty()
+        self.is_settled_in_skip() && !self.state.liveness.is_any_lagging()
     }
 
     /// Like [`Checks::is_settled`] while idle time is skipped. A skip can suspend the replication of
     /// a record that changes nothing, such as a repeated commit.
     pub fn is_settled_in_skip(&self) -> bool {
-        let state = &self.state;
-        let mut partitions = state.ledger.data_partitions();
-        state.index.sends.oldest_pending().next().is_none()
-            && state.coordinator_transactions.prepared().next().is_none()
-            && partitions.all(|ledger| {
-                ledger.transactions.open().next().is_none() && unelectable(state, ledger).is_none()
-            })
-            && self.has_recovered(Duration::ZERO)
+        recovery_state(self).is_cluster_drained() && self.has_recovered(Duration::ZERO)
     }
 }

@@ -10,6 +10,8 @@ use tribunal_model::time::Duration;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Tolerances {
+    #[doc(hidden)]
+    pub plan: super::recovery::RecoveryPlan,
     /// The time that each process may need to recover from a fault.
     pub recovery: BTreeMap<ProcessId, Deadline>,
     /// The time that the metadata quorum may need to elect a leader, and that brokers may need to

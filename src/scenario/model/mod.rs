@@ -11,6 +11,7 @@ pub(super) mod guarantees;
 pub(super) mod guide_model;
 pub(super) mod lesson_model;
 mod processing;
+mod recovery;
 pub(super) mod releases;
 pub(super) mod response_fault_model;
 pub(super) mod security_model;

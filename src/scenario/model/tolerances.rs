@@ -37,6 +37,7 @@ impl Scenario {
     #[must_use]
     pub fn tolerances(&self) -> Tolerances {
         let mut tolerances = Tolerances::default();
+        tolerances.plan = super::recovery::plan(self);
         tolerances.has_wall_clock_timers = follows(self, Rule::WallClockTimeouts);
         tolerances.has_scripted_disk_loss = data_loss::servers_at_risk(self)
             .iter()
@@ -107,7 +108,7 @@ fn times(count: u64, duration: Duration) -> Duration {
     Duration(duration.0.saturating_mul(count))
 }
 
-fn election(config: &BrokerConfig) -> Deadline {
+pub(super) fn election(config: &BrokerConfig) -> Deadline {
     Deadline::sum(&[
         ("controller.quorum.fetch.timeout.ms", times(3, config.quorum_fetch_timeout)),
         ("controller.quorum.request.timeout.ms", times(3, config.quorum_request_timeout)),
@@ -118,7 +119,7 @@ fn election(config: &BrokerConfig) -> Deadline {
     ])
 }
 
-fn server_recovery(config: &BrokerConfig) -> Deadline {
+pub(super) fn server_recovery(config: &BrokerConfig) -> Deadline {
     Deadline::sum(&[
         ("broker.session.timeout.ms", config.broker_session_timeout),
         ("broker.heartbeat.interval.ms", times(2, config.broker_heartbeat_interval)),
@@ -132,7 +133,7 @@ fn server_recovery(config: &BrokerConfig) -> Deadline {
     ])
 }
 
-fn consumer_recovery(setup: &ConsumerSetup, broker: &BrokerConfig) -> Deadline {
+pub(super) fn consumer_recovery(setup: &ConsumerSetup, broker: &BrokerConfig) -> Deadline {
     let (config, application) = (&setup.config, &setup.application);
     let session = [
         ("session.timeout.ms", config.session_timeout),

@@ -176,6 +176,11 @@ impl Faults {
         fault
     }
 
+    /// Adds a fault with a reserved index. No scripted fault may be added afterward.
+    pub(super) fn insert(&mut self, fault: FaultIndex, spec: Fault) {
+        self.records.insert(fault, FaultRecord::new(spec));
+    }
+
     /// Returns whether this incarnation is down because of an active fault that will restart the
     /// process later.
     pub(super) fn holds_down(&self, instance: Instance) -> bool {

@@ -49,6 +49,16 @@ impl Activity {
         }
     }
 
+    /// Starts tracking a run that has not skipped any time so far.
+    pub fn starting_at(now: Instant, offsets_topic: Option<TopicId>) -> Self {
+        Self {
+            next_attempt: now.plus(SETTLING_TIME),
+            traffic: (now, Step(0)),
+            offsets_topic,
+            ..Self::new()
+        }
+    }
+
     pub fn observe(&mut self, event: &Event) {
         let wait = match self.classify(event) {
             EventKind::Repetition => return,

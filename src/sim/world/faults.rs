@@ -34,6 +34,7 @@ impl World {
         let Self { transport, slots, env, .. } = self;
         let mut inbound = None;
         match task {
+            _ if self.is_recovering && task.starts_fault() => {}
             FaultTask::ExpireCertificate(number) => transport.expire_certificate(number, env),
             FaultTask::Token(number) => transport.update_token(number, env),
             FaultTask::Retransmit(connection, direction) => {
@@ -112,7 +113,7 @@ impl World {
         }
     }
 
-    fn fire_fault(&mut self, fault: FaultIndex) {
+    pub(super) fn fire_fault(&mut self, fault: FaultIndex) {
         let spec = Arc::clone(&self.faults[fault].spec);
         if !self.targets().can_fire(&spec.action) {
             return self.env.report_no_target(fault);

@@ -4,6 +4,7 @@
 //! turn takes no time and has no events.
 
 use std::ops::ControlFlow::{self, Break, Continue};
+use std::sync::Arc;
 
 use super::{Turn, TurnState, World};
 use crate::idle::Probe;
@@ -136,20 +137,51 @@ impl World {
         );
     }
 
+    /// Ends the current skip now, if there is one. The simulation must own its state machines.
+    pub(crate) fn interrupt_skip(&mut self) {
+        if let Some(start) = self.idle_since() {
+            self.resume_processes(start);
+            self.end_skip();
+        }
+    }
+
+    pub(super) fn resume_processes(&mut self, start: Instant) {
+        for index in running(self.slots.iter()) {
+            if let Some(mut process) = self.slots[index].process.take() {
+                self.resume_process(Arc::make_mut(&mut process), index, start);
+                self.slots[index].process = Some(process);
+            }
+        }
+    }
+
+    /// Moves the timers of a process past the time that was skipped since `start`.
+    fn resume_process(&mut self, process: &mut Process, index: ProcessIndex, start: Instant) {
+        let Some(activity) = &self.env.events.activity else { return };
+        let slot = &mut self.slots[index];
+        let clock = slot.clock;
+        let last = activity.in_local_time(&clock);
+        process.skip_idle(&mut IdleSkip::new(
+            clock.mono(start),
+            clock.mono(self.env.now),
+            last,
+            false,
+        ));
+        slot.deadline = process.next_deadline();
+        slot.set_deadline_timer(self.env.now, &mut self.env);
+    }
+
     /// Probes or resumes a process.
     #[inline(never)]
     pub(super) fn step_skip(&mut self, process: &mut Process, index: ProcessIndex) {
+        if let Some(Skip { start, is_ending: true, .. }) = self.skip {
+            return self.resume_process(process, index, start);
+        }
         let (Some(skip), Some(activity)) = (&mut self.skip, &mut self.env.events.activity) else {
             return;
         };
         let (slot, now) = (&mut self.slots[index], self.env.now);
         let clock = slot.clock;
         let (start, last) = (clock.mono(skip.start), activity.in_local_time(&clock));
-        if skip.is_ending {
-            process.skip_idle(&mut IdleSkip::new(start, clock.mono(now), last, false));
-            slot.deadline = process.next_deadline();
-            return slot.set_deadline_timer(now, &mut self.env);
-        }
         let min_end = clock.mono(skip.start.plus(MIN_IDLE_TIME));
         let mut probe = Probe { process, slot, setup: &self.env.setup, start, last };
         match probe.next_work(min_end, clock.mono(skip.horizon)) {

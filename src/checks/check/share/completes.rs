@@ -70,6 +70,44 @@ fn subscribed_partitions<'a>(
         .map(|ledger| (ledger, shared.shares.partition(&subscriber.group, ledger.partition)))
 }
 
+fn stall(shared: Shared<'_>, group: &GroupId, ledger: &PartitionLedger, offset: Offset) -> Stall {
+    let mut logs = vec![ledger.partition];
+    logs.extend(shared.coordinator_log(OFFSETS_TOPIC, group));
+    logs.extend(shared.share_state_log(group, ledger.partition));
+    let record = shared.names.location(ledger.partition, offset);
+    let mut detail = format!("share group {group} stopped making progress at {record}");
+    if let Some((factor, _)) = shared.shares.insufficient_brokers {
+        detail += &format!(
+            ", because {SHARE_STATE_TOPIC} needs {factor} brokers \
+             (share.coordinator.state.topic.replication.factor)"
+        );
+    }
+    let detection = Detection::new(ViolationKind("stalled"), Some(ledger.position(offset)), detail)
+        .in_group(group);
+    let members = shared.shares.subscribers.iter().filter(|(_, it)| it.group == *group);
+    let consumers: Vec<ProcessId> = members.map(|(consumer, _)| *consumer).collect();
+    Stall::new(shared, detection, Dependencies::new(shared, &logs, &consumers), offset.0)
+}
+
+/// Returns the first unfinished record of each share partition that has a running consumer.
+pub(in crate::check) fn unfinished_records(shared: Shared<'_>) -> Vec<Stall> {
+    let mut stalls = SortedMap::new();
+    for (process, subscriber) in shared.shares.subscribers.iter() {
+        if shared.liveness.is_suspended(*process, shared.now) {
+            continue;
+        }
+        for (ledger, share_partition) in subscribed_partitions(subscriber, shared) {
+            if let Some(offset) = first_unfinished(share_partition, ledger) {
+                stalls.insert((&subscriber.group, ledger.partition), (ledger, offset));
+            }
+        }
+    }
+    stalls
+        .iter()
+        .map(|((group, _), (ledger, offset))| stall(shared, group, ledger, *offset))
+        .collect()
+}
+
 impl ShareCompletes {
     fn find_stalls(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, is_quiet: bool) {
         let is_recent =
@@ -91,39 +129,15 @@ impl ShareCompletes {
                 })
             {
                 let Some(offset) = first_unfinished(share_partition, ledger) else { continue };
-                let logs = [
-                    Some(ledger.partition),
-                    shared.coordinator_log(OFFSETS_TOPIC, group),
-                    shared.share_state_log(group, ledger.partition),
-                ];
-                let logs: Vec<_> = logs.into_iter().flatten().collect();
+                let stall = stall(shared, group, ledger, offset);
                 // A `read_committed` group cannot pass an open transaction, for which there are
                 // other checks.
-                if logs.iter().any(|log| awaits_server(shared, *log))
+                if stall.dependencies.partitions.iter().any(|log| awaits_server(shared, *log))
                     || ledger.transactions.open().any(|(_, first)| first <= offset)
                 {
                     continue;
                 }
-                let cause = shared.shares.insufficient_brokers.map(|(factor, _)| {
-                    format!(
-                        ", because {SHARE_STATE_TOPIC} needs {factor} brokers \
-                         (share.coordinator.state.topic.replication.factor)"
-                    )
-                });
-                let (record, cause) =
-                    (ctx.names.location(ledger.partition, offset), cause.unwrap_or_default());
-                let detail =
-                    format!("share group {group} stopped making progress at {record}{cause}");
-                let detection =
-                    Detection::new(ViolationKind("stalled"), Some(ledger.position(offset)), detail)
-                        .in_group(group);
-                let consumers: Vec<ProcessId> = members().map(|(consumer, _)| *consumer).collect();
-                stalls.push(Stall::new(
-                    shared,
-                    detection,
-                    Dependencies::new(shared, &logs, &consumers),
-                    offset.0,
-                ));
+                stalls.push(stall);
             }
         }
         self.tracker.evaluate(ctx, shared, stalls, is_quiet, &mut self.finding);

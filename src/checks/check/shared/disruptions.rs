@@ -215,8 +215,12 @@ impl Disruptions {
     }
 
     /// Returns the time at which all wall clocks have made up for their jumps.
-    pub(super) fn clocks_caught_up_at(&self) -> Instant {
+    pub(in crate::check) fn clocks_caught_up_at(&self) -> Instant {
         self.clocks.values().copied().max().unwrap_or_default()
+    }
+
+    pub(in crate::check) fn has_failed_link(&self) -> bool {
+        !self.failed_links.is_empty()
     }
 
     fn observe_fault(&mut self, event: &Event, fact: &FaultFact) {

@@ -15,12 +15,13 @@ use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckInfo, ViolationKind};
 use crate::check::shared::convergence::awaits_server;
 use crate::check::shared::disruptions::Dependencies;
+use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::stalls::{Stall, StallTracker};
 use crate::check::violation::Detection;
 use tribunal_model::event::{Fact, ReplicaFact, TRANSACTIONS_TOPIC};
 use tribunal_model::ids::{Offset, ProducerId, TopicPartition};
 use tribunal_model::sorted::SortedSet;
-use tribunal_model::time::Duration;
+use tribunal_model::time::{Duration, Instant};
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct TransactionsComplete {
@@ -31,35 +32,56 @@ pub(in super::super) struct TransactionsComplete {
 /// The time allowed for writing the markers of a transaction in a healthy cluster.
 const MARKER_TIME: Duration = Duration::from_secs(1);
 
+/// Returns the transactions that were decided by the given time and still lack a marker.
+pub(in crate::check) fn stuck_transactions(shared: Shared<'_>, decided_by: Instant) -> Vec<Stall> {
+    let mut stalls = Vec::new();
+    for (coordinator, decided, id, transaction) in shared.coordinator_transactions.prepared() {
+        let partitions: Vec<_> = transaction
+            .partitions
+            .iter()
+            .copied()
+            .chain(shared.coordinator_log(TRANSACTIONS_TOPIC, id))
+            .collect();
+        if decided > decided_by
+            || partitions.iter().any(|partition| awaits_server(shared, *partition))
+        {
+            continue;
+        }
+        let detail = format!("transaction {id} is stuck in state {}", transaction.state.text());
+        let detection = Detection::new(ViolationKind("stuck-transaction"), None, detail)
+            .in_transaction(id)
+            .for_process(coordinator);
+        stalls.push(Stall::new(
+            shared,
+            detection,
+            Dependencies::of_coordinator(shared, &partitions, &[]),
+            decided.0,
+        ));
+    }
+    stalls
+}
+
+pub(in crate::check) fn hanging_transaction(
+    shared: Shared<'_>,
+    ledger: &PartitionLedger,
+    producer: ProducerId,
+    first: Offset,
+) -> Detection {
+    let location = shared.names.location(ledger.partition, first);
+    let detail = format!(
+        "producer {producer} has a hanging transaction at {location}: the transaction is open, but \
+         the coordinator does not know about it"
+    );
+    Detection::new(ViolationKind("hanging-transaction"), Some(ledger.position(first)), detail)
+}
+
 impl TransactionsComplete {
     fn evaluate(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, is_quiet: bool) {
         self.finding.count_cases(is_quiet.into());
-        let mut stalls = Vec::new();
-        for (coordinator, decided, id, transaction) in shared.coordinator_transactions.prepared() {
-            let partitions: Vec<_> = transaction
-                .partitions
-                .iter()
-                .copied()
-                .chain(shared.coordinator_log(TRANSACTIONS_TOPIC, id))
-                .collect();
-            // A transaction can time out at any moment, so its markers may be in flight even in a
-            // quiet cluster.
-            if ctx.event.at.since(decided) < MARKER_TIME
-                || partitions.iter().any(|partition| awaits_server(shared, *partition))
-            {
-                continue;
-            }
-            let detail = format!("transaction {id} is stuck in state {}", transaction.state.text());
-            let detection = Detection::new(ViolationKind("stuck-transaction"), None, detail)
-                .in_transaction(id)
-                .for_process(coordinator);
-            stalls.push(Stall::new(
-                shared,
-                detection,
-                Dependencies::of_coordinator(shared, &partitions, &[]),
-                decided.0,
-            ));
-        }
+        // A transaction can time out at any moment, so its markers may be in flight even in a quiet
+        // cluster.
+        let stalls =
+            stuck_transactions(shared, Instant(ctx.event.at.0.saturating_sub(MARKER_TIME.0)));
         self.tracker.evaluate(ctx, shared, stalls, is_quiet, &mut self.finding);
     }
 }
@@ -87,16 +109,7 @@ impl StableOffsetAdvances {
                     continue;
                 }
                 self.hanging.insert(key);
-                let location = ctx.names.location(ledger.partition, first);
-                let detail = format!(
-                    "producer {producer} has a hanging transaction at {location}: the transaction \
-                     is open, but the coordinator does not know about it"
-                );
-                let detection = Detection::new(
-                    ViolationKind("hanging-transaction"),
-                    Some(ledger.position(first)),
-                    detail,
-                );
+                let detection = hanging_transaction(shared, ledger, producer, first);
                 // No process is going to end this transaction, so no fault can be the reason for
                 // the delay.
                 stalls.push(Stall::new(shared, detection, Dependencies::default(), first.0));

@@ -26,6 +26,7 @@ use crate::check::group::ownership::OwnershipHistory;
 use crate::check::guarantees::Guarantees;
 use crate::check::list::CheckList;
 use crate::check::quorum::quorum_time::QuorumTime;
+use crate::check::recovery::Phase;
 use crate::check::share::ObservedShares;
 use crate::check::shared::comparison::IsrComparison;
 use crate::check::shared::disruptions::Disruptions;
@@ -49,6 +50,7 @@ use tribunal_trace::record_index::RecordIndex;
 pub(in crate::check) struct SharedState {
     /// The guarantees that the run's configuration provides.
     pub(in crate::check) guarantees: Guarantees,
+    pub(in crate::check) phase: Phase,
     pub(in crate::check) counts: Counts,
     /// The leadership history of the metadata quorum.
     pub(in crate::check) quorum_time: QuorumTime,

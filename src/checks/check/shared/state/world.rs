@@ -2,6 +2,7 @@
 
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
+use crate::check::recovery::Phase;
 use crate::check::shared::replica_log::DiskState;
 use tribunal_model::event::{CrashKind, DiskFault, Event, FaultFact, WorldFact};
 use tribunal_model::files::{DirectoryPath, FileName, FilePath};
@@ -31,6 +32,9 @@ impl SharedState {
                 if self.guarantees.skips_tail {
                     self.liveness.lost_disks.clear();
                     self.index.spares_disks = true;
+                }
+                if self.phase == Phase::Scripted {
+                    self.phase = Phase::Ended;
                 }
                 return;
             }

@@ -1,0 +1,46 @@
+//! What a scenario's clients are meant to do, which the events of a stuck client do not show.
+
+use std::collections::BTreeMap;
+
+use crate::check::Deadline;
+use tribunal_model::ids::{PartitionIndex, ProcessId};
+use tribunal_model::time::Duration;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RecoveryPlan {
+    /// The time without progress after which every timeout has expired and has had its effect.
+    pub patience: Duration,
+    /// The producers that get new work.
+    pub producers: BTreeMap<ProcessId, ProducerPlan>,
+    /// The simulated consumers, except the members of share groups.
+    pub consumers: BTreeMap<ProcessId, ConsumerPlan>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProducerPlan {
+    pub topic: String,
+    /// The only partition that the producer writes to, if there is just one.
+    pub partition: Option<PartitionIndex>,
+    /// Whether a send counts only once its transaction has been committed.
+    pub commits_transactions: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConsumerPlan {
+    /// The partitions that the consumer assigns to itself when it starts.
+    pub assigned: Vec<(String, PartitionIndex)>,
+    /// Whether the application reports each record that it has processed. Otherwise, it only polls.
+    pub reports_records: bool,
+    pub commits: bool,
+    /// Whether the application discards the polled records if it cannot commit them first.
+    pub commits_first: bool,
+    /// Whether the process restarts after it has crashed at a record.
+    pub restarts: bool,
+    /// The topic to which the application writes.
+    pub output: Option<String>,
+}
+
+#[must_use]
+pub fn deadline_length(deadline: Deadline) -> Duration {
+    deadline.length
+}

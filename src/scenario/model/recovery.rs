@@ -1,0 +1,84 @@
+//! Describes the work that a scenario's clients owe in the recovery phase, and how long it may take.
+
+use super::tolerances::{consumer_recovery, default_heal_time, election, server_recovery};
+use crate::{ConsumerSpec, ProducerSpec, Scenario};
+use tribunal_checks::internal::{ConsumerPlan, ProducerPlan, RecoveryPlan, deadline_length};
+use tribunal_kafka::client::application::{ApplicationSetup, CommitMode};
+use tribunal_model::context::{Command, ConsumerCommand};
+use tribunal_model::time::Duration;
+
+pub(super) fn plan(scenario: &Scenario) -> RecoveryPlan {
+    // An application with scripted transactions makes no calls other than those.
+    let takes_work =
+        |it: &&ProducerSpec| it.calls.is_empty() && (it.load.is_some() || !it.sends.is_empty());
+    let producers = scenario.producers.iter().filter(takes_work);
+    let consumers = scenario.consumers.iter().filter(|it| it.setup.share.is_none());
+    let heal_time = scenario.heal_time.max(default_heal_time(scenario.profile));
+    RecoveryPlan {
+        patience: heal_time.plus(longest_wait(scenario)),
+        producers: producers.map(|it| (it.setup.process, producer_plan(it))).collect(),
+        consumers: consumers.map(|it| (it.setup.process, consumer_plan(it))).collect(),
+    }
+}
+
+fn producer_plan(ProducerSpec { setup, .. }: &ProducerSpec) -> ProducerPlan {
+    ProducerPlan {
+        topic: setup.topic.clone(),
+        partition: setup.partition,
+        commits_transactions: setup.transactions.is_some_and(|plan| plan.abort_every != 1),
+    }
+}
+
+fn consumer_plan(ConsumerSpec { setup, commands, .. }: &ConsumerSpec) -> ConsumerPlan {
+    let has_group = setup.config.group_id.is_some();
+    let commits = match setup.application.commit {
+        CommitMode::Never => false,
+        CommitMode::Auto => setup.config.enable_auto_commit,
+        _ => true,
+    };
+    let closes =
+        |(_, command): &(_, Command)| matches!(command, Command::Consume(ConsumerCommand::Close));
+    ConsumerPlan {
+        assigned: setup.assign.clone(),
+        reports_records: has_group || setup.application != ApplicationSetup::default(),
+        commits: has_group && commits,
+        commits_first: setup.application.commit == CommitMode::BeforeProcessing,
+        restarts: setup.fails_on.is_some() && !commands.iter().any(closes),
+        output: setup.application.writes.as_ref().map(|writes| writes.topic.clone()),
+    }
+}
+
+/// Returns the longest time for which a working process can show no progress. A producer retries
+/// during `delivery.timeout.ms`, so that timeout does not count.
+fn longest_wait(scenario: &Scenario) -> Duration {
+    let cluster = &scenario.cluster;
+    let mut deadlines = Vec::new();
+    let mut waits = Vec::new();
+    for config in cluster.servers.iter().map(|server| &server.config).chain([&cluster.config]) {
+        deadlines.extend([election(config), server_recovery(config)]);
+    }
+    for setup in scenario.consumers.iter().map(|consumer| &consumer.setup) {
+        let config = &setup.config;
+        let ApplicationSetup { per_record, per_poll, commit, .. } = setup.application;
+        // The records of a transaction count as processed only when it commits.
+        let records = if commit == CommitMode::Transaction { config.max_poll_records } else { 1 };
+        deadlines.push(consumer_recovery(setup, &cluster.config));
+        waits.extend([
+            Duration(per_record.0.saturating_mul(records.into())).plus(per_poll),
+            config.max_poll_interval,
+            config.metadata_max_age,
+            config.auto_commit_interval,
+            config.fetch_max_wait,
+        ]);
+    }
+    for (_, config) in scenario.all_producers() {
+        let attempt = config.linger.plus(config.request_timeout).plus(config.retry_backoff_max);
+        waits.extend([attempt.plus(attempt), config.metadata_max_age]);
+        if config.transactional_id.is_some() {
+            waits.push(config.transaction_timeout.plus(cluster.config.transaction_abort_interval));
+        }
+    }
+    waits.extend(scenario.producers.iter().filter_map(|it| Some(it.setup.transactions?.every)));
+    waits.extend(deadlines.into_iter().map(deadline_length));
+    waits.into_iter().max().unwrap_or_default()
+}

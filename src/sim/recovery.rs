@@ -1,0 +1,199 @@
+//! Runs the recovery phase, which continues a run after its scripted part until nothing is owed.
+//!
+//! 1. The load stops, the temporary faults end, and the outstanding work drains.
+//! 2. In some runs of a search, a process that Kafka must do without then fails for good, so that no
+//!    restart can hide a stall. TigerBeetle's simulator calls this its liveness mode.
+//! 3. Each producer gets new work, which is repeated a few times if it fails.
+//! 4. The background work that is due happens, and every partition is read once more.
+//!
+//! The check `recovery-completes` knows what is owed and decides when it is stuck.
+//!
+//! Invariant: the phase emits no event before the scripted part's `RunEnded`, so it changes no hash.
+
+use crate::host::{Observer, Session, is_abandoned};
+use tribunal_checks::check::{Checks, PROBE_KEY};
+use tribunal_checks::internal::{RecoveryState, recovery_state};
+use tribunal_model::context::NewRecord;
+use tribunal_model::ids::ProcessId;
+use tribunal_model::time::{Duration, Instant};
+use tribunal_scenario::internal::{Effect, Selector};
+use tribunal_scenario::{FailureTimeouts, Scenario};
+
+/// The simulated time after which the phase ends without a decision.
+pub const RECOVERY_TIME_MAX: Duration = Duration::from_secs(86_400);
+/// The number of events after which the phase ends without a decision. A longer run may have as
+/// many again as its scripted part.
+pub const RECOVERY_EVENTS_MAX: u32 = 2_000_000;
+
+/// The shortest interval at which the phase asks what is owed.
+const INTERVAL_MIN: Duration = Duration::from_millis(20);
+/// One in this many runs of a search has an outage.
+const OUTAGE_ODDS: u64 = 8;
+/// The number of times that new work is tried. The pause between two attempts doubles, so the last
+/// attempt follows every timeout.
+const ATTEMPTS: u32 = 6;
+
+struct Recovery<'a, 'o> {
+    session: Session,
+    checks: &'a mut Checks,
+    record: Observer<'o>,
+    timeouts: FailureTimeouts,
+    last_time: Instant,
+    last_step: u32,
+    probes: u32,
+}
+
+/// Continues a run that has ended. `checks` must have seen all of its events.
+pub fn recover(
+    mut session: Session,
+    scenario: &Scenario,
+    seed: u64,
+    checks: &mut Checks,
+    record: Observer<'_>,
+) {
+    let world = session.world_mut();
+    if world.failed_assertion().is_some() || is_abandoned() {
+        return;
+    }
+    world.begin_recovery();
+    let events = world.next_step().0;
+    let mut recovery = Recovery {
+        last_time: world.now().plus(RECOVERY_TIME_MAX),
+        last_step: events.saturating_add(events.max(RECOVERY_EVENTS_MAX)),
+        timeouts: scenario.failure_timeouts(),
+        probes: 0,
+        session,
+        checks,
+        record,
+    };
+    recovery.wait(&|it| {
+        (!it.session.world().is_healing() || it.now() > it.owed().deadline())
+            && it.owed().is_drained()
+    });
+    recovery.begin_outage(seed);
+    recovery.give_new_work();
+    recovery.finish();
+}
+
+impl Recovery<'_, '_> {
+    fn now(&self) -> Instant {
+        self.session.world().now()
+    }
+
+    fn owed(&self) -> RecoveryState<'_> {
+        recovery_state(self.checks)
+    }
+
+    fn is_over(&self) -> bool {
+        let world = self.session.world();
+        world.is_over()
+            || world.now() >= self.last_time
+            || world.next_step().0 >= self.last_step
+            || is_abandoned()
+    }
+
+    fn advance(&mut self, time: Duration) {
+        let end = self.now().plus(time);
+        let Self { session, checks, record, .. } = self;
+        let world = session.world_mut();
+        loop {
+            let next = world.begin_by(end);
+            let is_last = next.is_none();
+            if let Some(mut turn) = next {
+                world.step(&mut turn);
+                world.end(turn);
+            }
+            world.drain(&mut |event, source| {
+                record(event, source);
+                checks.observe(event);
+            });
+            if is_last || world.next_step().0 >= self.last_step {
+                return;
+            }
+        }
+    }
+
+    /// Advances until a condition is true or the phase reaches its limit.
+    fn wait(&mut self, is_done: &dyn Fn(&Self) -> bool) {
+        let start = self.now();
+        while !self.is_over() && !is_done(self) {
+            // The checks see the time pass only when an event occurs.
+            if self.now() > self.owed().deadline() {
+                self.session.world_mut().interrupt_skip();
+            }
+            self.advance(Duration(self.now().since(start).0 / 16).max(INTERVAL_MIN));
+        }
+    }
+
+    fn begin_outage(&mut self, seed: u64) {
+        let draw = seed.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
+        let world = self.session.world();
+        if self.is_over() || !world.has_bounded_faults() || !draw.is_multiple_of(OUTAGE_ODDS) {
+            return;
+        }
+        let running =
+            Vec::from_iter(world.processes().filter(|(_, is_up)| *is_up).map(|(id, _)| id));
+        let mut outages = Vec::new();
+        for &victim in running.iter().filter(|it| self.owed().tolerates_loss(**it)) {
+            let target = vec![Selector::Process(victim)];
+            if !matches!(victim, ProcessId::Client(_)) {
+                let others = running.iter().copied().filter(|other| *other != victim);
+                outages.push(
+                    Effect::PARTITION
+                        .between(target.clone(), others.map(Selector::Process).collect()),
+                );
+            }
+            outages.push(Effect::Crash.on(target));
+        }
+        let index = usize::try_from(draw / OUTAGE_ODDS).unwrap_or(0).checked_rem(outages.len());
+        let Some(index) = index else { return };
+        self.session.world_mut().begin_outage(outages.swap_remove(index));
+        self.advance(self.timeouts.broker_session.plus(self.timeouts.broker_session));
+        self.wait(&|it| it.owed().is_drained());
+    }
+
+    /// A send may fail once although the cluster has recovered, for example on a stale connection
+    /// with `retries=0`.
+    fn give_new_work(&mut self) {
+        for attempt in 0..ATTEMPTS {
+            let missing = self.owed().missing_probes();
+            if missing.is_empty() || self.is_over() {
+                return;
+            }
+            for (producer, partition) in missing {
+                self.probes += 1;
+                let record = NewRecord {
+                    key: Some(PROBE_KEY.into()),
+                    value: Some(format!("recovery-{}", self.probes).into()),
+                    partition: Some(partition.partition),
+                    ..NewRecord::default()
+                };
+                self.session.world_mut().send_now(producer, record);
+            }
+            self.advance(INTERVAL_MIN);
+            let pause = Duration((self.owed().patience().0 / 8 * 7) >> (ATTEMPTS - 1 - attempt));
+            let retry_at = self.now().plus(pause);
+            self.wait(&|it| {
+                (it.now() >= retry_at || it.owed().missing_probes().is_empty())
+                    && it.owed().is_drained()
+            });
+        }
+    }
+
+    fn finish(mut self) {
+        loop {
+            self.wait(&|it| it.owed().first_owed().is_none());
+            if self.is_over() || self.session.world().idle_since().is_none() {
+                break;
+            }
+            // More work can fall due in the time that was being skipped.
+            self.session.world_mut().interrupt_skip();
+            self.advance(INTERVAL_MIN);
+        }
+        let Self { session, checks, record, .. } = self;
+        session.stop(&mut |event, source| {
+            record(event, source);
+            checks.observe(event);
+        });
+    }
+}
