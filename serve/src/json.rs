@@ -11,6 +11,7 @@ use tribunal_core::check::client_summary::{
 };
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::Names;
+use tribunal_core::time::Duration;
 use tribunal_core::trial::diagnosis::{Diagnosis, Incident, Trigger};
 use tribunal_core::trial::verdict::Finding;
 use tribunal_core::{FailureReason, Verdict};
@@ -97,6 +98,12 @@ pub fn of_verdict(verdict: &Verdict) -> Value {
     json!({
         "status": verdict.status().as_str(),
         "conclusion": verdict.conclusion(),
+        "recovery": {
+            "status": verdict.recovery.status.as_str(),
+            "after_run_ms": verdict.recovery.after_run.as_millis(),
+            "after_last_fault_ms": verdict.recovery.after_last_fault.map(Duration::as_millis),
+            "owed": verdict.recovery.owed().collect::<Value>(),
+        },
         "findings": verdict.findings().iter().map(finding).collect::<Value>(),
         "failures": reasons(&verdict.failures),
         "allowed": reasons(&verdict.allowed),

@@ -15,6 +15,8 @@ pub use tribunal_model::internal::Rule;
 pub fn session_corrections(session: &crate::live::replay::SessionFile) -> Option<LaterCorrections> {
     session.later_corrections()
 }
+pub use crate::trial::evaluation::{EndedRun, seal};
+pub use crate::trial::options::scripted_trial;
 pub use crate::trial::replay::{
     ReplayError, deciding_check, failure_named, failure_names, fingerprint, scenario_for,
 };

@@ -1,6 +1,7 @@
 //! The items that this crate shares with Tribunal's other crates. This module is not an API, and
 //! any release may change it.
 
+use crate::host::{Observer, Session};
 pub use crate::recovery::{RECOVERY_EVENTS_MAX, RECOVERY_TIME_MAX, recover};
 use crate::world::World;
 use tribunal_scenario::internal::{Action, Fault};
@@ -14,4 +15,13 @@ pub fn inject(world: &mut World, fault: Fault) {
 #[must_use]
 pub fn can_fire(world: &World, action: &Action) -> bool {
     world.targets().can_fire(action)
+}
+
+/// Like [`Session::stop`], but keeps the session for its recovery phase.
+pub fn end_now(session: &mut Session, observe: Observer<'_>) {
+    let world = session.world_mut();
+    if !world.is_over() {
+        world.finish();
+    }
+    world.drain(observe);
 }

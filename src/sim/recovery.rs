@@ -10,7 +10,8 @@
 //!
 //! Invariant: the phase emits no event before the scripted part's `RunEnded`, so it changes no hash.
 
-use crate::host::{Observer, Session, is_abandoned};
+use crate::host::{RunSummary, Session, is_abandoned};
+use crate::world::LocatedEvent;
 use tribunal_checks::check::{Checks, PROBE_KEY};
 use tribunal_checks::internal::{RecoveryState, recovery_state};
 use tribunal_model::context::NewRecord;
@@ -33,27 +34,28 @@ const OUTAGE_ODDS: u64 = 8;
 /// attempt follows every timeout.
 const ATTEMPTS: u32 = 6;
 
-struct Recovery<'a, 'o> {
+struct Recovery<'a> {
     session: Session,
     checks: &'a mut Checks,
-    record: Observer<'o>,
+    kept: Option<&'a mut Vec<LocatedEvent>>,
     timeouts: FailureTimeouts,
     last_time: Instant,
     last_step: u32,
     probes: u32,
 }
 
-/// Continues a run that has ended. `checks` must have seen all of its events.
+/// Continues a run that has ended. `checks` must have seen all of its events. The new events are
+/// appended to `kept`, and their number is returned.
 pub fn recover(
     mut session: Session,
     scenario: &Scenario,
     seed: u64,
     checks: &mut Checks,
-    record: Observer<'_>,
-) {
+    kept: Option<&mut Vec<LocatedEvent>>,
+) -> u64 {
     let world = session.world_mut();
     if world.failed_assertion().is_some() || is_abandoned() {
-        return;
+        return 0;
     }
     world.begin_recovery();
     let events = world.next_step().0;
@@ -64,7 +66,7 @@ pub fn recover(
         probes: 0,
         session,
         checks,
-        record,
+        kept,
     };
     recovery.wait(&|it| {
         (!it.session.world().is_healing() || it.now() > it.owed().deadline())
@@ -72,10 +74,10 @@ pub fn recover(
     });
     recovery.begin_outage(seed);
     recovery.give_new_work();
-    recovery.finish();
+    recovery.finish().events - u64::from(events)
 }
 
-impl Recovery<'_, '_> {
+impl Recovery<'_> {
     fn now(&self) -> Instant {
         self.session.world().now()
     }
@@ -94,7 +96,7 @@ impl Recovery<'_, '_> {
 
     fn advance(&mut self, time: Duration) {
         let end = self.now().plus(time);
-        let Self { session, checks, record, .. } = self;
+        let Self { session, checks, kept, .. } = self;
         let world = session.world_mut();
         loop {
             let next = world.begin_by(end);
@@ -104,7 +106,9 @@ impl Recovery<'_, '_> {
                 world.end(turn);
             }
             world.drain(&mut |event, source| {
-                record(event, source);
+                if let Some(kept) = kept {
+                    kept.push((event.clone(), source));
+                }
                 checks.observe(event);
             });
             if is_last || world.next_step().0 >= self.last_step {
@@ -117,9 +121,13 @@ impl Recovery<'_, '_> {
     fn wait(&mut self, is_done: &dyn Fn(&Self) -> bool) {
         let start = self.now();
         while !self.is_over() && !is_done(self) {
-            // The checks see the time pass only when an event occurs.
-            if self.now() > self.owed().deadline() {
+            // The checks see the time pass only when an event occurs. A skip can also suspend the
+            // replication of a repeated commit.
+            let skipped = self.session.world().idle_since().map(|start| self.now().since(start));
+            if skipped.is_some_and(|time| time.0 > self.owed().patience().0 / 8) {
                 self.session.world_mut().interrupt_skip();
+                self.advance(Duration::from_secs(1));
+                continue;
             }
             self.advance(Duration(self.now().since(start).0 / 16).max(INTERVAL_MIN));
         }
@@ -180,7 +188,7 @@ impl Recovery<'_, '_> {
         }
     }
 
-    fn finish(mut self) {
+    fn finish(mut self) -> RunSummary {
         loop {
             self.wait(&|it| it.owed().first_owed().is_none());
             if self.is_over() || self.session.world().idle_since().is_none() {
@@ -190,10 +198,12 @@ impl Recovery<'_, '_> {
             self.session.world_mut().interrupt_skip();
             self.advance(INTERVAL_MIN);
         }
-        let Self { session, checks, record, .. } = self;
+        let Self { session, checks, ref mut kept, .. } = self;
         session.stop(&mut |event, source| {
-            record(event, source);
+            if let Some(kept) = kept {
+                kept.push((event.clone(), source));
+            }
             checks.observe(event);
-        });
+        })
     }
 }

@@ -13,6 +13,7 @@ use tribunal_core::check::{self, Status};
 use tribunal_core::choice::Randomness;
 use tribunal_core::guide::Guide;
 use tribunal_core::ids::{ProcessId, Step};
+use tribunal_core::internal::scripted_trial;
 use tribunal_core::scenario::internal::with_revision;
 use tribunal_core::scenario::{
     Document, Expectation, Functions, RuleBlock, Scenario, ScenarioError,
@@ -20,9 +21,9 @@ use tribunal_core::scenario::{
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::Trace;
 use tribunal_core::trace::narration::fault::event_text;
+use tribunal_core::trial::Outcome;
 use tribunal_core::trial::explore::{Plan, explore};
 use tribunal_core::trial::verdict::{Allowance, FailureKind, FailureReason};
-use tribunal_core::trial::{Outcome, Trial};
 
 use super::answer::{AnswerSource, StudentAnswer};
 use super::event_counter::REBALANCES;
@@ -283,7 +284,8 @@ fn measure_goal(
     let mut scenario =
         Scenario { functions: functions.unwrap_or_default(), ..scenario(exercise, goal, &run)? };
     let run_trial = |scenario: &Scenario, seed, keep_trace| {
-        let outcome = Trial::new(scenario).keep_trace(keep_trace).with_client_summary().run(seed);
+        let outcome =
+            scripted_trial(scenario).keep_trace(keep_trace).with_client_summary().run(seed);
         meter.observe(goal, scenario, &outcome);
         outcome
     };

@@ -12,12 +12,12 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::{ClientFact, Fact, counted};
+use tribunal_core::internal::scripted_trial;
 use tribunal_core::scenario::ScenarioError;
 use tribunal_core::sorted::StableSort;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::Trace;
 use tribunal_core::trace::metrics::{self, Sample, Value};
-use tribunal_core::trial::Trial;
 
 use super::answer::StudentAnswer;
 use super::exercise::{Exercise, Goal, WrongAnswer};
@@ -231,7 +231,7 @@ impl OnCallTask {
             &goal,
             &grade::run_spec(exercise, &goal, &StudentAnswer::default()),
         )?;
-        let trace = Trial::new(&scenario)
+        let trace = scripted_trial(&scenario)
             .run(scenario.seed)
             .trace
             .expect("a trial keeps its trace by default");

@@ -17,10 +17,11 @@
 
 pub mod batch;
 pub mod diagnosis;
+pub(crate) mod evaluation;
 pub mod explore;
 mod failure;
 pub mod fixes;
-mod options;
+pub(crate) mod options;
 pub mod point_of_no_return;
 mod property;
 #[doc(hidden)]
@@ -37,17 +38,16 @@ mod useful_work;
 pub mod verdict;
 pub mod what_if;
 
-use std::panic::Location;
-
-use crate::check::CheckReport;
-use crate::check::{CheckResult, Checks, ClientSummary, Counts, CustomCheckSet, IdleTime, Status};
+use crate::check::{CheckResult, Checks, ClientSummary, Counts, IdleTime, Status};
 use crate::coverage::CoveragePoint;
 use crate::event::Event;
 use crate::scenario::internal::nearest_expectation;
 use crate::scenario::{Expectation, Scenario};
-use crate::sim::host::{self, RunOptions, RunSummary};
+use crate::sim::host::RunSummary;
 use crate::trace::Trace;
-use verdict::{RunEvidence, ServiceCode, Verdict};
+use evaluation::EndedRun;
+use tribunal_checks::internal::RunResults;
+use verdict::{Recovery, ServiceCode, Verdict};
 
 #[allow(deprecated, reason = "the deprecated names are still exported")]
 pub use crate::former_names::replaced::trial::*;
@@ -64,7 +64,7 @@ pub struct Outcome {
     pub seed: u64,
     /// Statistics about the run, and the faults that were injected.
     pub summary: RunSummary,
-    /// A hash of all events in the run.
+    /// A hash of all events in the run, except those of its recovery phase.
     pub hash: u64,
     /// The results of the built-in checks in the order of [`CLAIMS`](crate::check::CLAIMS),
     /// followed by the results of the custom checks.
@@ -159,32 +159,8 @@ pub fn run(scenario: &Scenario, seed: u64) -> Outcome {
     Trial::new(scenario).run(seed)
 }
 
-/// Runs a scenario, passes every event to `record` and evaluates the checks. The caller fills in
-/// the outcome's hash and trace, so that batch runs can avoid computing them.
-fn run_and_evaluate(
-    scenario: &Scenario,
-    run: &RunOptions,
-    mut custom_checks: CustomCheckSet<'_>,
-    record: &mut dyn FnMut(&Event, &'static Location<'static>),
-) -> Outcome {
-    let sampled = scenario.for_seed(run.seed);
-    let mut checks = sampled.checks();
-    checks.enable_client_summary();
-
-    let summary = host::run(scenario, run, &mut *custom_checks.observer(&mut checks, record));
-    let (custom_results, client_summary) =
-        (custom_checks.finish(&checks), checks.client_summary().unwrap_or_default());
-    Outcome::from_checks(
-        &sampled,
-        (run.seed, summary),
-        (checks, custom_results, client_summary),
-        ServiceCode::Provided(&[]),
-    )
-}
-
 impl Outcome {
-    /// Finishes the checks of a run and evaluates its verdict. The outcome has neither a hash nor a
-    /// trace.
+    /// Evaluates a run that cannot have a recovery phase. The outcome has neither a hash nor a trace.
     #[doc(hidden)]
     pub fn from_checks(
         scenario: &Scenario,
@@ -192,45 +168,12 @@ impl Outcome {
         (checks, custom_results, client_summary): (Checks, Vec<CheckResult>, ClientSummary),
         services: ServiceCode<'_>,
     ) -> Self {
-        let (counts, idle_times, names) =
-            (*checks.counts(), checks.idle_times(), checks.names().clone());
-        let (lost_records, duplicates) = (checks.lost_records(), checks.duplicate_records());
-        let notes = checks.property_notes();
-        let CheckReport { results: mut checks, violations, open_questions, .. } =
-            checks.into_report();
-        checks.extend(custom_results);
-        let evidence = RunEvidence {
-            scenario,
-            checks: &checks,
-            violations: &violations,
-            open_questions: &open_questions,
-            counts: &counts,
-            account: &client_summary,
-            names: &names,
-            summary: Some(&summary),
+        let results = RunResults::with_summary(&checks, client_summary);
+        EndedRun { scenario, seed, summary, checks, custom_results, session: None }.outcome(
+            results,
+            &Recovery::default(),
             services,
-        };
-        let mut verdict = Verdict::from_run(&evidence);
-        verdict.add_property_notes(notes);
-        let outcome = Self {
-            seed,
-            summary,
-            hash: 0,
-            checks,
-            counts,
-            lost_records,
-            stored_again: duplicates,
-            idle_times,
-            account: Some(client_summary),
-            trace: None,
-            scenario: None,
-            verdict: Verdict::default(),
-            met: None,
-            marks: Vec::new(),
-            miscounts: count_mismatches(scenario, &counts),
-            warnings: Vec::new(),
-        };
-        outcome.with_verdict(verdict)
+        )
     }
 
     /// Sets the verdict and the fields that repeat parts of it.

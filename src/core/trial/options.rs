@@ -3,18 +3,18 @@
 use std::collections::BTreeSet;
 use std::ops::{ControlFlow, RangeBounds};
 
+use super::Outcome;
 use super::batch::Batch;
+use super::evaluation::{EndedRun, seal};
 use super::explore::{Plan, Shard, explore, seed_range};
 use super::property::{PanicGuard, Predicate, Property, PropertyCheck, PropertyResult, Quantifier};
 use super::search::SearchOptions;
 use super::simulation::{Simulation, settled};
-use super::{Outcome, run_and_evaluate};
 use crate::check::{CustomCheck, CustomCheckSet, KnownKafkaBug, RunState};
 use crate::coverage::Coverage;
 use crate::event::Event;
-use crate::revisions::stamp;
 use crate::scenario::Scenario;
-use crate::sim::host::{HostKind, RunOptions};
+use crate::sim::host::{self, HostKind, Observer, RunOptions, Session};
 use crate::trace::Recorder;
 use crate::trace::fingerprint::RunDigest;
 
@@ -109,6 +109,7 @@ pub struct Trial<'a> {
     keeps_trace: bool,
     keeps_client_summary: bool,
     is_condensed: bool,
+    pub(crate) recovers: bool,
     checks: Vec<CheckDefinition<'a>>,
     pub(super) search: SearchOptions,
     accepted_bugs: Vec<KnownKafkaBug>,
@@ -123,6 +124,7 @@ impl<'a> Trial<'a> {
             keeps_trace: true,
             keeps_client_summary: false,
             is_condensed: false,
+            recovers: true,
             checks: Vec::new(),
             search: SearchOptions::default(),
             accepted_bugs: Vec::new(),
@@ -356,8 +358,8 @@ impl<'a> Trial<'a> {
     #[must_use]
     pub fn run(&self, seed: u64) -> Outcome {
         self.run_settled(seed, self.keeps_trace, &mut |scenario| {
-            let Self { host, keeps_trace, keeps_client_summary, .. } = *self;
-            Trial { host, keeps_trace, keeps_client_summary, ..Trial::new(scenario) }
+            let Self { host, keeps_trace, keeps_client_summary, recovers, .. } = *self;
+            Trial { host, keeps_trace, keeps_client_summary, recovers, ..Trial::new(scenario) }
                 .run_with_checks(seed, self.new_checks())
         })
     }
@@ -400,10 +402,11 @@ impl<'a> Trial<'a> {
         mut observe: impl FnMut(&Event),
     ) -> Outcome {
         let mut recorder = Recorder::new(self.keeps_trace);
-        let outcome = run_and_evaluate(
+        let outcome = self.run_and_evaluate(
             self.scenario,
-            &self.options(seed),
+            seed,
             custom_checks,
+            self.keeps_trace,
             &mut |event, source| {
                 recorder.observe(event, source);
                 observe(event);
@@ -412,7 +415,9 @@ impl<'a> Trial<'a> {
         Outcome {
             hash: recorder.hash(),
             account: outcome.account.filter(|_| self.keeps_client_summary),
-            trace: self.keeps_trace.then(|| stamp(recorder.into_trace(), self.scenario)),
+            trace: self
+                .keeps_trace
+                .then(|| seal(recorder.into_trace(), self.scenario, &outcome.verdict)),
             scenario: self.keeps_trace.then(|| Box::new(self.scenario.clone())),
             ..outcome
         }
@@ -479,7 +484,7 @@ impl<'a> Trial<'a> {
     fn run_in_batch(&self, seed: u64) -> (Outcome, RunDigest) {
         let (mut coverage, mut digest) = (Coverage::default(), RunDigest::default());
         let outcome = self.run_settled(seed, false, &mut |scenario| {
-            run_and_evaluate(scenario, &self.options(seed), self.new_checks(), &mut |event, _| {
+            self.run_and_evaluate(scenario, seed, self.new_checks(), false, &mut |event, _| {
                 coverage.observe(event);
                 digest.observe(event);
             })
@@ -487,7 +492,40 @@ impl<'a> Trial<'a> {
         (Outcome { marks: coverage.reached().collect(), ..outcome }, digest)
     }
 
-    pub(super) fn options(&self, seed: u64) -> RunOptions {
-        RunOptions { host: self.host, ..RunOptions::from_seed(seed) }
+    /// Runs a scenario, passes its events to `record` and evaluates it. Only with `records_recovery`
+    /// can those events include the recovery phase. The caller fills in the outcome's hash and
+    /// trace, so that batch runs can avoid computing them.
+    pub(super) fn run_and_evaluate(
+        &self,
+        scenario: &Scenario,
+        seed: u64,
+        mut custom_checks: CustomCheckSet<'_>,
+        records_recovery: bool,
+        record: Observer<'_>,
+    ) -> Outcome {
+        let sampled = scenario.for_seed(seed);
+        let mut checks = sampled.checks();
+        checks.enable_client_summary();
+        let options = RunOptions { host: self.host, ..RunOptions::from_seed(seed) };
+        let mut session = Session::new(scenario, &options);
+        let summary = if self.host == HostKind::Plain {
+            session.run_to_end(&mut *custom_checks.observer(&mut checks, record))
+        } else {
+            // A madsim host keeps its processes, so the phase continues the identical plain run.
+            if self.recovers {
+                session.run_to_end(&mut |_, _| {});
+            }
+            host::run(scenario, &options, &mut *custom_checks.observer(&mut checks, record))
+        };
+        let custom_results = custom_checks.finish(&checks);
+        let session = self.recovers.then_some(session);
+        EndedRun { scenario: &sampled, seed, summary, checks, custom_results, session }
+            .conclude(if records_recovery { Some(record) } else { None })
     }
+}
+
+/// Returns a trial whose runs end with their scripted part. Grades and comparisons of hashes do not
+/// depend on the recovery phase.
+pub fn scripted_trial(scenario: &Scenario) -> Trial<'_> {
+    Trial { recovers: false, ..Trial::new(scenario) }
 }

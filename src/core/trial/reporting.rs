@@ -1,12 +1,12 @@
 //! Runs a scenario for a report, which needs a fingerprint and only some of the events.
 
+use super::evaluation::seal;
 use super::options::CheckSource as _;
-use super::{Outcome, Trial, is_violated, run_and_evaluate};
+use super::{Outcome, Trial, is_violated};
 use crate::check::loss::{Explanation, is_metadata_loss};
 use crate::check::{CheckResult, check_info};
 use crate::event::Event;
 use crate::ids::Step;
-use crate::revisions::stamp;
 use crate::scenario::{Scenario, run_text};
 use crate::time::Instant;
 use crate::trace::excerpt::{Excerpt, Selection, missing_steps};
@@ -62,10 +62,11 @@ impl Trial<'_> {
         loop {
             let (mut recorder, mut digest, mut excerpt) =
                 (Recorder::new(false), RunDigest::default(), Excerpt::new(&selection));
-            let outcome = run_and_evaluate(
+            let outcome = self.run_and_evaluate(
                 self.scenario,
-                &self.options(seed),
+                seed,
                 self.new_checks(),
+                true,
                 &mut |event, source| {
                     recorder.observe(event, source);
                     observe(&mut digest, event);
@@ -77,7 +78,10 @@ impl Trial<'_> {
                 || !select_missing(&mut selection, &events, &outcome.checks)
             {
                 let (trace, scenario) = (
-                    Trace { events, ..stamp(recorder.into_trace(), self.scenario) },
+                    Trace {
+                        events,
+                        ..seal(recorder.into_trace(), self.scenario, &outcome.verdict)
+                    },
                     Box::new(self.scenario.clone()),
                 );
                 return (

@@ -87,10 +87,7 @@ impl Session {
     /// Ends the run now, as if this were the scenario's duration.
     #[doc(hidden)]
     pub fn stop(mut self, observe: Observer<'_>) -> RunSummary {
-        if !self.world.is_over() {
-            self.world.finish();
-        }
-        self.world.drain(observe);
+        crate::internal::end_now(&mut self, observe);
         self.summary()
     }
 

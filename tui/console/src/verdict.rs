@@ -59,6 +59,11 @@ pub(crate) fn add_warnings(page: &mut Page, verdict: &Verdict, is_short: bool) {
     }
 }
 
+/// Adds the lines for the records and the recovery, which precede the result line of a run.
+pub(crate) fn add_outcome(page: &mut Page, verdict: &Verdict) {
+    page.row(Rank::Required, Color::Plain, "Recovery  ", &verdict.recovery.to_string());
+}
+
 pub(crate) fn add_conclusion(page: &mut Page, verdict: &Verdict) {
     let color = match verdict.findings().first().map(|finding| finding.standing) {
         Some(Standing::Fails) => Color::Bad,

@@ -8,10 +8,10 @@ use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{Changes, ScenarioOptions, find, seeds};
 use tribunal_core::event::counted;
+use tribunal_core::internal::scripted_trial;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::sim::host::HostKind;
 use tribunal_core::trace::internal::{RunReference, Verb};
-use tribunal_core::trial::Trial;
 
 use super::diff;
 
@@ -44,7 +44,7 @@ impl Verify {
                         host.name()
                     ))?;
                     let traces = [HostKind::Plain, host]
-                        .map(|host| Trial::new(&scenario).host(host).run(seed).trace);
+                        .map(|host| scripted_trial(&scenario).host(host).run(seed).trace);
                     if let [Some(left), Some(right)] = &traces {
                         diff::print(left, right)?;
                     }
@@ -91,5 +91,5 @@ impl Verify {
 }
 
 fn hash(scenario: &Scenario, host: HostKind, seed: u64) -> u64 {
-    Trial::new(scenario).host(host).keep_trace(false).run(seed).hash
+    scripted_trial(scenario).host(host).keep_trace(false).run(seed).hash
 }

@@ -31,8 +31,9 @@ mod student_functions;
 
 use tribunal_core::check::{self, Status};
 use tribunal_core::ids::{Offset, Step};
+use tribunal_core::internal::scripted_trial;
 use tribunal_core::scenario::ScenarioError;
-use tribunal_core::trial::{Outcome, Trial};
+use tribunal_core::trial::Outcome;
 
 use super::answer::{AnswerSource, StudentAnswer};
 use super::exercise::{Exercise, Goal, RustTask};
@@ -224,7 +225,7 @@ fn grade_property(
         };
         let (mut goal_failure, mut is_evaluated) = (None, false);
         for seed in seeds.chain(exercise.private_seeds.iter().copied().filter(|_| goal.seeds > 0)) {
-            let outcome = Trial::new(&scenario).with_client_summary().run(seed);
+            let outcome = scripted_trial(&scenario).with_client_summary().run(seed);
             // Skip this seed, because its run does not show the behavior that the goal tests.
             if first_violation(goal, &scenario, &outcome).is_some() {
                 continue;

@@ -5,8 +5,8 @@
 //! clients' start times. Faults in the student's file are ignored. Without these restrictions, a
 //! student could pass by removing all the orders.
 
+use tribunal_core::internal::scripted_trial;
 use tribunal_core::scenario::{Document, Scenario, ScenarioError};
-use tribunal_core::trial::Trial;
 
 use super::skipped::with_skipped_solutions;
 use super::{Orders, ShopStage, append_section};
@@ -58,7 +58,7 @@ pub fn run_summary(
         // Skip a fault if the student has not added its target to `shop.toml` yet.
         scenario = scenario.with_fault(fault).unwrap_or(scenario);
     }
-    let outcome = Trial::new(&scenario).run(scenario.seed);
+    let outcome = scripted_trial(&scenario).run(scenario.seed);
     Ok(outcome.trace.as_ref().map(Orders::from_trace).unwrap_or_default())
 }
 

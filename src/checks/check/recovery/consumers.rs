@@ -239,10 +239,10 @@ impl Consumer {
                 }
             }
             ClientFact::PartitionsPaused { partitions } => {
-                self.paused.extend(partitions.iter().copied())
+                self.paused.extend(partitions.iter().copied());
             }
             ClientFact::PartitionsResumed { partitions } => {
-                self.paused.retain(|it| !partitions.contains(it))
+                self.paused.retain(|it| !partitions.contains(it));
             }
             ClientFact::PositionSet { partition, offset, .. } => {
                 self.positions.insert(*partition, Some(*offset));

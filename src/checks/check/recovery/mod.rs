@@ -43,6 +43,7 @@ use super::shared::convergence::NO_QUORUM_LEADER;
 use super::shared::stalls::Stall;
 use super::violation::Particulars;
 use super::{CheckInfo, Violation, ViolationKind};
+use tribunal_model::event::canonical::{record_fields, tagged_enum};
 use tribunal_model::event::keys::one_line;
 use tribunal_model::event::{Fact, FaultFact, ShareFact, WorldFact};
 use tribunal_model::ids::ProcessId;
@@ -88,13 +89,17 @@ pub enum Explanation {
 }
 
 /// Work that was never done.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StuckWork {
     pub debtor: Debtor,
     /// A clause that says what is owed and by whom.
     pub detail: String,
     pub explanation: Explanation,
 }
+
+tagged_enum!(Debtor { 0 Cluster, 1 Producer, 2 Consumer });
+tagged_enum!(Explanation { 0 None, 1 PermanentFault, 2 Reported });
+record_fields!(StuckWork { debtor, detail, explanation });
 
 struct Owed {
     debtor: Debtor,

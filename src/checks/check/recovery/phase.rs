@@ -32,7 +32,7 @@ impl Checks {
             Fact::World(WorldFact::RunEnded { .. }) => self.end_recovery(event),
             // The state is consistent only between two turns.
             _ if self.state.now >= recovery.next_sample && event.at > self.state.now => {
-                self.sample_recovery(event)
+                self.sample_recovery(event);
             }
             _ => {}
         }

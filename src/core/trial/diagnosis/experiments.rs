@@ -14,6 +14,7 @@ use crate::scenario::{FaultSpec, Scenario};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 use crate::trace::excerpt::Selection;
+use crate::trial::options::scripted_trial;
 use crate::trial::remedies::{CONFIRMING_SEEDS, Target};
 use crate::trial::verdict::Standing;
 use crate::trial::{Trial, shrink};
@@ -37,6 +38,8 @@ pub struct Experiments {
     time_limit: Option<TimeLimit>,
     /// Whether the budget has prevented a run for the current incident.
     is_exhausted: bool,
+    /// Whether a rerun has a recovery phase.
+    recovers: bool,
     /// The runs without a fix for the current incident, by seed.
     baselines: SortedMap<u64, Observation>,
 }
@@ -82,6 +85,7 @@ impl Experiments {
             budget,
             time_limit: None,
             is_exhausted: false,
+            recovers: diagnosis.has_recovery,
             baselines: SortedMap::new(),
         }
     }
@@ -107,8 +111,10 @@ impl Experiments {
         self.is_exhausted = false;
         // A run without a change proves nothing by itself.
         if self.affords(2) {
+            let recovers = self.recovers;
             self.test_cause_and_fix(&scenario, incident, &|scenario, seed| {
-                Trial::new(scenario).run_with_excerpt(seed, Selection::default()).0
+                let trial = if recovers { Trial::new(scenario) } else { scripted_trial(scenario) };
+                trial.run_with_excerpt(seed, Selection::default()).0
             });
         }
         if incident.repair.is_some() && self.affords(1) {

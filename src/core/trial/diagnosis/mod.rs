@@ -50,7 +50,7 @@ pub use super::remedies::Remedy;
 use super::verdict::{Finding, Standing, Verdict};
 use super::{Outcome, Trial};
 use crate::check::Subject;
-use crate::event::{Event, Names};
+use crate::event::{Event, Fact, Names, WorldFact};
 use crate::ids::Step;
 use crate::scenario::Scenario;
 use crate::time::Instant;
@@ -81,6 +81,8 @@ pub struct Diagnosis {
     pub conclusion: String,
     seed: u64,
     event_count: u64,
+    /// Whether the events include the recovery phase, which a rerun then needs too.
+    has_recovery: bool,
     /// Whether applications took part, which cannot be run again.
     has_applications: bool,
 }
@@ -182,7 +184,7 @@ impl Diagnosis {
         let mut names = run.verdict.names.clone();
         run.events
             .iter()
-            .filter(|event| matches!(event.fact, crate::event::Fact::Fault(_)))
+            .filter(|event| matches!(event.fact, Fact::Fault(_)))
             .for_each(|event| names.observe(event));
         incidents.iter_mut().for_each(|incident| incident.describe_steps(run.events, &names));
         Self {
@@ -192,6 +194,12 @@ impl Diagnosis {
             findings: run.findings.clone(),
             conclusion: run.verdict.conclusion(),
             seed,
+            has_recovery: run
+                .events
+                .iter()
+                .filter(|it| matches!(it.fact, Fact::World(WorldFact::RunEnded { .. })))
+                .count()
+                > 1,
             event_count: run.events.last().map_or(0, |last| last.step.0.into()),
         }
     }

@@ -16,7 +16,7 @@ use crate::ids::{Offset, ProcessId, Step, TopicPartition};
 use crate::scenario::{Document, FaultAction, Scenario};
 use crate::time::{Duration, Instant};
 use crate::trace::excerpt::Selection;
-use crate::trial::Trial;
+use crate::trial::options::scripted_trial;
 
 const SERVER: &str = "--bootstrap-server localhost:9092";
 
@@ -156,7 +156,7 @@ impl Repair {
             scenario.faults.push(scenario.read_fault(&keys).ok()?);
         }
         let (outcome, _) =
-            Trial::new(&scenario).run_with_excerpt(scenario.seed, Selection::default());
+            scripted_trial(&scenario).run_with_excerpt(scenario.seed, Selection::default());
         let repaired = self.goal.time(outcome.events(), self.at)?;
         self.end.is_none_or(|end| repaired < end).then_some(Self { is_confirmed: true, ..self })
     }

@@ -350,8 +350,12 @@ fn describe(
         .expect("the smallest failing scenario has already been resolved and run");
     // The expectation names the goal's check, so that `run` reports the violation even if no
     // guarantee covers it.
-    let run_result = RunConfig { forced_check: goal.check(), keeps_client_summary: true }
-        .run_to_end(&scenario, scenario.seed);
+    let run_result = RunConfig {
+        forced_check: goal.check(),
+        keeps_client_summary: true,
+        recovers: symptom.recovers,
+    }
+    .run_to_end(&scenario, scenario.seed);
     let violation = goal.check().and_then(|check| run_result.violation(check));
     let name = match (goal, violation) {
         (Goal::Twice, _) => "duplicates",

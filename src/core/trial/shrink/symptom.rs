@@ -17,6 +17,7 @@ use crate::sorted::StableSort;
 use crate::time::{Duration, Instant};
 use crate::trial::Outcome;
 use crate::trial::verdict::{FailureKind, FailureReason, ServiceCode, Verdict};
+use tribunal_sim::internal::recover;
 
 /// The maximum number of simulator inputs that a run may process for each event in its budget. The
 /// shrinker abandons a run that exceeds this limit, because such a run is mostly idle.
@@ -28,6 +29,8 @@ const WAIT_MIN: Duration = Duration::from_secs(1);
 pub(super) struct RunResult {
     pub(super) checks: Vec<CheckResult>,
     pub(super) summary: RunSummary,
+    /// The number of simulated events, including those of the recovery phase.
+    cost: u64,
     duplicates: u64,
     /// The client summary, which is empty if the run did not collect one.
     client_summary: ClientSummary,
@@ -42,6 +45,8 @@ pub(super) struct RunConfig<'a> {
     /// expectation is ignored.
     pub(super) forced_check: Option<&'a str>,
     pub(super) keeps_client_summary: bool,
+    /// Whether the run has a recovery phase. Only the scripted part counts toward a limit.
+    pub(super) recovers: bool,
 }
 
 impl RunConfig<'_> {
@@ -72,13 +77,18 @@ impl RunConfig<'_> {
                 return None;
             }
         }
-        let duplicates = checks.duplicate_records();
         let summary = session.summary();
+        let mut cost = summary.events;
+        if self.recovers {
+            cost += recover(session, scenario, seed, &mut checks, None);
+        }
+        let duplicates = checks.duplicate_records();
         let Some(client_summary) = checks.client_summary() else {
             let (client_summary, verdict) = Default::default();
             return Some(RunResult {
                 checks: checks.finish(),
                 summary,
+                cost,
                 duplicates,
                 client_summary,
                 verdict,
@@ -90,6 +100,7 @@ impl RunConfig<'_> {
         Some(RunResult {
             checks,
             summary,
+            cost,
             duplicates,
             client_summary: account.unwrap_or_default(),
             verdict,
@@ -169,6 +180,8 @@ impl RunResult {
 pub(super) struct Symptom {
     violation: Option<Violation>,
     impact: Option<ClientImpact>,
+    /// Whether only the recovery phase shows the failure.
+    pub(super) recovers: bool,
 }
 
 struct Violation {
@@ -232,8 +245,13 @@ impl Symptom {
     /// Runs the original scenario. Returns how the run meets `goal`, if it does, and the number of
     /// events in the run.
     pub(super) fn find(scenario: &Scenario, seed: u64, goal: &Goal) -> Option<(Self, u64)> {
-        let run_result =
-            RunConfig { forced_check: None, keeps_client_summary: true }.run_to_end(scenario, seed);
+        Self::find_in(scenario, seed, goal, false)
+            .or_else(|| Self::find_in(scenario, seed, goal, true))
+    }
+
+    fn find_in(scenario: &Scenario, seed: u64, goal: &Goal, recovers: bool) -> Option<(Self, u64)> {
+        let run_result = RunConfig { forced_check: None, keeps_client_summary: true, recovers }
+            .run_to_end(scenario, seed);
         let violation = |run_result: &RunResult, is_forced: bool| {
             let result = run_result.violation(goal.check()?)?;
             Some(Violation {
@@ -245,7 +263,7 @@ impl Symptom {
         };
         let forced_violation = || {
             violation(
-                &RunConfig { forced_check: goal.check(), keeps_client_summary: false }
+                &RunConfig { forced_check: goal.check(), keeps_client_summary: false, recovers }
                     .run_to_end(scenario, seed),
                 true,
             )
@@ -261,8 +279,8 @@ impl Symptom {
                 ),
                 None => {
                     let followed = followed_check(scenario).filter(|check| check == name);
-                    let finding =
-                        followed.and_then(|check| FindingKind::find(scenario, seed, check));
+                    let finding = followed
+                        .and_then(|check| FindingKind::find(scenario, seed, check, recovers));
                     (
                         violation(&run_result, false).or_else(forced_violation),
                         finding.map(ClientImpact::Finding),
@@ -277,6 +295,8 @@ impl Symptom {
                 None => (None, first([ClientImpact::LostUnacknowledged, ClientImpact::Skipped])),
             },
             Goal::Twice => (None, first([ClientImpact::Duplicated, ClientImpact::Reprocessed])),
+            // The phase would only prolong a wait.
+            Goal::Waited(_) if recovers => (None, None),
             Goal::Waited(length) => (
                 None,
                 ObservedWait::find(scenario, seed, &run_result, (*length).max(WAIT_MIN))
@@ -284,7 +304,7 @@ impl Symptom {
             ),
         };
         (violation.is_some() || impact.is_some())
-            .then_some((Self { violation, impact }, run_result.summary.events))
+            .then_some((Self { violation, impact, recovers }, run_result.summary.events))
     }
 
     /// Runs a candidate scenario. Returns the run's summary if the run shows the symptom within
@@ -295,11 +315,15 @@ impl Symptom {
             .as_ref()
             .filter(|violation| violation.is_forced)
             .map(|violation| violation.check.as_str());
-        let run = RunConfig { forced_check, keeps_client_summary: self.impact.is_some() };
+        let run = RunConfig {
+            forced_check,
+            keeps_client_summary: self.impact.is_some(),
+            recovers: self.recovers,
+        };
         let Some(run_result) = run.run_with_limit(scenario, scenario.seed, limit) else {
             return (None, limit);
         };
-        let mut cost = run_result.summary.events;
+        let mut cost = run_result.cost;
         let mut is_reproduced =
             self.violation.as_ref().is_none_or(|violation| violation.occurs_in(&run_result))
                 && self.impact.as_ref().is_none_or(|impact| impact.occurs_in(&run_result));
@@ -352,9 +376,9 @@ impl Symptom {
 }
 
 impl FindingKind {
-    fn find(scenario: &Scenario, seed: u64, check: &'static str) -> Option<Self> {
+    fn find(scenario: &Scenario, seed: u64, check: &'static str, recovers: bool) -> Option<Self> {
         let forced_check = scenario.listed_checks().contains(check).then_some(check);
-        RunConfig { forced_check, keeps_client_summary: true }
+        RunConfig { forced_check, keeps_client_summary: true, recovers }
             .run_to_end(scenario, seed)
             .findings(check)
             .next()
@@ -440,5 +464,6 @@ impl ObservedWait {
 fn run_without_faults(scenario: &Scenario, seed: u64) -> RunResult {
     let control =
         Scenario { faults: Vec::new(), chaos: None, ..scenario.for_seed(seed).into_owned() };
-    RunConfig { forced_check: None, keeps_client_summary: true }.run_to_end(&control, seed)
+    RunConfig { forced_check: None, keeps_client_summary: true, recovers: false }
+        .run_to_end(&control, seed)
 }

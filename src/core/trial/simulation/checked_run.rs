@@ -2,17 +2,19 @@
 
 use std::sync::Arc;
 
-use super::consumers::ConsumerProgress;
 use super::driver::Driver;
 use super::setup::RunSetup;
 use crate::check::{Checks, CustomCheckSet, RunState};
 use crate::event::Event;
 use crate::time::{Duration, Instant};
 use crate::trial::Outcome;
+use crate::trial::evaluation::EndedRun;
 use crate::trial::options::CheckSource;
 use crate::trial::shrink::Schedule;
-use crate::trial::verdict::{FailureKind, FailureReason, ServiceCode};
+use crate::trial::verdict::{FailureKind, FailureReason};
+use tribunal_checks::internal::recovery_state;
 use tribunal_scenario::internal::Effect;
+use tribunal_sim::internal::end_now;
 
 /// The shortest interval at which a run tests whether the cluster has settled.
 const INTERVAL_MIN: Duration = Duration::from_millis(50);
@@ -22,7 +24,6 @@ pub(in crate::trial) struct CheckedRun<'a> {
     pub source: Option<&'a dyn CheckSource>,
     checks: Checks,
     custom: CustomCheckSet<'a>,
-    consumers: ConsumerProgress,
     /// All events so far, if a custom check cannot be copied and must therefore see them again
     /// after a fork.
     history: Option<Vec<Event>>,
@@ -67,7 +68,6 @@ impl<'a> CheckedRun<'a> {
             source,
             checks,
             custom,
-            consumers: ConsumerProgress::default(),
             history,
             destroys_disks: false,
             is_stuck: false,
@@ -90,15 +90,8 @@ impl<'a> CheckedRun<'a> {
             self.history.iter().flatten().for_each(|event| custom.observe(event, &mut checks));
             custom
         });
-        let (consumers, history) = (self.consumers.clone(), self.history.clone());
-        Self {
-            driver: self.driver.fork(),
-            checks: self.checks.fork(),
-            custom,
-            consumers,
-            history,
-            ..*self
-        }
+        let history = self.history.clone();
+        Self { driver: self.driver.fork(), checks: self.checks.fork(), custom, history, ..*self }
     }
 
     pub fn state(&self) -> RunState<'_> {
@@ -117,10 +110,9 @@ impl<'a> CheckedRun<'a> {
         condition: Option<&dyn Fn(RunState<'_>) -> bool>,
     ) -> bool {
         self.announce_disk_loss();
-        let Self { driver, checks, custom, consumers, history, .. } = self;
+        let Self { driver, checks, custom, history, .. } = self;
         driver.advance(end, &mut |event| {
             custom.observe(event, checks);
-            consumers.observe(event);
             if let Some(history) = history {
                 history.push(event.clone());
             }
@@ -168,7 +160,7 @@ impl<'a> CheckedRun<'a> {
         let is_finished = || {
             latest_step.is_some()
                 && session.world().is_healed()
-                && self.consumers.have_caught_up(&setup.scenario, self.state())
+                && recovery_state(&self.checks).is_drained()
         };
         idle >= setup.quiet_time
             && (idle > setup.scenario.heal_time.plus(setup.timeouts.longest()) || is_finished())
@@ -206,19 +198,29 @@ impl<'a> CheckedRun<'a> {
         false
     }
 
-    /// Ends the run now and evaluates it.
+    /// Ends the scripted part now, runs the recovery phase and evaluates the run.
     pub fn finish(self) -> FinishedRun {
-        let Self { driver, mut checks, mut custom, source, is_stuck, .. } = self;
+        self.end(true)
+    }
+
+    /// Like [`CheckedRun::finish`], without the recovery phase.
+    pub fn stop(self) -> FinishedRun {
+        self.end(false)
+    }
+
+    fn end(self, recovers: bool) -> FinishedRun {
+        let Self { mut driver, mut checks, mut custom, source, is_stuck, .. } = self;
         let schedule = Schedule { end: driver.now(), ..driver.schedule };
-        let summary = driver.session.stop(&mut |event, _| custom.observe(event, &mut checks));
-        let (custom, client_summary) =
-            (custom.finish(&checks), checks.client_summary().unwrap_or_default());
-        let mut outcome = Outcome::from_checks(
-            &driver.setup.scenario,
-            (schedule.seed, summary),
-            (checks, custom, client_summary),
-            ServiceCode::Provided(&[]),
-        );
+        end_now(&mut driver.session, &mut |event, _| custom.observe(event, &mut checks));
+        let run = EndedRun {
+            scenario: &driver.setup.scenario,
+            seed: schedule.seed,
+            summary: driver.session.summary(),
+            custom_results: custom.finish(&checks),
+            checks,
+            session: recovers.then_some(driver.session),
+        };
+        let mut outcome = run.conclude(None);
         if let Some(source) = source {
             outcome = super::settled::conclude(outcome, !is_stuck, source);
         }

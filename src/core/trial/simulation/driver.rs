@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::recovery::{self, Outage};
+use super::restarts::{self, Outage};
 use super::setup::{RunSetup, clock_effects_end};
 use super::steps::{ProtocolStep, StepTracker};
 use crate::broker::REGISTRATION_TIMED_OUT;
@@ -288,7 +288,7 @@ impl Driver {
             self.update_waiting_faults();
             if let Some((server, outage)) =
                 halted.filter(|_| self.restarts_brokers && !self.is_over())
-                && let Some(restart) = recovery::restart(self, server, outage)
+                && let Some(restart) = restarts::restart(self, server, outage)
             {
                 self.follow_up(restart);
             }

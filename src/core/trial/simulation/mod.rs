@@ -2,16 +2,15 @@
 //! same parts.
 
 pub(super) mod checked_run;
-mod consumers;
 pub(super) mod driver;
-mod recovery;
+mod restarts;
 pub(super) mod settled;
 pub(super) mod setup;
 pub(super) mod steps;
 
 use std::sync::Arc;
 
-use self::checked_run::CheckedRun;
+use self::checked_run::{CheckedRun, FinishedRun};
 use self::driver::TICK;
 use self::setup::RunSetup;
 use super::TestFailure;
@@ -236,7 +235,11 @@ impl<'a> Simulation<'a> {
     /// Returns the first violation, with a scenario and a command that replay the run.
     #[track_caller]
     pub fn check(&self) -> Result<(), TestFailure> {
-        let run = self.0.fork().finish();
+        self.report(&self.0.fork().stop())
+    }
+
+    #[track_caller]
+    fn report(&self, run: &FinishedRun) -> Result<(), TestFailure> {
         let Some(reason) = run.violations().next().or(run.undecided()) else { return Ok(()) };
         self.1.set(true);
         let failure = Failure::new(run.schedule.seed, reason.check, &reason.detail);
@@ -244,7 +247,8 @@ impl<'a> Simulation<'a> {
     }
 
     /// Like [`Simulation::check`], but first lets the run settle if it has an `at_end` property,
-    /// and also fails if a property or a required check was never exercised or cannot be decided.
+    /// and runs the recovery phase. This method also fails if a property or a required check was
+    /// never exercised or cannot be decided.
     ///
     /// # Errors
     ///
@@ -256,8 +260,9 @@ impl<'a> Simulation<'a> {
         {
             self.0.settle(Instant::ZERO);
         }
-        self.check()?;
-        let outcome = self.0.fork().finish().outcome;
+        let run = self.0.fork().finish();
+        self.report(&run)?;
+        let outcome = run.outcome;
         let Some(reason) = outcome.verdict.failures.first() else { return Ok(()) };
         Err(TestFailure::new(
             Failure::new(outcome.seed, reason.check, &reason.detail),
@@ -313,7 +318,7 @@ impl Drop for Simulation<'_> {
         if !is_settled && !self.0.has_violated_property() {
             return;
         }
-        let run = self.0.fork().finish();
+        let run = self.0.fork().stop();
         if let Some(reason) = run.violations().find(|reason| names.contains(&reason.check)) {
             let failure = Failure::new(run.schedule.seed, reason.check, &reason.detail);
             panic!(

@@ -13,7 +13,7 @@ use crate::trace::narration::join_names;
 impl Verdict {
     /// Returns the result in one line. The line starts with `PASSED`, `FAILED` or `NO VERDICT`. If
     /// a run passed although it lost records, the line starts with `AS EXPECTED`, `LOSS ALLOWED` or
-    /// `KNOWN BUG` instead.
+    /// `KNOWN BUG` instead. If its work is stuck, it starts with `AS EXPECTED` or `STALL ALLOWED`.
     #[must_use]
     pub fn conclusion(&self) -> String {
         let (status, mut findings) = (self.status(), self.ranked_findings());
@@ -47,9 +47,24 @@ impl Verdict {
         }
         let bugs = self.excused().into_iter().filter_map(|(reason, _)| reason.known_bug());
         clauses.extend(bugs.map(|bug| format!("known in Kafka: {}", bug.scenario_name())));
+        if status == VerdictStatus::Passed && self.stall_label.is_some() {
+            clauses.push("some work stays stuck".to_owned());
+        }
+        let is_scenario = !self.subject.is_empty() && self.expected_records.is_none();
+        let names_loss =
+            self.listed_checks.iter().any(|check| Harm::from_check(check) == Harm::Lost);
+        if self.is_strict
+            && is_scenario
+            && !names_loss
+            && status == VerdictStatus::Passed
+            && self.lost_records > 0
+        {
+            clauses.push(REQUIRE_DURABILITY.to_owned());
+        }
         let label = self
             .loss_label
             .or((self.lost_records > 0).then_some(LOSS_ALLOWED))
+            .or(self.stall_label)
             .filter(|_| status == VerdictStatus::Passed);
         format!("{}: {}", label.unwrap_or(status.label()), escaped(clauses.join("; ").as_bytes()))
     }
@@ -72,6 +87,7 @@ impl Verdict {
             )));
         }
         self.failures.iter_mut().for_each(|failure| failure.is_binding = true);
+        self.is_strict = true;
         self
     }
 
@@ -136,6 +152,9 @@ fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
     }
     found
 }
+
+const REQUIRE_DURABILITY: &str =
+    "to require durability, add holds = [\"any-ack-durable\"] to [expect]";
 
 /// The label of a passing result whose configuration does not guarantee the lost records.
 pub(super) const LOSS_ALLOWED: &str = "LOSS ALLOWED";

@@ -7,6 +7,7 @@ use crate::scenario::internal::{
 };
 use crate::scenario::{Comparison, CountSpec, Expectation, Scenario, ScenarioError};
 use crate::trial::is_violated;
+use tribunal_checks::internal::Debtor;
 
 /// The checks that report skipped records. A scenario that expects one of these checks to be
 /// violated also expects the skip.
@@ -77,8 +78,9 @@ impl Verdict {
         for failure in &mut self.failures {
             let lacks_evidence = prevents_prediction
                 && matches!(failure.kind, FailureKind::NothingTested | FailureKind::FaultNotFired);
-            failure.is_binding =
-                is_replay || (!lacks_evidence && is_binding(scenario, failure.is_violated_check));
+            let is_harm = failure.is_violated_check
+                || matches!(failure.kind, FailureKind::SkippedRecords | FailureKind::NoLeader);
+            failure.is_binding = is_replay || (!lacks_evidence && is_binding(scenario, is_harm));
         }
         self.non_fatal_reason = if prevents_prediction {
             format!("the options prevent what {} predicts", self.subject)
@@ -109,6 +111,20 @@ pub(in crate::trial) fn allowances(expectation: &Expectation) -> Vec<Allowance> 
         allowed_violations.contains(CheckId::Converges.name()).then_some(Allowance::Leaderless),
     ];
     expectation.allow.iter().copied().chain(implied.into_iter().flatten()).collect()
+}
+
+/// Returns whether a scenario allows or predicts that work of this kind is never done. `applied` is
+/// the result of [`for_run`].
+pub(super) fn tolerates_stall(scenario: &Scenario, applied: &Expectation, debtor: Debtor) -> bool {
+    let written = nearest_expectation(scenario);
+    let allowed = written.allowed_violations();
+    let allowances: &[Allowance] = match debtor {
+        Debtor::Cluster => &[Allowance::Leaderless, Allowance::Open],
+        Debtor::Producer => &[Allowance::Leaderless, Allowance::Idle],
+        Debtor::Consumer => &[Allowance::Leaderless, Allowance::Unread],
+    };
+    allowed.contains(CheckId::RecoveryCompletes.name())
+        || allowances.iter().any(|it| applied.allow.contains(it))
 }
 
 /// Returns the name and a description of each counter in `counts` that does not meet the

@@ -14,6 +14,7 @@
 //! | `faults` | faults that tested nothing |
 //! | `admin` | admin commands that were rejected or that name no client |
 //! | `records` | skipped records, partitions without a leader and expired tokens |
+//! | `recovery` | work that was stuck or unfinished after the recovery phase |
 //! | `applications` | the records of external applications and services, and the [`Requirements`] of their tests |
 //! | `test_gaps` | signs that a run tested less than its author intended |
 //! | `findings` | the ordered list of everything that these rules and the checks report |
@@ -33,6 +34,7 @@ mod outcome;
 mod properties;
 mod reason;
 mod records;
+mod recovery;
 mod requirements;
 mod scenario;
 mod stored;
@@ -53,6 +55,7 @@ pub use expectation::is_binding;
 pub(crate) use findings::damage_phrase;
 pub use findings::{Finding, Standing};
 pub use reason::{FailureKind, FailureReason, RULES};
+pub use recovery::{Recovery, RecoveryStatus};
 pub use requirements::{Requirement, Requirements};
 pub use scenario::{RunEvidence, ServiceCode};
 
@@ -126,7 +129,11 @@ pub struct Verdict {
     pub doubts: Vec<String>,
     /// The kinds of problems that a test can allow to dismiss the doubts.
     doubt_kinds: Vec<Allowance>,
-    /// Whether a part of the cluster was stalled at the end, before its deadline.
+    /// The result of the recovery phase.
+    pub recovery: Recovery,
+    /// The label that replaces `PASSED` because work is stuck.
+    stall_label: Option<&'static str>,
+    /// Whether a doubt concerns work that was not done.
     pub(super) is_unrecovered: bool,
     /// The results of the optional [`Requirements`] of an application test.
     pub requirements: Vec<Requirement>,
@@ -138,8 +145,7 @@ pub struct Verdict {
     pub skipped_records: u64,
     /// The number of duplicate records in the logs, whether or not a guarantee covers them.
     pub duplicate_records: u64,
-    /// Whether the run ended one second after its random faults, so that its recovery was not
-    /// tested (`tail = "short"`).
+    /// Whether the run ended one second after its random faults (`tail = "short"`).
     pub skips_tail: bool,
     /// Every distinct violation of a built-in check, including the excused and the expected
     /// violations.
@@ -154,6 +160,8 @@ pub struct Verdict {
     pub(super) evidence: Vec<crate::check::Evidence>,
     /// Whether the verdict is that of a test, which has not evaluated `violations`.
     is_stored: bool,
+    /// Whether [`Verdict::strict`] has been applied.
+    is_strict: bool,
     /// The label that replaces `PASSED` because records were lost.
     loss_label: Option<&'static str>,
     /// The names of the run's topics and processes, which the subjects of the violations refer to.

@@ -66,15 +66,6 @@ impl Verdict {
                 .collect();
             verdict.confirmed.push(format!("known Kafka bugs occurred ({})", bugs.join(", ")));
         }
-        match batch.seeds.saturating_sub(batch.short_tails) {
-            _ if batch.short_tails == 0 => {}
-            0 => verdict
-                .doubts
-                .push("no run tested recovery, because no seed was divisible by 5".to_owned()),
-            tails => {
-                verdict.confirmed.push(format!("and {tails} of the runs also tested recovery"));
-            }
-        }
         verdict
     }
 

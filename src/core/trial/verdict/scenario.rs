@@ -1,22 +1,20 @@
 //! The verdict on a run of a scenario, which compares the run with the scenario's description and
 //! its expected results.
 
+use super::Recovery;
 use super::conclusion::LOSS_ALLOWED;
 use super::expectation::{self, unmet_counts};
 use super::reason::{RECORDS, SERVICE, TOPICS};
-use super::{
-    Allowance, FailureKind, FailureReason, Verdict, check_names, faults, lost_clause, test_gaps,
-};
+use super::{FailureKind, FailureReason, Verdict, check_names, faults, lost_clause, test_gaps};
 use crate::check::CheckId;
 use crate::check::{
-    CheckReport, CheckResult, ClientSummary, Counts, Harm, OpenQuestion, Status, Violation,
-    check_info,
+    CheckResult, ClientSummary, Counts, Harm, OpenQuestion, Status, Violation, check_info,
 };
 use crate::ids::ProcessId;
-use crate::scenario::{Expectation, Scenario, Tail, Target};
+use crate::scenario::{Expectation, Scenario, Tail};
 use crate::sim::host::RunSummary;
 use crate::sorted::SortedSet;
-use crate::trace::{Names, Trace};
+use crate::trace::Names;
 use crate::trial::batch::COUNTS;
 use crate::trial::{failures, is_violated};
 
@@ -51,42 +49,14 @@ pub struct RunEvidence<'a> {
     /// The simulator's statistics, which a saved trace does not contain.
     pub summary: Option<&'a RunSummary>,
     pub services: ServiceCode<'a>,
+    pub recovery: &'a Recovery,
 }
 
 impl Verdict {
-    /// Evaluates a saved trace of `scenario`. Also returns the results of the checks and the client
-    /// summary.
-    #[must_use]
-    pub fn from_trace(
-        scenario: &Scenario,
-        trace: &Trace,
-    ) -> (Self, Vec<CheckResult>, ClientSummary) {
-        let scenario = &scenario.for_seed(trace.run().map_or(scenario.seed, |run| run.seed));
-        let mut checks = scenario.checks();
-        checks.enable_client_summary();
-        trace.events.iter().for_each(|event| checks.observe(event));
-        let (counts, client_summary, names) =
-            (*checks.counts(), checks.client_summary().unwrap_or_default(), checks.names().clone());
-        let CheckReport { results: checks, violations, open_questions, .. } = checks.into_report();
-        let services = ServiceCode::Recorded;
-        let evidence = RunEvidence {
-            scenario,
-            checks: &checks,
-            violations: &violations,
-            open_questions: &open_questions,
-            counts: &counts,
-            account: &client_summary,
-            names: &names,
-            summary: None,
-            services,
-        };
-        (Self::from_run(&evidence).for_recording(&evidence, trace), checks, client_summary)
-    }
-
     /// Evaluates a run of a scenario.
     ///
-    /// If the scenario has no `[expect]` table, only a violated check is a binding failure. After
-    /// a change of settings, the requirements still apply, but no prediction has to come true.
+    /// If the scenario has no `[expect]` table, an error in the test is no binding failure.
+    /// After a change of settings, the requirements still apply, but no prediction has to come true.
     #[must_use]
     pub fn from_run(evidence: &RunEvidence<'_>) -> Self {
         let RunEvidence { scenario, checks, account: client_summary, .. } = *evidence;
@@ -113,7 +83,14 @@ impl Verdict {
         verdict.add_records(client_summary);
         verdict.add_manual_skips(scenario, client_summary);
         verdict.add_expired_tokens(client_summary);
-        if checks.iter().all(|check| check.name != CONVERGES || !is_violated(check)) {
+        let regains_leaders = if evidence.recovery.is_tested() {
+            evidence.recovery.has_all_leaders
+        } else {
+            scenario.strategy.tail == Tail::Skipped
+        };
+        if !regains_leaders
+            && checks.iter().all(|check| check.name != CONVERGES || !is_violated(check))
+        {
             verdict.add_leaderless(client_summary);
         }
         if scenario.strategy.tail == Tail::Skipped {
@@ -136,7 +113,7 @@ impl Verdict {
         {
             verdict.add_test_gaps(test_gaps::for_run(evidence), &expectation.allow, is_specific);
         }
-        verdict.add_open_questions(evidence, expectation);
+        verdict.add_recovery(evidence, expectation);
         verdict.add_late_faults(&scenario.faults, client_summary);
 
         verdict.bind_failures(scenario, expectation);
@@ -147,53 +124,12 @@ impl Verdict {
         verdict
     }
 
-    /// Adds a doubt if the run ended before the deadline of a stall that the scenario does not ask for.
-    fn add_open_questions(&mut self, evidence: &RunEvidence<'_>, stated: &Expectation) {
-        let RunEvidence { scenario, account: summary, names, .. } = *evidence;
-        let is_leaderless = |partition| {
-            stated.allow.contains(&Allowance::Leaderless)
-                && summary.health.leaderless.contains(&names.partition(partition))
-        };
-        // The counts say what the other clients must achieve without this one.
-        let is_cut_off = |client| {
-            let permanent = scenario.faults.iter().filter(|fault| fault.lasts.is_none());
-            let mut sides = permanent.filter_map(|fault| fault.action.sides());
-            matches!(client, ProcessId::Client(_))
-                && !stated.counts.is_empty()
-                && sides.any(|(from, _)| from == [Target::Process(client)])
-        };
-        let questions = evidence.open_questions.iter().filter(|it| {
-            !(self.skips_tail
-                || stated.allowed_violations().contains(it.check)
-                || it.subject.partition.is_some_and(is_leaderless)
-                || it.subject.process.is_some_and(is_cut_off))
-        });
-        if let Some(OpenQuestion { detail, timeout, .. }) =
-            questions.min_by_key(|it| it.timeout.is_none())
-        {
-            let reason = timeout.as_deref().unwrap_or("heal-time has not passed without a fault");
-            self.doubts.push(if timeout.is_none() && scenario.guarantees().never_healed {
-                format!("the recovery cannot be tested, because a fault never ends ({detail})")
-            } else {
-                format!("the run is too short to decide, because {reason} ({detail})")
-            });
-            self.is_unrecovered = true;
-        }
-    }
-
     /// Removes the failures that depend on the part of the run that a short tail omits.
     fn skip_tail(&mut self) {
         self.skips_tail = true;
-        let needs_tail = |kind: &FailureKind| {
-            matches!(
-                kind,
-                FailureKind::NoLeader | FailureKind::WrongCount(_) | FailureKind::FaultNotFired
-            )
-        };
-        self.failures.retain(|failure| !needs_tail(&failure.kind));
-        let untested = "recovery and the state at the end, which tail = \"short\" tests only with \
-                        seeds that are divisible by 5";
-        self.not_tested.push(untested.to_owned());
+        self.failures.retain(|it| {
+            !matches!(it.kind, FailureKind::WrongCount(_) | FailureKind::FaultNotFired)
+        });
     }
 
     fn add_expectation(&mut self, evidence: &RunEvidence<'_>, expectation: &Expectation) {

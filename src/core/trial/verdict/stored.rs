@@ -111,7 +111,11 @@ impl Verdict {
     }
 
     /// Turns the verdict on a trace's events into the verdict on the run that recorded them.
-    pub(super) fn for_recording(mut self, evidence: &RunEvidence<'_>, trace: &Trace) -> Self {
+    pub(in crate::trial) fn for_recording(
+        mut self,
+        evidence: &RunEvidence<'_>,
+        trace: &Trace,
+    ) -> Self {
         if let Some(stored) = Self::from_stored(trace) {
             // A test accepts only what it allows, so no excuse applies.
             let listed_checks = self.violations.iter().map(|it| it.check.to_owned()).collect();
@@ -120,6 +124,7 @@ impl Verdict {
                 violations: self.violations,
                 damage: self.damage,
                 is_stored: true,
+                recovery: self.recovery,
                 names: self.names,
                 ..stored
             };

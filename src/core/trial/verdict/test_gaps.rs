@@ -5,12 +5,13 @@
 //! Otherwise, it is only listed as not tested.
 
 use super::{Allowance, FailureKind, FailureReason, RunEvidence, Verdict};
-use crate::check::ClientSummary;
 use crate::check::client_summary::applications::Findings;
 use crate::check::client_summary::{Activity, SkipCause};
+use crate::check::{ClientSummary, Counts};
 use crate::event::{FaultIndex, counted};
 use crate::ids::ProcessId;
 use crate::scenario::{ChaosKind, Scenario};
+use tribunal_model::pattern::Pattern;
 
 /// A clause that describes a doubt, and the kind of problem that a test can allow to dismiss it.
 pub(super) type TestGap = (Allowance, String);
@@ -65,7 +66,6 @@ pub(super) fn for_run(evidence: &RunEvidence<'_>) -> Vec<TestGap> {
     let RunEvidence { scenario, account: client_summary, counts, .. } = *evidence;
     let mut gaps = for_faults(scenario, &client_summary.activity);
     if let Some(chaos) = &scenario.chaos {
-        // Random faults are expected to leave work unfinished in some runs.
         let is_random = |fault: &&FaultIndex| **fault >= FaultIndex::FIRST_RANDOM;
         let activity = &client_summary.activity;
         if counts.acked > 0
@@ -93,14 +93,23 @@ pub(super) fn for_run(evidence: &RunEvidence<'_>) -> Vec<TestGap> {
                 "[chaos] lists faults for consumers, but the scenario has no consumer".to_owned(),
             ));
         }
-        return gaps;
     }
-    if counts.acked > 0 && counts.acked < counts.sends.div_ceil(2) {
-        gaps.push((
-            Allowance::Idle,
-            format!("only {} of {} were acknowledged", counts.acked, counted(counts.sends, "send")),
-        ));
-    }
+    gaps.extend(if evidence.recovery.is_tested() {
+        evidence.recovery.gaps()
+    } else {
+        unfinished_work(scenario, client_summary, counts)
+    });
+    gaps
+}
+
+/// Returns the doubts about work that was not done. After a complete recovery phase, only work that
+/// no client owes is left, such as the records of a group whose consumers have all stopped.
+pub(super) fn unfinished_work(
+    scenario: &Scenario,
+    client_summary: &ClientSummary,
+    counts: &Counts,
+) -> Vec<TestGap> {
+    let mut gaps = Vec::new();
     for consumer_summary in client_summary
         .readers
         .iter()
@@ -113,6 +122,10 @@ pub(super) fn for_run(evidence: &RunEvidence<'_>) -> Vec<TestGap> {
             Allowance::Unread,
             format!("{noun} {} left {records} unread", consumer_summary.name),
         ));
+    }
+    // In a swarm, each seed omits some clients on purpose.
+    if scenario.is_swarm {
+        return gaps;
     }
     let shares = scenario.consumers.iter().filter_map(|consumer| consumer.setup.share.as_ref());
     for name in shares.map(|share| share.group.as_str()).collect::<std::collections::BTreeSet<_>>()
@@ -151,19 +164,16 @@ pub(super) fn for_run(evidence: &RunEvidence<'_>) -> Vec<TestGap> {
     {
         gaps.push((Allowance::Idle, format!("no record was committed to {topic}")));
     }
-    let is_read = |topic: &str| {
-        client_summary
-            .readers
-            .iter()
-            .flat_map(|consumer_summary| &consumer_summary.lag)
-            .any(|lag| lag.topic == topic)
-    };
     // The parser verifies the names of topics, but it cannot verify a pattern.
-    if scenario.consumers.iter().any(|consumer| consumer.setup.pattern.is_some()) {
-        let unread = inputs
-            .into_iter()
-            .filter(|topic| client_summary.topics_with_records.contains(*topic) && !is_read(topic));
-        gaps.extend(unread.map(|topic| (Allowance::Unread, format!("no consumer read {topic}"))));
+    for text in scenario.consumers.iter().filter_map(|consumer| consumer.setup.pattern.as_ref()) {
+        let topics = &client_summary.topics_with_records;
+        let matches = |pattern: Pattern| topics.iter().any(|topic| pattern.matches(topic));
+        if !topics.is_empty() && !Pattern::compile(text).is_ok_and(matches) {
+            gaps.push((
+                Allowance::Unread,
+                format!("the pattern {text} matches no topic that has records"),
+            ));
+        }
     }
     gaps.dedup();
     gaps

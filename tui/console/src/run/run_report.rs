@@ -21,7 +21,7 @@ use super::page::{Page, Rank};
 use super::printer::{Color, Printer};
 use super::region_latency::RegionLatencies;
 use crate::problem::Problem;
-use crate::verdict::{add_conclusion, add_warnings};
+use crate::verdict::{add_conclusion, add_outcome, add_warnings};
 use crate::{output, verdict};
 
 /// The events that the long report lists.
@@ -112,6 +112,7 @@ impl Report<'_> {
             return self.print_table().and_then(|()| self.print_result(false));
         }
         self.add_notes(&mut page, true);
+        add_outcome(&mut page, &outcome.verdict);
         add_conclusion(&mut page, &outcome.verdict);
         page.print(self.printer, true)
     }
@@ -158,19 +159,13 @@ impl Report<'_> {
         let mut page = Page::default();
         self.add_notes(&mut page, false);
         page.row(Rank::Required, Color::Plain, "", &self.check_counts());
+        add_outcome(&mut page, &outcome.verdict);
         add_conclusion(&mut page, &outcome.verdict);
         page.print(printer, false)
     }
 
     fn add_notes(&self, page: &mut Page, is_short: bool) {
         add_warnings(page, &self.outcome.verdict, is_short);
-        let counts = &self.outcome.counts;
-        let pending = counts.sends.saturating_sub(counts.acked + counts.unknown + counts.failed);
-        if pending > 0 {
-            let sends = counted(pending, "send");
-            let text = format!("{sends} had not received a response when the run ended.");
-            page.row(Rank::Extra, Color::Plain, "", &text);
-        }
         for (index, line) in measurements(self.scenario, self.outcome).lines().enumerate() {
             page.row(
                 if index == 0 { Rank::Required } else { Rank::Useful },

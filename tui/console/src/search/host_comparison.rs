@@ -5,9 +5,10 @@
 
 use serde_json::{Value, json};
 use tribunal_core::event::counted;
+use tribunal_core::internal::scripted_trial;
 use tribunal_core::sim::host::HostKind;
 use tribunal_core::sorted::SortedMap;
-use tribunal_core::{FailureKind, FailureReason, Scenario, Trial};
+use tribunal_core::{FailureKind, FailureReason, Scenario};
 
 #[derive(Debug)]
 struct Hashes {
@@ -30,7 +31,7 @@ impl HostComparison {
     /// without madsim.
     pub fn repeat(&mut self, scenario: &Scenario, seed: u64) {
         let Ok(nodes) = HostKind::Nodes.available() else { return };
-        let hash = |host| Trial::new(scenario).host(host).keep_trace(false).run(seed).hash;
+        let hash = |host| scripted_trial(scenario).host(host).keep_trace(false).run(seed).hash;
         self.0
             .entry(seed)
             .or_insert_with(|| Hashes { plain: hash(HostKind::Plain), nodes: hash(nodes) });

@@ -35,11 +35,12 @@ impl Recording {
         }
         let Evaluation { checks, account: client_summary, stored_again } = evaluation
             .unwrap_or_else(|| {
-                let seed = trace.run().map_or(scenario.seed, |run| run.seed);
-                let mut checks = scenario.for_seed(seed).checks();
-                checks.enable_client_summary();
-                trace.events.iter().for_each(|event| checks.observe(event));
-                checks.into()
+                let (verdict, checks, summary) = Verdict::from_trace(&scenario, &trace);
+                Evaluation {
+                    checks,
+                    account: Some(summary),
+                    stored_again: verdict.duplicate_records,
+                }
             });
         let guide = Guide::from_run(&scenario, &trace.events, &checks);
 

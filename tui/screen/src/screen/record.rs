@@ -2,11 +2,12 @@
 
 use tribunal_core::Scenario;
 use tribunal_core::event::Event;
-use tribunal_core::internal::stamp;
+use tribunal_core::internal::{EndedRun, seal};
 use tribunal_core::sim::host::{RunOptions, RunSummary, Session};
 use tribunal_core::trace::Recorder;
 
 use super::Recording;
+use super::result::Evaluation;
 
 /// The memory used per recorded event, including all indexes, in bytes. The value was measured with
 /// `benches/screen.rs`.
@@ -41,7 +42,9 @@ pub fn record(
     max_events: u64,
 ) -> Result<(Recording, RunSummary), TooLong> {
     let mut session = Session::new(&scenario, &RunOptions::from_seed(seed));
-    let (mut recorder, mut checks) = (Recorder::new(true), scenario.for_seed(seed).checks());
+    let sampled = scenario.for_seed(seed);
+    let mut recorder = Recorder::new(true);
+    let mut checks = sampled.checks();
     checks.enable_client_summary();
     let mut observe = |event: &Event, source| {
         recorder.observe(event, source);
@@ -53,10 +56,20 @@ pub fn record(
         }
     }
     let summary = session.summary();
-    Ok((
-        Recording::from_run(stamp(recorder.into_trace(), &scenario), scenario, Some(checks.into())),
-        summary,
-    ))
+    let run = EndedRun {
+        scenario: &sampled,
+        seed,
+        summary: summary.clone(),
+        checks,
+        custom_results: Vec::new(),
+        session: Some(session),
+    };
+    let outcome = run.conclude(Some(&mut |event, source| recorder.observe(event, source)));
+    if recorder.count() > max_events {
+        return Err(TooLong { most: max_events });
+    }
+    let trace = seal(recorder.into_trace(), &scenario, &outcome.verdict);
+    Ok((Recording::from_run(trace, scenario, Some(Evaluation::from_outcome(outcome))), summary))
 }
 
 crate::former_names::aliases!(screen::record);

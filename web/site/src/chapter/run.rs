@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use tribunal_core::guide::Guide;
 use tribunal_core::ids::Step;
+use tribunal_core::internal::scripted_trial;
 use tribunal_core::scenario::{Scenario, embedded};
 use tribunal_core::trace::internal::RunReference;
 use tribunal_core::trace::view::View;
-use tribunal_core::trial::{Outcome, Trial};
+use tribunal_core::trial::Outcome;
 use tribunal_screen::flow::diagram::{Diagram, Selection};
 use tribunal_screen::flow::{Flow, FlowInput, FlowOptions, FlowStep, StepKind, align};
 
@@ -163,7 +164,7 @@ impl Side {
         }
 
         let outcome =
-            Trial::new(&scenario).keep_trace(true).with_client_summary().run(scenario.seed);
+            scripted_trial(&scenario).keep_trace(true).with_client_summary().run(scenario.seed);
         let guide = Guide::from_run(&scenario, outcome.events(), &outcome.checks);
         let read = |query: &str| {
             let query = fill(if query.is_empty() { &spec.ask } else { query });

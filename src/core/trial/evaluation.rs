@@ -1,0 +1,162 @@
+//! Turns a finished run into its outcome, after running its recovery phase.
+//!
+//! A run is evaluated twice, at the end of its scripted part and at the end of the phase. If the
+//! phase shows nothing new, the first evaluation counts, and the trace stores only a [`Recovery`].
+//! Otherwise, the second one counts, and the trace includes the events of the phase.
+//!
+//! Invariant: [`Verdict::from_trace`] gives a saved trace the verdict of its run in both cases.
+
+use super::verdict::{FailureKind, Recovery, RunEvidence, ServiceCode, Verdict};
+use super::{Outcome, count_mismatches};
+use crate::check::{CheckResult, Checks, ClientSummary};
+use crate::revisions::stamp;
+use crate::scenario::Scenario;
+use crate::sim::host::{Observer, RunSummary, Session};
+use crate::trace::Trace;
+use tribunal_checks::internal::{RunResults, scripted_results};
+use tribunal_sim::internal::recover;
+
+/// A run whose scripted part has ended.
+pub struct EndedRun<'a> {
+    /// The scenario, with the settings that the seed selected.
+    pub scenario: &'a Scenario,
+    pub seed: u64,
+    pub summary: RunSummary,
+    pub checks: Checks,
+    pub custom_results: Vec<CheckResult>,
+    /// The run itself, unless it gets no recovery phase.
+    pub session: Option<Session>,
+}
+
+impl EndedRun<'_> {
+    /// Runs the recovery phase and evaluates the run. If the outcome needs the events of the phase,
+    /// they are passed to `record`. The outcome has neither a hash nor a trace.
+    #[must_use]
+    pub fn conclude(mut self, record: Option<Observer<'_>>) -> Outcome {
+        let mut events = Vec::new();
+        if let Some(session) = self.session.take() {
+            let kept = record.is_some().then_some(&mut events);
+            recover(session, self.scenario, self.seed, &mut self.checks, kept);
+        }
+        let whole = RunResults::new(&self.checks);
+        let services = ServiceCode::Provided(&[]);
+        let Some(scripted) = scripted_results(&self.checks) else {
+            return self.outcome(whole, &Recovery::default(), services);
+        };
+        let recovery = Recovery::new(self.scenario, &self.checks, scripted, &whole);
+        let scripted = self.outcome(scripted.clone(), &recovery, services);
+        let whole = self.outcome(whole, &recovery, services);
+        if !shows_more(&whole.verdict, &scripted.verdict) {
+            return scripted;
+        }
+        if let Some(record) = record {
+            events.iter().for_each(|(event, source)| record(event, source));
+        }
+        whole
+    }
+
+    pub(super) fn outcome(
+        &self,
+        mut results: RunResults,
+        recovery: &Recovery,
+        services: ServiceCode<'_>,
+    ) -> Outcome {
+        results.report.results.extend_from_slice(&self.custom_results);
+        recovery.complete_results(&mut results.report.results);
+        let evidence = RunEvidence {
+            summary: Some(&self.summary),
+            services,
+            ..evidence(self.scenario, &results, recovery)
+        };
+        let mut verdict = Verdict::from_run(&evidence);
+        verdict.add_property_notes(results.notes);
+        let outcome = Outcome {
+            seed: self.seed,
+            summary: self.summary.clone(),
+            hash: 0,
+            checks: results.report.results,
+            counts: results.counts,
+            lost_records: results.lost_records,
+            stored_again: results.duplicate_records,
+            idle_times: results.idle_times,
+            account: Some(results.client_summary),
+            trace: None,
+            scenario: None,
+            verdict: Verdict::default(),
+            met: None,
+            marks: Vec::new(),
+            miscounts: count_mismatches(self.scenario, &results.counts),
+            warnings: Vec::new(),
+        };
+        outcome.with_verdict(verdict)
+    }
+}
+
+/// Returns whether the recovery phase has revealed something that decides the verdict or its label.
+fn shows_more(whole: &Verdict, scripted: &Verdict) -> bool {
+    let only_in = |one: &Verdict, other: &Verdict| -> Vec<FailureKind> {
+        let own = one.failures.iter().filter(|it| {
+            other.failures.iter().all(|known| known.check != it.check || known.kind != it.kind)
+        });
+        own.map(|failure| failure.kind.clone()).collect()
+    };
+    let known_bugs = |verdict: &Verdict| {
+        verdict.excused().iter().filter(|(reason, _)| reason.known_bug().is_some()).count()
+    };
+    whole.is_unrecovered
+        || whole.lost_records != scripted.lost_records
+        || known_bugs(whole) > known_bugs(scripted)
+        || only_in(whole, scripted).iter().any(|kind| !kind.is_error_in_test())
+        || only_in(scripted, whole).contains(&FailureKind::MissingViolation)
+}
+
+fn evidence<'a>(
+    scenario: &'a Scenario,
+    results: &'a RunResults,
+    recovery: &'a Recovery,
+) -> RunEvidence<'a> {
+    RunEvidence {
+        scenario,
+        checks: &results.report.results,
+        violations: &results.report.violations,
+        open_questions: &results.report.open_questions,
+        counts: &results.counts,
+        account: &results.client_summary,
+        names: &results.names,
+        summary: None,
+        services: ServiceCode::Recorded,
+        recovery,
+    }
+}
+
+/// Adds to a new trace what its verdict depends on besides its events.
+#[must_use]
+pub fn seal(trace: Trace, scenario: &Scenario, verdict: &Verdict) -> Trace {
+    let mut trace = stamp(trace, scenario);
+    verdict.recovery.save(&mut trace);
+    trace
+}
+
+impl Verdict {
+    /// Evaluates a saved trace of `scenario`. Also returns the results of the checks and the client
+    /// summary.
+    #[must_use]
+    pub fn from_trace(
+        scenario: &Scenario,
+        trace: &Trace,
+    ) -> (Self, Vec<CheckResult>, ClientSummary) {
+        let scenario = &scenario.for_seed(trace.run().map_or(scenario.seed, |run| run.seed));
+        let mut checks = scenario.checks();
+        checks.enable_client_summary();
+        trace.events.iter().for_each(|event| checks.observe(event));
+        let mut results = RunResults::new(&checks);
+        let recovery = match scripted_results(&checks) {
+            Some(scripted) => Recovery::new(scenario, &checks, scripted, &results),
+            None => Recovery::from_trace(trace).unwrap_or_default(),
+        };
+        recovery.complete_results(&mut results.report.results);
+        let evidence = evidence(scenario, &results, &recovery);
+        let verdict = Self::from_run(&evidence).for_recording(&evidence, trace);
+        (verdict, results.report.results, results.client_summary)
+    }
+}

@@ -1,0 +1,254 @@
+//! The result of a run's recovery phase, and its effect on the verdict.
+//!
+//! Invariant: a run whose work is stuck never says `PASSED`, and one whose phase has reached its
+//! limit never passes.
+
+use std::fmt;
+
+use super::expectation::tolerates_stall;
+use super::test_gaps::{TestGap, unfinished_work};
+use super::{Allowance, RunEvidence, Verdict};
+use crate::check::{CheckId, CheckResult, Checks, Status};
+use crate::event::canonical::{Field, record_fields, tagged_enum};
+use crate::ids::ProcessId;
+use crate::scenario::{Expectation, Scenario, Target};
+use crate::sorted::StableSort;
+use crate::time::Duration;
+use crate::trace::{Source, Trace};
+use tribunal_checks::internal::{Explanation, RunResults, StuckWork, recovery_state};
+
+pub(super) const RECOVERY_COMPLETES: &str = CheckId::RecoveryCompletes.name();
+
+/// Marks the entry of a trace's source table that stores a [`Recovery`].
+const SOURCE_LINE: u32 = u32::MAX - 2;
+
+/// How a recovery phase ended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RecoveryStatus {
+    /// The run has no recovery phase, for example because an application took part.
+    #[default]
+    NotTested,
+    /// All outstanding work was done, and new work succeeded.
+    Complete,
+    /// Some work made no progress although every timeout had expired.
+    Stuck,
+    /// The phase reached its limit before the work was done or stuck.
+    Unfinished,
+}
+
+tagged_enum!(RecoveryStatus { 0 NotTested, 1 Complete, 2 Stuck, 3 Unfinished });
+
+impl RecoveryStatus {
+    /// Returns the status as it appears in JSON.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::NotTested => "not-tested",
+            Self::Complete => "complete",
+            Self::Stuck => "stuck",
+            Self::Unfinished => "unfinished",
+        }
+    }
+}
+
+/// The result of the recovery phase, which continues a run without load and without its temporary
+/// faults until no work is left. The value displays as the `Recovery` line of a report.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Recovery {
+    pub status: RecoveryStatus,
+    /// The time from the end of the run until its outstanding work was done or stuck.
+    pub after_run: Duration,
+    /// Like `after_run`, but from the last start or end of a fault, if the run has one.
+    pub after_last_fault: Option<Duration>,
+    stuck: Vec<StuckWork>,
+    unfinished: Option<String>,
+    /// The name and the detail of each check that only the phase has exercised.
+    passed_checks: Vec<(String, String)>,
+    /// The work that no surviving client owed, each with the name of its allowance.
+    gaps: Vec<(String, String)>,
+    pub(super) has_all_leaders: bool,
+}
+
+// Saved traces contain this encoding. A reader ignores trailing bytes.
+record_fields!(Recovery {
+    status,
+    after_run,
+    after_last_fault,
+    stuck,
+    unfinished,
+    passed_checks,
+    gaps,
+    has_all_leaders
+});
+
+impl Recovery {
+    /// Summarizes the phase that `checks` have seen. `whole` has their results.
+    pub(in crate::trial) fn new(
+        scenario: &Scenario,
+        checks: &Checks,
+        scripted: &RunResults,
+        whole: &RunResults,
+    ) -> Self {
+        let state = recovery_state(checks);
+        let (after_run, after_last_fault) = state.durations().unwrap_or_default();
+        let status = match (state.unfinished(), state.stuck()) {
+            (None, []) => RecoveryStatus::Complete,
+            (Some(_), []) => RecoveryStatus::Unfinished,
+            _ => RecoveryStatus::Stuck,
+        };
+        let mut passed_checks = Vec::new();
+        for (before, after) in scripted.report.results.iter().zip(&whole.report.results) {
+            if after.status == Status::Ok && before.status != Status::Ok && after.kind.is_none() {
+                passed_checks.push((after.name.to_owned(), after.detail.clone()));
+            }
+        }
+        let mut gaps = unfinished_work(scenario, &whole.client_summary, &whole.counts);
+        gaps.retain(|_| status == RecoveryStatus::Complete);
+        let mut stuck = state.stuck().to_vec();
+        stuck.stable_sort_by_key(|work| work.explanation);
+        Self {
+            status,
+            after_run,
+            after_last_fault,
+            stuck,
+            unfinished: state.unfinished().map(str::to_owned),
+            passed_checks,
+            gaps: gaps.into_iter().map(|(kind, gap)| (kind.name().to_owned(), gap)).collect(),
+            has_all_leaders: whole.client_summary.health.leaderless.is_empty(),
+        }
+    }
+
+    /// Returns one clause for each client or part of the cluster whose work was not done.
+    pub fn owed(&self) -> impl Iterator<Item = &str> {
+        self.stuck.iter().map(|work| work.detail.as_str()).chain(self.unfinished.as_deref())
+    }
+
+    pub(super) fn is_tested(&self) -> bool {
+        self.status != RecoveryStatus::NotTested
+    }
+
+    pub(super) fn gaps(&self) -> Vec<TestGap> {
+        let gap = |(kind, gap): &(String, String)| Some((Allowance::from_name(kind)?, gap.clone()));
+        self.gaps.iter().filter_map(gap).collect()
+    }
+
+    /// Adds the checks that the phase has exercised to the results of the scripted part.
+    pub(in crate::trial) fn complete_results(&self, results: &mut [CheckResult]) {
+        for result in results.iter_mut().filter(|result| result.kind.is_none()) {
+            if let Some((_, detail)) =
+                self.passed_checks.iter().find(|(name, _)| name == result.name)
+            {
+                *result = CheckResult::new(result.name, Status::Ok, detail);
+            }
+        }
+    }
+
+    /// Stores the result in a trace, which usually lacks the events of the phase.
+    pub(in crate::trial) fn save(&self, trace: &mut Trace) {
+        if self.is_tested() {
+            let mut bytes = Vec::new();
+            self.put(&mut bytes);
+            trace.sources.push(Source { line: SOURCE_LINE, ..Source::from_verdict(&bytes) });
+        }
+    }
+
+    pub(in crate::trial) fn from_trace(trace: &Trace) -> Option<Self> {
+        let entry = trace.sources.iter().find(|source| source.line == SOURCE_LINE)?;
+        Self::take(&mut Source { line: 0, ..entry.clone() }.verdict()?.as_slice()).ok()
+    }
+}
+
+impl fmt::Display for Recovery {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let seconds = |time: Duration| {
+            let tenths = time.0.div_ceil(100_000);
+            format!("{}.{} s", tenths / 10, tenths % 10)
+        };
+        let first = self.owed().next().unwrap_or_default();
+        match self.status {
+            RecoveryStatus::NotTested => {
+                f.write_str("not tested, because the run has no recovery phase")
+            }
+            RecoveryStatus::Complete if self.after_run <= Duration::from_millis(1) => {
+                f.write_str("complete by the end of the run")
+            }
+            RecoveryStatus::Complete => {
+                write!(f, "complete {} after the end of the run", seconds(self.after_run))?;
+                self.after_last_fault
+                    .iter()
+                    .try_for_each(|time| write!(f, " and {} after the last fault", seconds(*time)))
+            }
+            RecoveryStatus::Unfinished => write!(f, "still in progress at the limit: {first}"),
+            RecoveryStatus::Stuck => match self.owed().count() {
+                ..=1 => write!(f, "stuck: {first}"),
+                count => write!(f, "stuck: {first} (and {} more)", count - 1),
+            },
+        }
+    }
+}
+
+impl Verdict {
+    /// Applies the result of the recovery phase. `applied` is the expectation for this run.
+    pub(super) fn add_recovery(&mut self, evidence: &RunEvidence<'_>, applied: &Expectation) {
+        let RunEvidence { scenario, recovery, .. } = *evidence;
+        self.recovery = recovery.clone();
+        if !recovery.is_tested() {
+            return self.add_final_stall(evidence, applied);
+        }
+        let first = |explanation| {
+            let mut stuck = recovery.stuck.iter().filter(|work| work.explanation == explanation);
+            stuck.find(|work| !tolerates_stall(scenario, applied, work.debtor))
+        };
+        if first(Explanation::None).is_none() && !self.listed_checks.contains(RECOVERY_COMPLETES) {
+            self.failures.retain(|failure| failure.check != RECOVERY_COMPLETES);
+        }
+        if let Some(StuckWork { detail, .. }) = first(Explanation::PermanentFault) {
+            self.doubts.push(format!(
+                "the recovery cannot be tested, because a fault never ends ({detail})"
+            ));
+            self.is_unrecovered = true;
+        }
+        if let Some(detail) = &recovery.unfinished {
+            self.doubts.push(format!(
+                "the recovery phase reached its limit before the work was done ({detail})"
+            ));
+            self.is_unrecovered = true;
+        }
+        if recovery.status == RecoveryStatus::Stuck {
+            let is_predicted = !applied.violated.is_empty() || !applied.counts.is_empty();
+            self.stall_label = Some(if is_predicted { "AS EXPECTED" } else { "STALL ALLOWED" });
+        }
+    }
+
+    /// Adds a doubt if a run that cannot be continued ends during a stall that the scenario does not
+    /// ask for.
+    fn add_final_stall(&mut self, evidence: &RunEvidence<'_>, stated: &Expectation) {
+        let RunEvidence { scenario, account: summary, names, .. } = *evidence;
+        let is_leaderless = |partition| {
+            stated.allow.contains(&Allowance::Leaderless)
+                && summary.health.leaderless.contains(&names.partition(partition))
+        };
+        // The counts say what the other clients must achieve without this one.
+        let is_cut_off = |client| {
+            let permanent = scenario.faults.iter().filter(|fault| fault.lasts.is_none());
+            let mut sides = permanent.filter_map(|fault| fault.action.sides());
+            matches!(client, ProcessId::Client(_))
+                && !stated.counts.is_empty()
+                && sides.any(|(from, _)| from == [Target::Process(client)])
+        };
+        let stall = evidence.open_questions.iter().find(|it| {
+            !(stated.allowed_violations().contains(it.check)
+                || it.subject.partition.is_some_and(is_leaderless)
+                || it.subject.process.is_some_and(is_cut_off))
+        });
+        if let Some(stall) = stall {
+            self.doubts.push(format!(
+                "the run ends during a stall and has no recovery phase ({})",
+                stall.detail
+            ));
+            self.is_unrecovered = true;
+        }
+    }
+}
