@@ -10,6 +10,11 @@ pub use crate::scenario::internal::shipped_text;
 pub use crate::trial::search::counterexample::shrink_counterexample;
 pub use tribunal_model::internal::Rule;
 
+/// Records that the run of `history` was interrupted, which its events do not show.
+pub fn mark_interrupted(history: &mut crate::history::History) {
+    crate::history::mark_incomplete(history);
+}
+
 /// Returns the later corrections that change the events of a session whose replay has succeeded.
 #[must_use]
 pub fn session_corrections(session: &crate::live::replay::SessionFile) -> Option<LaterCorrections> {

@@ -66,9 +66,19 @@ pub struct History {
     pub removed: Option<BTreeMap<Key, Vec<(u64, u64)>>>,
     /// The anomalies that are possible with the run's configuration.
     pub unpromised: Vec<AllowedAnomaly>,
-    /// The injected faults. The checker ignores this list, which exists only for people who read
-    /// the history file.
+    /// The injected faults, for people who read the history file. The checker uses only the entry
+    /// that marks a run as having ended early.
     pub faults: Vec<(HistoryPoint, String)>,
+}
+
+/// The entry of [`History::faults`] that is written as `:tribunal/incomplete`.
+const EARLY_END: &str = "the run ended early";
+
+/// Records that the run of `history` ended early, so that the history cannot be valid.
+pub(crate) fn mark_incomplete(history: &mut History) {
+    if !history.is_incomplete() {
+        history.faults.push((HistoryPoint::default(), EARLY_END.to_owned()));
+    }
 }
 
 /// An index into [`History::keys`].
@@ -228,6 +238,10 @@ impl OperationOutcome {
 }
 
 impl History {
+    fn is_incomplete(&self) -> bool {
+        self.faults.iter().any(|(_, text)| text == EARLY_END)
+    }
+
     /// Returns the partition name for a Jepsen key, such as `orders-0`. If the history has no
     /// names, the result has the form `key 0`.
     #[must_use]

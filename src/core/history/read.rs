@@ -107,6 +107,7 @@ enum Annotation {
     Names,
     Removed,
     NotGuaranteed,
+    Incomplete,
 }
 
 /// An EDN value parsed as a tree. Only small values, such as annotations, are parsed this way.
@@ -171,6 +172,7 @@ impl<R: Read> EdnParser<R> {
                         b"tribunal/keys" => Some(Annotation::Names),
                         b"tribunal/removed" => Some(Annotation::Removed),
                         b"tribunal/not-promised" => Some(Annotation::NotGuaranteed),
+                        b"tribunal/incomplete" => Some(Annotation::Incomplete),
                         _ => None,
                     };
                 }
@@ -426,7 +428,9 @@ impl<R> EdnParser<R> {
             return error("this operation has no `:process`".to_owned());
         };
         let Some(process) = process else {
-            if let (Some(annotation), Some(form)) = (entry.annotation, entry.value.form) {
+            if entry.annotation == Some(Annotation::Incomplete) {
+                super::mark_incomplete(&mut self.history);
+            } else if let (Some(annotation), Some(form)) = (entry.annotation, entry.value.form) {
                 self.annotate(annotation, form);
             }
             return Ok(());
@@ -526,6 +530,7 @@ impl<R> EdnParser<R> {
                 Annotation::Names => self.add_name(&subject, &value),
                 Annotation::Removed => self.add_removed(&subject, value),
                 Annotation::NotGuaranteed => self.add_allowed_anomaly(&subject, value),
+                Annotation::Incomplete => None,
             };
         }
         // The checker looks up offsets by binary search, so the ranges must be sorted and must not

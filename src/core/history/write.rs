@@ -5,7 +5,9 @@
 use std::fmt::Write as _;
 use std::io::{self, Write};
 
-use super::{Action, Function, History, HistoryPoint, Key, Operation, OperationOutcome, Scalar};
+use super::{
+    Action, EARLY_END, Function, History, HistoryPoint, Key, Operation, OperationOutcome, Scalar,
+};
 use crate::sorted::StableSort;
 
 impl History {
@@ -24,7 +26,8 @@ impl History {
                 ));
             }
         }
-        entries.extend(self.faults.iter().map(|(at, text)| (*at, -1, EdnLine::Fault(text))));
+        let faults = self.faults.iter().filter(|(_, text)| text != EARLY_END);
+        entries.extend(faults.map(|(at, text)| (*at, -1, EdnLine::Fault(text))));
         entries.stable_sort_by_key(|(point, process, _)| (point.order, *process));
 
         let (mut line, mut index) = (String::new(), 0);
@@ -62,6 +65,9 @@ impl History {
     fn annotations(&self) -> Vec<(&'static str, String)> {
         let mut annotations = Vec::new();
         let map = |entries: Vec<String>| format!("{{{}}}", entries.join(", "));
+        if self.is_incomplete() {
+            annotations.push(("incomplete", map(Vec::new())));
+        }
         if !self.names.is_empty() {
             let name_entries = self
                 .names

@@ -4,7 +4,7 @@
 use std::fs::File;
 use std::path::Path;
 
-use crate::{files, output, source};
+use crate::{files, output, shutdown, source};
 use serde_json::{Value, json};
 use tribunal_core::Verdict;
 use tribunal_core::check::Guarantees;
@@ -17,10 +17,14 @@ use tribunal_core::history::{
 
 use crate::problem::{ExitVerdict, Problem};
 
-/// Writes the history of a run.
+/// Writes the history of a run. If the program was asked to stop, marks the history as incomplete.
 pub fn write(path: &Path, events: &[Event], guarantees: &Guarantees) -> Result<(), Problem> {
     let mut text = Vec::new();
-    history::record(events, guarantees).write(&mut text)?;
+    let mut history = history::record(events, guarantees);
+    if shutdown::is_requested() {
+        tribunal_core::internal::mark_interrupted(&mut history);
+    }
+    history.write(&mut text)?;
     let written = files::replace(path, &String::from_utf8_lossy(&text));
     written.map_err(|error| Problem::cannot_write(path, error))
 }

@@ -80,12 +80,15 @@ pub fn evaluate(history: &History, options: CheckerOptions) -> CheckerResult {
     let (anomalies, untested) = findings.finish();
     let counts = count(history);
     // If no consumer read anything, every record counts as unseen, but that does not indicate a
-    // problem in the cluster.
+    // problem in the cluster. Neither do the records that were unseen when a run ended early.
+    let expects_reads = counts.read > 0 && !history.is_incomplete();
     let is_violation = |anomaly: &Anomaly| {
-        anomaly.standing == Severity::Bad && (counts.read > 0 || anomaly.name != UNSEEN)
+        anomaly.standing == Severity::Bad && (expects_reads || anomaly.name != UNSEEN)
     };
     let validity = if anomalies.iter().any(is_violation) {
         Validity::Invalid
+    } else if history.is_incomplete() {
+        Validity::Untested("the history is incomplete, because its run ended early")
     } else if counts.operations == 0 {
         Validity::Untested("the history contains no operations")
     } else if counts.read == 0 {

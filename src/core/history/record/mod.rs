@@ -29,6 +29,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::check::Guarantees;
 use crate::event::{
     Acks, ClientFact, Event, Fact, FaultFact, Names, PollFacts, PositionReason, TransactionCall,
+    WorldFact,
 };
 use crate::ids::{Offset, ProcessId, SendId, TopicPartition};
 use crate::trace::View;
@@ -66,6 +67,12 @@ pub fn record(events: &[Event], guarantees: &Guarantees) -> History {
     recorder.add_final_read(&view, end);
     recorder.annotate_removals(events);
     recorder.annotate_allowed_anomalies(events, &view);
+    if events
+        .iter()
+        .any(|event| matches!(event.fact, Fact::World(WorldFact::AssertionFailed { .. })))
+    {
+        super::mark_incomplete(&mut recorder.history);
+    }
     recorder
         .history
         .operations

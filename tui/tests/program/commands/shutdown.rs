@@ -62,10 +62,13 @@ const MODES: &[(&str, Ready, bool, Readers)] = &[
         &[("merge r", "INCOMPLETE")],
     ),
     (
-        "run long.toml --trace t",
+        "run long.toml --trace t --history h.edn",
         Ready::Shown(&[]),
         false,
-        &[("check t", "FAILED: the run was interrupted")],
+        &[
+            ("check t", "FAILED: the run was interrupted"),
+            ("check h.edn", "the history is incomplete"),
+        ],
     ),
     (
         "shell",
@@ -161,4 +164,15 @@ fn run_stops_with_advice_before_memory_runs_out() {
     let script = "ulimit -d 200000; exec \"$0\" run long.toml --trace t";
     let (status, text) = finish(shell_script(script).arg(PROGRAM).current_dir(&directory.0));
     assert!(status == Some(2) && text.contains("shorten the run"), "{text}");
+}
+
+#[test]
+fn incomplete_history_does_not_pass() {
+    let directory = Directory::new();
+    directory.run("run tiny.toml --quiet --history h.edn");
+    assert_eq!(directory.run("check h.edn").0, 0);
+    let mark = "{:process :nemesis, :type :info, :f :tribunal/incomplete}";
+    directory.write("h.edn", directory.read("h.edn") + mark);
+    let (status, text) = directory.run("check h.edn --json");
+    assert!(status == 1 && text.contains(r#""valid":"unknown""#), "{text}");
 }
