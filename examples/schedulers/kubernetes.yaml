@@ -44,6 +44,8 @@ spec:
               || [ $? = 1 ]
           resources:
             requests: { cpu: "8", memory: 2Gi }
+            # The search reads this limit, and stops with advice before the kernel would kill it.
+            limits: { memory: 2Gi }
           volumeMounts:
             - { name: scenario, mountPath: /scenario, readOnly: true }
             - { name: results, mountPath: /results }
