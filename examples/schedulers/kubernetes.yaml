@@ -34,14 +34,15 @@ spec:
         - name: search
           image: registry.example/tribunal # Build an image that has `sh` and `tribunal` on its path.
           workingDir: /results
-          # Exit status 1 means that the search found a failure, which must not restart the pod.
+          # With `exec`, the search receives SIGTERM and saves its results. With --defer-verdict, the
+          # pod succeeds only if its shard is complete, whether or not a seed has failed.
           command:
             - sh
             - -c
             - >-
-              tribunal explore /scenario/scenario.toml --seeds 0..40000 --jobs 8
+              exec tribunal explore /scenario/scenario.toml --seeds 0..40000 --jobs 8
               --shard "$JOB_COMPLETION_INDEX/16" --results "part-$JOB_COMPLETION_INDEX.jsonl"
-              || [ $? = 1 ]
+              --defer-verdict
           resources:
             requests: { cpu: "8", memory: 2Gi }
             # The search reads this limit, and stops with advice before the kernel would kill it.

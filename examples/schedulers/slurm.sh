@@ -14,7 +14,8 @@
 #SBATCH --output=part-%a.log
 #SBATCH --open-mode=append
 
-# Exit status 1 means that the search found a failure, which `tribunal merge` reports.
-tribunal explore "$@" --jobs "$SLURM_CPUS_PER_TASK" \
+# With `exec`, the search receives the task's signals. With --defer-verdict, the task succeeds only
+# if its shard is complete, and `tribunal merge` reports the failed seeds.
+exec tribunal explore "$@" --jobs "$SLURM_CPUS_PER_TASK" \
   --shard "$SLURM_ARRAY_TASK_ID/$SLURM_ARRAY_TASK_COUNT" \
-  --results "part-$SLURM_ARRAY_TASK_ID.jsonl" || [ $? = 1 ]
+  --results "part-$SLURM_ARRAY_TASK_ID.jsonl" --defer-verdict

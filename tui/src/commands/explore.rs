@@ -10,6 +10,7 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::report::RerunCommand;
 use tribunal_console::search::run::{ReportOptions, SEEDS_MAX, SeedSearch};
 use tribunal_console::source::{Changes, find, seeds, shard};
+use tribunal_console::{output, shutdown};
 use tribunal_core::trial::explore::{Plan, Shard};
 use tribunal_core::{ChaosKind, FaultModel, Scenario};
 
@@ -66,6 +67,10 @@ pub(crate) struct Explore {
     /// results of the same search, the search resumes from them.
     #[arg(long, value_name = "FILE")]
     results: Option<PathBuf>,
+    /// Exit with status 0 even if runs fail, and leave the verdict to `tribunal merge`. An
+    /// interrupted search still exits with status 1, so that a scheduler can resume it.
+    #[arg(long, requires = "results")]
+    defer_verdict: bool,
     /// Print every coverage point with the number of runs that reached it.
     #[arg(long = "coverage", alias = "marks")]
     marks: bool,
@@ -80,6 +85,15 @@ pub(crate) struct Explore {
 
 impl Explore {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
+        let verdict = self.search()?;
+        if !self.defer_verdict {
+            return Ok(verdict);
+        }
+        let is_interrupted = shutdown::is_requested() || output::is_closed();
+        Ok(if is_interrupted { ExitVerdict::NotMet } else { ExitVerdict::Met })
+    }
+
+    fn search(&self) -> Result<ExitVerdict, Problem> {
         let paths = CommandPaths::reading([&self.scenario]).writing(
             "--results",
             &self.results,

@@ -136,7 +136,7 @@ const HEADINGS: [(&str, &str); 10] = [
     ("The report", "json quiet checks long steps all coverage budget no-fixes doom"),
     (
         "The verdict",
-        "guarantee ignore each strict allow count expect within fail-on accept max-stall ww-deps timeout",
+        "guarantee ignore each strict allow count expect within fail-on accept max-stall ww-deps timeout defer-verdict",
     ),
     ("Files", "trace metrics history results session markdown save html page"),
     (

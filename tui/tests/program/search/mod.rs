@@ -3,3 +3,5 @@
 mod diagnosis;
 mod exhaustive;
 mod results_files;
+#[cfg(unix)]
+mod schedulers;
