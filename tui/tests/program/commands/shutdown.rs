@@ -42,6 +42,9 @@ const MODES: &[(&str, Ready, bool, Readers)] = &[
     ("test --instances 2 --record t --session s -- sh app", STARTED, false, BOTH),
     ("test --simulated-time --duration 1d --record t --session s -- sh app", STARTED, false, BOTH),
     ("test west.toml east.toml --session s -- sh app", STARTED, false, SESSIONS),
+    ("test --baseline -- sh app", STARTED, false, &[]),
+    ("test --simulated-time --duration 1d --baseline --json -- sh app", STARTED, false, &[]),
+    ("test --input-command 'sh app' -- true", STARTED, false, &[]),
     ("test --seeds 0..2 --results r -- sh app", STARTED, false, &[("merge r", "FAILED")]),
     (
         "test --simulated-time --seeds 0..99999 --jobs 1 --results r --record t -- sh -c false",

@@ -19,9 +19,11 @@ use tribunal_console::progress::ProgressBar;
 use tribunal_console::search::application::{
     ApplicationResultsFile, FailureGroup, RunRecord, TestHeader, TestSummary,
 };
+use tribunal_console::stopwatch::Stopwatch;
 use tribunal_console::{files, shutdown, source, verdict};
 use tribunal_core::event::counted;
 use tribunal_core::scenario::Scenario;
+use tribunal_core::time::Duration;
 use tribunal_core::trace::REVISION;
 use tribunal_core::trial::explore::{Plan, Shard, explore};
 use tribunal_core::trial::verdict::{Allowance, FailureKind, VerdictStatus};
@@ -52,7 +54,8 @@ struct Search<'a> {
 
 /// The result of a whole test.
 struct Outcome {
-    runs: Vec<RunRecord>,
+    /// Each run with the real time that it took, which is zero if an earlier test saved the run.
+    runs: Vec<(RunRecord, Duration)>,
     status: VerdictStatus,
     conclusion: String,
     /// The explanation of the failure, if one was printed.
@@ -85,11 +88,18 @@ fn find_scenario(name: &str) -> Result<Scenario, Problem> {
 impl Test {
     pub(super) fn execute_supervised(&self) -> Result<ExitVerdict, Problem> {
         self.check_paths(std::slice::from_ref(self))?;
-        let outcome = self.search();
+        let start = junit::Start::now();
+        let outcome = match self.search() {
+            Err(Problem::Other { message, .. }) if shutdown::is_requested() => {
+                self.interrupted(&message)
+            }
+            outcome => outcome,
+        };
         if let Some(file) = &self.supervision.junit {
             let xml = junit::document(
                 &self.quoted_command(),
-                outcome.as_ref().map_err(Problem::plain_text),
+                &start,
+                &outcome.as_ref().map_err(Problem::plain_text),
             );
             files::replace(file, &xml).map_err(|error| Problem::cannot_write(file, error))?;
         }
@@ -98,6 +108,16 @@ impl Test {
             line(&format!("\n{}", escape_line(&conclusion)))?;
         }
         Ok(if status == VerdictStatus::Failed { ExitVerdict::NotMet } else { ExitVerdict::Met })
+    }
+
+    /// Returns the outcome of a test that a signal ended before it had a result.
+    fn interrupted(&self, message: &str) -> Result<Outcome, Problem> {
+        let status = VerdictStatus::Failed;
+        let conclusion = format!("{}: {message}", status.label());
+        if self.json {
+            line(&json!({ "status": status.as_str(), "conclusion": conclusion }).to_string())?;
+        }
+        Ok(Outcome { runs: Vec::new(), status, conclusion, report: String::new() })
     }
 
     fn problem(&self, error: RunError) -> Problem {
@@ -352,7 +372,9 @@ impl Search<'_> {
         (run.prints_output, run.diagnoses, run.session) = (true, true, options.session.as_deref());
         (run.trace, run.keeps_trace) = (Some(trace.as_path()), options.record.is_some());
         run.is_whole_test = true;
+        let started = Stopwatch::start();
         let result = self.execute(&run)?;
+        let time = started.elapsed();
         let record = self.record(seed, &result, &ProgressBar::new(false))?;
         let control = self.control_run(&record);
         let (verdict, mut report) =
@@ -378,7 +400,7 @@ impl Search<'_> {
             }
         }
         let conclusion = control.as_ref().map_or(verdict, |it| &it.result.verdict).conclusion();
-        Ok(Outcome { runs: vec![record], status: verdict.status(), conclusion, report })
+        Ok(Outcome { runs: vec![(record, time)], status: verdict.status(), conclusion, report })
     }
 
     fn execute_many(&self) -> Result<Outcome, Problem> {
@@ -405,10 +427,15 @@ impl Search<'_> {
         let (mut reports, mut outcome, bar) =
             (BTreeMap::new(), Ok(()), ProgressBar::new(!options.json));
         let mut failed = runs.values().filter(|run| run.failure.is_some()).count();
-        let run_seed =
-            |seed: u64| done.binary_search(&seed).is_err().then(|| self.run_seed(seed, &bar));
+        let mut times = BTreeMap::new();
+        let run_seed = |seed: u64| {
+            let started = Stopwatch::start();
+            done.binary_search(&seed)
+                .is_err()
+                .then(|| (self.run_seed(seed, &bar), started.elapsed()))
+        };
         explore(&self.plan, run_seed, |seed, finished| {
-            let Some(finished) = finished.filter(|_| outcome.is_ok()) else {
+            let Some((finished, time)) = finished.filter(|_| outcome.is_ok()) else {
                 return ControlFlow::Continue(());
             };
             outcome = finished.and_then(|(result, record)| {
@@ -419,6 +446,7 @@ impl Search<'_> {
                     reports.entry(kind).or_insert((seed, result));
                 }
                 runs.insert(seed, record);
+                times.insert(seed, time);
                 Ok(())
             });
             bar.show(runs.len() as u64, self.plan.count(), &format!("seeds, {failed} failed"));
@@ -443,10 +471,23 @@ impl Search<'_> {
         if options.strict && summary.verdict().0 == VerdictStatus::NoVerdict {
             summary.missing.push("--strict requires a run that an outage hits".to_owned());
         }
-        let report = self.report(&summary, &reports)?;
+        let report = match self.report(&summary, &reports) {
+            // The results stay valid if a signal interrupts the shrinking of a failure.
+            Err(Problem::Other { message, .. }) if shutdown::is_requested() => {
+                output::note(&message);
+                String::new()
+            }
+            report => report?,
+        };
         let (status, text) = summary.verdict();
         let conclusion = format!("{}: {text}", status.label());
-        Ok(Outcome { runs: summary.runs.into_values().collect(), status, conclusion, report })
+        let timed = |(seed, run)| (run, times.remove(&seed).unwrap_or(Duration::ZERO));
+        Ok(Outcome {
+            runs: summary.runs.into_iter().map(timed).collect(),
+            status,
+            conclusion,
+            report,
+        })
     }
 
     /// Prints the summary, and explains the most frequent kind of failure with one run. `kept` has
