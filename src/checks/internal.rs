@@ -2,6 +2,7 @@
 //! any release may change it.
 
 pub use crate::check::bounds::DamageBounds;
+pub use crate::check::final_read::{ClientPlan, CommandNotation, RecordAccount, record_account};
 pub use crate::check::recovery::{
     ConsumerPlan, Debtor, Explanation, OUTAGE_FAULT, ProducerPlan, RecoveryPlan, RecoveryState,
     RunResults, StuckWork, deadline_length, recovery_state, scripted_results,

@@ -5,6 +5,7 @@ use tribunal_model::event::GroupId;
 use tribunal_model::internal::Rules;
 use tribunal_model::protocol::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 
+pub use crate::client::fetcher::decode_fetched;
 use crate::coordinator::group::consumer::{ClassicHandover, ConsumerGroup, Decision, Environment};
 
 /// Like [`ConsumerGroup::new`], for a group that follows `rules` without a coordinator.

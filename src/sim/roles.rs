@@ -106,6 +106,11 @@ impl Roles {
         owners.extend(partitions.iter().map(|partition| (*partition, consumer)));
     }
 
+    /// Returns the groups in which a member has been assigned partitions.
+    pub(super) fn groups(&self) -> impl Iterator<Item = &GroupId> {
+        self.owners.keys()
+    }
+
     pub(super) fn add_external_member(&mut self, group: &str, client: ProcessId) {
         self.external_members.entry(group.to_owned()).or_default().insert(client);
     }
@@ -153,7 +158,7 @@ impl Roles {
 
     /// Returns the leader of the internal topic's partition that stores a group ID or a
     /// transactional ID.
-    fn leader_for_key(&self, name: &str, key: &str) -> Option<BrokerId> {
+    pub(super) fn leader_for_key(&self, name: &str, key: &str) -> Option<BrokerId> {
         let topic = self.topics.get(name)?.id;
         // The partition that stores a key depends on the topic's partition count, which is why
         // Kafka advises against changing `offsets.topic.num.partitions`.

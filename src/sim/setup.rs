@@ -16,7 +16,7 @@ use tribunal_model::config::{
     BrokerConfig, GroupProtocol, ProducerConfig, TopicConfig, TransactionRules,
 };
 use tribunal_model::context::Command;
-use tribunal_model::event::{Purpose, RunFacts, VoterSetFacts};
+use tribunal_model::event::{GroupId, Purpose, RunFacts, VoterSetFacts};
 use tribunal_model::ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
 use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
@@ -257,6 +257,29 @@ impl Setup {
     /// clients that random faults can crash, pause or close.
     pub(super) fn is_consumer(&self, index: ProcessIndex) -> bool {
         matches!(self.process(index).setup, ProcessSetup::Consumer(_) | ProcessSetup::Service(_))
+    }
+
+    /// Returns the groups for which a consumer or a scripted transaction can commit offsets.
+    pub(super) fn groups(&self) -> impl Iterator<Item = &GroupId> {
+        let commands = self.processes.iter().flat_map(|process| &process.plan.commands);
+        let scripted = commands.filter_map(|(_, command)| match command {
+            Command::Transact(_, Some(offsets)) => Some(&offsets.group),
+            _ => None,
+        });
+        let configured = self.processes.iter().filter_map(|process| match &process.setup {
+            ProcessSetup::Consumer(setup) if setup.share.is_none() => {
+                setup.config.group_id.as_ref()
+            }
+            _ => None,
+        });
+        configured.chain(scripted)
+    }
+
+    pub(super) fn share_groups(&self) -> impl Iterator<Item = &GroupId> {
+        self.processes.iter().filter_map(|process| match &process.setup {
+            ProcessSetup::Consumer(setup) => Some(&setup.share.as_ref()?.group),
+            _ => None,
+        })
     }
 
     /// Returns the index of the admin client.

@@ -17,6 +17,7 @@
 mod extend;
 mod external_clients;
 mod faults;
+mod final_read;
 mod observe;
 mod recovery;
 mod report;

@@ -7,6 +7,7 @@
 use super::client_summary::sends::SendTracker;
 use super::client_summary::{ClientSummary, SummaryBuilder};
 use super::counts::Counts;
+use super::final_read::FinalRead;
 use super::group::idle_time::IdleTime;
 use super::guarantees::Guarantees;
 use super::list::CheckList;
@@ -18,6 +19,7 @@ use crate::check::shared::state::{Listeners, SharedState};
 use tribunal_model::event::{ConnectionNumber, Event, Fact, NetworkFact, WorldFact};
 
 use tribunal_model::ids::Step;
+use tribunal_model::internal::is_final_read;
 use tribunal_model::time::{Duration, Instant};
 use tribunal_trace::Names;
 
@@ -87,6 +89,10 @@ impl Checks {
     /// Starts collecting the client summary for external clients that connect over TCP.
     pub(super) fn enable_external_client_summary(&mut self) {
         self.client_summary = Some(Box::new(SummaryBuilder::for_applications()));
+    }
+
+    pub(super) fn final_read(&self) -> &FinalRead {
+        &self.checks.final_read
     }
 
     pub(super) fn sends(&self) -> Option<&SendTracker> {
@@ -173,6 +179,7 @@ impl Checks {
             Fact::Network(NetworkFact::MessageDelivered { .. }) => {
                 self.observe_message::<false>(event);
             }
+            _ if is_final_read(event) => self.checks.final_read.observe_read(event, &self.state),
             _ => self.observe_other(event, sender),
         }
     }

@@ -12,6 +12,7 @@ use super::converges::Converges;
 use super::coordinator_commits::CoordinatorCommits;
 use super::counts::Counts;
 use super::excuse::ExcuseRule;
+use super::final_read::FinalRead;
 use super::finding::{CheckContext, Finding};
 use super::group::exposed_state::ExposedGroupState;
 use super::group::fetched_offset::FetchedOffset;
@@ -35,7 +36,7 @@ use super::transactions::exactly_once::ExactlyOnce;
 use super::transactions::fencing::JustifiedFencing;
 use super::transactions::progress::{StableOffsetAdvances, TransactionsComplete};
 use super::transactions::read_committed::ReadCommitted;
-use super::{CheckInfo, CheckReport, Harm};
+use super::{CheckInfo, CheckReport, Harm, Violation};
 use crate::check::clients::healthy::Healthy;
 use crate::check::clients::late_responses::LateResponses;
 use crate::check::clients::latest_offset::LatestOffset;
@@ -131,6 +132,8 @@ pub(super) struct RunEnd<'a> {
     /// The check that is finishing.
     pub(super) check: CheckId,
     pub(super) state: Shared<'a>,
+    /// The violations of the checks that precede this one in the list.
+    pub(super) reported: &'a [Violation],
 }
 
 macro_rules! checks {
@@ -244,7 +247,9 @@ macro_rules! checks {
                 let mut report = CheckReport::default();
                 $(
                     let check = CheckId::$check;
-                    report.add(check, self.$name.finish(&RunEnd { check, state }), state);
+                    let end = RunEnd { check, state, reported: &report.violations };
+                    let finding = self.$name.finish(&end);
+                    report.add(check, finding, state);
                 )*
                 report
             }
@@ -314,4 +319,5 @@ checks! {
     quorum_commits: QuorumCommits => Inconsistent [],
     bounded_damage: BoundedDamage => Inconsistent [],
     recovery_completes: RecoveryCompletes => Stalled [Stall],
+    final_read: FinalRead => Inconsistent [MissingRecords MissedMarker MissedDeletion CorruptSegment Reordering ShareState],
 }

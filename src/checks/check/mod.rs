@@ -21,6 +21,7 @@
 //! | `quorum` | The metadata quorum follows the rules of its protocol. |
 //! | `bounds` | Damage that a configuration accepts stays within the limits of its settings. |
 //! | `recovery` | All work gets done once the load and the temporary faults have ended. |
+//! | `final_read` | The final read matches the results that clients received. |
 //! | `excuse` | This directory decides which violations Apache Kafka shares, and contains no checks. |
 //! | `shared` | This directory holds the shared state and contains no checks. |
 //!
@@ -44,6 +45,7 @@ pub mod counts;
 mod custom;
 mod durability;
 mod excuse;
+pub(crate) mod final_read;
 mod finding;
 mod group;
 #[doc(hidden)]

@@ -12,6 +12,8 @@ use tribunal_model::time::Duration;
 pub struct Tolerances {
     #[doc(hidden)]
     pub plan: super::recovery::RecoveryPlan,
+    #[doc(hidden)]
+    pub clients: super::final_read::ClientPlan,
     /// The time that each process may need to recover from a fault.
     pub recovery: BTreeMap<ProcessId, Deadline>,
     /// The time that the metadata quorum may need to elect a leader, and that brokers may need to

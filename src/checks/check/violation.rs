@@ -7,7 +7,7 @@ use super::excuse::Excuse;
 use super::shared::disruptions::Dependencies;
 use super::{CheckId, KnownKafkaBug, LogPosition, ViolationKind};
 use tribunal_model::event::{GroupId, TransactionalId};
-use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
+use tribunal_model::ids::{Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::time::Instant;
 
 /// The kinds of thing that can go wrong in a run, starting with the most harmful.
@@ -157,6 +157,8 @@ pub(super) enum Particulars {
     None,
     /// A log lacks records that were written in this leader epoch.
     MissingRecords(LeaderEpoch),
+    /// The final read lacks a record with this key and value.
+    MissingContent(Digest),
     /// A record was acknowledged at the offset of an aborted record.
     NeverStored,
     Reordered(Reordering),

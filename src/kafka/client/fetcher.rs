@@ -19,8 +19,8 @@ use bytes::Bytes;
 use super::position::{AssignedPartition, Buffer, FetchState, RecordBody};
 use super::setup::ConsumerSetup;
 use tribunal_model::config::Switch;
-use tribunal_model::error::StorageError;
-use tribunal_model::event::ReadRecord;
+use tribunal_model::error::{ErrorCode, StorageError};
+use tribunal_model::event::{PollFacts, ReadRecord};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, ProducerId, TopicPartition};
 use tribunal_model::protocol::{FetchPartition, FetchRequest, FetchedPartition, LeaderIdAndEpoch};
 use tribunal_model::record::{BatchHeader, decompress_batch, digest, each_record, verify};
@@ -146,6 +146,19 @@ pub(super) fn read(
         is_corrupt,
         arrival,
     })
+}
+
+/// Adds the records of a Fetch response to `poll` and advances its position, as a consumer would.
+/// Returns CORRUPT_MESSAGE if a corrupt batch follows those records.
+pub fn decode_fetched(fetched: &FetchedPartition, poll: &mut PollFacts) -> Result<(), ErrorCode> {
+    poll.high_watermark = fetched.high_watermark;
+    let rules = DecodingRules { check_crcs: true, keeps_values: false };
+    let Some(buffer) = read(poll.position, fetched, CausalContext::NONE, rules) else {
+        return Ok(());
+    };
+    poll.records.extend(buffer.records);
+    poll.position = buffer.end.0;
+    if buffer.is_corrupt { Err(ErrorCode::CorruptMessage) } else { Ok(()) }
 }
 
 /// Tracks the aborted transactions in a Fetch response for a `read_committed` consumer.

@@ -41,7 +41,7 @@ pub mod calls;
 mod connection;
 pub mod consumer;
 mod deletion;
-mod fetcher;
+pub(crate) mod fetcher;
 mod group_operation;
 mod lookup;
 mod membership;

@@ -39,6 +39,7 @@ impl Scenario {
         let mut tolerances = Tolerances::default();
         tolerances.plan = super::recovery::plan(self);
         tolerances.has_wall_clock_timers = follows(self, Rule::WallClockTimeouts);
+        tolerances.clients = super::client_plan::client_plan(self);
         tolerances.has_scripted_disk_loss = data_loss::servers_at_risk(self)
             .iter()
             .any(|server| matches!(server, ProcessId::Broker(_)));

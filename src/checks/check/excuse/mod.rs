@@ -15,11 +15,13 @@
 //! | `producers` | duplicated and reordered records, and fenced producers |
 //! | `groups` | conflicting owners, stale commits, and skipped or reprocessed records |
 //! | `positions` | records that an offset reset skipped |
+//! | `final_read` | deleted, corrupt or wrongly committed records in the final read |
 //! | `progress` | stalled partitions, groups and transactions |
 
 mod applicability;
 mod data_loss;
 mod disks;
+mod final_read;
 mod groups;
 mod positions;
 mod producers;
@@ -38,6 +40,7 @@ use tribunal_model::ids::{LeaderEpoch, ProcessId, TopicPartition};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Evidence {
     data_loss: data_loss::DataLossEvidence,
+    final_read: final_read::FinalReadEvidence,
     groups: groups::GroupEvidence,
     pub(super) positions: positions::PositionEvidence,
     producers: producers::ProducerEvidence,
@@ -79,6 +82,7 @@ impl Evidence {
         if let Fact::Client(ClientFact::PollReturned { .. }) = event.fact {
             return;
         }
+        self.final_read.observe(event);
         self.data_loss.observe(event, state);
         self.groups.observe(event, state);
         self.producers.observe(event, state);
@@ -125,6 +129,8 @@ pub(super) enum ExcuseRule {
     LostOffsets,
     LateIsrChange,
     MissedMarker,
+    MissedDeletion,
+    CorruptSegment,
     ReusedSequence,
     Duplicate,
     Reordering,
@@ -151,7 +157,7 @@ pub(super) fn classify(
     state: Shared<'_>,
 ) -> Option<Excuse> {
     use ExcuseRule as Rule;
-    let Evidence { data_loss, groups, positions, producers, progress } =
+    let Evidence { data_loss, final_read, groups, positions, producers, progress } =
         state.evidence.as_deref()?;
     let case = Case { check, detection, subject: &detection.subject, event, state };
     // The first rule that applies decides, even if it finds no evidence.
@@ -172,6 +178,14 @@ pub(super) fn classify(
             (Rule::UncleanShutdowns, _, Particulars::MissingRecords(epoch)) => data_loss
                 .missing_records(case, *epoch)
                 .filter(|excuse| excuse.reason == ExcuseReason::UncleanShutdowns),
+            (Rule::MissingRecords, _, Particulars::MissingContent(digest)) => {
+                final_read::missed_marker(case).or_else(|| {
+                    data_loss.missing_records(case, final_read::written_in(case, *digest)?)
+                })
+            }
+            (Rule::MissedMarker, "uncommitted-record", _) => final_read::missed_marker(case),
+            (Rule::MissedDeletion, "not-deleted", _) => final_read.missed_deletion(case),
+            (Rule::CorruptSegment, "corrupt-batch", _) => final_read.corrupt_segment(case),
             (Rule::LowerEndOffset, ..) => data_loss.lower_end_offset(case),
             (Rule::LostOffsets, "stale-offset", _) => {
                 data_loss.lost_offsets(case).filter(|_| !groups.ignores_surviving_commit(case))

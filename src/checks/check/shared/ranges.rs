@@ -1,6 +1,8 @@
 //! A set of offsets stored as ranges. The set is compact when offsets are consecutive, as they
 //! almost always are.
 
+use std::ops::Range;
+
 use tribunal_model::sorted::SortedMap;
 
 use tribunal_model::ids::Offset;
@@ -27,6 +29,11 @@ impl Ranges {
 
     /// Adds an offset. Returns false if the offset was already in the set.
     pub(in crate::check) fn insert(&mut self, offset: Offset) -> bool {
+        // Most offsets extend the last range.
+        if let Some((&base, _)) = self.ranges.last_key_value().filter(|(_, end)| **end == offset) {
+            self.ranges.insert(base, offset.next());
+            return true;
+        }
         if self.contains(offset) {
             return false;
         }
@@ -41,6 +48,20 @@ impl Ranges {
         }
         self.ranges.insert(base, end);
         true
+    }
+
+    /// Adds a range of offsets.
+    pub(in crate::check) fn insert_range(&mut self, mut range: Range<Offset>) {
+        if range.is_empty() {
+            return;
+        }
+        while let Some((&base, &end)) = self.ranges.range(..=range.end).next_back()
+            && end >= range.start
+        {
+            self.ranges.remove(&base);
+            range = range.start.min(base)..range.end.max(end);
+        }
+        self.ranges.insert(range.start, range.end);
     }
 
     /// Returns the first offset of the range that contains the offset just before `end`, or `end`

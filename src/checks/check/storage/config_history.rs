@@ -153,6 +153,14 @@ impl ConfigHistories {
             .unwrap_or(self)
     }
 
+    /// Returns every version that any broker can have used.
+    pub(super) fn all_versions(&self, topic: TopicId) -> impl Iterator<Item = &TopicConfig> {
+        let name = self.names.get(&topic);
+        let histories =
+            self.brokers.values().chain([self]).filter_map(move |it| it.topics.get(name?));
+        histories.filter(move |it| it.id == topic).flat_map(|it| &it.versions).map(|it| &it.config)
+    }
+
     /// Returns whether any broker compacts the topic.
     pub(super) fn is_compacted_anywhere(&self, topic: TopicId) -> bool {
         self.brokers

@@ -21,10 +21,11 @@ use crate::check::shared::replica_log::ComparedRecord;
 use clocks::Clocks;
 use config_history::ConfigHistories;
 use key_chains::KeyChains;
-use tribunal_model::config::TimestampType;
+use tribunal_model::config::{TimestampType, TopicConfig};
 use tribunal_model::event::{ConfigFacts, Event, TopicFacts, WorldFact};
 use tribunal_model::ids::{Offset, ProcessId, TopicId, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_model::time::{Instant, Timestamp};
 
 /// The state that the storage checks share.
 #[derive(Clone, Debug, Default)]
@@ -88,6 +89,16 @@ impl RetentionState {
         topic: TopicId,
     ) -> bool {
         self.configs.on_node(controller).current(topic).is_some_and(|it| it.unclean_leader_election)
+    }
+
+    /// Returns the time that a process's wall clock shows at `now`.
+    pub(super) fn wall_time(&self, process: ProcessId, now: Instant) -> Timestamp {
+        self.clocks.wall_time(process, now)
+    }
+
+    /// Returns every configuration that a topic has had on any broker.
+    pub(super) fn all_configs(&self, topic: TopicId) -> impl Iterator<Item = &TopicConfig> {
+        self.configs.all_versions(topic)
     }
 
     /// Returns whether a topic has ever had compaction enabled.

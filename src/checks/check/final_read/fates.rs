@@ -1,0 +1,307 @@
+//! Counts what became of each record, for the `Records` line of a report.
+//!
+//! These counts decide no verdict. They use the brokers' events for what a final read cannot show:
+//! the state of a run without one, and a loss whose offsets have since been deleted.
+
+use std::fmt::{self, Display, Formatter};
+
+use super::FinalRead;
+use super::cleanup::RemovalCause;
+use super::discrepancy::Discrepancies;
+use super::readers::{Reader, ReaderProgress, includes};
+use super::records::{Presence, RecordComparison};
+use super::sends::{ClientSend, TransactionResult};
+use crate::check::Checks;
+use crate::check::list::Shared;
+use crate::check::transactions::log::TransactionStatus;
+use tribunal_model::event::ApiKey;
+use tribunal_model::event::canonical::record_fields;
+use tribunal_model::ids::{Offset, Step, TopicPartition};
+use tribunal_model::pattern::Pattern;
+use tribunal_model::sorted::{SortedMap, SortedSet};
+
+macro_rules! record_account {
+    (
+        fates { $($(#[$fate_doc:meta])* $fate:ident $fate_label:literal,)* }
+        others { $($(#[$other_doc:meta])* $other:ident $other_label:literal,)* }
+    ) => {
+        /// What became of the records of a run. Each acknowledged record has exactly one fate, so
+        /// the fields from `processed` to `lost` add up to `acknowledged`.
+        #[derive(Clone, Debug, Default, PartialEq, Eq)]
+        #[non_exhaustive]
+        pub struct RecordAccount {
+            /// The records that a broker acknowledged.
+            pub acknowledged: u64,
+            $($(#[$fate_doc])* pub $fate: u64,)*
+            $($(#[$other_doc])* pub $other: u64,)*
+        }
+
+        record_fields!(RecordAccount { acknowledged, $($fate,)* $($other,)* });
+
+        impl RecordAccount {
+            /// Returns every count with its JSON key.
+            #[must_use]
+            pub fn counts(&self) -> Vec<(&'static str, u64)> {
+                vec![
+                    ("acknowledged", self.acknowledged),
+                    $((stringify!($fate), self.$fate),)*
+                    $((stringify!($other), self.$other),)*
+                ]
+            }
+        }
+
+        impl Display for RecordAccount {
+            fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+                if *self == Self::default() {
+                    return f.write_str("none sent");
+                }
+                write!(f, "{} acknowledged", self.acknowledged)?;
+                write_counts(f, ":", &[$((self.$fate, $fate_label)),*])?;
+                write_counts(f, ";", &[$((self.$other, $other_label)),*])
+            }
+        }
+    };
+}
+
+record_account! {
+    fates {
+        /// The records that every application that reads their partition has processed.
+        processed "processed",
+        /// The records that were received only by consumers that do not report their processing.
+        read "read",
+        /// The records in partitions that no consumer reads.
+        stored "stored",
+        /// The readable records that a consumer has yet to receive or to process.
+        unprocessed "unprocessed",
+        /// The records that a consumer has moved past without processing them.
+        skipped "skipped",
+        aborted "aborted",
+        /// The records whose transactions are not known to have ended.
+        uncommitted "uncommitted",
+        /// The unprocessed records that retention has deleted.
+        expired "expired",
+        /// The unprocessed records that compaction has removed.
+        compacted "compacted",
+        /// The unprocessed records that an admin client has deleted.
+        deleted "deleted",
+        /// The unprocessed records that the final read could not reach.
+        unreadable "unreadable",
+        /// The records that are missing, even if a consumer had processed them.
+        lost "lost",
+    }
+    others {
+        /// The records that were sent with `acks=0` and stored.
+        unconfirmed "stored with acks=0",
+        /// The records that were sent with `acks=0` and are missing.
+        dropped "missing with acks=0",
+        /// The sends that failed without writing their records.
+        failed "failed",
+        /// The sends that ended without showing whether their records were written.
+        unknown "in doubt",
+        /// The sends that have not ended.
+        pending "pending",
+    }
+}
+
+fn write_counts(f: &mut Formatter<'_>, mut separator: &str, counts: &[(u64, &str)]) -> fmt::Result {
+    for (count, label) in counts.iter().filter(|(count, _)| *count > 0) {
+        write!(f, "{separator} {count} {label}")?;
+        separator = ",";
+    }
+    Ok(())
+}
+
+/// How far a consumer got with a record. With several consumers, the highest value applies.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Consumption {
+    Read,
+    Processed,
+    Unprocessed,
+    Skipped,
+}
+
+/// A group or a standalone consumer that is expected to read one partition.
+#[derive(Default)]
+struct Subscription<'a> {
+    reader: Option<(&'a Reader, &'a ReaderProgress)>,
+    /// The committed offset in the final read.
+    committed: Option<Offset>,
+    /// The offsets that a share group will not receive again.
+    completed: &'a [(Offset, Offset)],
+}
+
+impl Subscription<'_> {
+    fn consumption(&self, offset: Offset) -> Consumption {
+        let is_completed = includes(self.completed, offset);
+        let Some((reader, progress)) = self.reader else {
+            return if is_completed { Consumption::Skipped } else { Consumption::Unprocessed };
+        };
+        if progress.processed.contains(offset) {
+            return Consumption::Processed;
+        }
+        let is_committed = offset < self.committed.unwrap_or(progress.committed);
+        match progress.received.contains(offset) {
+            true if !reader.reports_processing => Consumption::Read,
+            // The transaction committed, but its application did not receive the result.
+            true if is_committed && reader.is_transactional => Consumption::Processed,
+            false if offset < progress.position => Consumption::Skipped,
+            _ if is_committed || is_completed => Consumption::Skipped,
+            _ => Consumption::Unprocessed,
+        }
+    }
+}
+
+fn subscriptions<'a>(
+    account: &'a FinalRead,
+    partition: TopicPartition,
+    state: Shared<'_>,
+) -> Vec<Subscription<'a>> {
+    let topic = state.names.topic(partition.topic);
+    let is_match = |name: &String| {
+        let is_pattern = || state.names.topics().all(|(_, other)| other != name);
+        *name == topic
+            || (is_pattern() && Pattern::compile(name).is_ok_and(|it| it.matches(&topic)))
+    };
+    let mut subscriptions = Vec::new();
+    for reader in &account.readers.all {
+        let progress = reader.partitions.get(&partition);
+        if progress.is_none() && !reader.topics.iter().any(is_match) {
+            continue;
+        }
+        let mut subscription =
+            Subscription { reader: progress.map(|it| (reader, it)), ..Subscription::default() };
+        if let Some((snapshot, group)) = account.snapshot.as_ref().zip(reader.group.as_ref()) {
+            let offsets = snapshot.groups.get(group).map(|read| &read.offsets);
+            subscription.committed = offsets.and_then(|it| it.get(&partition)).copied();
+            let share = snapshot.shares.get(&(group.clone(), partition));
+            subscription.completed = share.map_or(&[], |(_, ranges)| ranges);
+        }
+        subscriptions.push(subscription);
+    }
+    // A standalone consumer that cannot reach the cluster emits no events.
+    for (consumer, start) in &state.guarantees.begins {
+        if start.at < state.now
+            && start.reads.contains(&*topic)
+            && !account.readers.has_started(*consumer)
+        {
+            subscriptions.push(Subscription::default());
+        }
+    }
+    subscriptions
+}
+
+/// Returns the presence of a record according to the brokers' events.
+fn reported_presence(send: ClientSend<'_>, offset: Offset, state: Shared<'_>) -> Presence {
+    let Some(log) = state.ledger.partition(send.call.partition) else { return Presence::Readable };
+    let result = send.transaction.filter(|it| it.has_known_sends).map(|it| it.result);
+    match (result, log.transactions.status(offset)) {
+        (Some(TransactionResult::Aborted), _) | (_, Some(TransactionStatus::Aborted)) => {
+            Presence::Aborted
+        }
+        _ if log.is_deleted => Presence::Removed(RemovalCause::Deletion),
+        (_, Some(TransactionStatus::Open)) if result != Some(TransactionResult::Committed) => {
+            Presence::Uncommitted
+        }
+        _ if log.cleaned.contains(offset) => Presence::Removed(RemovalCause::Compaction),
+        _ if offset < log.highest_start => Presence::Removed(RemovalCause::Retention),
+        _ => Presence::Readable,
+    }
+}
+
+/// Returns whether a DeleteRecords call may have removed a record.
+fn is_deleted(
+    account: &FinalRead,
+    send: ClientSend<'_>,
+    offset: Offset,
+    state: Shared<'_>,
+) -> bool {
+    let deletions = account.admin.record_deletions(send.call.partition, state);
+    account.admin.is_unknown(ApiKey::DeleteRecords)
+        || deletions.iter().any(|(admin, end)| {
+            end.is_none_or(|end| offset < end) && send.call.sent.step < admin.call.steps.end
+        })
+}
+
+impl RecordAccount {
+    fn count_acknowledged(&mut self, presence: Presence, consumption: Option<Consumption>) {
+        self.acknowledged += 1;
+        *match (presence, consumption) {
+            (Presence::Missing, _) => &mut self.lost,
+            (Presence::Aborted, _) => &mut self.aborted,
+            (Presence::Uncommitted, _) => &mut self.uncommitted,
+            (_, Some(Consumption::Processed)) => &mut self.processed,
+            (_, Some(Consumption::Read)) => &mut self.read,
+            (Presence::Removed(RemovalCause::Retention), _) => &mut self.expired,
+            (Presence::Removed(RemovalCause::Compaction), _) => &mut self.compacted,
+            (Presence::Removed(RemovalCause::Deletion), _) => &mut self.deleted,
+            (_, Some(Consumption::Skipped)) => &mut self.skipped,
+            (Presence::Unreadable, _) => &mut self.unreadable,
+            (Presence::Readable, Some(Consumption::Unprocessed)) => &mut self.unprocessed,
+            (Presence::Readable, None) => &mut self.stored,
+        } += 1;
+    }
+
+    fn count_unacknowledged(&mut self, send: ClientSend<'_>, is_stored: bool) {
+        *match send.call.ended {
+            None => &mut self.pending,
+            Some(_) if send.call.is_acknowledged && is_stored => &mut self.unconfirmed,
+            Some(_) if send.call.is_acknowledged => &mut self.dropped,
+            Some(_) if send.result.is_rejected => &mut self.failed,
+            Some(_) => &mut self.unknown,
+        } += 1;
+    }
+}
+
+/// Returns what has become of the records that the checks have seen so far, except for probes.
+#[must_use]
+pub fn record_account(checks: &Checks) -> RecordAccount {
+    let account = checks.final_read();
+    let state = &checks.state;
+    let comparison = account.snapshot.as_ref().map(|snapshot| {
+        RecordComparison::new(account, snapshot, state, &mut Discrepancies::default())
+    });
+    let mut lost: SortedSet<Step> = SortedSet::new();
+    let mut dropped = SortedSet::new();
+    for (partition, record) in state.index.lost() {
+        lost.insert(record.ack.time.step);
+        dropped.insert((partition, record.ack.digest));
+    }
+    let mut counts = RecordAccount { failed: account.sends.refused, ..RecordAccount::default() };
+    let mut readers = SortedMap::new();
+    let mut external = SortedSet::new();
+    for send in account.sends.iter(state).filter(|send| !send.result.is_probe()) {
+        let call = send.call;
+        let partition = call.partition;
+        let Some(offset) = send.result.offset else {
+            let is_stored =
+                state.index.sends.is_written(call) && !dropped.remove(&(partition, call.digest));
+            counts.count_unacknowledged(send, is_stored);
+            continue;
+        };
+        // Each attempt of an external producer is a send, and a retry can get the same offset.
+        if !state.tolerances.clients.simulated.contains(&call.producer)
+            && !external.insert((partition, offset, call.digest))
+        {
+            continue;
+        }
+        let read = comparison.as_ref().and_then(|it| *it.presence.get(call.number)?);
+        let mut presence = read.unwrap_or_else(|| reported_presence(send, offset, state));
+        if read.is_none()
+            && presence == Presence::Removed(RemovalCause::Retention)
+            && is_deleted(account, send, offset, state)
+        {
+            presence = Presence::Removed(RemovalCause::Deletion);
+        }
+        if read != Some(Presence::Readable) && lost.contains(&send.ended()) {
+            presence = Presence::Missing;
+        }
+        let readers =
+            readers.entry(partition).or_insert_with(|| subscriptions(account, partition, state));
+        let fetched = account.readers.fetched.get(&partition).map(|fetched| {
+            if fetched.contains(offset) { Consumption::Read } else { Consumption::Unprocessed }
+        });
+        let consumption = readers.iter().map(|it| it.consumption(offset)).chain(fetched).max();
+        counts.count_acknowledged(presence, consumption);
+    }
+    counts
+}

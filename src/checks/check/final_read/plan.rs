@@ -1,0 +1,50 @@
+//! The settings of a scenario's clients, and the arguments of their calls that events omit.
+
+use std::fmt::Debug;
+use std::panic::RefUnwindSafe;
+use std::sync::Arc;
+
+use tribunal_model::context::{Command, ConsumedOffsets};
+use tribunal_model::event::{FaultIndex, GroupId};
+use tribunal_model::ids::ProcessId;
+use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_model::time::{Duration, Instant};
+
+/// What a scenario's clients will do. A call that the plan lacks may have had any arguments.
+#[derive(Clone, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct ClientPlan {
+    pub admin: Option<ProcessId>,
+    /// The scripted commands of the admin client, in order.
+    pub admin_commands: Vec<(Instant, Command)>,
+    /// The admin commands that scripted faults send.
+    pub fault_commands: SortedMap<FaultIndex, Command>,
+    pub notation: Option<Arc<dyn CommandNotation>>,
+    /// The built-in producers and consumers, each of which has at most one producer.
+    pub simulated: SortedSet<ProcessId>,
+    /// The `group.id` of each built-in consumer that has one.
+    pub groups: SortedMap<ProcessId, GroupId>,
+    /// The consumers whose applications report each record that they process.
+    pub processors: SortedSet<ProcessId>,
+    /// The arguments of each producer's scripted `sendOffsetsToTransaction` calls, in order.
+    pub transaction_offsets: SortedMap<ProcessId, Vec<ConsumedOffsets>>,
+    /// An upper bound on the encoded size of a record's headers, in bytes.
+    pub header_bytes: u64,
+    /// The lowest `offsets.retention.minutes` of any broker.
+    pub offsets_retention: Duration,
+}
+
+impl Eq for ClientPlan {}
+
+/// Reads the scenario notation in which a trace stores a random fault.
+pub trait CommandNotation: Debug + Send + Sync + RefUnwindSafe {
+    /// Returns `None` if the fault is not an admin command.
+    fn parse(&self, notation: &str) -> Option<Command>;
+}
+
+impl PartialEq for dyn CommandNotation {
+    /// Returns `true`, because all scenarios use the same notation.
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
