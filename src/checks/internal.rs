@@ -3,6 +3,10 @@
 
 pub use crate::check::bounds::DamageBounds;
 pub use crate::check::final_read::{ClientPlan, CommandNotation, RecordAccount, record_account};
+pub use crate::check::obligations::settings::{ConsumerSettings, ProcessSettings};
+pub use crate::check::obligations::table::{
+    Direction, Obligation, ObligationInfo, SETTINGS_WITHOUT_OBLIGATION,
+};
 pub use crate::check::recovery::{
     ConsumerPlan, Debtor, Explanation, OUTAGE_FAULT, ProducerPlan, RecoveryPlan, RecoveryState,
     RunResults, StuckWork, deadline_length, recovery_state, scripted_results,

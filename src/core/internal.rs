@@ -8,6 +8,7 @@ pub use crate::revisions::{
 };
 pub use crate::scenario::internal::shipped_text;
 pub use crate::trial::search::counterexample::shrink_counterexample;
+pub use tribunal_checks::internal::{Direction, Obligation, SETTINGS_WITHOUT_OBLIGATION};
 pub use tribunal_model::internal::Rule;
 
 /// Records that the run of `history` was interrupted, which its events do not show.

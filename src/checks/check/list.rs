@@ -21,11 +21,13 @@ use super::group::one_owner_per_partition::OneOwnerPerPartition;
 use super::group::processed::{ProcessedAtLeastOnce, ProcessedAtMostOnce};
 use super::group::valid_assignment::ValidAssignment;
 use super::guarantees::Guarantees;
+use super::obligations::timeout_contract::TimeoutContract;
 use super::recovery::RecoveryCompletes;
 use super::share::completes::ShareCompletes;
 use super::share::no_redelivery::ShareNoRedelivery;
 use super::share::one_holder::ShareOneHolder;
 use super::share::start_offset::ShareStartOffset;
+use super::storage::cleanup_contract::CleanupContract;
 use super::storage::compaction_contract::CompactionContract;
 use super::storage::consumer_up_to_date::ConsumerUpToDate;
 use super::storage::retention_contract::RetentionContract;
@@ -317,6 +319,8 @@ checks! {
     valid_assignment: ValidAssignment => Inconsistent [TwoOwners],
     late_responses: LateResponses => Inconsistent [],
     quorum_commits: QuorumCommits => Inconsistent [],
+    timeout_contract: TimeoutContract => Stalled [],
+    cleanup_contract: CleanupContract => Inconsistent [],
     bounded_damage: BoundedDamage => Inconsistent [],
     recovery_completes: RecoveryCompletes => Stalled [Stall],
     final_read: FinalRead => Inconsistent [MissingRecords MissedMarker MissedDeletion CorruptSegment Reordering ShareState],

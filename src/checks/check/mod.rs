@@ -18,6 +18,7 @@
 //! | `share` | A share group delivers each record until it is acknowledged or archived. |
 //! | `authorization` | No client reads or writes without an ACL that allows it. |
 //! | `storage` | Retention and compaction delete only the records that they are allowed to delete. |
+//! | `obligations` | Timeouts and background tasks are neither early nor late. |
 //! | `quorum` | The metadata quorum follows the rules of its protocol. |
 //! | `bounds` | Damage that a configuration accepts stays within the limits of its settings. |
 //! | `recovery` | All work gets done once the load and the temporary faults have ended. |
@@ -54,6 +55,7 @@ mod guarantees;
 mod known_kafka_bug;
 mod list;
 pub mod loss;
+pub(crate) mod obligations;
 mod quorum;
 mod records;
 pub(crate) mod recovery;

@@ -1,7 +1,9 @@
 //! The timeouts and planned faults of a scenario, which its events do not show.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use super::obligations::settings::ProcessSettings;
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::Duration;
 
@@ -32,6 +34,9 @@ pub struct Tolerances {
     /// Whether a scripted fault destroys synced data on a broker. Random faults stay within what
     /// Kafka tolerates.
     pub has_scripted_disk_loss: bool,
+    /// The settings from which the obligations of the processes follow, if they are known.
+    #[doc(hidden)]
+    pub settings: Option<Arc<ProcessSettings>>,
     /// Whether a jump of the wall clock moves deadlines, as it does from edition 3.
     pub has_wall_clock_timers: bool,
 }

@@ -11,6 +11,7 @@ pub(super) mod geography;
 pub(super) mod guarantees;
 pub(super) mod guide_model;
 pub(super) mod lesson_model;
+mod process_settings;
 mod processing;
 mod recovery;
 pub(super) mod releases;

@@ -7,6 +7,7 @@ use crate::Scenario;
 use crate::editions::follows;
 use crate::model::data_loss;
 use crate::model::expectation::nearest_expectation;
+use crate::model::process_settings::process_settings;
 use tribunal_checks::check::Harm;
 use tribunal_checks::check::{Checks, Deadline, Tolerances};
 use tribunal_checks::internal::DamageBounds;
@@ -45,6 +46,7 @@ impl Scenario {
             .any(|server| matches!(server, ProcessId::Broker(_)));
         // A fault model does not protect any disk.
         tolerances.has_scripted_disk_loss |= self.strategy.overlap.is_some();
+        tolerances.settings = Some(process_settings(self).into());
         for setup in self.consumers.iter().map(|consumer| &consumer.setup) {
             if setup.config.client_rack.is_some() && follows(self, Rule::RackAwareAssignment) {
                 tolerances.rack_refresh.insert(setup.process, setup.config.metadata_max_age);

@@ -62,6 +62,8 @@ const TESTED_ELSEWHERE: &[&str] = &[
     "group-state",
     "valid-assignment",
     "late-responses",
+    "timeout-contract",
+    "cleanup-contract",
     "quorum-commits",
     "bounded-damage",
 ];

@@ -23,8 +23,7 @@
 //! outdated or deleted. This happens when the newer record was compacted on all other replicas
 //! before the new leader fetched it. No other check detects these compaction errors.
 //!
-//! The check does not model `min.compaction.lag.ms`, which protects recent records, or
-//! `max.compaction.lag.ms`, which sets a deadline for cleaning.
+//! `cleanup-contract` verifies when a pass runs and that it removes everything that it must.
 //!
 //! The check is not exercised if no segment was cleaned.
 

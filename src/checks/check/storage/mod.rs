@@ -4,13 +4,17 @@
 //! brokers' wall clocks. The `segments` module tracks the segments of each log, and the
 //! `key_chains` module links committed records that have the same key.
 
-mod clocks;
+mod cleaner_tasks;
+pub(super) mod cleanup_contract;
+pub(super) mod clocks;
 pub(super) mod compaction_contract;
 mod config_history;
 pub(super) mod consumer_up_to_date;
 mod key_chains;
+mod log_tasks;
 mod overdue;
 pub(super) mod retention_contract;
+mod segment_list;
 mod segments;
 mod stale_keys;
 pub(super) mod tombstone_horizon;
@@ -18,6 +22,7 @@ pub(super) mod tombstone_horizon;
 use super::guarantees::Guarantees;
 use crate::check::shared::ledger::{CommitAdvance, PartitionLedger};
 use crate::check::shared::replica_log::ComparedRecord;
+use crate::check::shared::state::SharedState;
 use clocks::Clocks;
 use config_history::ConfigHistories;
 use key_chains::KeyChains;
@@ -31,11 +36,22 @@ use tribunal_model::time::{Instant, Timestamp};
 #[derive(Clone, Debug, Default)]
 pub(super) struct RetentionState {
     configs: ConfigHistories,
-    clocks: Clocks,
+    pub(super) clocks: Clocks,
     /// The topics that have ever had compaction enabled.
     compacted: SortedSet<TopicId>,
     /// The committed records of the compacted topics, linked by key.
     chains: SortedMap<TopicPartition, KeyChains>,
+}
+
+impl SharedState {
+    /// Returns the configurations that a broker may be using for a topic, oldest first.
+    pub(super) fn topic_configs(
+        &self,
+        broker: ProcessId,
+        topic: TopicId,
+    ) -> impl Iterator<Item = &TopicConfig> {
+        self.retention_state.configs.possible_versions(broker, topic, self.liveness.applied(broker))
+    }
 }
 
 impl RetentionState {

@@ -14,8 +14,8 @@
 //! logs that are also compacted, because the log cleaner deletes their segments.
 //!
 //! The check fails at a `SegmentDeleted` event that the broker's configuration does not allow, or
-//! at the first event after an eligible segment has missed the deadline. No other check detects
-//! invalid or overdue segment deletions.
+//! at the first event after an eligible segment has missed the deadline. If the settings of the
+//! brokers are known, `cleanup-contract` enforces a tighter deadline for all logs.
 //!
 //! Segments that are deleted too early or too late in true simulated time are reported but are not
 //! violations. In Kafka, a fast clock causes recent records to be deleted, and a future timestamp

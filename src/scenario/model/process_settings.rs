@@ -1,0 +1,41 @@
+//! Collects the settings from which the checks derive the obligations of each process.
+
+use crate::{DiskSpec, Scenario};
+use tribunal_checks::internal::{ConsumerSettings, ProcessSettings};
+use tribunal_kafka::client::application::CommitMode;
+use tribunal_kafka::client::consumer::ConsumerSetup;
+use tribunal_model::choice::Distribution;
+use tribunal_model::time::Duration;
+
+pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
+    let cluster = &scenario.cluster;
+    let consumers = scenario.consumers.iter().map(|it| &it.setup).filter(|it| it.share.is_none());
+    ProcessSettings {
+        cluster: cluster.config.clone(),
+        servers: cluster.servers.iter().map(|it| (it.process, it.config.clone())).collect(),
+        producers: scenario.all_producers().map(|(process, it)| (process, it.clone())).collect(),
+        consumers: consumers.map(|setup| (setup.process, consumer_settings(setup))).collect(),
+        disk_latency: longest_latency(&scenario.disk),
+        has_mixed_releases: !scenario.releases.servers.is_empty(),
+    }
+}
+
+fn consumer_settings(
+    ConsumerSetup { config, application, .. }: &ConsumerSetup,
+) -> ConsumerSettings {
+    ConsumerSettings {
+        config: config.clone(),
+        group: config.group_id.clone(),
+        uses_auto_commit: config.enable_auto_commit && application.commit == CommitMode::Auto,
+        is_synchronous: !application.hands_over && application.writes.is_none(),
+        per_poll: application.per_poll,
+    }
+}
+
+fn longest_latency(disk: &DiskSpec) -> Duration {
+    let longest = [disk.write, disk.read, disk.sync].map(|latency| match latency {
+        Distribution::Range { high, quiet, .. } => high.max(quiet),
+        Distribution::Chance { .. } => 1,
+    });
+    Duration(longest.into_iter().max().unwrap_or(0))
+}
