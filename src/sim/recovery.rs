@@ -198,6 +198,7 @@ impl Recovery<'_> {
             self.session.world_mut().interrupt_skip();
             self.advance(INTERVAL_MIN);
         }
+        self.session.world_mut().final_read();
         let Self { session, checks, ref mut kept, .. } = self;
         session.stop(&mut |event, source| {
             if let Some(kept) = kept {

@@ -14,6 +14,7 @@ mod controller;
 mod facts;
 mod fault;
 pub(crate) mod fault_notation;
+pub(crate) mod final_read;
 mod group;
 mod group_key;
 #[doc(hidden)]
@@ -123,7 +124,9 @@ impl Event {
     /// sent.
     #[must_use]
     pub fn text(&self, names: &Names, events: &[Self]) -> EventText {
-        let EventText { mark, words } = self.fact.text(self, TextContext { names, events });
+        let ctx = TextContext { names, events };
+        let EventText { mark, words } =
+            final_read::text(self, ctx).unwrap_or_else(|| self.fact.text(self, ctx));
         // Group IDs, transactional IDs and other names that users choose may contain any character.
         EventText { mark, words: keys::one_line(words).into_owned() }
     }
@@ -134,7 +137,7 @@ impl Event {
     /// neither are messages whose effect is reported by a separate event.
     #[must_use]
     pub fn is_key_event(&self) -> bool {
-        self.fact.is_key_event(self)
+        self.fact.is_key_event(self) && !final_read::is_final_read(self)
     }
 }
 

@@ -138,7 +138,8 @@ pub struct ConsumerSummary {
     /// The longest wait of a record and the peak lag, for each topic.
     pub lag: Vec<TopicLag>,
     /// The number of acknowledged records that were still unread at the end of the run, after being
-    /// readable for at least 5 s.
+    /// readable for at least 5 s. While an application keeps failing at a record, the records that
+    /// it has fetched but not processed also count.
     pub unread: u64,
     /// Like `unread`, but for a group or consumer that had shut down for good before the run ended.
     pub unread_after_stop: u64,

@@ -63,6 +63,8 @@ struct ConsumerProgress {
     polled: LagTracker,
     processed: LagTracker,
     has_processed: bool,
+    /// The record that the application last failed to process, until it has moved past the record.
+    failing: Option<LogPosition>,
     reread: u64,
     read_and_lost: u64,
     failed_commits: BTreeMap<ErrorCode, u64>,
@@ -225,9 +227,13 @@ impl ReadTracker {
                 let (consumer, readable) = self.consumer_and_readable(process);
                 consumer.read(event, poll, readable);
             }
+            ClientFact::RecordFailed { partition, offset } => {
+                self.consumer_mut(process).failing = Some(LogPosition::new(*partition, *offset));
+            }
             ClientFact::RecordProcessed { partition, offset, .. } => {
                 let (consumer, readable) = self.consumer_and_readable(process);
                 consumer.has_processed = true;
+                consumer.move_to(*partition, offset.next());
                 consumer.processed.advance(
                     *partition,
                     *offset..offset.next(),
@@ -354,7 +360,8 @@ impl ReadTracker {
         now: Instant,
         SharedState { ledger, index, names, .. }: &SharedState,
     ) -> (u64, ReadWait) {
-        let (mut total_unread, mut longest) = (0, consumer.longest);
+        let mut total_unread = consumer.blocked_records(ledger);
+        let mut longest = consumer.longest;
         let never_started = || {
             let topics = names
                 .topics()
@@ -448,6 +455,25 @@ impl ReadTracker {
 }
 
 impl ConsumerProgress {
+    fn move_to(&mut self, partition: TopicPartition, next: Offset) {
+        self.failing.take_if(|record| record.partition == partition && record.offset < next);
+    }
+
+    /// Returns the number of records that were fetched, but that wait behind a failing record.
+    fn blocked_records(&self, ledger: &Ledger) -> u64 {
+        let mut count = 0;
+        for (partition, progress) in self.partitions.iter().filter(|_| self.failing.is_some()) {
+            let processing = self.processing.get(partition);
+            let waiting = progress.received.iter().filter(|offset| {
+                processing
+                    .is_none_or(|it| *offset >= it.committed.0 && !it.processed.contains(*offset))
+            });
+            count +=
+                waiting.filter(|offset| ledger.is_readable(*partition, *offset)).count() as u64;
+        }
+        count
+    }
+
     fn never_processed(&self, now: Instant, ledger: &Ledger) -> u64 {
         let live = self.processing.iter().filter_map(|(partition, processing)| {
             Some((ledger.partition(*partition)?, processing))
@@ -495,6 +521,7 @@ impl ConsumerProgress {
     ) {
         let LogPosition { partition, offset } = location;
         self.members.insert(event.process);
+        self.move_to(partition, offset);
         self.polled.skip_to(partition, offset);
         self.processed.skip_to(partition, offset);
         let is_new =

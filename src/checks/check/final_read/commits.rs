@@ -223,7 +223,9 @@ impl OffsetValue {
         match self {
             Self::Exact(offset) => offset == actual,
             Self::Position(offset) => {
-                offset <= actual && read.index_from(offset) == read.index_from(actual)
+                let is_in_log = offset < actual && read.log_end.is_none_or(|end| actual <= end);
+                offset == actual
+                    || (is_in_log && read.index_from(offset) == read.index_from(actual))
             }
             Self::Reset(_) if read.log_end.is_none() => true,
             Self::Reset(SeekTo::Beginning) => actual <= read.start,

@@ -94,7 +94,8 @@ impl SendResults {
             ClientFact::SendFailed { .. } => {
                 self.update(sends.completed_at(event.step), |result| result.is_rejected = true);
             }
-            ClientFact::SendRefused { .. } => self.refused += 1,
+            // The event has no key, so a later one could belong to a probe.
+            ClientFact::SendRefused { .. } if state.phase.is_scripted() => self.refused += 1,
             ClientFact::SendRetried { partition, first, records, .. } => {
                 let batch = sends.pending(producer, *partition).skip_while(|it| it.id < *first);
                 self.update(batch.take(*records as usize), |result| result.is_retried = true);

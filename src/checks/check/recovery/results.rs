@@ -88,7 +88,7 @@ impl Snapshots {
 
 /// Returns whether the recovery phase exercises a check.
 fn needs_recovery(check: CheckId) -> bool {
-    check.harm() == Harm::Stalled
+    check.harm() == Harm::Stalled || check == CheckId::FinalRead
 }
 
 /// Returns the results at the end of the scripted part, if a recovery phase has followed it.
