@@ -577,11 +577,13 @@ fn idempotent_producer_may_duplicate_only_after_send_timeout_or_deletion() {
                 LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(0), new },
             );
         }
-        let code = ErrorCode::OutOfOrderSequenceNumber;
-        cluster.push(
-            PRODUCER,
-            ClientFact::SendRetried { partition: ORDERS, first: sent.send, records: 1, code },
-        );
+        // The response to the stored attempt is lost, and the next attempt is rejected.
+        for code in [ErrorCode::RequestTimedOut, ErrorCode::OutOfOrderSequenceNumber] {
+            cluster.push(
+                PRODUCER,
+                ClientFact::SendRetried { partition: ORDERS, first: sent.send, records: 1, code },
+            );
+        }
         let second = cluster.append(&[sent.digest]);
         cluster.replicate_all();
         cluster.advance(second + 1);

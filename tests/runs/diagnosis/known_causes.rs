@@ -361,3 +361,30 @@ fn blocker_that_did_not_delay_the_request_is_no_cause() {
         assert!(text.contains(cause) && !text.contains(bystander), "{name}: {text}");
     }
 }
+
+#[test]
+fn all_failed_calls_of_a_batch_that_outlasts_its_transaction_have_one_cause() {
+    let scenario = parse_valid(
+        "name = 'slow-batch'
+        edition = 3
+        duration = '100s'
+        cluster = { brokers = 3, kafka = '3.6' }
+        topics = [{ name = 'input' }, { name = 'output' }]
+        producers = [{ id = 'p', topic = 'input', load = { from = '10s', until = '20s', rate = 40 } }]
+        [[consumers]]
+        id = 'c'
+        group = 'g'
+        start = '25s'
+        topics = ['input']
+        config = { 'auto.offset.reset' = 'earliest' }
+        processing = { per-record = '100ms', commit = 'transaction', writes = { topic = 'output', config = { 'transaction.timeout.ms' = 10000 } } }",
+    );
+    let incidents = Diagnosis::from_seed(&scenario, 1).incidents;
+    for kind in [IncidentKind::FailedSends, IncidentKind::Reprocessed] {
+        let of_kind: Vec<_> = incidents.iter().filter(|it| it.kind == kind).collect();
+        assert!(of_kind.iter().any(|it| it.size() > 256), "{of_kind:?}");
+        for incident in of_kind {
+            assert_eq!(incident.mechanism.as_ref().map(|it| it.rule), Some("transaction-timeout"));
+        }
+    }
+}

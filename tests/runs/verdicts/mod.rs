@@ -1,6 +1,7 @@
 //! Tests that a verdict reports every violation that has no excuse, and nothing else.
 
 mod admin_results;
+mod bounds;
 mod broken_rules;
 mod conclusions;
 mod consumer_kinds;
