@@ -8,12 +8,8 @@ pub use crate::revisions::{
 };
 pub use crate::scenario::internal::shipped_text;
 pub use crate::trial::search::counterexample::shrink_counterexample;
-<<<<<<< HEAD
 pub use tribunal_checks::internal::{Direction, Obligation, SETTINGS_WITHOUT_OBLIGATION};
-pub use tribunal_model::internal::Rule;
-=======
 pub use tribunal_model::internal::{Rule, is_final_read};
->>>>>>> 14625847 (trace: keep the final read out of the clients' views)
 
 /// Records that the run of `history` was interrupted, which its events do not show.
 pub fn mark_interrupted(history: &mut crate::history::History) {
