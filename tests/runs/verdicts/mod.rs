@@ -12,6 +12,7 @@ mod findings;
 mod group_violations;
 mod near_misses;
 mod new_violations;
+mod obligations;
 mod unrelated_changes;
 mod valid_scenarios;
 

@@ -5,7 +5,7 @@ use std::fs;
 
 use tribunal_core::check::CLAIMS;
 use tribunal_core::config::Profile;
-use tribunal_core::internal::Rule;
+use tribunal_core::internal::{Direction, Obligation, Rule, SETTINGS_WITHOUT_OBLIGATION};
 
 use super::{book, code_spans, compare, files_below, links, report, root, text};
 use crate::support::directory::Directory;
@@ -18,6 +18,34 @@ fn checks_page_lists_every_check() {
         table += &format!("| `{}` | {} | {} |\n", check.name, check.sentence, check.needs);
     }
     compare_table("checks.md", &table);
+}
+
+#[test]
+fn obligations_page_lists_every_obligation() {
+    let list = |names: &[&str]| {
+        names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
+    };
+    let mut table =
+        String::from("| settings | direction | obligation | check | kind of violation |\n");
+    table += "|---|---|---|---|---|\n";
+    for info in Obligation::ALL.iter().map(|obligation| obligation.info()) {
+        let direction = match info.direction {
+            Direction::By => "by",
+            Direction::NotBefore => "not before",
+        };
+        table += &format!(
+            "| {} | {direction} | {} | `{}` | `{}` |\n",
+            list(info.settings),
+            info.sentence,
+            info.check.name(),
+            info.kind
+        );
+    }
+    table += "\n## Settings without an obligation\n\n| settings | reason |\n|---|---|\n";
+    for (settings, reason) in SETTINGS_WITHOUT_OBLIGATION {
+        table += &format!("| {} | {reason} |\n", list(settings));
+    }
+    compare_table("obligations.md", &table);
 }
 
 #[test]
