@@ -6,7 +6,9 @@
 use std::path::Path;
 
 use tribunal::error::ErrorCode;
-use tribunal::event::{ClientFact, Fact, GroupFact, NetworkFact, RaftFact, ShareFact, WorldFact};
+use tribunal::event::{
+    ClientFact, Fact, GroupFact, GroupState, NetworkFact, RaftFact, ShareFact, WorldFact,
+};
 use tribunal::{Instant, Outcome};
 use tribunal_core::internal::FIRST_REPLAYABLE;
 use tribunal_model::internal::Rule;
@@ -88,6 +90,19 @@ former_rules! {
     unsent_batches_leave_a_gap: ReleaseUnsentSequences,
         input("stall-after-heal"),
         |run| has_error(run, ErrorCode::OutOfOrderSequenceNumber);
+
+    sequence_gap_outlasts_the_retries: BumpEpochAfterLastRetry,
+        input("gap-after-last-retry"),
+        |run| !has!(run, Fact::Client(ClientFact::SendAcknowledged { .. }), from 5);
+
+    unsent_request_is_delivered: AbandonHandshakeOnClose,
+        input("abandoned-handshake"),
+        |run| run.verdict.duplicate_records > 0;
+
+    restored_target_blocks_the_rebalance: AcknowledgeRestoredTarget,
+        input("restored-target"),
+        |run| !has!(run, Fact::Group(GroupFact::GroupStateChanged { state: GroupState::Stable, .. }),
+            from 31);
 
     assignor_ignores_racks: RackAwareAssignment,
         input("rack-assignment"),

@@ -202,6 +202,17 @@ rules! {
         source: "TransactionMarkerChannelManager.txnLogAppendRetryQueue",
         former: "a transaction coordinator resends the markers if its final write times out",
     }
+    BumpEpochAfterLastRetry {
+        edition: 3, revision: 6,
+        source: "TransactionManager.handleFailedBatch",
+        former: "an idempotent producer with few `retries` never recovers from a gap in its \
+                 sequence numbers",
+    }
+    AbandonHandshakeOnClose {
+        edition: 3, revision: 6,
+        former: "a request that counts as unsent is delivered if its connection is established at \
+                 the moment of its timeout",
+    }
 
     // Consumer groups
     GroupErrors {
@@ -240,6 +251,12 @@ rules! {
         edition: 3, revision: 4,
         source: "GroupMetadataManager.classicGroupJoinToConsumerGroup",
         former: "a group can keep an outdated assignment when it returns to the classic protocol",
+    }
+    AcknowledgeRestoredTarget {
+        edition: 3, revision: 6,
+        source: "ConsumerHeartbeatRequestManager.HeartbeatState",
+        former: "a KIP-848 member does not acknowledge a target assignment that changes back \
+                 between two polls",
     }
 
     // Share groups

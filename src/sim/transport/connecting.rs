@@ -20,8 +20,10 @@ use crate::env::SimEnv;
 use crate::faults::FaultTask;
 use crate::process::{ProcessIndex, Slots};
 use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
+use tribunal_model::context::Effect;
 use tribunal_model::event::{CloseReason, ConnectionNumber, DropReason, NetworkFact, Purpose};
 use tribunal_model::ids::ProcessId;
+use tribunal_model::internal::Rule;
 use tribunal_model::time::{CausalContext, Duration, Instant};
 
 /// The times at which the operating system sends a SYN, relative to the first attempt. The last
@@ -159,6 +161,16 @@ impl Transport {
             *self.setup_failures.entry((client, server, purpose)).or_default() += 1;
             self.drop_blocked(attempt.queued, attempt.block_reason, env);
             return Some(self.time_out(connection, CloseReason::SetupTimedOut));
+        }
+        // A close takes effect at the end of the client's turn, but the client already relies on
+        // the queued requests not being sent. The close removes the attempt.
+        let is_closing = slots[client].pending_effects.iter().any(|effect| {
+            matches!(effect, Effect::Close { server: peer, purpose: closed }
+                if *peer == slots[server].id && *closed == purpose)
+        });
+        if is_closing && env.setup.corrections.rules.contains(Rule::AbandonHandshakeOnClose) {
+            self.attempts.insert(number, attempt);
+            return None;
         }
         if let Some(block_reason) = self.send_syn(&connection, slots, env) {
             attempt.lost_syns += 1;

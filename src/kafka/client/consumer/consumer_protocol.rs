@@ -21,6 +21,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ClientFact;
 use tribunal_model::ids::{BrokerId, TopicPartition};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{ConsumerGroupHeartbeatResponse, NamedPartition};
 
 impl KafkaConsumer {
@@ -202,7 +203,11 @@ impl KafkaConsumer {
         // (KIP-848).
         match &response.assignment {
             Some(target) => {
-                member.set_target(target, &owned);
+                let was_reconciling = member.state == MembershipState::Reconciling;
+                let is_changed = member.set_target(target, &owned);
+                if was_reconciling && !is_changed && cx.follows(Rule::AcknowledgeRestoredTarget) {
+                    member.acknowledge_again();
+                }
             }
             None if member.state == MembershipState::Joining => {
                 member.state = MembershipState::Stable;

@@ -266,4 +266,12 @@ impl ConsumerMember {
         };
         is_changed
     }
+
+    /// Reconciles and acknowledges a target that has changed back to the owned partitions. The
+    /// coordinator waits for the revocation of partitions that the member never took. Kafka detects
+    /// this case by numbering its targets (`LocalAssignment.localEpoch`).
+    pub(in crate::client) fn acknowledge_again(&mut self) {
+        self.state = MembershipState::Reconciling;
+        self.sent_fields.owned = None;
+    }
 }

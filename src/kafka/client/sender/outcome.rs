@@ -15,6 +15,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ClientFact;
 use tribunal_model::ids::{BrokerId, Offset};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{ProduceResponse, ProducedPartition};
 use tribunal_model::time::Timestamp;
 
@@ -115,12 +116,17 @@ impl Sender {
             _ => is_before_deadline && has_retries && code.is_retriable(),
         };
         if !should_retry {
-            self.fail_batch(
-                key,
-                code,
-                if has_retries { BatchFailure::Rejected } else { BatchFailure::Exhausted },
-                cx,
-            );
+            // This error shows a gap in the sequence numbers even if the batch has no retries
+            // left, and only a new epoch closes the gap (`TransactionManager.handleFailedBatch`).
+            let has_gap = code == ErrorCode::OutOfOrderSequenceNumber
+                && self.transactions.is_none()
+                && cx.follows(Rule::BumpEpochAfterLastRetry);
+            let reason = if has_retries || has_gap {
+                BatchFailure::Rejected
+            } else {
+                BatchFailure::Exhausted
+            };
+            self.fail_batch(key, code, reason, cx);
             return;
         }
         let delay =
