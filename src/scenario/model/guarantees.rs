@@ -11,7 +11,7 @@ use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::config::{IsolationLevel, ProducerConfig, TopicConfig};
 use tribunal_model::event::Acks;
 use tribunal_model::ids::{ProcessId, Sequence};
-use tribunal_model::time::Duration;
+use tribunal_model::time::{Duration, Instant};
 
 impl Scenario {
     /// Returns the guarantees that apply under the current settings.
@@ -104,7 +104,12 @@ impl Scenario {
                 ClientStart { at: first.max(producer.start), reads: BTreeSet::new() },
             ))
         };
-        let consumers = self.consumers.iter().filter(|consumer| !consumer.setup.assign.is_empty());
+        // A disabled consumer starts after the end of the run, and never becomes active.
+        let end = Instant::ZERO.plus(self.duration);
+        let consumers = self
+            .consumers
+            .iter()
+            .filter(|consumer| !consumer.setup.assign.is_empty() && consumer.start <= end);
         let consumer_start = |consumer: &ConsumerSpec| {
             let input_topics =
                 consumer.setup.assign.iter().map(|(topic, _)| topic.clone()).collect();

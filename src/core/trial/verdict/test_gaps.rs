@@ -11,6 +11,7 @@ use crate::check::{ClientSummary, Counts};
 use crate::event::{FaultIndex, counted};
 use crate::ids::ProcessId;
 use crate::scenario::{ChaosKind, Scenario};
+use crate::time::Instant;
 use tribunal_model::pattern::Pattern;
 
 /// A clause that describes a doubt, and the kind of problem that a test can allow to dismiss it.
@@ -110,6 +111,10 @@ pub(super) fn unfinished_work(
     counts: &Counts,
 ) -> Vec<TestGap> {
     let mut gaps = Vec::new();
+    // A disabled client starts after the end of the run, and owes no work.
+    let end = Instant::ZERO.plus(scenario.duration);
+    let consumers = || scenario.consumers.iter().filter(|consumer| consumer.start <= end);
+    let producers = scenario.producers.iter().filter(|producer| producer.start <= end);
     for consumer_summary in client_summary
         .readers
         .iter()
@@ -123,11 +128,7 @@ pub(super) fn unfinished_work(
             format!("{noun} {} left {records} unread", consumer_summary.name),
         ));
     }
-    // In a swarm, each seed omits some clients on purpose.
-    if scenario.is_swarm {
-        return gaps;
-    }
-    let shares = scenario.consumers.iter().filter_map(|consumer| consumer.setup.share.as_ref());
+    let shares = consumers().filter_map(|consumer| consumer.setup.share.as_ref());
     for name in shares.map(|share| share.group.as_str()).collect::<std::collections::BTreeSet<_>>()
     {
         let group = client_summary
@@ -151,12 +152,9 @@ pub(super) fn unfinished_work(
             ));
         }
     }
-    let inputs: Vec<&String> =
-        scenario.producers.iter().map(|producer| &producer.setup.topic).collect();
-    let outputs = scenario
-        .consumers
-        .iter()
-        .filter_map(|consumer| Some(&consumer.setup.application.writes.as_ref()?.topic));
+    let inputs: Vec<&String> = producers.map(|producer| &producer.setup.topic).collect();
+    let outputs =
+        consumers().filter_map(|consumer| Some(&consumer.setup.application.writes.as_ref()?.topic));
     for topic in
         inputs.iter().copied().chain(outputs).filter(|topic| {
             counts.acked > 0 && !client_summary.topics_with_records.contains(*topic)
@@ -165,7 +163,7 @@ pub(super) fn unfinished_work(
         gaps.push((Allowance::Idle, format!("no record was committed to {topic}")));
     }
     // The parser verifies the names of topics, but it cannot verify a pattern.
-    for text in scenario.consumers.iter().filter_map(|consumer| consumer.setup.pattern.as_ref()) {
+    for text in consumers().filter_map(|consumer| consumer.setup.pattern.as_ref()) {
         let topics = &client_summary.topics_with_records;
         let matches = |pattern: Pattern| topics.iter().any(|topic| pattern.matches(topic));
         if !topics.is_empty() && !Pattern::compile(text).is_ok_and(matches) {
