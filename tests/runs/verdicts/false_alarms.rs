@@ -230,7 +230,9 @@ fn aborted_offset_commit_that_a_follower_never_fetches_leaves_no_stale_key() {
 
 #[track_caller]
 fn assert_seed_passes(name: &str, seed: u64) {
-    let (_, text) = tribunal::scenario::embedded(name).expect("the scenario is built in");
+    // The seeds were found with the texts of this revision.
+    let (_, text) =
+        tribunal_scenario::internal::shipped_text(name, Some(5)).expect("the scenario is built in");
     let verdict = tribunal::run(&tribunal_tests::parse_valid(text), seed).verdict;
     assert!(verdict.failures.is_empty(), "{verdict}");
 }

@@ -18,7 +18,6 @@ mod valid_scenarios;
 
 use tribunal::check::{Checks, Violation};
 use tribunal::event::Event;
-use tribunal::scenario::embedded;
 use tribunal::trial::Outcome;
 use tribunal::{Scenario, Trial};
 use tribunal_tests::generated::without_expectations;
@@ -31,7 +30,9 @@ fn text_of(name: &str) -> String {
         std::fs::read_to_string(format!("data/verdicts/{name}.toml"))
             .unwrap_or_else(|error| panic!("{name}: {error}"))
     };
-    embedded(name).map_or_else(file, |(_, text)| text.to_owned())
+    // The seeds in these tests were found with the texts of this revision.
+    tribunal_scenario::internal::shipped_text(name, Some(5))
+        .map_or_else(file, |(_, text)| text.to_owned())
 }
 
 fn unexpecting(name: &str) -> Scenario {
