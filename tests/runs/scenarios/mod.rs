@@ -11,3 +11,4 @@ mod museum;
 mod resolved;
 mod settings;
 mod values;
+mod variations;

@@ -1,5 +1,6 @@
 //! Tests the random faults that a search uses, and the failures that searches have found.
 
+mod configurations;
 mod coverage;
 mod export;
 mod findings;
@@ -8,6 +9,7 @@ mod operators;
 mod recovery;
 mod shrink;
 mod strategies;
+mod useful_work;
 
 use tribunal::{Outcome, Scenario};
 use tribunal_tests::parse_valid;

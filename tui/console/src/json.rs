@@ -20,9 +20,11 @@ pub fn run_json(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Value {
         .iter()
         .map(|fault| json!({ "fault": fault.text, "effect": fault.effect.to_string() }))
         .collect();
+    let random_settings: Value = scenario.sampled_settings(outcome.seed).into_iter().collect();
     json!({
         "scenario": scenario.name,
         "seed": outcome.seed,
+        "random_settings": random_settings,
         "version": env!("CARGO_PKG_VERSION"),
         "revision": tribunal_core::internal::run_revision(scenario),
         "events": outcome.summary.events,
