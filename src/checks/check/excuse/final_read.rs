@@ -2,7 +2,7 @@
 //! looks for.
 
 use super::{Case, Excuse, ExcuseReason};
-use tribunal_model::event::{ControllerFact, Event, Fact, WorldFact};
+use tribunal_model::event::{ControllerFact, DiskFault, Event, Fact, WorldFact};
 use tribunal_model::files::{DirectoryPath, FileName};
 use tribunal_model::ids::{Digest, LeaderEpoch, ProcessId, Step, TopicPartition};
 use tribunal_model::sorted::SortedMap;
@@ -22,7 +22,13 @@ impl FinalReadEvidence {
             Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) => {
                 self.unfenced.entry(ProcessId::Broker(*broker)).or_default().push(event.step);
             }
-            Fact::World(WorldFact::DiskCorrupted { file, .. }) => {
+            Fact::World(
+                WorldFact::DiskCorrupted { file, .. }
+                | WorldFact::DiskFaulted {
+                    file,
+                    fault: DiskFault::MisdirectedWrite | DiskFault::SyncFailed,
+                },
+            ) => {
                 if let (DirectoryPath::Log(_, partition), FileName::Segment(_)) =
                     (file.folder, file.name)
                 {

@@ -245,8 +245,8 @@ impl<'a> Cleanup<'a> {
     /// without appearing in the final read.
     fn hidden_at(&self, send: ClientSend<'_>) -> Option<Offset> {
         let result = send.result;
-        let is_stored_once = !(result.is_retried || result.is_duplicated)
-            || self.state.guarantees.idempotent.contains(&send.call.producer);
+        let is_stored_once =
+            result.resends == 0 || self.state.guarantees.idempotent.contains(&send.call.producer);
         let only_offset = result.offset.filter(|_| is_stored_once);
         let appended = self.skew.earliest(send.call.sent.at);
         let is_expired_tombstone = result.is_tombstone

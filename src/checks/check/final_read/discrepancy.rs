@@ -1,6 +1,8 @@
 //! The differences between the account and the final read, and the violations of other checks that
 //! already describe them.
 
+use std::collections::VecDeque;
+
 use crate::check::list::RunEnd;
 use crate::check::violation::Detection;
 use crate::check::{CheckId, Harm, LogPosition, Violation, ViolationKind, check_info};
@@ -108,22 +110,30 @@ pub(super) fn is_failure(violation: &Violation) -> bool {
     violation.excuse.is_none() && check_info(violation.check).is_some_and(|info| !info.advisory)
 }
 
-impl Discrepancy {
-    /// Returns the violation with which another check has reported the same damage, or the loss of
-    /// the state that the result depends on.
-    pub(super) fn find_report<'a>(
-        &self,
-        reported: &[(CheckId, &'a Violation)],
-        end: &RunEnd<'_>,
-    ) -> Option<&'a Violation> {
-        let logs = self.state_logs(end);
-        let report = reported.iter().find(|(check, other)| {
-            self.is_same_damage(*check, other)
-                || (*check == CheckId::CommittedKept && self.depends_on_loss(other, &logs))
-        });
-        report.map(|(_, violation)| *violation)
+/// The violations that the other checks have reported.
+pub(super) struct Reports<'a>(VecDeque<(CheckId, &'a Violation)>);
+
+impl<'a> Reports<'a> {
+    pub(super) fn new(end: &RunEnd<'a>) -> Self {
+        let reported = end.reported.iter();
+        Self(reported.filter_map(|it| Some((CheckId::from_name(it.check)?, it))).collect())
     }
 
+    /// Returns a violation that describes the same damage, or the loss of the state that the
+    /// result depends on.
+    pub(super) fn find(&mut self, own: &Discrepancy, end: &RunEnd<'_>) -> Option<&'a Violation> {
+        let logs = own.state_logs(end);
+        let index = self.0.iter().position(|(check, other)| {
+            own.is_same_damage(*check, other)
+                || (*check == CheckId::CommittedKept && own.depends_on_loss(other, &logs))
+        })?;
+        // Both lists are mostly in offset order, so the next search starts at this violation.
+        self.0.rotate_left(index);
+        self.0.front().map(|(_, violation)| *violation)
+    }
+}
+
+impl Discrepancy {
     fn is_same_damage(&self, check: CheckId, other: &Violation) -> bool {
         let own = &self.detection.subject;
         let is_same_partition = own.partition == other.subject.partition;

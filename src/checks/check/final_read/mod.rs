@@ -37,13 +37,13 @@ mod snapshot;
 pub use fates::{RecordAccount, record_account};
 pub use plan::{ClientPlan, CommandNotation};
 
+use super::CheckInfo;
 use super::finding::{CheckContext, Finding};
 use super::list::{Check, RunEnd, Shared};
-use super::{CheckId, CheckInfo};
 use admin::AdminCalls;
 use cleanup::ClockSkew;
 use commits::Commits;
-use discrepancy::Discrepancies;
+use discrepancy::{Discrepancies, Reports};
 use readers::Readers;
 use records::RecordComparison;
 use requests::Requests;
@@ -165,13 +165,9 @@ impl Check for FinalRead {
         self.admin.compare_topics(snapshot, state, &mut found);
 
         finding.count_cases(found.cases);
-        let reported: Vec<_> = end
-            .reported
-            .iter()
-            .filter_map(|it| Some((CheckId::from_name(it.check)?, it)))
-            .collect();
+        let mut reports = Reports::new(end);
         for discrepancy in found.list {
-            let Some(report) = discrepancy.find_report(&reported, end) else {
+            let Some(report) = reports.find(&discrepancy, end) else {
                 finding.report_at_end(end, discrepancy.detection);
                 continue;
             };

@@ -69,7 +69,7 @@ impl RecordComparison {
             let mut log = LogComparison { account, state, partition, read, cleanup, found };
             let is_claimed = log.compare_acknowledged(sends, &mut comparison);
             log.compare_unclaimed(&is_claimed, &comparison);
-            log.compare_polled(&comparison);
+            log.compare_polled(sends, &comparison);
             if let Some((offset, ErrorCode::CorruptMessage)) = read.error {
                 log.report(DiscrepancyKind::Corrupt, offset, None, "is in a corrupt batch");
             }
@@ -87,6 +87,10 @@ impl RecordComparison {
         if let Some(own) = send.result.transaction.and_then(|it| self.transactions.get_mut(it)) {
             *own = result;
         }
+    }
+
+    fn is_readable(&self, send: ClientSend<'_>) -> bool {
+        self.presence.get(send.call.number) == Some(&Some(Presence::Readable))
     }
 
     fn set_presence(&mut self, send: ClientSend<'_>, presence: Presence) {
@@ -254,37 +258,28 @@ impl<'a> LogComparison<'a> {
 
     /// Finds a send for each record of the final read that no acknowledgment accounts for.
     fn compare_unclaimed(&mut self, is_claimed: &[bool], comparison: &RecordComparison) {
-        // The number of sends of each content that can still account for a record.
-        let mut spare: SortedMap<Digest, usize> = SortedMap::new();
+        let mut spare: SortedMap<Digest, u32> = SortedMap::new();
+        let mut duplicates: SortedMap<Digest, (ClientSend<'_>, u32)> = SortedMap::new();
         let has_transactions = !comparison.transactions.is_empty();
-        for (record, _) in self.read.records().iter().zip(is_claimed).filter(|(_, it)| !**it) {
+        let read = self.read;
+        for (record, _) in read.records().iter().zip(is_claimed).filter(|(_, it)| !**it) {
             let ReadRecord { offset, digest, .. } = *record;
-            let is_spare = |send: &ClientSend<'_>| {
-                let presence = comparison.presence.get(send.call.number).copied().flatten();
-                send.may_be_visible() && presence != Some(Presence::Readable)
-            };
-            let spare = spare
-                .entry(digest)
-                .or_insert_with(|| self.identical(digest).filter(is_spare).count());
+            let spare =
+                spare.entry(digest).or_insert_with(|| self.spare_copies(digest, comparison));
             let mut candidates = self.identical(digest).take_while(|_| has_transactions);
-            let acknowledged = candidates.find(|send| send.result.offset == Some(offset));
-            if acknowledged.is_none() && *spare > 0 {
+            let aborted = candidates.find(|send| send.result.offset == Some(offset));
+            if aborted.is_none() && *spare > 0 {
                 *spare -= 1;
                 continue;
             }
             // A send without an acknowledgment is the most likely source of the record.
-            let send = acknowledged.or_else(|| {
-                self.identical(digest).min_by_key(|it| {
-                    let is_resent = it.result.is_retried || it.result.is_duplicated;
-                    (!(is_resent && it.may_be_visible()), it.result.offset.is_some())
-                })
-            });
+            let send = aborted.or_else(|| self.identical(digest).min_by_key(|it| it.result.offset));
             let (kind, problem) = match send {
                 None => (DiscrepancyKind::NeverSent, "has a record that no producer sent"),
-                Some(send) if send.may_be_visible() => (
-                    DiscrepancyKind::Duplicate,
-                    "has a record that is stored more often than it was sent",
-                ),
+                Some(send) if send.may_be_visible() => {
+                    duplicates.entry(digest).or_insert((send, 0)).1 += 1;
+                    continue;
+                }
                 Some(ClientSend { transaction: Some(_), .. }) => (
                     DiscrepancyKind::Uncommitted,
                     "is readable with read_committed, although its transaction was not committed",
@@ -295,10 +290,41 @@ impl<'a> LogComparison<'a> {
             };
             self.report(kind, offset, send, problem);
         }
+        // The last copies are the duplicates, even if a retry was acknowledged at one of them.
+        let mut copies = Vec::new();
+        for record in read.records().iter().rev() {
+            if let Some((send, count @ 1..)) = duplicates.get_mut(&record.digest) {
+                *count -= 1;
+                copies.push((record.offset, *send));
+            }
+        }
+        for (offset, send) in copies.into_iter().rev() {
+            let problem = "has a record that is stored more often than it was sent";
+            self.report(DiscrepancyKind::Duplicate, offset, Some(send), problem);
+        }
+    }
+
+    /// Returns how often a key and value may be readable at offsets that no acknowledgment names.
+    fn spare_copies(&self, digest: Digest, comparison: &RecordComparison) -> u32 {
+        // If an application sends the same content repeatedly, as with tombstones, a copy cannot
+        // be attributed to one send. Each resend may then have added a copy.
+        let is_ambiguous = self.identical(digest).nth(1).is_some();
+        let mut copies = 0;
+        for send in self.identical(digest).filter(|send| send.may_be_visible()) {
+            copies += u32::from(!comparison.is_readable(send));
+            if is_ambiguous {
+                copies += send.result.resends;
+            }
+        }
+        copies
     }
 
     /// Looks for the records that polls have returned, but that were not acknowledged at their offsets.
-    fn compare_polled(&mut self, comparison: &RecordComparison) {
+    fn compare_polled(&mut self, sends: &[ClientSend<'a>], comparison: &RecordComparison) {
+        let mut absent = SortedMap::new();
+        for &send in sends.iter().filter(|send| !comparison.is_readable(**send)) {
+            absent.extend(send.result.offset.map(|offset| ((offset, send.call.digest), send)));
+        }
         for polled in self.account.readers.polled(self.partition) {
             let offset = polled.offset;
             if self.read.record(offset).is_some_and(|record| record.digest == polled.digest) {
@@ -306,11 +332,14 @@ impl<'a> LogComparison<'a> {
             }
             let is_committed = |send| comparison.result(send) == TransactionResult::Committed;
             let sends = || self.identical(polled.digest);
-            let acknowledged = sends().find(|send| send.result.offset == Some(offset));
+            let acknowledged = absent.get(&(offset, polled.digest)).copied();
+            if acknowledged.is_some_and(is_committed) {
+                continue;
+            }
             // A `read_uncommitted` consumer also receives the records of aborted transactions.
             let is_required = self.state.guarantees.read_committed.contains(&polled.consumer)
                 || sends().all(is_committed);
-            if acknowledged.is_some_and(is_committed) || !is_required {
+            if !is_required {
                 continue;
             }
             if self.read.is_unreadable(offset) {

@@ -25,7 +25,8 @@ pub(super) struct SendResult {
     pub(super) offset: Option<Offset>,
     /// Whether the producer reported that the record was not written.
     pub(super) is_rejected: bool,
-    pub(super) is_retried: bool,
+    /// The number of times that the producer or the network may have resent the record.
+    pub(super) resends: u32,
     /// Whether the network may have delivered a request with the record twice. The producer sees
     /// only one of the responses.
     pub(super) is_duplicated: bool,
@@ -84,7 +85,7 @@ impl SendResults {
                 is_tombstone: record.value.is_none(),
                 offset: None,
                 is_rejected: false,
-                is_retried: false,
+                resends: 0,
                 is_duplicated: false,
                 transaction: self.current.get(&producer).copied(),
             }),
@@ -98,7 +99,7 @@ impl SendResults {
             ClientFact::SendRefused { .. } if state.phase.is_scripted() => self.refused += 1,
             ClientFact::SendRetried { partition, first, records, .. } => {
                 let batch = sends.pending(producer, *partition).skip_while(|it| it.id < *first);
-                self.update(batch.take(*records as usize), |result| result.is_retried = true);
+                self.update(batch.take(*records as usize), |result| result.resends += 1);
             }
             ClientFact::TransactionCalled { id, call: TransactionCall::Begin } => {
                 self.current.insert(producer, self.transactions.len());
@@ -132,7 +133,10 @@ impl SendResults {
         let oldest = sends.oldest_pending().filter(|send| send.producer == client);
         let pending = oldest.flat_map(|send| sends.pending(client, send.partition));
         let completed = sends.completed_since(sent).filter(|send| send.producer == client);
-        self.update(pending.chain(completed), |result| result.is_duplicated = true);
+        self.update(pending.chain(completed), |result| {
+            result.is_duplicated = true;
+            result.resends += 1;
+        });
     }
 
     /// Abandons the transaction of a producer that has terminated or has been replaced.
