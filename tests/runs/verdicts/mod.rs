@@ -8,6 +8,7 @@ mod consumer_kinds;
 mod custom_checks;
 mod exemptions;
 mod false_alarms;
+mod final_read;
 mod findings;
 mod group_violations;
 mod near_misses;

@@ -1,0 +1,469 @@
+//! Tests the comparison of the clients' results with the final read. Most tests change only what
+//! the final read returns, as a broker would whose events do not show what it stores.
+
+use std::sync::Arc;
+
+use tribunal::Scenario;
+use tribunal::check::{Checks, ExcuseReason, Status};
+use tribunal::error::ErrorCode;
+use tribunal::event::{
+    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, PositionReason, ReadRecord,
+    ShareFact, TransactionCall, WorldFact,
+};
+use tribunal::ids::{Digest, Offset};
+use tribunal_checks::internal::record_account;
+use tribunal_model::internal::is_final_read;
+use tribunal_sim::host::{RunOptions, Session};
+use tribunal_sim::internal::recover;
+use tribunal_tests::parse_valid;
+
+use super::text_of;
+
+const CHECK: &str = "final-read";
+
+/// The events of a run and of its recovery phase.
+#[derive(Clone)]
+struct Run {
+    scenario: Scenario,
+    events: Vec<Event>,
+}
+
+impl Run {
+    fn from_text(text: &str) -> Self {
+        let scenario = parse_valid(text);
+        let options = RunOptions::from_seed(scenario.seed);
+        let mut session = Session::new(&scenario, &options);
+        let mut checks = scenario.checks();
+        let mut events = Vec::new();
+        session.run_to_end(&mut |event, source| {
+            checks.observe(event);
+            events.push((event.clone(), source));
+        });
+        recover(session, &scenario, scenario.seed, &mut checks, Some(&mut events));
+        Self { scenario, events: events.into_iter().map(|(event, _)| event).collect() }
+    }
+
+    /// Sends `a=1`, `b=2`, `a=3`, a tombstone for `b` and `c=5`, which get the offsets 0 to 4 unless
+    /// they are in transactions.
+    fn new(topic_config: &str, producer_keys: &str, other_keys: &str) -> Self {
+        Self::from_text(&format!(
+            r#"
+            name = "final-read"
+            profile = "fast"
+            duration = "12s"
+            cluster = {{ brokers = 3 }}
+            topics = [{{ name = "orders", assignment = [[1, 2, 3]], config = {{ {topic_config} }} }}, {{ name = "results", replication-factor = 3 }}]
+            {other_keys}
+            [[producers]]
+            id = "shop"
+            topic = "orders"
+            send = [
+                {{ at = "3s", key = "a", value = "1" }},
+                {{ at = "3100ms", key = "b", value = "2" }},
+                {{ at = "5s", key = "a", value = "3" }},
+                {{ at = "5100ms", key = "b" }},
+                {{ at = "7s", key = "c", value = "5" }},
+            ]
+            {producer_keys}
+            "#
+        ))
+    }
+
+    fn with_group(processing: &str, other_keys: &str) -> Self {
+        let consumer = format!(
+            r#"consumers = [{{ id = "packer", group = "packers", topics = ["orders"], config = {{ "auto.offset.reset" = "earliest" }}, processing = {{ {processing} }} }}]
+            {other_keys}"#
+        );
+        Self::new("", "", &consumer)
+    }
+
+    /// Changes the events, and omits those for which `edit` returns false.
+    fn edit(&self, edit: impl FnMut(&mut Event) -> bool) -> Self {
+        let mut run = self.clone();
+        run.events.retain_mut(edit);
+        run
+    }
+
+    fn edit_read(&self, mut edit: impl FnMut(&mut ClientFact)) -> Self {
+        self.edit(|event| {
+            if is_final_read(event)
+                && let Fact::Client(fact) = &mut event.fact
+            {
+                edit(fact);
+            }
+            true
+        })
+    }
+
+    /// Changes the records that the final read returns for `orders`.
+    fn edit_records(&self, edit: impl FnOnce(&mut Vec<ReadRecord>)) -> Self {
+        let mut edit = Some(edit);
+        self.edit_read(|fact| {
+            if let ClientFact::PollReturned { poll } = fact
+                && let Some(edit) = edit.take()
+            {
+                edit(&mut Arc::make_mut(poll).records);
+            }
+        })
+    }
+
+    fn without(&self, offsets: &[u64]) -> Self {
+        self.edit_records(|records| records.retain(|record| !offsets.contains(&record.offset.0)))
+    }
+
+    /// Adds the record that was appended to `orders` at `source` to the final read, at `target`.
+    fn with_copy(&self, source: u64, target: u64) -> Self {
+        let names = self.checks().names().clone();
+        let copy = self.events.iter().find_map(|event| match &event.fact {
+            Fact::Log(LogFact::RecordsAppended { partition, batch })
+                if names.topic(partition.topic) == "orders" =>
+            {
+                let record = batch.records.iter().find(|record| record.offset.0 == source)?;
+                Some(ReadRecord {
+                    offset: Offset(target),
+                    leader_epoch: batch.leader_epoch,
+                    timestamp: record.timestamp,
+                    key: record.key.clone(),
+                    digest: record.digest,
+                })
+            }
+            _ => None,
+        });
+        self.edit_records(|records| {
+            let index = records.partition_point(|record| record.offset.0 < target);
+            records.insert(index, copy.expect("a record was appended at the offset"));
+        })
+    }
+
+    fn starting_at(&self, start: u64) -> Self {
+        self.without(&Vec::from_iter(0..start)).edit_read(|fact| {
+            if let ClientFact::PositionSet { offset, why: PositionReason::Beginning, .. } = fact {
+                *offset = Offset(start);
+            }
+        })
+    }
+
+    fn with_committed(&self, offset: Option<u64>) -> Self {
+        let mut orders = None;
+        self.edit_read(|fact| match fact {
+            ClientFact::PollReturned { poll } => orders = orders.or(Some(poll.partition)),
+            ClientFact::CommitAnswered { commit, .. } => {
+                Arc::make_mut(commit).offsets = Vec::from_iter(orders.zip(offset.map(Offset)));
+            }
+            _ => {}
+        })
+    }
+
+    /// Replaces the result of the send that was acknowledged at offset 4.
+    fn with_failed_send(&self, is_rejected: bool) -> Self {
+        self.edit(|event| {
+            if let Fact::Client(ClientFact::SendAcknowledged {
+                partition,
+                send,
+                digest,
+                offset: Some(Offset(4)),
+                ..
+            }) = event.fact
+            {
+                let code = ErrorCode::NotEnoughReplicas;
+                event.fact = Fact::Client(if is_rejected {
+                    ClientFact::SendFailed { partition, send, digest, code }
+                } else {
+                    ClientFact::SendUnknown { partition, send, digest, code }
+                });
+            }
+            true
+        })
+    }
+
+    fn checks(&self) -> Checks {
+        let mut checks = self.scenario.checks();
+        checks.enable_client_summary();
+        self.events.iter().for_each(|event| checks.observe(event));
+        checks
+    }
+
+    fn line(&self) -> String {
+        record_account(&self.checks()).to_string()
+    }
+
+    #[track_caller]
+    fn assert_status(&self, status: Status) {
+        let results = self.checks().finish();
+        let result = results.iter().find(|result| result.name == CHECK);
+        assert_eq!(result.map(|result| result.status), Some(status), "{result:?}");
+    }
+
+    #[track_caller]
+    fn passes(&self) {
+        self.assert_status(Status::Ok);
+    }
+
+    #[track_caller]
+    fn reports(&self, kind: &str, excuse: Option<ExcuseReason>) {
+        let mut found = self.checks().into_report().violations;
+        found.retain(|violation| violation.check == CHECK);
+        let mut kinds = found.iter().map(|it| (it.kind.0, it.excuse.as_ref().map(|it| it.reason)));
+        assert!(!found.is_empty() && kinds.all(|it| it == (kind, excuse)), "{found:?}");
+    }
+
+    #[track_caller]
+    fn fails(&self, kind: &str) {
+        self.reports(kind, None);
+    }
+}
+
+#[test]
+fn acknowledged_records_are_stored_once_and_unchanged() {
+    let run = Run::new("", "", "");
+    run.passes();
+    assert_eq!(run.line(), "5 acknowledged: 5 stored");
+    run.without(&[0]).fails("missing-record");
+    assert_eq!(run.without(&[0]).line(), "5 acknowledged: 4 stored, 1 lost");
+    let copied = run.with_copy(1, 99);
+    copied.fails("duplicate");
+    copied
+        .edit_records(|records| records.last_mut().expect("the copy exists").digest = Digest(1))
+        .fails("never-sent");
+    run.edit_records(|records| records.iter_mut().for_each(|it| it.timestamp.0 += 1))
+        .fails("wrong-timestamp");
+}
+
+#[test]
+fn failed_send_may_be_stored_unless_it_was_rejected() {
+    let run = Run::new("", "", "");
+    let unknown = run.with_failed_send(false);
+    unknown.passes();
+    unknown.without(&[4]).passes();
+    unknown.with_copy(4, 99).fails("duplicate");
+    assert_eq!(unknown.line(), "4 acknowledged: 4 stored; 1 in doubt");
+    run.with_failed_send(true).fails("rejected-record");
+    run.with_failed_send(true).without(&[4]).passes();
+}
+
+#[test]
+fn polled_record_must_remain_without_an_acknowledgment() {
+    let run = Run::with_group("commit = 'after'", "").with_failed_send(false);
+    run.passes();
+    run.without(&[4]).fails("missing-record");
+}
+
+#[test]
+fn transactions_are_atomic_even_with_an_unknown_result() {
+    let producer = "config = { 'transactional.id' = 't1' }\ntransactions = { every = '500ms', abort-every = 2 }";
+    let run = Run::new("", producer, "");
+    run.passes();
+    assert_eq!(run.line(), "5 acknowledged: 3 stored, 2 aborted");
+    run.without(&[0, 1]).fails("missing-record");
+    run.with_copy(3, 3).fails("uncommitted-record");
+    let unknown = run.edit(|event| {
+        !matches!(
+            event.fact,
+            Fact::Client(ClientFact::TransactionReturned { call: TransactionCall::Commit, .. })
+        )
+    });
+    unknown.passes();
+    unknown.without(&[0, 1]).passes();
+    unknown.without(&[1]).fails("missing-record");
+}
+
+#[test]
+fn compaction_keeps_latest_values_and_recent_tombstones() {
+    let run = Run::new("'cleanup.policy' = 'compact'", "", "");
+    run.without(&[0, 1]).passes();
+    assert_eq!(run.without(&[0, 1]).line(), "5 acknowledged: 3 stored, 2 compacted");
+    run.without(&[2]).fails("compacted-early");
+    run.without(&[1, 3]).fails("compacted-early");
+    let expiring = Run::new("'cleanup.policy' = 'compact', 'delete.retention.ms' = 1000", "", "");
+    expiring.without(&[1, 3]).passes();
+    expiring.without(&[3]).fails("deleted-key-returned");
+    let lagging =
+        Run::new("'cleanup.policy' = 'compact', 'min.compaction.lag.ms' = 3600000", "", "");
+    lagging.without(&[0]).fails("compacted-early");
+}
+
+#[test]
+fn retention_deletes_only_what_the_settings_allow() {
+    for config in ["'retention.ms' = 1000", "'retention.bytes' = 100"] {
+        Run::new(config, "", "").starting_at(5).passes();
+    }
+    for config in [
+        "'retention.ms' = 3600000",
+        "'retention.bytes' = 2000",
+        "'retention.ms' = 1000, 'cleanup.policy' = 'compact'",
+    ] {
+        Run::new(config, "", "").starting_at(3).fails("deleted-early");
+    }
+}
+
+const DELETION: &str = "admin = [{ at = '8s', do = 'delete-records orders-0 to 2' }]";
+
+#[test]
+fn delete_records_removes_exactly_the_requested_records() {
+    for keys in [DELETION, "faults = [{ at = '8s', admin = 'delete-records orders-0 to 2' }]"] {
+        let run = Run::new("", "", keys);
+        run.passes();
+        assert_eq!(run.line(), "5 acknowledged: 3 stored, 2 deleted");
+        run.starting_at(3).fails("deleted-early");
+        run.starting_at(1).with_copy(1, 1).fails("not-deleted");
+    }
+}
+
+#[test]
+fn deleted_record_is_excused_only_on_a_leader_that_was_down() {
+    let faults = "faults = [{ at = '8500ms', crash = 'b2', restart-after = '100ms' }, { at = '11500ms', crash = 'b1' }]";
+    let run = Run::new("", "", &format!("{DELETION}\n{faults}")).starting_at(1).with_copy(1, 1);
+    run.reports("not-deleted", Some(ExcuseReason::MissedDeletion));
+    run.edit(|event| {
+        !matches!(event.fact, Fact::Controller(ControllerFact::BrokerUnfenced { .. }))
+    })
+    .fails("not-deleted");
+}
+
+#[test]
+fn corrupt_batch_is_excused_only_by_damage_to_the_disk() {
+    // The consumer's fetch triggers the fault.
+    let keys = "consumers = [{ id = 'c', group = 'g', topics = ['orders'], start = '9s', config = { 'auto.offset.reset' = 'earliest' } }]
+        faults = [{ at = '8s', disk = { of = 'b1', fault = 'bit-rot', file = 'orders-0' }, heal-after = '3s' }]";
+    let run = Run::new("", "", keys);
+    run.reports("corrupt-batch", Some(ExcuseReason::CorruptSegment));
+    run.edit(|event| !matches!(event.fact, Fact::World(WorldFact::DiskCorrupted { .. })))
+        .fails("corrupt-batch");
+}
+
+#[test]
+fn topics_exist_until_a_client_deletes_them() {
+    let run = Run::new(
+        "",
+        "",
+        "admin = [{ at = '8s', do = 'delete-topic results' }, { at = '9s', do = 'create-partitions orders 2' }]",
+    );
+    run.passes();
+    // The final read has three events for each partition.
+    let mut count = 0;
+    run.edit(|event| {
+        count += u32::from(is_final_read(event));
+        !is_final_read(event) || count <= 3
+    })
+    .fails("wrong-topics");
+    let mut kept = run.clone();
+    kept.events.extend(Run::new("", "", "").events.into_iter().filter(is_final_read).skip(3));
+    kept.fails("wrong-topics");
+}
+
+#[test]
+fn committed_offset_comes_from_the_last_commit() {
+    for processing in ["commit = 'each'", "commit = 'transaction', writes = { topic = 'results' }"]
+    {
+        let run = Run::with_group(processing, "");
+        run.passes();
+        run.with_committed(Some(4)).fails("wrong-offset");
+        run.with_committed(Some(99)).fails("wrong-offset");
+        run.with_committed(None).fails("wrong-offset");
+    }
+}
+
+#[test]
+fn commit_with_an_error_may_be_stored_unless_it_was_rejected() {
+    let run = Run::with_group("commit = 'each'", "");
+    let with_error = |error| {
+        run.edit(|event| {
+            if !is_final_read(event)
+                && let Fact::Client(ClientFact::CommitAnswered { code, .. }) = &mut event.fact
+            {
+                *code = Some(error);
+            }
+            true
+        })
+    };
+    with_error(ErrorCode::RequestTimedOut).passes();
+    with_error(ErrorCode::IllegalGeneration).fails("wrong-offset");
+    with_error(ErrorCode::IllegalGeneration).with_committed(None).passes();
+}
+
+#[test]
+fn successful_admin_call_replaces_the_committed_offset() {
+    for command in ["delete-group packers", "reset-offsets packers orders to-offset 1"] {
+        let keys = format!(
+            "faults = [{{ at = '8s', shutdown = 'packer' }}]\nadmin = [{{ at = '10s', do = '{command}' }}]"
+        );
+        let run = Run::with_group("commit = 'each'", &keys);
+        run.passes();
+        let unchanged = run.with_committed(Some(5));
+        unchanged.fails("wrong-offset");
+        let timed_out = unchanged.edit(|event| {
+            if let Fact::Client(ClientFact::AdminAnswered {
+                api: ApiKey::DeleteGroups | ApiKey::OffsetCommit,
+                code,
+            }) = &mut event.fact
+            {
+                *code = Some(ErrorCode::RequestTimedOut);
+            }
+            true
+        });
+        timed_out.passes();
+    }
+}
+
+#[test]
+fn share_acknowledgments_are_stored() {
+    let run = Run::new(
+        "",
+        "",
+        "consumers = [{ id = 'w', share-group = 'workers', topics = ['orders'] }]",
+    );
+    run.passes();
+    run.edit(|event| {
+        if is_final_read(event)
+            && let Fact::Share(ShareFact::ShareAcknowledgmentSucceeded { ranges, .. }) =
+                &mut event.fact
+        {
+            *ranges = Arc::new(vec![(Offset(0), Offset(3))]);
+        }
+        true
+    })
+    .fails("lost-acknowledgment");
+}
+
+#[test]
+fn unreadable_partition_is_undecided() {
+    let faults = "faults = [{ at = '8s', crash = 'b1' }, { at = '8s', crash = 'b2' }, { at = '8s', crash = 'b3' }]";
+    let run = Run::new("", "", faults);
+    run.assert_status(Status::NotExercised);
+    assert_eq!(run.line(), "5 acknowledged: 5 unreadable");
+}
+
+#[test]
+fn loss_is_reported_only_if_no_other_check_has_reported_it() {
+    let run = Run::from_text(&text_of("06-lost-ack"));
+    let violations = run.checks().into_report().violations;
+    assert!(violations.iter().all(|violation| violation.check != CHECK), "{violations:?}");
+    let lost = record_account(&run.checks()).lost;
+    assert!(lost > 0);
+    assert_eq!(record_account(&run.edit(|event| !is_final_read(event)).checks()).lost, lost);
+    let silent = run.edit(|event| !matches!(event.fact, Fact::Log(_) | Fact::Replica(_)));
+    silent.fails("missing-record");
+}
+
+#[test]
+fn fetched_record_does_not_count_as_processed() {
+    let run = Run::with_group("commit = 'each', fails-on = '2', on-failure = 'restart'", "");
+    let line = "5 acknowledged: 1 processed, 4 unprocessed";
+    assert_eq!(run.line(), line);
+    assert_eq!(run.edit(|event| !is_final_read(event)).line(), line);
+    let summary = run.checks().client_summary().expect("the summary is enabled");
+    assert_eq!(summary.readers.first().map(|group| group.unread), Some(4));
+}
+
+#[test]
+fn probes_and_their_outputs_are_not_counted() {
+    let run = Run::with_group("commit = 'after', writes = { topic = 'results' }", "");
+    assert_eq!(run.line(), "10 acknowledged: 5 processed, 5 stored");
+}
+
+#[test]
+fn duplicate_from_a_retry_is_reported_once() {
+    let run = Run::from_text(&text_of("04-retry"));
+    run.passes();
+    run.with_copy(1, 99).fails("duplicate");
+}
