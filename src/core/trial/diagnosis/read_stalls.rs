@@ -152,21 +152,34 @@ pub(super) fn read_blockers(group: &Group<'_>, wait: &mut Wait, partition: Topic
     {
         bootstrap(run, wait, *member);
     }
-    if !reads.iter().any(|event| {
-        event.at < wait.period.to
-            && matches!(event.fact, Fact::Client(ClientFact::PositionSet { .. }))
-    }) && let Some(rule) = reads::late_discovery(group, partition)
-    {
-        let age = group
-            .processes
-            .iter()
-            .filter_map(|process| group.config(*process))
-            .map(|config| config.metadata_max_age)
-            .max()
-            .unwrap_or_default();
-        let limit = if rule.rule == "recreated-topic" { wait.period.length() } else { age };
-        wait.add(Period::starting(wait.period.from, limit), |_| rule);
+    discovery(group, wait, partition, &reads);
+}
+
+/// Adds the period in which a group had not yet found a new partition.
+fn discovery(group: &Group<'_>, wait: &mut Wait, partition: TopicPartition, reads: &[&Event]) {
+    let positioned = reads
+        .iter()
+        .find(|it| matches!(it.fact, Fact::Client(ClientFact::PositionSet { .. })))
+        .filter(|it| it.at < wait.period.to);
+    if positioned.is_some_and(|it| it.at <= wait.period.from) {
+        return;
     }
+    let Some(rule) = reads::late_discovery(group, partition) else { return };
+    let configs = || group.processes.iter().filter_map(|process| group.config(*process));
+    let age = configs().map(|config| config.metadata_max_age).max().unwrap_or_default();
+    let is_recreated = rule.rule == "recreated-topic";
+    let limit = match positioned {
+        None if is_recreated => wait.period.length(),
+        None => age,
+        // Only a classic group depends on the metadata of its members.
+        Some(_)
+            if is_recreated || configs().any(|it| it.group_protocol != GroupProtocol::Classic) =>
+        {
+            return;
+        }
+        Some(position) => age.min(position.at.since(wait.period.from)),
+    };
+    wait.add(Period::starting(wait.period.from, limit), |_| rule);
 }
 
 /// Adds the periods in which a standalone consumer could not fetch its committed offset.

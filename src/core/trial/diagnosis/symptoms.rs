@@ -196,6 +196,11 @@ fn explains(run: &Run<'_>, incident: &Incident, finding: &Finding) -> bool {
             return incident.period.to == run.end
                 && run.summary.health.leaderless.contains(&incident.subject);
         }
+        // A client whose calls still fail in the recovery phase is stuck because of those failures.
+        (Harm::Stalled, Kind::FailedSends) => {
+            violation.is_some_and(|it| it.check == CheckId::RecoveryCompletes.name())
+                && incident.period.to > Instant::ZERO.plus(run.scenario.duration)
+        }
         (Harm::Stalled | Harm::ClientError, kind) => {
             let is_error = (finding.harm, kind) == (Harm::ClientError, Kind::FailedSends);
             let period = incident.period.from..=incident.period.to;
