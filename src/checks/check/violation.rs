@@ -178,6 +178,8 @@ pub(super) enum Particulars {
     LoadedState,
     /// At this step, the replica skipped the record's commit marker, and an abort marker followed.
     MissedCommit(Step),
+    /// The replica lacks a tombstone that a log cleaner had removed from another replica.
+    MissedTombstone,
     /// The subject made no progress, which it can make only with these processes and partitions.
     Stalled(Dependencies),
 }

@@ -7,8 +7,8 @@ use tribunal::Scenario;
 use tribunal::check::{ExcuseReason, KnownKafkaBug, Violation};
 use tribunal::error::ErrorCode;
 use tribunal::event::{
-    ClientFact, ControllerFact, Event, Fact, FaultFact, LogFact, NetworkFact, PositionReason,
-    ReplicaFact, TruncationReason,
+    ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, NetworkFact,
+    PositionReason, ReplicaFact, TruncationReason,
 };
 use tribunal::ids::{Offset, Step, TopicPartition};
 use tribunal::trial::Outcome;
@@ -287,7 +287,7 @@ const RESET: &str = "consumer.c.auto.offset.reset";
 fn reset_follows_its_policy_and_needs_an_invalid_position() {
     let run = Accepted::new(
         "acks = 'all'",
-        "consumers = [{ id = 'c', assign = ['t-0'], start = '3s', config = { 'auto.offset.reset' = 'latest' } }]",
+        "consumers = [{ id = 'c', group = 'g', assign = ['t-0'], start = '3s', config = { 'auto.offset.reset' = 'latest' } }]",
     );
     run.fails_with("wrong-reset", RESET, "earliest");
     run.fails_with("wrong-reset", RESET, "none");
@@ -422,4 +422,82 @@ fn restarted_leader_misses_only_partitions_from_before_its_sync() {
             event.step.0 += 1_000;
         }
     });
+}
+
+#[test]
+fn expired_offset_excuses_only_the_records_below_it() {
+    for (kind, processing) in [
+        ("reprocessed", "commit = 'before'"),
+        ("duplicate-output", "commit = 'transaction', writes = { topic = 'out' }"),
+    ] {
+        let scenario = parse_valid(&format!(
+            "name = 'expiry'
+            edition = 3
+            duration = '200s'
+            cluster = {{ brokers = 3, config = {{ 'offsets.retention.minutes' = 1, 'offsets.retention.check.interval.ms' = 5000 }} }}
+            topics = [{{ name = 't' }}, {{ name = 'out' }}]
+            producers = [{{ id = 'p', topic = 't', load = {{ from = '5s', until = '9s', rate = 1 }} }}]
+            consumers = [{{ id = 'c', group = 'g', topics = ['t'], config = {{ 'auto.offset.reset' = 'earliest', 'isolation.level' = 'read_committed' }}, processing = {{ {processing} }} }}]
+            faults = [{{ at = '20s', crash = 'c', restart-after = '150s' }}]"
+));
+        Accepted::from_scenario(scenario).excusing(kind, ExcuseReason::ExpiredOffset).fails_after(
+            kind,
+            |event| {
+                if let Fact::Group(GroupFact::OffsetExpired { offset, .. }) = &mut event.fact {
+                    offset.0 -= 1;
+                }
+            },
+        );
+    }
+}
+
+#[test]
+fn stale_value_is_excused_only_by_a_removed_tombstone() {
+    Accepted::from_scenario(unexpecting("s10-tombstone-race"))
+        .excusing("stale-value", ExcuseReason::MissedTombstone)
+        .fails_after("stale-value", |event| {
+            if let Fact::Log(
+                LogFact::RecordsAppended { batch, .. } | LogFact::RecordsReplicated { batch, .. },
+            ) = &mut event.fact
+            {
+                for record in &mut Arc::make_mut(batch).records {
+                    record.is_tombstone = false;
+                }
+            }
+        });
+}
+
+#[test]
+fn records_that_a_second_unclean_election_restores_are_not_missed() {
+    let run = Accepted::new(
+        "acks = 'all'",
+        "consumers = [{ id = 'c', assign = ['t-0'], from = 'beginning' }]
+        faults = [
+            { at = '1.5s', crash = 'b2', restart-after = '3.5s' },
+            { at = '4s', crash = 'b1', restart-after = '4s' },
+            { at = '4s', pause = 'c', resume-after = '8s' },
+            { at = '4s', cut = ['p', 'b2'], heal-after = '4s' },
+            { at = '6.5s', crash = 'b2', restart-after = '6s' },
+        ]",
+    );
+    // The consumer had read other records than those that were restored.
+    run.fails_after("missed-truncation", |event| {
+        if seconds(event) < 12
+            && let Fact::Client(ClientFact::PollReturned { poll }) = &mut event.fact
+        {
+            for record in &mut Arc::make_mut(poll).records {
+                record.leader_epoch.0 += 1;
+            }
+        }
+    });
+}
+
+#[test]
+fn report_explains_the_group_that_is_stuck() {
+    let setting = [("sync-timer".to_owned(), "off".to_owned())];
+    let scenario = parse_valid(&super::text_of("groups-dense"))
+        .with_settings(&setting)
+        .expect("the variant exists");
+    let diagnosis = Diagnosis::from_seed(&scenario, 8_100_016);
+    assert_eq!(diagnosis.leading().map(|it| it.subject.as_str()), Some("g1"));
 }

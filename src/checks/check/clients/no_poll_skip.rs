@@ -32,6 +32,8 @@ struct PollPosition {
     /// The offset at which the log diverged from the records that the consumer read, and the epoch
     /// of the leader that truncated it.
     diverged_at: Option<(Offset, LeaderEpoch)>,
+    /// The offset and the leader epoch of the last record that the consumer read.
+    last_read: Option<(Offset, LeaderEpoch)>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -47,7 +49,7 @@ impl NoPollSkip {
         LogPosition { partition, offset: position }: LogPosition,
         reason: PositionReason,
     ) {
-        let new = PollPosition { next: position, diverged_at: None };
+        let new = PollPosition { next: position, diverged_at: None, last_read: None };
         let Some(old) = self.consumers.insert((ctx.event.process, partition), new) else { return };
         // A reset replaces an out-of-range position, so every record between the old and the new
         // position must have been deleted.
@@ -56,16 +58,24 @@ impl NoPollSkip {
         }
     }
 
-    fn evaluate(&mut self, ctx: CheckContext<'_>, poll: &PollFacts) {
+    fn evaluate(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, poll: &PollFacts) {
         let Some(first) = poll.records.first() else { return };
         self.finding.count_case();
         let key = (ctx.event.process, poll.partition);
         let old = self.consumers.get(&key).copied();
-        let existing = old.and_then(|old| old.diverged_at);
+        // A second unclean election can restore the records that the first one removed.
+        let is_restored = || {
+            let last_read = old.and_then(|old| old.last_read);
+            last_read.zip(shared.ledger.partition(poll.partition)).is_some_and(
+                |((offset, epoch), ledger)| ledger.committed_epoch(offset) == Some(epoch),
+            )
+        };
+        let existing = old.and_then(|old| old.diverged_at).filter(|_| !is_restored());
         // These records were fetched before the truncation. The next poll shows whether the
         // consumer has detected the truncation.
         let diverged_at = existing.filter(|(_, epoch)| first.leader_epoch < *epoch);
-        self.consumers.insert(key, PollPosition { next: poll.position, diverged_at });
+        let last_read = poll.records.last().map(|last| (last.offset, last.leader_epoch));
+        self.consumers.insert(key, PollPosition { next: poll.position, diverged_at, last_read });
         let Some(old) = old else { return };
         if let Some((from, _)) =
             existing.filter(|(from, _)| *from < first.offset && diverged_at.is_none())
@@ -139,13 +149,13 @@ impl Check for NoPollSkip {
         matches!(fact, Fact::Client(_) | Fact::World(_))
     }
 
-    fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
+    fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         let consumer = ctx.event.process;
         match &ctx.event.fact {
             Fact::Client(ClientFact::PositionSet { partition, offset, why: reason, .. }) => {
                 self.set_position(ctx, LogPosition::new(*partition, *offset), *reason);
             }
-            Fact::Client(ClientFact::PollReturned { poll }) => self.evaluate(ctx, poll),
+            Fact::Client(ClientFact::PollReturned { poll }) => self.evaluate(ctx, shared, poll),
             // When a partition is assigned to the consumer again, the consumer starts at the
             // committed offset instead of its old position.
             Fact::Client(

@@ -37,8 +37,8 @@ struct SinceAssignment {
     loaded: Option<Step>,
 }
 
-/// The offsets that a group reads again, and the step that caused it to do so.
-type Rewind = (Range<Offset>, Step);
+/// The offsets that a group reads again, with the step and the reason.
+type Rewind = (Range<Offset>, Step, ExcuseReason);
 
 /// An offset from a replaced coordinator, with the steps of the response and of its use.
 type StalePosition = (Offset, [Step; 2]);
@@ -83,7 +83,7 @@ pub(super) struct GroupEvidence {
     /// The commits of each group and partition since its offset was last deleted. Consecutive
     /// commits of the same offset share an entry.
     committed: SortedMap<(GroupId, TopicPartition), Vec<StoredCommit>>,
-    late_commits: SortedMap<(GroupId, TopicPartition), Vec<Rewind>>,
+    rewinds: SortedMap<(GroupId, TopicPartition), Vec<Rewind>>,
     /// The consumers whose latest OffsetFetch response came from a replaced coordinator.
     stale_responses: SortedMap<ProcessId, Step>,
     stale_positions: SortedMap<(GroupId, TopicPartition), Vec<StalePosition>>,
@@ -237,7 +237,12 @@ impl GroupEvidence {
             }
             GroupFact::OffsetExpired { partition, .. }
             | GroupFact::OffsetDeleted { partition, .. } => {
-                self.committed.remove(&(id.clone(), *partition));
+                let key = (id.clone(), *partition);
+                self.committed.remove(&key);
+                if let GroupFact::OffsetExpired { offset, .. } = fact {
+                    let rewind = (Offset::ZERO..*offset, event.step, ExcuseReason::ExpiredOffset);
+                    self.rewinds.entry(key).or_default().push(rewind);
+                }
             }
             GroupFact::OffsetCommitted { partition, offset, .. } => {
                 let sent = event.trail.origin;
@@ -255,10 +260,11 @@ impl GroupEvidence {
                     && sent < overtook
                     && self.late_requests.contains(&sent)
                 {
-                    self.late_commits
-                        .entry((id.clone(), *partition))
-                        .or_default()
-                        .push((*offset..before, event.step));
+                    self.rewinds.entry((id.clone(), *partition)).or_default().push((
+                        *offset..before,
+                        event.step,
+                        ExcuseReason::LateCommit,
+                    ));
                 }
             }
             _ => {}
@@ -483,8 +489,9 @@ impl GroupEvidence {
         let log = case.state.coordinator_log(OFFSETS_TOPIC, &group)?;
         let ledger = case.state.ledger.partition(log)?;
         let history = case.state.index.partition(log)?;
-        // Compaction may have removed a commit in favor of one that was then lost.
-        if (0..ledger.committed_end().0).any(|offset| ledger.cleaned.contains(Offset(offset))) {
+        // The new coordinator may have compacted a commit in favor of one that it then lost.
+        let leader = ledger.replica(ledger.newest_leader?.0)?;
+        if (0..leader.end().0).any(|offset| leader.gaps.contains(Offset(offset))) {
             return None;
         }
         let mut lowest = Offset(u64::MAX);
@@ -507,14 +514,29 @@ impl GroupEvidence {
         None
     }
 
-    /// Excuses one repetition of a record for each late commit that moved the group's offset
-    /// backward over that record.
-    pub(super) fn late_commit(&self, case: Case<'_>, repetition: usize) -> Option<Excuse> {
+    /// Excuses one repetition of a record for each late commit or expiry that moved the group's
+    /// offset backward over that record.
+    pub(super) fn rewind(&self, case: Case<'_>, repetition: usize) -> Option<Excuse> {
         let position = case.subject.position()?;
-        let rewinds = self.late_commits.get(&(case.subject.group.clone()?, position.partition))?;
-        let covering = rewinds.iter().filter(|(offsets, _)| offsets.contains(&position.offset));
-        let (_, commit) = covering.skip(repetition - 1).last()?;
-        Excuse::citing(ExcuseReason::LateCommit, &[*commit])
+        let rewinds = self.rewinds.get(&(case.subject.group.clone()?, position.partition))?;
+        let covering = rewinds.iter().filter(|(offsets, ..)| offsets.contains(&position.offset));
+        let (_, step, reason) = covering.skip(repetition - 1).last()?;
+        Excuse::citing(*reason, &[*step])
+    }
+
+    /// Excuses one more output for `input` for each expired offset beyond that record.
+    pub(super) fn expired_offset(
+        &self,
+        case: Case<'_>,
+        input: LogPosition,
+        repetition: usize,
+    ) -> Option<Excuse> {
+        let rewinds = self.rewinds.get(&(case.subject.group.clone()?, input.partition))?;
+        let mut expiries = rewinds.iter().filter(|(offsets, _, reason)| {
+            *reason == ExcuseReason::ExpiredOffset && offsets.contains(&input.offset)
+        });
+        let (_, step, reason) = expiries.nth(repetition - 1)?;
+        Excuse::citing(*reason, &[*step])
     }
 
     /// Excuses one more output for `input` for each time that a replaced coordinator sent the group

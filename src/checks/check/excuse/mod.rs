@@ -129,6 +129,7 @@ pub(super) enum ExcuseRule {
     LostOffsets,
     LateIsrChange,
     MissedMarker,
+    MissedTombstone,
     MissedDeletion,
     CorruptSegment,
     ReusedSequence,
@@ -141,7 +142,7 @@ pub(super) enum ExcuseRule {
     FormerOwner,
     InheritedPosition,
     OffsetReset,
-    LateCommit,
+    Rewind,
     StaleOffset,
     ShareState,
     UnansweredMarkers,
@@ -195,6 +196,10 @@ pub(super) fn classify(
             (Rule::MissedMarker, "removed-as-aborted", Particulars::MissedCommit(skipped)) => {
                 Excuse::citing(ExcuseReason::MissedMarker, &[*skipped])
             }
+            // The same check reports a tombstone that is removed too early.
+            (Rule::MissedTombstone, _, Particulars::MissedTombstone) => {
+                Excuse::citing(ExcuseReason::MissedTombstone, &[event?.step])
+            }
             (Rule::Duplicate, ..) => producers.duplicate(case),
             (Rule::Reordering, _, Particulars::Reordered(sends)) => producers
                 .reordering(case, *sends)
@@ -213,12 +218,10 @@ pub(super) fn classify(
                 groups::inherited_position(case)
             }
             (Rule::OffsetReset, ..) => positions.offset_reset(case),
-            (Rule::LateCommit, _, Particulars::Repetition(number)) => {
-                groups.late_commit(case, *number)
-            }
-            (Rule::StaleOffset, _, Particulars::Input { input, repetition }) => {
-                groups.stale_offset(case, *input, *repetition)
-            }
+            (Rule::Rewind, _, Particulars::Repetition(number)) => groups.rewind(case, *number),
+            (Rule::StaleOffset, _, Particulars::Input { input, repetition }) => groups
+                .stale_offset(case, *input, *repetition)
+                .or_else(|| groups.expired_offset(case, *input, *repetition)),
             (Rule::ShareState, ..) => {
                 groups::share_state(case).or_else(|| data_loss.lost_share_state(case))
             }

@@ -283,7 +283,7 @@ impl FetchedOffset {
                 lowest.map(|offset| LogPosition { partition, offset }),
                 detail,
             );
-            self.finding.report(ctx, detection.after(commit.map(|(step, _)| step)));
+            self.finding.report(ctx, detection.in_group(group).after(commit.map(|(step, _)| step)));
         }
     }
 }
@@ -352,8 +352,14 @@ impl Check for FetchedOffset {
                 self.committers.insert(ctx.event.process, Arc::clone(commit));
                 // A consumer with manually assigned partitions names its group only in commits. A
                 // service can have consumers in several groups.
-                if shared.guarantees.processing.contains_key(&ctx.event.process) {
-                    self.group_by_consumer.insert(ctx.event.process, commit.group.clone());
+                if shared.guarantees.processing.contains_key(&ctx.event.process)
+                    && self
+                        .group_by_consumer
+                        .insert(ctx.event.process, commit.group.clone())
+                        .is_none()
+                {
+                    // The commits since the consumer's latest request have not been tracked.
+                    self.requests.remove(&ctx.event.process);
                 }
                 self.count_pending(commit, true);
             }

@@ -253,7 +253,8 @@ impl CompactionContract {
         else {
             return;
         };
-        let stale_key = stale.first(replica.start).filter(|_| ledger.has_all_committed(replica));
+        let stale_key =
+            stale.first(ledger, replica.start).filter(|_| ledger.has_all_committed(replica));
         if let Some(stale_key) = stale_key {
             let describe = |offset| {
                 if ledger.committed(offset).is_some_and(|entry| entry.is_tombstone) {
@@ -270,12 +271,12 @@ impl CompactionContract {
                 describe(stale_key.missing),
                 stale_key.missing,
             );
-            self.finding.violate(
-                ctx,
-                ViolationKind("stale-value"),
-                Some(ledger.position(stale_key.stale_offset)),
-                detail,
-            );
+            let position = ledger.position(stale_key.stale_offset);
+            let mut detection = ctx.detection(ViolationKind("stale-value"), Some(position), detail);
+            if stale_key.lacks_tombstone(ledger) {
+                detection = detection.with(Particulars::MissedTombstone);
+            }
+            self.finding.report(ctx, detection);
         }
     }
 

@@ -25,6 +25,13 @@ pub(super) struct StaleKey {
     superseded_at: Option<Offset>,
 }
 
+impl StaleKey {
+    pub(super) fn lacks_tombstone(&self, ledger: &PartitionLedger) -> bool {
+        ledger.committed(self.missing).is_some_and(|entry| entry.is_tombstone)
+            && ledger.cleaned.contains(self.missing)
+    }
+}
+
 /// The stale keys of one log.
 #[derive(Clone, Debug, Default)]
 pub(super) struct StaleKeys(SortedMap<NonZeroU64, StaleKey>);
@@ -99,10 +106,11 @@ impl StaleKeys {
     }
 
     /// Returns the first stale key that a consumer would see when reading the log from `start`.
-    pub(super) fn first(&self, start: Offset) -> Option<StaleKey> {
+    /// The keys that only lack a tombstone come last, because Kafka accepts that damage.
+    pub(super) fn first(&self, ledger: &PartitionLedger, start: Offset) -> Option<StaleKey> {
         let stale_key = self.0.values().filter(|stale_key| {
             stale_key.superseded_at.is_none() && stale_key.stale_offset >= start
         });
-        stale_key.copied().min_by_key(|stale_key| stale_key.stale_offset)
+        stale_key.copied().min_by_key(|it| (it.lacks_tombstone(ledger), it.stale_offset))
     }
 }

@@ -258,7 +258,12 @@ impl ReplicaLog {
             if end > self.start {
                 result.discontinuity = Some(Discontinuity::Gap(missing));
             }
+            let epoch_cache = std::mem::take(&mut self.epoch_cache);
             self.reset(batch.base);
+            // Only the model starts again after a gap. The replica keeps its epochs.
+            if result.discontinuity.is_some() {
+                self.epoch_cache = epoch_cache;
+            }
             result.filled.clear();
         }
         self.removed_records.clear_truncated();
