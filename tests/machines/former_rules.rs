@@ -7,8 +7,9 @@ use std::path::Path;
 
 use tribunal::error::ErrorCode;
 use tribunal::event::{
-    ClientFact, Fact, GroupFact, GroupState, NetworkFact, RaftFact, ShareFact, WorldFact,
+    ClientFact, Fact, GroupFact, GroupState, LogFact, NetworkFact, RaftFact, ShareFact, WorldFact,
 };
+use tribunal::ids::TopicPartition;
 use tribunal::{Instant, Outcome};
 use tribunal_core::internal::FIRST_REPLAYABLE;
 use tribunal_model::internal::Rule;
@@ -62,6 +63,11 @@ former_rules! {
     scheduler_flushes_nothing: SchedulerFlushInterval,
         input("flush-scheduler"),
         |run| run.verdict.lost_records > 0;
+
+    marker_is_not_flushed: FlushAfterMarker,
+        include_str!("../data/obligations/marker-flush.toml"),
+        |run| !has!(run, Fact::Log(LogFact::LogFlushed { partition, to })
+            if *partition != TopicPartition::METADATA && to.0 == 2);
 
     kafka_4_starts_in_an_old_cluster: MinimumMetadataVersion,
         input("upgrade-too-far"),

@@ -75,6 +75,11 @@ rules! {
         source: "KafkaConfig.logFlushIntervalMs",
         former: "`log.flush.scheduler.interval.ms` is not the default of `flush.ms`",
     }
+    FlushAfterMarker {
+        edition: 3, revision: 6,
+        source: "UnifiedLog.append",
+        former: "a leader ignores `flush.messages` when it appends a transaction marker",
+    }
     MinimumMetadataVersion {
         edition: 3, revision: 3,
         source: "MetadataVersion.MINIMUM_VERSION",
