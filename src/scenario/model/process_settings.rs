@@ -1,10 +1,12 @@
 //! Collects the settings from which the checks derive the obligations of each process.
 
+use crate::editions::follows;
 use crate::{DiskSpec, Scenario};
 use tribunal_checks::internal::{ConsumerSettings, ProcessSettings};
 use tribunal_kafka::client::application::CommitMode;
 use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::choice::Distribution;
+use tribunal_model::internal::Rule;
 use tribunal_model::time::Duration;
 
 pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
@@ -17,6 +19,7 @@ pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
         consumers: consumers.map(|setup| (setup.process, consumer_settings(setup))).collect(),
         disk_latency: longest_latency(&scenario.disk),
         has_mixed_releases: !scenario.releases.servers.is_empty(),
+        flushes_markers: follows(scenario, Rule::FlushAfterMarker),
     }
 }
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{run, unexpecting, violations_after};
+use super::{run, text_of, unexpecting, violations_after};
 use tribunal::config::{
     BrokerConfig, ConsumerConfig, ExtraBrokerConfig, ProducerConfig, TopicConfig,
 };
@@ -224,7 +224,8 @@ fn rebalances_wait_exactly_for_their_timeout() {
 fn rebalance_starts_and_ends_without_waiting_for_timeout() {
     let recording = Recording::new(SESSIONS);
     recording.assert_without(LateRebalance, |fact| {
-        matches!(fact, Fact::Group(GroupFact::GroupStateChanged { state, .. }) if *state != GroupState::Stable)
+        matches!(fact, Fact::Group(GroupFact::GroupStateChanged { state, .. })
+            if *state != GroupState::Stable)
     });
     recording.assert_without(LateGeneration, |fact| {
         matches!(fact, Fact::Group(GroupFact::GroupStateChanged { state: GroupState::Empty, .. }))
@@ -317,7 +318,8 @@ fn retention_runs_on_schedule_and_moves_log_start() {
         matches!(fact, Fact::Log(LogFact::LogStartAdvanced { .. }))
     });
     recording.assert_without(EarlyLogStart, |fact| {
-        matches!(fact, Fact::Network(NetworkFact::MessageSent { message, .. }) if message.api == ApiKey::DeleteRecords)
+        matches!(fact, Fact::Network(NetworkFact::MessageSent { message, .. })
+            if message.api == ApiKey::DeleteRecords)
     });
 }
 
@@ -360,5 +362,20 @@ fn compaction_pass_completes_its_work() {
             Arc::make_mut(topic).config.push(("delete.retention.ms".to_owned(), "100".to_owned()));
         }
         _ => {}
+    });
+}
+
+#[test]
+fn deleted_records_need_no_flush() {
+    let text = RETENTION
+        .replace(r#""retention.ms" = 8000"#, r#""retention.ms" = 100, "flush.ms" = 14000"#);
+    Recording::new(&text).assert_topic_settings(&[("flush.ms", "100", LateFlushByTime)]);
+}
+
+#[test]
+fn transactional_commit_may_renew_session() {
+    Recording::new(&text_of("stale-offset")).assert_without(LateSessionExpiry, |fact| {
+        matches!(fact, Fact::Network(NetworkFact::MessageSent { message, .. })
+            if message.api == ApiKey::TxnOffsetCommit)
     });
 }

@@ -133,7 +133,11 @@ impl ControllerTimeouts {
         let target = Target::Partition(partition);
         if now.is_reassigning() && now.leader.is_some() && now.leader == before.leader {
             let retained = retained_replicas(now);
-            let is_ready = !retained.is_empty() && now.isr.is_superset(retained.union(now.adding));
+            // A second request can remove a replica that the first one is still adding. The
+            // controller keeps waiting for that replica until the operator cancels the move.
+            let is_ready = !retained.is_empty()
+                && retained.is_superset(now.adding)
+                && now.isr.is_superset(retained);
             scope.require(Obligation::LateReassignment, target, !is_ready);
         } else if before.is_reassigning() && !now.is_reassigning() {
             if now.replica_set() == retained_replicas(before)

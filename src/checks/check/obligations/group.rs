@@ -256,12 +256,17 @@ impl CoordinatedGroup {
             Stage::Delivered => self.deliver(request, is_rebalance, scope.now),
             Stage::Responded(code) if is_rebalance => self.respond(scope, request, code),
             Stage::Responded(code @ (None | Some(ErrorCode::RebalanceInProgress)))
-                if request.api != ApiKey::OffsetCommit && !request.is_intercepted =>
+                if !request.is_commit() && !request.is_intercepted =>
             {
                 let member = request.member.as_ref().and_then(|id| self.members.get_mut(id));
                 if let Some((member, delivered)) = member.zip(request.delivered) {
                     member.accept_heartbeat(delivered, code.is_some(), scope.now);
                 }
+            }
+            // The coordinator handles a transactional commit only after it has verified the
+            // transaction (KIP-890).
+            Stage::Responded(_) if request.api == ApiKey::TxnOffsetCommit => {
+                self.deliver(request, false, scope.now);
             }
             Stage::Responded(_) => {}
         }
@@ -269,7 +274,7 @@ impl CoordinatedGroup {
 
     fn deliver(&mut self, request: &SessionRequest, is_rebalance: bool, now: Instant) {
         // Only the commits of a classic group count as heartbeats.
-        if request.api == ApiKey::OffsetCommit && self.kind != GroupKind::Classic {
+        if request.is_commit() && self.kind != GroupKind::Classic {
             return;
         }
         let is_sender = |member: &MemberTimers| member.profile.owner == Some(request.sender);

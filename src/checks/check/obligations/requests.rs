@@ -30,6 +30,10 @@ pub(super) struct SessionRequest {
 }
 
 impl SessionRequest {
+    pub(super) fn is_commit(&self) -> bool {
+        matches!(self.api, ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit)
+    }
+
     pub(super) fn is_for_controller(&self) -> bool {
         matches!(
             self.api,
@@ -61,6 +65,7 @@ fn is_followed(api: ApiKey) -> bool {
             | ApiKey::Heartbeat
             | ApiKey::ConsumerGroupHeartbeat
             | ApiKey::OffsetCommit
+            | ApiKey::TxnOffsetCommit
     )
 }
 

@@ -176,6 +176,8 @@ impl LogTasks {
         }
         self.segments.delete_below(deleted.end);
         self.deleted_end = deleted.end;
+        // Deleted records need no flush.
+        self.flush(deleted.end);
         self.incomplete_check = self.due_deletion(scope).map(|_| scope.now);
     }
 
@@ -276,7 +278,8 @@ impl LogTasks {
         }
         if let Some(first) = self.first_unflushed {
             let wait = config.flush_interval.plus(broker.flush_scheduler_interval);
-            if self.segments.active.end.since(first) >= config.flush_messages {
+            let is_counted = scope.settings.flushes_markers || !history.has_transactions;
+            if is_counted && self.segments.active.end.since(first) >= config.flush_messages {
                 scope.owe(Obligation::LateFlushByCount, self.at(first), Duty::NOW);
             } else if wait < Duration::MAX {
                 scope.owe(Obligation::LateFlushByTime, self.at(first), Duty::within(wait));
