@@ -467,3 +467,32 @@ fn duplicate_from_a_retry_is_reported_once() {
     run.passes();
     run.with_copy(1, 99).fails("duplicate");
 }
+
+#[test]
+fn order_is_compared_only_for_distinct_records() {
+    // The first and the last send exchange their offsets.
+    let swap = |offset: &mut Offset| {
+        if matches!(offset.0, 0 | 4) {
+            offset.0 = 4 - offset.0;
+        }
+    };
+    let reorder = |run: &Run| {
+        let acknowledged = run.edit(|event| {
+            if let Fact::Client(ClientFact::SendAcknowledged { offset: Some(offset), .. }) =
+                &mut event.fact
+            {
+                swap(offset);
+            }
+            true
+        });
+        acknowledged.edit_records(|records| {
+            records.iter_mut().for_each(|record| swap(&mut record.offset));
+            records.swap(0, 4);
+        })
+    };
+    let run = Run::new("", "config = { 'enable.idempotence' = true }", "");
+    reorder(&run).fails("reordered");
+    // The first send becomes a second tombstone for `b`.
+    let text = run.scenario.text.replace(r#"key = "a", value = "1""#, r#"key = "b""#);
+    reorder(&Run::from_text(&text)).passes();
+}

@@ -185,8 +185,10 @@ impl<'a> LogComparison<'a> {
             comparison.set_presence(send, Presence::Readable);
             self.compare_readable(send, record);
             let second = AcknowledgedSend { send: send.call.id, offset, digest };
+            // An identical record can have taken the offset of a lost one.
             if let Some(first) = previous.insert(send.call.producer, second)
                 && first.offset > offset
+                && !self.is_ambiguous(first.digest)
                 && self.state.guarantees.idempotent.contains(&send.call.producer)
             {
                 let problem = format!("was sent after the record at offset {}", first.offset);
@@ -306,9 +308,8 @@ impl<'a> LogComparison<'a> {
 
     /// Returns how often a key and value may be readable at offsets that no acknowledgment names.
     fn spare_copies(&self, digest: Digest, comparison: &RecordComparison) -> u32 {
-        // If an application sends the same content repeatedly, as with tombstones, a copy cannot
-        // be attributed to one send. Each resend may then have added a copy.
-        let is_ambiguous = self.identical(digest).nth(1).is_some();
+        // If no copy can be identified as the duplicate, each resend may have added one.
+        let is_ambiguous = self.is_ambiguous(digest);
         let mut copies = 0;
         for send in self.identical(digest).filter(|send| send.may_be_visible()) {
             copies += u32::from(!comparison.is_readable(send));
@@ -358,6 +359,11 @@ impl<'a> LogComparison<'a> {
     fn identical(&self, digest: Digest) -> impl Iterator<Item = ClientSend<'a>> + use<'a> {
         let sends = &self.account.sends;
         self.state.index.sends.with_content(self.partition, digest).filter_map(|it| sends.get(it))
+    }
+
+    /// Returns whether several sends have this key and value, as the tombstones of a key do.
+    fn is_ambiguous(&self, digest: Digest) -> bool {
+        self.identical(digest).nth(1).is_some()
     }
 
     fn report_absent(
