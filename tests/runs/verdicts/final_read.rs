@@ -46,7 +46,11 @@ impl Run {
     /// Sends `a=1`, `b=2`, `a=3`, a tombstone for `b` and `c=5`, which get the offsets 0 to 4 unless
     /// they are in transactions.
     fn new(topic_config: &str, producer_keys: &str, other_keys: &str) -> Self {
-        Self::from_text(&format!(
+        Self::from_text(&Self::text(topic_config, producer_keys, other_keys))
+    }
+
+    fn text(topic_config: &str, producer_keys: &str, other_keys: &str) -> String {
+        format!(
             r#"
             name = "final-read"
             profile = "fast"
@@ -66,7 +70,7 @@ impl Run {
             ]
             {producer_keys}
             "#
-        ))
+        )
     }
 
     fn with_group(processing: &str, other_keys: &str) -> Self {
@@ -490,9 +494,9 @@ fn order_is_compared_only_for_distinct_records() {
             records.swap(0, 4);
         })
     };
-    let run = Run::new("", "config = { 'enable.idempotence' = true }", "");
-    reorder(&run).fails("reordered");
+    let text = Run::text("", "config = { 'enable.idempotence' = true }", "");
+    reorder(&Run::from_text(&text)).fails("reordered");
     // The first send becomes a second tombstone for `b`.
-    let text = run.scenario.text.replace(r#"key = "a", value = "1""#, r#"key = "b""#);
+    let text = text.replace(r#"key = "a", value = "1""#, r#"key = "b""#);
     reorder(&Run::from_text(&text)).passes();
 }
