@@ -157,7 +157,7 @@ fn every_timeout_and_background_setting_has_obligation_or_reason() {
 #[test]
 fn replication_timeouts_hold_in_both_directions() {
     Recording::new(REPLICATION).assert_settings(&[
-        ("replica.lag.time.max.ms", "4000", "6500", EarlyIsrShrink),
+        ("replica.lag.time.max.ms", "4000", "4200", EarlyIsrShrink),
         ("replica.lag.time.max.ms", "4000", "1500", LateIsrShrink),
         ("broker.session.timeout.ms", "2000", "2050", EarlyFencing),
         ("broker.session.timeout.ms", "2000", "1000", LateFencing),
@@ -378,4 +378,14 @@ fn transactional_commit_may_renew_session() {
         matches!(fact, Fact::Network(NetworkFact::MessageSent { message, .. })
             if message.api == ApiKey::TxnOffsetCommit)
     });
+}
+
+#[test]
+fn compaction_may_satisfy_retention_by_size() {
+    let text = COMPACTION
+        .replace(r#""compact""#, r#""compact,delete", "retention.bytes" = 2500"#)
+        .replace(r#""log.cleaner.backoff.ms" = 200"#, r#""log.cleaner.backoff.ms" = 3000"#)
+        .replace(r#""min.compaction.lag.ms" = 2000"#, r#""min.compaction.lag.ms" = 0"#)
+        .replace("keys = 300", "keys = 8");
+    Recording::new(&text).assert_topic_settings(&[("retention.bytes", "0", IncompleteRetention)]);
 }

@@ -22,7 +22,7 @@ const BYTES_PER_KEY: u64 = 24;
 #[derive(Clone, Debug, Default)]
 pub(super) struct CleanerProgress {
     /// The end of the last pass. After a restart, this is only an upper bound.
-    cleaned_end: Offset,
+    pub(super) cleaned_end: Offset,
     /// Whether the broker has read `cleaned_end` from a checkpoint, which may be outdated.
     is_from_checkpoint: bool,
     pass: Option<Pass>,

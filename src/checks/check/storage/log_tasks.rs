@@ -261,7 +261,10 @@ impl LogTasks {
             let oldest = self.segments.oldest();
             let is_default =
                 config.retention_ms == scope.shared.guarantees.topic_defaults.retention_ms;
-            let duty = duty.clone().version(version.wrapping_add(oldest.end.0));
+            // A pass can shrink the log below its limit just before retention runs.
+            let is_by_size = obligation == Obligation::LateDeletionBySize;
+            let cleaned = if is_by_size { self.cleaner.cleaned_end.0 } else { 0 };
+            let duty = duty.clone().version(version.wrapping_add(oldest.end.0 + cleaned));
             scope.owe(
                 obligation,
                 self.at(oldest.base),
