@@ -500,3 +500,12 @@ fn order_is_compared_only_for_distinct_records() {
     let text = text.replace(r#"key = "a", value = "1""#, r#"key = "b""#);
     reorder(&Run::from_text(&text)).passes();
 }
+
+#[test]
+fn aborted_record_is_excused_only_on_a_leader_that_missed_its_marker() {
+    let text = text_of("missed-abort-marker");
+    Run::from_text(&text).reports("uncommitted-record", Some(ExcuseReason::MissedMarker));
+    let in_time = Run::from_text(&text.replace("\"26s\"", "\"100ms\""));
+    in_time.passes();
+    in_time.with_copy(0, 0).fails("uncommitted-record");
+}
