@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::testing::{CONSUMER, Cluster, NO_VIOLATIONS, ORDERS, b};
 use super::testing_storage::DELETE_RETENTION;
+use tribunal::check::{Guarantees, Status};
 use tribunal::event::{
     CleaningReason, ClientFact, LogFact, PositionReason, ReplicaFact, TruncationReason, WorldFact,
 };
@@ -321,12 +322,18 @@ fn detects_resurrected_key_on_leader() {
     }
     let mut repaired = cluster.clone();
     cluster.elect(3);
-    assert_eq!(cluster.violated(), ["compaction-contract"]);
+    // Kafka has the same behavior, so the violation fails only a run that requires the check.
+    let violated = |cluster: &Cluster| {
+        let named = ["compaction-contract".to_owned()].into();
+        let results = cluster.evaluate(Guarantees { named, ..Guarantees::default() });
+        Vec::from_iter(results.iter().filter(|it| it.status == Status::Violated).map(|it| it.name))
+    };
+    assert_eq!(violated(&cluster), ["compaction-contract"]);
     in_time.elect(3);
-    assert_eq!(in_time.violated(), NO_VIOLATIONS, "the tombstone was still there to be fetched");
+    assert_eq!(violated(&in_time), NO_VIOLATIONS, "the tombstone was still there to be fetched");
     repaired.store(&[value(0, 8)]);
     repaired.elect(3);
-    assert_eq!(repaired.violated(), NO_VIOLATIONS, "a newer value supersedes the missed tombstone");
+    assert_eq!(violated(&repaired), NO_VIOLATIONS, "a newer value supersedes the missed tombstone");
 }
 
 #[test]

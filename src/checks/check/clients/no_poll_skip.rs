@@ -36,6 +36,18 @@ struct PollPosition {
     last_read: Option<(Offset, LeaderEpoch)>,
 }
 
+impl PollPosition {
+    /// Returns whether the leader has the last record that the consumer read. A second unclean
+    /// election can restore the records that the first one removed.
+    fn follows_surviving_record(&self, shared: Shared<'_>, partition: TopicPartition) -> bool {
+        let Some((offset, epoch)) = self.last_read else { return false };
+        let Some(ledger) = shared.ledger.partition(partition) else { return false };
+        let leader = ledger.newest_leader.and_then(|(leader, _)| ledger.replica(leader));
+        ledger.committed_epoch(offset) == Some(epoch)
+            && leader.is_none_or(|leader| offset < leader.matched_end())
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct NoPollSkip {
     consumers: SortedMap<(ProcessId, TopicPartition), PollPosition>,
@@ -63,13 +75,8 @@ impl NoPollSkip {
         self.finding.count_case();
         let key = (ctx.event.process, poll.partition);
         let old = self.consumers.get(&key).copied();
-        // A second unclean election can restore the records that the first one removed.
-        let is_restored = || {
-            let last_read = old.and_then(|old| old.last_read);
-            last_read.zip(shared.ledger.partition(poll.partition)).is_some_and(
-                |((offset, epoch), ledger)| ledger.committed_epoch(offset) == Some(epoch),
-            )
-        };
+        let is_restored =
+            || old.is_some_and(|old| old.follows_surviving_record(shared, poll.partition));
         let existing = old.and_then(|old| old.diverged_at).filter(|_| !is_restored());
         // These records were fetched before the truncation. The next poll shows whether the
         // consumer has detected the truncation.

@@ -5,7 +5,9 @@ use std::collections::VecDeque;
 
 use crate::check::list::RunEnd;
 use crate::check::violation::Detection;
-use crate::check::{CheckId, Harm, LogPosition, Violation, ViolationKind, check_info};
+use crate::check::{
+    CheckId, ExcuseReason, Harm, LogPosition, Violation, ViolationKind, check_info,
+};
 use tribunal_model::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use tribunal_model::ids::TopicPartition;
 
@@ -144,6 +146,12 @@ impl Discrepancy {
             let is_same_id = own.transactional_id == other.subject.transactional_id;
             return own.transactional_id.is_some()
                 && (is_same_record || (is_same_id && is_failure(other)));
+        }
+        // This violation names the leader's oldest stale value, which precedes every missed tombstone.
+        if other.excuse.as_ref().is_some_and(|it| it.reason == ExcuseReason::MissedTombstone) {
+            return self.kind == DiscrepancyKind::Resurrected
+                && is_same_partition
+                && offsets.is_some_and(|(tombstone, value)| value.start < tombstone.start);
         }
         // Many checks report only their first failure in a partition.
         self.kind.is_covered_by(check)
