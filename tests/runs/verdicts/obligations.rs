@@ -60,7 +60,7 @@ impl Recording {
         self.violated(&self.text, edit)
     }
 
-    /// Asserts that each obligation is violated if a setting has the second value and not the first.
+    /// Asserts that each obligation is violated if a setting is declared with its second value.
     #[track_caller]
     fn assert_settings(&self, cases: &[(&str, &str, &str, Obligation)]) {
         let mut missed = cases.to_vec();
@@ -250,7 +250,8 @@ fn deadline_waits_only_for_its_own_process() {
     for fault in [
         r#"at = "12s", pause = "coordinator(g1)", resume-after = "5s""#,
         r#"at = "12s", crash = "coordinator(g1)", restart-after = "5s""#,
-        r#"at = "9s", disk = { of = "coordinator(g1)", fault = "stalls", stall = "6s" }, heal-after = "2s""#,
+        "at = '9s', disk = { of = 'coordinator(g1)', fault = 'stalls', stall = '6s' }, \
+         heal-after = '2s'",
     ] {
         Recording::with_fault(SESSIONS, fault);
     }
@@ -265,13 +266,15 @@ fn deadline_follows_clock_of_its_process() {
     };
     for (ppm, obligation) in [(-400_000, LateSessionExpiry), (400_000, EarlySessionExpiry)] {
         let drift = format!(
-            r#"at = "10s", clock-drift = {{ process = "coordinator(g1)", ppm = {ppm} }}, heal-after = "9s""#
+            "at = '10s', clock-drift = {{ process = 'coordinator(g1)', ppm = {ppm} }}, \
+             heal-after = '9s'"
         );
         Recording::with_fault(SESSIONS, &drift).assert_without(obligation, is_clock);
     }
     for (by, obligation) in [("-4s", LateAbort), ("4s", EarlyAbort)] {
         let jump = format!(
-            r#"at = "2500ms", clock-jump = {{ process = "transaction-coordinator(shop)", by = "{by}" }}"#
+            "at = '2500ms', \
+             clock-jump = {{ process = 'transaction-coordinator(shop)', by = '{by}' }}"
         );
         Recording::with_fault(PRODUCERS, &jump).assert_without(obligation, is_clock);
     }
