@@ -23,9 +23,11 @@ pub struct LittleWork {
 impl LittleWork {
     pub(super) fn from_run(counts: &Counts) -> Self {
         let is_little = |done: u64, total: u64| done.saturating_mul(ONE_IN) < total;
+        // A record that the producer itself rejects counts as failed, but not as sent.
+        let sends = counts.sends.max(counts.acked + counts.failed + counts.unknown);
         let transactions = counts.transactions_committed + counts.transactions_aborted;
         Self {
-            sends: is_little(counts.acked, counts.sends).into(),
+            sends: is_little(counts.acked, sends).into(),
             transactions: is_little(counts.transactions_committed, transactions).into(),
             processing: (counts.rebalances > 0 && is_little(counts.processed, counts.acked)).into(),
         }
