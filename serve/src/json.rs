@@ -98,6 +98,7 @@ pub fn of_verdict(verdict: &Verdict) -> Value {
     json!({
         "status": verdict.status().as_str(),
         "conclusion": verdict.conclusion(),
+        "records": verdict.records.map(|records| records.counts().into_iter().collect::<Value>()),
         "recovery": {
             "status": verdict.recovery.status.as_str(),
             "after_run_ms": verdict.recovery.after_run.as_millis(),

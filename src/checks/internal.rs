@@ -2,7 +2,7 @@
 //! any release may change it.
 
 pub use crate::check::bounds::DamageBounds;
-pub use crate::check::final_read::{ClientPlan, CommandNotation, RecordAccount, record_account};
+pub use crate::check::final_read::{ClientPlan, CommandNotation, record_account};
 pub use crate::check::obligations::settings::{ConsumerSettings, ProcessSettings};
 pub use crate::check::obligations::table::{
     Direction, Obligation, ObligationInfo, SETTINGS_WITHOUT_OBLIGATION,

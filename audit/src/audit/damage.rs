@@ -9,6 +9,7 @@ use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::fingerprint::Fingerprint;
 use tribunal_core::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
 use tribunal_core::trial::reporting::scenario_digest;
+use tribunal_core::trial::verdict::RecoveryStatus;
 
 use super::observer::Observer;
 use super::plan::{RECOVERY_TIMES, RunPlan};
@@ -19,7 +20,7 @@ use super::{Failure, Setting};
 /// A kind of damage. The variants are ordered from the most to the least serious.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Damage {
-    /// The amount is 1 if writes, reads or admin requests still failed long after the repair.
+    /// The amount is 1 if the recovery phase was not complete, or if admin requests still failed.
     NoRecovery,
     /// Acknowledged records that the cluster lost. With `acks=0`, every record that was sent counts
     /// as acknowledged.
@@ -135,6 +136,8 @@ pub(super) struct Measurement {
     pub fingerprint: Fingerprint,
     /// The seconds between the repair and the probes.
     recovery_time: u64,
+    /// Whether the run must be longer to measure its pauses.
+    ends_during_pause: bool,
 }
 
 impl Measurement {
@@ -190,7 +193,7 @@ impl AuditedCluster {
         let [shortest, longer @ ..] = RECOVERY_TIMES;
         let mut run = self.simulate(&plan, shortest)?;
         for recovery_time in longer {
-            if run.amount(Damage::NoRecovery) > 0 {
+            if run.ends_during_pause {
                 run = self.simulate(&plan, recovery_time)?;
             }
         }
@@ -233,7 +236,11 @@ impl AuditedCluster {
         let is_rolling = plan.failure == Failure::RollingRestart && self.ephemeral.is_empty();
         let is_probed =
             |process| scenario.producers.iter().any(|producer| producer.setup.process == process);
-        let has_recovered = observer.config_changed >= probes
+        // The recovery phase sends no admin request.
+        let has_controller = observer.config_changed >= probes;
+        let has_recovered =
+            has_controller && outcome.verdict.recovery.status == RecoveryStatus::Complete;
+        let have_pauses_ended = has_controller
             && observer
                 .acknowledgments
                 .iter()
@@ -302,6 +309,7 @@ impl AuditedCluster {
                 .iter()
                 .any(|violation| violation.check == CheckId::FetchedOffset.name()),
             recovery_time,
+            ends_during_pause: is_valid && !have_pauses_ended && !restarts_empty,
         })
     }
 

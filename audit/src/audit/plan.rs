@@ -39,8 +39,8 @@ const REPLACEMENT_INTERVAL: u64 = 15;
 const SETTLE_TIME: u64 = 7;
 /// The longest time by which a timeout of the cluster or of a client prolongs a run.
 const TIMEOUT_MAX: u64 = 600;
-/// The times that a cluster gets to recover. Each time is tried only if the cluster has not
-/// recovered within the previous time. The last one exceeds the 300 s of `metadata.max.age.ms`.
+/// The times for which a run measures the pauses after the repair. Each time is tried only if a pause
+/// outlasts the previous time. The last one exceeds the 300 s of `metadata.max.age.ms`.
 pub(super) const RECOVERY_TIMES: [u64; 3] = [10, 60, 360];
 
 /// The time in which a commit reaches the coordinator.

@@ -79,6 +79,7 @@ pub use counts::Counts;
 pub use custom::CustomCheckSet;
 pub use custom::{CustomCheck, CustomCheckRunner};
 pub use excuse::{Excuse, ExcuseReason};
+pub use final_read::RecordAccount;
 pub use group::idle_time::{IdleTime, RebalanceProtocol};
 pub use guarantees::{ClientStart, Guarantees, ProcessingGuarantees};
 pub use known_kafka_bug::KnownKafkaBug;

@@ -5,9 +5,11 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeBounds;
 
+use super::verdict::RecoveryStatus;
 use super::verdict::{Allowance, FailureReason};
 use super::{Outcome, Trial};
 use crate::check::CheckId;
+use crate::check::RecordAccount;
 use crate::check::{ClientSummary, Counts, KnownKafkaBug, Status};
 use crate::coverage::{CoveragePoint, MARKS};
 use crate::scenario::Scenario;
@@ -180,6 +182,12 @@ pub struct RunCounts {
     pub unrecovered: u64,
     /// The runs that did little useful work, whether or not they failed. No list contains them.
     pub little_work: LittleWork,
+    /// The runs whose recovery phase was complete.
+    pub recovered: u64,
+    /// The runs whose recovery phase was stuck, whether or not that is allowed.
+    pub stuck: u64,
+    /// What became of the records of all runs.
+    pub records: RecordAccount,
 }
 
 impl RunCounts {
@@ -192,6 +200,9 @@ impl RunCounts {
             waits: self.waits + other.waits,
             unrecovered: self.unrecovered + other.unrecovered,
             little_work: self.little_work.plus(other.little_work),
+            recovered: self.recovered + other.recovered,
+            stuck: self.stuck + other.stuck,
+            records: self.records.plus(other.records),
         }
     }
 }
@@ -272,6 +283,9 @@ impl Batch {
             omitted: RunCounts {
                 unrecovered: verdict.is_unrecovered.into(),
                 little_work: LittleWork::from_run(&outcome.counts),
+                recovered: (verdict.recovery.status == RecoveryStatus::Complete).into(),
+                stuck: (verdict.recovery.status == RecoveryStatus::Stuck).into(),
+                records: verdict.records.unwrap_or_default(),
                 ..RunCounts::default()
             },
         };

@@ -6,7 +6,7 @@
 //!
 //! Invariant: [`Verdict::from_trace`] gives a saved trace the verdict of its run in both cases.
 
-use super::verdict::{FailureKind, Recovery, RunEvidence, ServiceCode, Verdict};
+use super::verdict::{FailureKind, Recovery, RecoveryStatus, RunEvidence, ServiceCode, Verdict};
 use super::{Outcome, count_mismatches};
 use crate::check::{CheckResult, Checks, ClientSummary};
 use crate::revisions::stamp;
@@ -41,7 +41,7 @@ impl EndedRun<'_> {
         let whole = RunResults::new(&self.checks);
         let services = ServiceCode::Provided(&[]);
         let Some(scripted) = scripted_results(&self.checks) else {
-            return self.outcome(whole, &Recovery::default(), services);
+            return self.outcome(whole, &Recovery::not_tested(&self.checks), services);
         };
         let recovery = Recovery::new(self.scenario, &self.checks, scripted, &whole);
         let scripted = self.outcome(scripted.clone(), &recovery, services);
@@ -103,10 +103,15 @@ fn shows_more(whole: &Verdict, scripted: &Verdict) -> bool {
     let known_bugs = |verdict: &Verdict| {
         verdict.excused().iter().filter(|(reason, _)| reason.known_bug().is_some()).count()
     };
+    // While the phase waits for a stuck consumer, retention can delete that consumer's records.
+    let is_stuck = whole.recovery.status == RecoveryStatus::Stuck;
+    let is_news = |kind: &FailureKind| {
+        !(kind.is_error_in_test() || (is_stuck && *kind == FailureKind::SkippedRecords))
+    };
     whole.is_unrecovered
         || whole.lost_records != scripted.lost_records
         || known_bugs(whole) > known_bugs(scripted)
-        || only_in(whole, scripted).iter().any(|kind| !kind.is_error_in_test())
+        || only_in(whole, scripted).iter().any(is_news)
         || only_in(scripted, whole).contains(&FailureKind::MissingViolation)
 }
 
@@ -152,7 +157,7 @@ impl Verdict {
         let mut results = RunResults::new(&checks);
         let recovery = match scripted_results(&checks) {
             Some(scripted) => Recovery::new(scenario, &checks, scripted, &results),
-            None => Recovery::from_trace(trace).unwrap_or_default(),
+            None => Recovery::from_trace(trace).unwrap_or_else(|| Recovery::not_tested(&checks)),
         };
         recovery.complete_results(&mut results.report.results);
         let evidence = evidence(scenario, &results, &recovery);

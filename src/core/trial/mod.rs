@@ -168,12 +168,10 @@ impl Outcome {
         (checks, custom_results, client_summary): (Checks, Vec<CheckResult>, ClientSummary),
         services: ServiceCode<'_>,
     ) -> Self {
+        let recovery = Recovery::not_tested(&checks);
         let results = RunResults::with_summary(&checks, client_summary);
-        EndedRun { scenario, seed, summary, checks, custom_results, session: None }.outcome(
-            results,
-            &Recovery::default(),
-            services,
-        )
+        EndedRun { scenario, seed, summary, checks, custom_results, session: None }
+            .outcome(results, &recovery, services)
     }
 
     /// Sets the verdict and the fields that repeat parts of it.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::model::data_loss;
 use crate::model::expectation::nearest_expectation;
 use crate::{ConsumerSpec, Expectation, FaultAction, ProducerSpec, ResponseFault, Scenario, Tail};
-use tribunal_checks::check::{ClientStart, Guarantees};
+use tribunal_checks::check::{CheckId, ClientStart, Guarantees};
 use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::config::{IsolationLevel, ProducerConfig, TopicConfig};
 use tribunal_model::event::Acks;
@@ -180,7 +180,14 @@ impl Expectation {
     /// Returns the checks that are expected or allowed to be violated.
     #[must_use]
     pub fn allowed_violations(&self) -> BTreeSet<String> {
-        self.violated.iter().chain(&self.may_violate).cloned().collect()
+        let mut allowed: BTreeSet<_> =
+            self.violated.iter().chain(&self.may_violate).cloned().collect();
+        // A missed timeout is one of the ways in which a cluster fails to converge.
+        let timeouts = CheckId::TimeoutContract.name().to_owned();
+        if allowed.contains(CheckId::Converges.name()) && !self.holds.contains(&timeouts) {
+            allowed.insert(timeouts);
+        }
+        allowed
     }
 }
 

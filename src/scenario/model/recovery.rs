@@ -11,7 +11,17 @@ pub(super) fn plan(scenario: &Scenario) -> RecoveryPlan {
     // An application with scripted transactions makes no calls other than those.
     let takes_work =
         |it: &&ProducerSpec| it.calls.is_empty() && (it.load.is_some() || !it.sends.is_empty());
-    let producers = scenario.producers.iter().filter(takes_work);
+    // Two producers with one transactional ID would fence each other, so the newer one takes over.
+    let is_replaced = |old: &ProducerSpec| {
+        let id = &old.setup.config.transactional_id;
+        id.is_some()
+            && scenario.producers.iter().any(|new| {
+                new.setup.config.transactional_id == *id
+                    && new.start.0 < scenario.duration.0
+                    && (new.start, new.setup.process) > (old.start, old.setup.process)
+            })
+    };
+    let producers = scenario.producers.iter().filter(takes_work).filter(|it| !is_replaced(it));
     let consumers = scenario.consumers.iter().filter(|it| it.setup.share.is_none());
     let heal_time = scenario.heal_time.max(default_heal_time(scenario.profile));
     RecoveryPlan {

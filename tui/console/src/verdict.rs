@@ -1,5 +1,6 @@
 //! Prints the parts of a [`Verdict`] that all commands have in common.
 
+use tribunal_core::check::RecordAccount;
 use tribunal_core::event::counted;
 use tribunal_core::trial::verdict::Standing;
 use tribunal_core::{Verdict, VerdictStatus};
@@ -36,10 +37,11 @@ pub fn print_problems(verdict: &Verdict) -> Result<(), Problem> {
     leading_problems(verdict).try_for_each(|problem| output::line(&format!("Problem: {problem}")))
 }
 
-/// Prints the warnings and the parts that were not tested.
+/// Prints the warnings, the parts that were not tested, and the lines for records and recovery.
 pub fn print_notes(verdict: &Verdict) -> Result<(), Problem> {
     let mut page = Page::default();
     add_warnings(&mut page, verdict, false);
+    add_outcome(&mut page, verdict);
     page.print(&Printer::stdout(), false)
 }
 
@@ -61,7 +63,14 @@ pub(crate) fn add_warnings(page: &mut Page, verdict: &Verdict, is_short: bool) {
 
 /// Adds the lines for the records and the recovery, which precede the result line of a run.
 pub(crate) fn add_outcome(page: &mut Page, verdict: &Verdict) {
-    page.row(Rank::Required, Color::Plain, "Recovery  ", &verdict.recovery.to_string());
+    if let Some(records) = &verdict.records {
+        add_outcome_lines(page, records, &verdict.recovery.to_string());
+    }
+}
+
+pub(crate) fn add_outcome_lines(page: &mut Page, records: &RecordAccount, recovery: &str) {
+    page.row(Rank::Required, Color::Plain, "Records   ", &records.to_string());
+    page.row(Rank::Required, Color::Plain, "Recovery  ", &escape_line(recovery));
 }
 
 pub(crate) fn add_conclusion(page: &mut Page, verdict: &Verdict) {

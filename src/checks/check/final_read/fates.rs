@@ -27,7 +27,7 @@ macro_rules! record_account {
     ) => {
         /// What became of the records of a run. Each acknowledged record has exactly one fate, so
         /// the fields from `processed` to `lost` add up to `acknowledged`.
-        #[derive(Clone, Debug, Default, PartialEq, Eq)]
+        #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
         #[non_exhaustive]
         pub struct RecordAccount {
             /// The records that a broker acknowledged.
@@ -39,6 +39,26 @@ macro_rules! record_account {
         record_fields!(RecordAccount { acknowledged, $($fate,)* $($other,)* });
 
         impl RecordAccount {
+            /// Creates an account from the count for each key of [`RecordAccount::counts`].
+            #[must_use]
+            pub fn from_counts(count: &dyn Fn(&str) -> u64) -> Self {
+                Self {
+                    acknowledged: count("acknowledged"),
+                    $($fate: count(stringify!($fate)),)*
+                    $($other: count(stringify!($other)),)*
+                }
+            }
+
+            /// Returns the account of two runs together.
+            #[must_use]
+            pub fn plus(self, other: Self) -> Self {
+                Self {
+                    acknowledged: self.acknowledged.saturating_add(other.acknowledged),
+                    $($fate: self.$fate.saturating_add(other.$fate),)*
+                    $($other: self.$other.saturating_add(other.$other),)*
+                }
+            }
+
             /// Returns every count with its JSON key.
             #[must_use]
             pub fn counts(&self) -> Vec<(&'static str, u64)> {

@@ -32,6 +32,7 @@ pub(super) mod processed;
 pub(super) mod valid_assignment;
 
 use std::sync::Arc;
+use tribunal_model::error::ErrorCode;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use tribunal_model::event::{
@@ -98,6 +99,14 @@ pub(super) struct ObservedConsumer {
     pub(super) topics: Arc<Vec<String>>,
     /// The partitions that the consumer was assigned and has not revoked.
     pub(super) owned: SortedSet<TopicPartition>,
+}
+
+/// Returns whether a consumer rejoins its group after an error. Any other error is fatal.
+pub(super) fn rejoins_after(code: ErrorCode) -> bool {
+    matches!(
+        code,
+        ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch
+    )
 }
 
 impl ObservedGroup {

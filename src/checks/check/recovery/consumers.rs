@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::cluster::{live_partitions, partitions_of};
 use super::{ConsumerPlan, Debtor, FAILING_RECORD, Owed};
 use crate::check::group::convergence::NO_OWNER;
+use crate::check::group::rejoins_after;
 use crate::check::list::Shared;
 use crate::check::share::completes::unfinished_records;
 use crate::check::shared::disruptions::Dependencies;
@@ -76,6 +77,8 @@ struct Consumer {
     failed_at: Option<LogPosition>,
     /// Whether the consumer has exceeded `max.poll.interval.ms` and has not rejoined.
     is_overdue: bool,
+    /// Whether a fatal error has ended the consumer's membership.
+    is_excluded: bool,
     has_polled_probe: bool,
     has_committed_probe: bool,
     last_error: Option<ErrorCode>,
@@ -152,7 +155,9 @@ impl ConsumerWork {
         let mut owned = SortedSet::new();
         let mut subscriptions = SortedMap::new();
         for (process, consumer) in self.surviving(shared) {
-            owed.extend(consumer.outstanding(shared, process));
+            if !consumer.is_excluded {
+                owed.extend(consumer.outstanding(shared, process));
+            }
             if let Some(it) = &consumer.subscription {
                 owned.extend(consumer.positions.keys().map(|partition| (&it.group, *partition)));
                 subscriptions.entry((&it.group, &it.topics)).or_insert((process, consumer, it));
@@ -223,8 +228,17 @@ impl Consumer {
                 self.subscription = Some(Subscription::new(group, topics));
             }
             ClientFact::GroupLeft { .. } => self.subscription = None,
+            // The application stops after a fatal error, so another member must take over.
+            ClientFact::MembershipLost { code, .. } if !rejoins_after(*code) => {
+                self.positions.clear();
+                self.is_excluded = true;
+                self.last_error = Some(*code);
+            }
             ClientFact::PollOverdue { .. } => self.is_overdue = true,
-            ClientFact::GroupJoined { .. } => self.is_overdue = false,
+            ClientFact::GroupJoined { .. } => {
+                self.is_overdue = false;
+                self.is_excluded = false;
+            }
             ClientFact::PartitionsAssigned { partitions, .. } => {
                 self.is_overdue = false;
                 for partition in partitions.iter() {
@@ -377,7 +391,11 @@ impl Consumer {
             else {
                 return Some((partition, None));
             };
-            let mut later = (position.0..ledger.committed_end().0).map(Offset);
+            // After an unclean election, the leader can lack committed records.
+            let leader = ledger.newest_leader.and_then(|(leader, _)| ledger.replica(leader));
+            let end =
+                leader.map_or(ledger.committed_end(), |log| log.end().min(ledger.committed_end()));
+            let mut later = (position.0..end.0).map(Offset);
             Some((partition, Some(later.find(|offset| ledger.is_readable(*offset))?)))
         })
     }

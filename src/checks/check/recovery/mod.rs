@@ -14,7 +14,7 @@
 //!
 //! A stall that another check has reported is not reported again. Neither is a stall during a
 //! permanent fault, because Kafka does not promise to recover from every such fault. The verdict
-//! lets neither of them pass (see [`Explanation`]).
+//! still names such a stall (see [`Explanation`]).
 //!
 //! The simulator runs the phase until nothing is owed, but decides nothing. A saved trace therefore
 //! has the same result as its run.
@@ -86,6 +86,8 @@ pub enum Explanation {
     PermanentFault,
     /// The stall is excused, or the violation of another check decides its standing.
     Reported,
+    /// A permanent fault blocks only the new work. The scenario's own work was done.
+    BeyondWorkload,
 }
 
 /// Work that was never done.
@@ -98,7 +100,7 @@ pub struct StuckWork {
 }
 
 tagged_enum!(Debtor { 0 Cluster, 1 Producer, 2 Consumer });
-tagged_enum!(Explanation { 0 None, 1 PermanentFault, 2 Reported });
+tagged_enum!(Explanation { 0 None, 1 PermanentFault, 2 Reported, 3 BeyondWorkload });
 record_fields!(StuckWork { debtor, detail, explanation });
 
 struct Owed {
@@ -221,7 +223,15 @@ impl RecoveryCompletes {
             let explanation = if causes.iter().any(|cause| work.depends_on(cause)) {
                 Explanation::Reported
             } else if has_permanent_fault && detection.kind != FAILING_RECORD {
-                Explanation::PermanentFault
+                let producer =
+                    detection.subject.process.filter(|_| work.debtor == Debtor::Producer);
+                let is_only_new_work = self.is_drained
+                    && producer.is_none_or(|it| self.producers.has_finished_workload(shared, it));
+                if is_only_new_work {
+                    Explanation::BeyondWorkload
+                } else {
+                    Explanation::PermanentFault
+                }
             } else {
                 let mut detection = detection.clone();
                 // Kafka must tolerate the outage, so that fault excuses nothing.

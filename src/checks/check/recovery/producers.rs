@@ -11,8 +11,9 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
     ClientFact, Event, Fact, TRANSACTIONS_TOPIC, TransactionCall, TransactionalId,
 };
-use tribunal_model::ids::{ProcessId, SendId, TopicPartition};
+use tribunal_model::ids::{ProcessId, SendId, Step, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_trace::record_index::TrackedSend;
 
 /// The number of partitions to which one producer must write.
 const PROBED_PARTITIONS_MAX: usize = 16;
@@ -26,7 +27,7 @@ struct Producer {
     /// The transactional call that has not returned.
     call: Option<TransactionCall>,
     /// The first probe. Every later send is a probe too.
-    first_probe: Option<SendId>,
+    first_probe: Option<(SendId, Step)>,
     /// The partitions that have acknowledged a probe of the open transaction.
     uncommitted: Vec<TopicPartition>,
     written: SortedSet<TopicPartition>,
@@ -45,7 +46,8 @@ impl ProducerWork {
             _ => return false,
         };
         match fact {
-            ClientFact::TransactionCalled { id, call } if *call != TransactionCall::Send => {
+            // `beginTransaction` returns at once, without an event.
+            ClientFact::TransactionCalled { id, call } if *call != TransactionCall::Begin => {
                 let producer = self.0.entry(event.process).or_default();
                 producer.transactional_id.get_or_insert_with(|| id.clone());
                 producer.call = Some(*call);
@@ -62,28 +64,41 @@ impl ProducerWork {
         }
         let must_commit =
             plan.producers.get(&event.process).is_some_and(|it| it.commits_transactions);
-        self.0.entry(event.process).or_default().observe_recovery(fact, must_commit)
+        self.0.entry(event.process).or_default().observe_recovery(fact, event.step, must_commit)
     }
 
     pub(super) fn has_probes(&self) -> bool {
         self.0.values().any(|producer| producer.first_probe.is_some())
     }
 
+    fn is_probe(&self, send: &TrackedSend) -> bool {
+        self.0
+            .get(&send.producer)
+            .and_then(|it| it.first_probe)
+            .is_some_and(|(_, step)| send.sent.step >= step)
+    }
+
+    /// Returns whether the last record of a producer's own workload was acknowledged.
+    pub(super) fn has_finished_workload(&self, shared: Shared<'_>, producer: ProcessId) -> bool {
+        let mut sends = shared.index.sends.all().iter();
+        sends
+            .rfind(|it| it.producer == producer && !self.is_probe(it))
+            .is_some_and(|it| it.is_acknowledged)
+    }
+
     pub(super) fn outstanding(&self, shared: Shared<'_>) -> Vec<Owed> {
         let mut owed = Vec::new();
         for send in shared.index.sends.oldest_pending() {
-            let problem = format!(
-                "has no result for the record that it sent to {} at {}",
-                shared.names.partition(send.partition),
-                send.sent.at
-            );
-            owed.extend(self.owed(
-                shared,
-                send.producer,
-                "unanswered-send",
-                Some(send.partition),
-                &problem,
-            ));
+            let partition = shared.names.partition(send.partition);
+            let (kind, problem) = if self.is_probe(send) {
+                ("cannot-write", format!("cannot write to {partition}"))
+            } else {
+                (
+                    "unanswered-send",
+                    format!("has no result for its send to {partition} at {}", send.sent.at),
+                )
+            };
+            owed.extend(self.owed(shared, send.producer, kind, Some(send.partition), &problem));
         }
         for (process, producer) in self.0.iter() {
             if let Some(call) = producer.call {
@@ -146,14 +161,14 @@ impl ProducerWork {
 }
 
 impl Producer {
-    fn observe_recovery(&mut self, fact: &ClientFact, must_commit: bool) -> bool {
+    fn observe_recovery(&mut self, fact: &ClientFact, step: Step, must_commit: bool) -> bool {
         let first_probe = self.first_probe;
-        let is_probe = |send: &SendId| first_probe.is_some_and(|first| *send >= first);
+        let is_probe = |send: &SendId| first_probe.is_some_and(|(first, _)| *send >= first);
         match fact {
             ClientFact::SendInvoked { send, .. }
                 if first_probe.is_none() && is_probe_send(fact) =>
             {
-                self.first_probe = Some(*send);
+                self.first_probe = Some((*send, step));
                 true
             }
             ClientFact::SendAcknowledged { send, .. } if !is_probe(send) => true,

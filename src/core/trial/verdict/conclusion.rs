@@ -156,6 +156,8 @@ fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
 const REQUIRE_DURABILITY: &str =
     "to require durability, add holds = [\"any-ack-durable\"] to [expect]";
 
+pub(super) const STALL_ALLOWED: &str = "STALL ALLOWED";
+
 /// The label of a passing result whose configuration does not guarantee the lost records.
 pub(super) const LOSS_ALLOWED: &str = "LOSS ALLOWED";
 

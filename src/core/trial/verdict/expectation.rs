@@ -3,11 +3,11 @@
 use super::{Allowance, FailureKind, Verdict};
 use crate::check::{CheckId, CheckResult, Counts};
 use crate::scenario::internal::{
-    demands_predictions, followed_check, nearest_expectation, with_expectation,
+    demands_predictions, followed_check, has_added_faults, nearest_expectation, with_expectation,
 };
 use crate::scenario::{Comparison, CountSpec, Expectation, Scenario, ScenarioError};
 use crate::trial::is_violated;
-use tribunal_checks::internal::Debtor;
+use tribunal_checks::internal::{Debtor, Explanation, StuckWork};
 
 /// The checks that report skipped records. A scenario that expects one of these checks to be
 /// violated also expects the skip.
@@ -100,10 +100,6 @@ pub fn is_binding(scenario: &Scenario, is_check: bool) -> bool {
 /// consequences.
 pub(in crate::trial) fn allowances(expectation: &Expectation) -> Vec<Allowance> {
     let allowed_violations = expectation.allowed_violations();
-    let limits_consumption = |count: &CountSpec| {
-        CONSUMED_COUNTS.contains(&count.count.as_str())
-            && matches!(count.comparison, Comparison::Less | Comparison::AtMost | Comparison::Equal)
-    };
     let expects_skip = SKIP_CHECKS.iter().any(|check| allowed_violations.contains(*check))
         || expectation.counts.iter().any(limits_consumption);
     let implied = [
@@ -113,18 +109,35 @@ pub(in crate::trial) fn allowances(expectation: &Expectation) -> Vec<Allowance> 
     expectation.allow.iter().copied().chain(implied.into_iter().flatten()).collect()
 }
 
-/// Returns whether a scenario allows or predicts that work of this kind is never done. `applied` is
-/// the result of [`for_run`].
-pub(super) fn tolerates_stall(scenario: &Scenario, applied: &Expectation, debtor: Debtor) -> bool {
+fn limits_consumption(count: &CountSpec) -> bool {
+    CONSUMED_COUNTS.contains(&count.count.as_str())
+        && matches!(count.comparison, Comparison::Less | Comparison::AtMost | Comparison::Equal)
+}
+
+/// Returns whether a scenario allows or predicts that some work is never done.
+pub(super) fn tolerates_stall(scenario: &Scenario, counts: &Counts, work: &StuckWork) -> bool {
     let written = nearest_expectation(scenario);
-    let allowed = written.allowed_violations();
-    let allowances: &[Allowance] = match debtor {
-        Debtor::Cluster => &[Allowance::Leaderless, Allowance::Open],
-        Debtor::Producer => &[Allowance::Leaderless, Allowance::Idle],
-        Debtor::Consumer => &[Allowance::Leaderless, Allowance::Unread],
+    let allows = |kind| written.allow.contains(&kind) || scenario.expect.allow.contains(&kind);
+    let predicts_unread = |count: &CountSpec| {
+        let mut all_consumed = *counts;
+        all_consumed.processed = counts.acked;
+        all_consumed.reads = counts.acked;
+        limits_consumption(count) && !count.is_met(&all_consumed)
     };
-    allowed.contains(CheckId::RecoveryCompletes.name())
-        || allowances.iter().any(|it| applied.allow.contains(it))
+    // A prediction says what the clients achieve despite a permanent fault.
+    let is_predicted = !written.violated.is_empty() || !written.counts.is_empty();
+    written.allowed_violations().contains(CheckId::RecoveryCompletes.name())
+        || allowances(written).contains(&Allowance::Leaderless)
+        || (work.explanation == Explanation::PermanentFault
+            && is_predicted
+            && !has_added_faults(scenario))
+        || match work.debtor {
+            Debtor::Cluster => allows(Allowance::Open),
+            Debtor::Producer => allows(Allowance::Idle),
+            Debtor::Consumer => {
+                allows(Allowance::Unread) || written.counts.iter().any(predicts_unread)
+            }
+        }
 }
 
 /// Returns the name and a description of each counter in `counts` that does not meet the

@@ -42,7 +42,7 @@ mod test_gaps;
 
 use std::fmt;
 
-use crate::check::{ClientSummary, Violation};
+use crate::check::{ClientSummary, RecordAccount, Violation};
 use crate::event::Names;
 use crate::event::keys::escaped;
 use conclusion::{check_names, lost_clause};
@@ -131,6 +131,8 @@ pub struct Verdict {
     doubt_kinds: Vec<Allowance>,
     /// The result of the recovery phase.
     pub recovery: Recovery,
+    /// What became of the records, if the verdict is that of a run or a trace.
+    pub records: Option<RecordAccount>,
     /// The label that replaces `PASSED` because work is stuck.
     stall_label: Option<&'static str>,
     /// Whether a doubt concerns work that was not done.

@@ -1,6 +1,6 @@
 //! The verdicts on searches, replayed sessions and Jepsen histories.
 
-use super::conclusion::LOSS_ALLOWED;
+use super::conclusion::{LOSS_ALLOWED, STALL_ALLOWED};
 use super::{FailureKind, FailureReason, Verdict};
 use crate::event::counted;
 use crate::history::{CheckerResult, Severity, Validity};
@@ -56,6 +56,7 @@ impl Verdict {
             lossy => format!("{lossy} of {runs} lost acknowledged records, but no run failed"),
         }];
         verdict.loss_label = (batch.run_counts().losses > 0).then_some(LOSS_ALLOWED);
+        verdict.stall_label = (batch.run_counts().stuck > 0).then_some(STALL_ALLOWED);
         if !batch.known.is_empty() {
             let bugs: Vec<String> = batch
                 .known

@@ -5,17 +5,20 @@
 
 use std::fmt;
 
+use super::conclusion::STALL_ALLOWED;
 use super::expectation::tolerates_stall;
 use super::test_gaps::{TestGap, unfinished_work};
 use super::{Allowance, RunEvidence, Verdict};
-use crate::check::{CheckId, CheckResult, Checks, Status};
+use crate::check::{CheckId, CheckResult, Checks, RecordAccount, Status};
 use crate::event::canonical::{Field, record_fields, tagged_enum};
 use crate::ids::ProcessId;
 use crate::scenario::{Expectation, Scenario, Target};
 use crate::sorted::StableSort;
 use crate::time::Duration;
 use crate::trace::{Source, Trace};
-use tribunal_checks::internal::{Explanation, RunResults, StuckWork, recovery_state};
+use tribunal_checks::internal::{
+    Explanation, RunResults, StuckWork, record_account, recovery_state,
+};
 
 pub(super) const RECOVERY_COMPLETES: &str = CheckId::RecoveryCompletes.name();
 
@@ -69,6 +72,7 @@ pub struct Recovery {
     /// The work that no surviving client owed, each with the name of its allowance.
     gaps: Vec<(String, String)>,
     pub(super) has_all_leaders: bool,
+    records: RecordAccount,
 }
 
 // Saved traces contain this encoding. A reader ignores trailing bytes.
@@ -80,7 +84,8 @@ record_fields!(Recovery {
     unfinished,
     passed_checks,
     gaps,
-    has_all_leaders
+    has_all_leaders,
+    records
 });
 
 impl Recovery {
@@ -104,7 +109,7 @@ impl Recovery {
                 passed_checks.push((after.name.to_owned(), after.detail.clone()));
             }
         }
-        let mut gaps = unfinished_work(scenario, &whole.client_summary, &whole.counts);
+        let mut gaps = unfinished_work(scenario, &whole.client_summary, &whole.counts, true);
         gaps.retain(|_| status == RecoveryStatus::Complete);
         let mut stuck = state.stuck().to_vec();
         stuck.stable_sort_by_key(|work| work.explanation);
@@ -117,7 +122,12 @@ impl Recovery {
             passed_checks,
             gaps: gaps.into_iter().map(|(kind, gap)| (kind.name().to_owned(), gap)).collect(),
             has_all_leaders: whole.client_summary.health.leaderless.is_empty(),
+            records: record_account(checks),
         }
+    }
+
+    pub(in crate::trial) fn not_tested(checks: &Checks) -> Self {
+        Self { records: record_account(checks), ..Self::default() }
     }
 
     /// Returns one clause for each client or part of the cluster whose work was not done.
@@ -194,31 +204,32 @@ impl Verdict {
     pub(super) fn add_recovery(&mut self, evidence: &RunEvidence<'_>, applied: &Expectation) {
         let RunEvidence { scenario, recovery, .. } = *evidence;
         self.recovery = recovery.clone();
+        self.records = Some(recovery.records);
         if !recovery.is_tested() {
             return self.add_final_stall(evidence, applied);
         }
         let first = |explanation| {
             let mut stuck = recovery.stuck.iter().filter(|work| work.explanation == explanation);
-            stuck.find(|work| !tolerates_stall(scenario, applied, work.debtor))
+            stuck.find(|work| !tolerates_stall(scenario, evidence.counts, work))
         };
         if first(Explanation::None).is_none() && !self.listed_checks.contains(RECOVERY_COMPLETES) {
             self.failures.retain(|failure| failure.check != RECOVERY_COMPLETES);
         }
         if let Some(StuckWork { detail, .. }) = first(Explanation::PermanentFault) {
             self.doubts.push(format!(
-                "the recovery cannot be tested, because a fault never ends ({detail})"
+                "the recovery cannot be tested, because a fault never ends and {detail}"
             ));
             self.is_unrecovered = true;
         }
         if let Some(detail) = &recovery.unfinished {
             self.doubts.push(format!(
-                "the recovery phase reached its limit before the work was done ({detail})"
+                "the recovery phase reached its limit before the work was done: {detail}"
             ));
             self.is_unrecovered = true;
         }
         if recovery.status == RecoveryStatus::Stuck {
             let is_predicted = !applied.violated.is_empty() || !applied.counts.is_empty();
-            self.stall_label = Some(if is_predicted { "AS EXPECTED" } else { "STALL ALLOWED" });
+            self.stall_label = Some(if is_predicted { "AS EXPECTED" } else { STALL_ALLOWED });
         }
     }
 

@@ -8,9 +8,10 @@ use super::{Allowance, FailureKind, FailureReason, RunEvidence, Verdict};
 use crate::check::client_summary::applications::Findings;
 use crate::check::client_summary::{Activity, SkipCause};
 use crate::check::{ClientSummary, Counts};
+use crate::context::{Command, ConsumerCommand};
 use crate::event::{FaultIndex, counted};
 use crate::ids::ProcessId;
-use crate::scenario::{ChaosKind, Scenario};
+use crate::scenario::{ChaosKind, ConsumerSpec, Scenario};
 use crate::time::Instant;
 use tribunal_model::pattern::Pattern;
 
@@ -98,7 +99,7 @@ pub(super) fn for_run(evidence: &RunEvidence<'_>) -> Vec<TestGap> {
     gaps.extend(if evidence.recovery.is_tested() {
         evidence.recovery.gaps()
     } else {
-        unfinished_work(scenario, client_summary, counts)
+        unfinished_work(scenario, client_summary, counts, false)
     });
     gaps
 }
@@ -109,6 +110,7 @@ pub(super) fn unfinished_work(
     scenario: &Scenario,
     client_summary: &ClientSummary,
     counts: &Counts,
+    is_recovered: bool,
 ) -> Vec<TestGap> {
     let mut gaps = Vec::new();
     // A disabled client starts after the end of the run, and owes no work.
@@ -120,6 +122,9 @@ pub(super) fn unfinished_work(
         .iter()
         .filter(|consumer_summary| consumer_summary.unread + consumer_summary.unread_after_stop > 0)
     {
+        if is_stopped_on_purpose(scenario, &consumer_summary.name) {
+            continue;
+        }
         let noun = if consumer_summary.is_group { "group" } else { "consumer" };
         let records =
             counted(consumer_summary.unread + consumer_summary.unread_after_stop, "record");
@@ -152,14 +157,23 @@ pub(super) fn unfinished_work(
             ));
         }
     }
+    // Faults can abort all transactions of a run. The phase has shown that a later one commits.
+    let can_commit = |topic: &str| {
+        is_recovered
+            && counts.transactions_aborted > 0
+            && scenario.producers.iter().any(|it| {
+                it.setup.topic == topic
+                    && it.setup.transactions.is_some_and(|plan| plan.abort_every != 1)
+            })
+    };
     let inputs: Vec<&String> = producers.map(|producer| &producer.setup.topic).collect();
     let outputs =
         consumers().filter_map(|consumer| Some(&consumer.setup.application.writes.as_ref()?.topic));
-    for topic in
-        inputs.iter().copied().chain(outputs).filter(|topic| {
-            counts.acked > 0 && !client_summary.topics_with_records.contains(*topic)
-        })
-    {
+    for topic in inputs.iter().copied().chain(outputs).filter(|topic| {
+        counts.acked > 0
+            && !client_summary.topics_with_records.contains(*topic)
+            && !can_commit(topic)
+    }) {
         gaps.push((Allowance::Idle, format!("no record was committed to {topic}")));
     }
     // The parser verifies the names of topics, but it cannot verify a pattern.
@@ -175,6 +189,20 @@ pub(super) fn unfinished_work(
     }
     gaps.dedup();
     gaps
+}
+
+/// Returns whether the scenario stops all members of a group while other consumers keep running.
+fn is_stopped_on_purpose(scenario: &Scenario, group: &str) -> bool {
+    let stops = |it: &ConsumerSpec| {
+        it.commands
+            .iter()
+            .any(|(_, command)| matches!(command, Command::Consume(ConsumerCommand::Close)))
+    };
+    let (members, others): (Vec<_>, Vec<_>) = scenario
+        .consumers
+        .iter()
+        .partition(|it| it.setup.config.group_id.as_ref().is_some_and(|id| id.as_str() == group));
+    !members.is_empty() && members.into_iter().all(stops) && !others.into_iter().all(stops)
 }
 
 /// Returns a doubt if no fault could have affected a record. One such fault among others may

@@ -84,8 +84,14 @@ impl CombinedRuns {
         // The line does not say which of the remaining runs had a tail, so as few of them as
         // possible are counted.
         line.short_tails = line.short_tails.min(line.seeds);
+        line.omitted.stuck = line.omitted.stuck.min(line.seeds);
         let little = &mut line.omitted.little_work;
-        for runs in [&mut little.sends, &mut little.transactions, &mut little.processing] {
+        for runs in [
+            &mut little.sends,
+            &mut little.transactions,
+            &mut little.processing,
+            &mut line.omitted.recovered,
+        ] {
             *runs = runs.saturating_sub(repeated.len() as u64);
         }
         (line.events, line.turns, line.counts, line.spared) = Default::default();

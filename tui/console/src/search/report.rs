@@ -73,8 +73,23 @@ impl SearchReport<'_> {
     ) -> Result<(), Problem> {
         let mut page = self.page(rerun, incident, is_long);
         verdict::add_warnings(&mut page, verdict, !is_long);
+        self.add_outcome(&mut page);
         verdict::add_conclusion(&mut page, verdict);
         page.print(&Printer::stdout(), !is_long && !self.has_marks)
+    }
+
+    /// Adds the lines for the records and the recovery, unless the results predate them.
+    fn add_outcome(&self, page: &mut Page) {
+        let runs = self.batch.run_counts();
+        if runs.recovered + runs.stuck == 0 {
+            return;
+        }
+        let mut recovery =
+            format!("complete in {} of {}", runs.recovered, counted(self.batch.seeds, "run"));
+        if runs.stuck > 0 {
+            recovery += &format!(", stuck in {}", runs.stuck);
+        }
+        verdict::add_outcome_lines(page, &runs.records, &recovery);
     }
 
     fn page(&self, rerun: &ReplayCommands, incident: Option<&SeedIncident>, is_long: bool) -> Page {

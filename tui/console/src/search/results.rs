@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
+use tribunal_core::check::RecordAccount;
 use tribunal_core::check::{Counts, KnownKafkaBug};
 use tribunal_core::coverage::{CoveragePoint, MARKS};
 use tribunal_core::scenario::Scenario;
@@ -141,6 +142,8 @@ pub fn batch_json_with<const N: usize>(
         "refusing": batch.refusing,
         "repeats": duplicates.collect::<Vec<_>>(),
         "waits": waits.collect::<Vec<_>>(),
+        "records": batch.omitted.records.counts().into_iter().collect::<Value>(),
+        "recovery": { "complete": batch.omitted.recovered, "stuck": batch.omitted.stuck },
         "little_work": {
             "sends": little_work.sends,
             "transactions": little_work.transactions,
@@ -220,6 +223,15 @@ pub(super) fn format_line_with(
         "short_tails": batch.short_tails,
     });
     if let Some(object) = line.as_object_mut() {
+        if batch.omitted.recovered + batch.omitted.stuck > 0 {
+            let records =
+                batch.omitted.records.counts().into_iter().filter(|(_, count)| *count > 0);
+            object.insert("records".to_owned(), records.collect());
+            object.insert(
+                "recovery".to_owned(),
+                json!([batch.omitted.recovered, batch.omitted.stuck]),
+            );
+        }
         let runs = batch.omitted.little_work;
         if runs != LittleWork::default() {
             let stored = json!([runs.sends, runs.transactions, runs.processing]);
@@ -299,6 +311,11 @@ struct ResultsLine {
     short_tails: u64,
     #[serde(default)]
     little_work: [u64; 3],
+    /// The number of complete and of stuck recovery phases.
+    #[serde(default)]
+    recovery: [u64; 2],
+    #[serde(default)]
+    records: BTreeMap<String, u64>,
 }
 
 /// Parses a line written by [`format_line`].
@@ -368,6 +385,10 @@ pub(super) fn read_line_with_digests(text: &str) -> Result<(Batch, Vec<StoredDig
     }
     (batch.events, batch.turns) = (line.events, line.turns);
     batch.short_tails = line.short_tails.min(batch.seeds);
+    [batch.omitted.recovered, batch.omitted.stuck] =
+        line.recovery.map(|count| count.min(batch.seeds));
+    batch.omitted.records =
+        RecordAccount::from_counts(&|key| line.records.get(key).copied().unwrap_or(0));
     let runs = &mut batch.omitted.little_work;
     [runs.sends, runs.transactions, runs.processing] =
         line.little_work.map(|count| count.min(batch.seeds));

@@ -3,6 +3,7 @@
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
 use crate::check::clients::sends::AcknowledgedSend;
+use crate::check::group::rejoins_after;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, Event, NetworkFact, PollFacts};
 use tribunal_model::ids::{ProcessId, TopicPartition};
@@ -112,16 +113,7 @@ impl SharedState {
             ClientFact::GroupJoined { group, member, epoch } => {
                 self.groups.join(event.process, group, member, *epoch);
             }
-            // A consumer rejoins its group after the three errors listed below, and stops after any
-            // other error.
-            ClientFact::MembershipLost { code, .. }
-                if !matches!(
-                    code,
-                    ErrorCode::UnknownMemberId
-                        | ErrorCode::IllegalGeneration
-                        | ErrorCode::FencedMemberEpoch
-                ) =>
-            {
+            ClientFact::MembershipLost { code, .. } if !rejoins_after(*code) => {
                 self.groups.leave(event.process);
             }
             ClientFact::PartitionsAssigned { group, partitions, .. } => {
