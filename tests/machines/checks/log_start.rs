@@ -2,8 +2,8 @@
 
 use super::storage::{rejoin_isr, value};
 use super::testing::{Cluster, NO_VIOLATIONS, ORDERS, b};
-use tribunal::event::{LogFact, ReplicaFact};
-use tribunal::ids::{BrokerId, Offset};
+use tribunal::event::{LogFact, RecoveryFacts, ReplicaFact};
+use tribunal::ids::{BrokerId, Digest, LeaderEpoch, Offset};
 
 /// Builds the history from seed 0x2 of chaos/compaction. Broker b3 has an uncommitted record at
 /// offset 2. The leader's log start offset has moved past offset 2, so the leader's epoch cache has
@@ -131,4 +131,73 @@ fn truncation_must_lower_log_start_to_the_high_watermark() {
         LogFact::LogStartAdvanced { partition: ORDERS, old: Offset(3), new: Offset(2) },
     );
     assert!(cluster.violated().contains(&"offset-bounds"));
+}
+
+/// Restarts b2 with a log that has the given records of epoch 0.
+fn recover_records(cluster: &mut Cluster, records: &[(u64, Digest)]) {
+    let batch =
+        |(offset, digest): &(u64, Digest)| Cluster::batch(*offset, LeaderEpoch::ZERO, &[*digest]);
+    let (first, last) = records.first().zip(records.last()).expect("the log has a record");
+    let recovery = RecoveryFacts {
+        start: Offset(first.0),
+        end: Offset(last.0 + 1),
+        high_watermark: Offset(first.0),
+        batches: records.iter().map(batch).collect(),
+        ..RecoveryFacts::empty(ORDERS)
+    };
+    cluster.crash(2);
+    cluster.restart(2);
+    cluster.push(b(2), LogFact::LogRecovered { recovery: recovery.into() });
+}
+
+#[test]
+fn trimmed_logs_match_after_unclean_election_of_empty_replica() {
+    for (new_records, recovered) in [(0, 3), (0, 9), (2, 3), (2, 9)] {
+        let mut cluster = Cluster::new();
+        cluster.isr = vec![1, 2];
+        cluster.change_isr();
+        (1..=3).for_each(|number| _ = cluster.store(&[value(0, number)]));
+        set_log_start(&mut cluster, 2, 2);
+        cluster.isr = vec![3];
+        cluster.elect(3);
+        (0..new_records).for_each(|number| _ = cluster.store(&[value(1, 4 + number)]));
+        recover_records(&mut cluster, &[(2, value(0, recovered))]);
+        assert_eq!(cluster.violated().contains(&"log-matching"), recovered != 3);
+    }
+}
+
+#[test]
+fn follower_may_restart_its_log_after_two_leaders_committed_different_records() {
+    for replicated in [4, 9] {
+        let mut cluster = Cluster::new();
+        let stale_epoch = cluster.epoch;
+        cluster.append(&[value(1, 7)]);
+        cluster.isr = vec![3];
+        cluster.elect(3);
+        let stale_commit = ReplicaFact::HighWatermarkAdvanced {
+            partition: ORDERS,
+            old: Offset(0),
+            new: Offset(1),
+            epoch: stale_epoch,
+        };
+        cluster.push(b(1), stale_commit);
+        (1..=4).for_each(|number| _ = cluster.store(&[value(0, number)]));
+        set_log_start(&mut cluster, 3, 3);
+        set_log_start(&mut cluster, 2, 3);
+        let batch = Cluster::batch(3, cluster.epoch, &[value(0, replicated)]);
+        cluster
+            .push(b(2), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(3), batch });
+        assert_eq!(cluster.violated().contains(&"log-matching"), replicated != 4);
+    }
+}
+
+#[test]
+fn recovery_reports_gap_of_corrupt_base_offset_without_filling_it() {
+    for base in [1, 2, 1 << 30] {
+        let mut cluster = Cluster::new();
+        cluster.store(&[value(0, 1)]);
+        cluster.store(&[value(0, 2)]);
+        recover_records(&mut cluster, &[(0, value(0, 1)), (base, value(0, 2))]);
+        assert_eq!(cluster.violated().contains(&"recovery-prefix"), base != 1);
+    }
 }

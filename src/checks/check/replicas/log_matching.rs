@@ -124,11 +124,25 @@ impl LogMatching {
         // Records from different epochs may differ, because the follower will truncate the
         // divergent part (KIP-101). Records from the same epoch must match, because an epoch has
         // only one writer.
-        let diverged_at = (first.0..end.0).map(Offset).find(|offset| {
-            pair(*offset).is_some_and(|(entry, other_entry)| {
-                entry.epoch == other_entry.epoch && entry.log_digest != other_entry.log_digest
+        let divergence_from = |from: Offset| {
+            (from.0..end.0).map(Offset).find(|offset| {
+                pair(*offset).is_some_and(|(entry, other_entry)| {
+                    entry.epoch == other_entry.epoch && entry.log_digest != other_entry.log_digest
+                })
             })
-        });
+        };
+        let mut diverged_at = divergence_from(first);
+        // A log digest takes the records below the log start offset from the committed log. If those
+        // records were replaced after a loss, equal logs can have different digests.
+        if diverged_at.is_some() && ledger.has_lost_committed {
+            let mut common = (replica.start.max(other.start).0..end.0).map(Offset);
+            let different = common.find(|offset| {
+                pair(*offset).is_some_and(|(entry, other_entry)| {
+                    (entry.epoch, entry.digest) != (other_entry.epoch, other_entry.digest)
+                })
+            });
+            diverged_at = different.and_then(|offset| divergence_from(offset.max(first)));
+        }
         let Some(offset) = diverged_at else { return };
         let below = ledger.first_difference(replica, other, offset.next()).unwrap_or(offset);
         let detail = format!(

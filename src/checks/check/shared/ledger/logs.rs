@@ -49,9 +49,23 @@ impl PartitionLedger {
         else {
             return;
         };
+        if start > self.committed_end() {
+            self.inherit_prefix(process, ProcessId::Broker(leader));
+        }
         if self.replica(process).is_some_and(|replica| replica.matched_end() < start) {
             self.update_replica(process, |replica, committed_log| {
                 replica.stop_comparing_below(committed_log, start);
+            });
+        }
+    }
+
+    /// Lets a follower that has discarded its log continue the log of its leader.
+    fn inherit_prefix(&mut self, process: ProcessId, leader: ProcessId) {
+        if self.replica(process).is_some_and(|replica| replica.lacks_prefix(&self.committed_log))
+            && let Some(leader) = self.replica(leader).cloned()
+        {
+            self.update_replica(process, |replica, committed_log| {
+                replica.inherit_prefix(committed_log, &leader);
             });
         }
     }
@@ -61,6 +75,9 @@ impl PartitionLedger {
         self.update_replica(process, |replica, committed_log| {
             replica.advance_start(committed_log, new);
         });
+        if let Some((leader, _)) = self.newest_leader {
+            self.inherit_prefix(process, leader);
+        }
         self.highest_start = self.highest_start.max(new);
     }
 

@@ -380,6 +380,26 @@ impl ReplicaLog {
         self.high_watermark = start;
     }
 
+    /// Returns whether the log was reset to an offset beyond the committed log, which therefore
+    /// does not show the preceding records. An unclean election can cause that state.
+    pub(in crate::check) fn lacks_prefix(&self, committed_log: &[ComparedRecord]) -> bool {
+        self.tail.is_empty() && self.matched_end > end_offset(committed_log)
+    }
+
+    /// Copies a missing prefix from the log that this log continues, so that equal records get
+    /// equal log digests.
+    pub(in crate::check) fn inherit_prefix(
+        &mut self,
+        committed_log: &[ComparedRecord],
+        source: &Self,
+    ) {
+        let end = self.end();
+        if self.lacks_prefix(committed_log) && (source.matched_end..=source.end()).contains(&end) {
+            self.matched_end = source.matched_end;
+            self.tail = source.tail_entries(source.matched_end, end).collect();
+        }
+    }
+
     /// Moves the log start offset to `start`. The log is reset if it ends before `start`. An empty
     /// log is also reset if `start` is lower than its current start. The start offset moves
     /// backward when an empty log starts in the middle of a batch and the replica then fetches the

@@ -4,9 +4,14 @@
 //! cleaner may have removed it. Records that were below the log start offset before recovery are
 //! still left out of log comparisons, regardless of the start offset in the last checkpoint.
 
-use super::{ComparedRecord, DiskState, EpochModel, ReplicaLog, entry_at};
+use super::{ComparedRecord, DiskState, EpochModel, ReplicaLog, end_offset, entry_at};
 use tribunal_model::event::RecoveryFacts;
 use tribunal_model::ids::{Digest, LeaderEpoch, Offset};
+
+/// The longest gap of unknown offsets that gets placeholder entries. A batch's checksum does not
+/// cover its base offset, so corruption can create a gap of billions of offsets. The rebuilt log
+/// ends before such a gap, which `recovery-prefix` reports.
+const MAX_UNKNOWN_GAP: u64 = 1 << 16;
 
 impl ReplicaLog {
     /// Replaces the log with the recovered log. Returns the offsets that are newly missing.
@@ -25,8 +30,13 @@ impl ReplicaLog {
             first
         };
         self.reset(first);
+        self.inherit_prefix(committed_log, &old);
+        let known_end = old.end().max(end_offset(committed_log));
         let mut removed = Vec::new();
         for batch in &recovery.batches {
+            if batch.base > known_end.max(self.end()).plus(MAX_UNKNOWN_GAP) {
+                break;
+            }
             for record in &batch.records {
                 self.retain_up_to(record.offset, committed_log, &old, &mut removed);
                 let entry = ComparedRecord::new(self.last_log_digest(committed_log), batch, record);
