@@ -392,3 +392,53 @@ fn compaction_may_satisfy_retention_by_size() {
         .replace("keys = 300", "keys = 8");
     Recording::new(&text).assert_topic_settings(&[("retention.bytes", "0", IncompleteRetention)]);
 }
+
+#[test]
+fn reassignment_waits_for_removed_replica_only_while_adding_it() {
+    let text = REPLICATION
+        .replace("admin = [", "admin = [{ at = '28500ms', do = 'reassign orders-0 to 1,2' }, ");
+    let cut = "at = '27500ms', cut = ['b3', 'leader(orders-0)'], heal-after = '2s'";
+    Recording::with_fault(&text, cut).assert_after(LateReassignment, |fact| {
+        if let Fact::Controller(ControllerFact::PartitionChanged { now, .. }) = fact
+            && now.removing.contains(BrokerId(3))
+        {
+            Arc::make_mut(now).adding = now.adding.without(BrokerId(3));
+        }
+    });
+}
+
+#[test]
+fn backward_clock_jump_delays_lingering_decision() {
+    // The controller has buffered the record that fences b3 at this time.
+    let jump = "at = '15969ms', clock-jump = { process = 'k1', by = '-3s' }";
+    Recording::with_fault(REPLICATION, jump).assert_after(LateFencing, |fact| {
+        if let Fact::World(WorldFact::ClockJumped { by_us }) = fact {
+            *by_us /= 100;
+        }
+    });
+}
+
+#[test]
+fn leader_of_deleted_topic_may_still_serve_delete_records() {
+    let recording = Recording::new(RETENTION);
+    for is_requested in [true, false] {
+        let mut checks = parse_valid(RETENTION).checks();
+        for event in recording.outcome.events() {
+            match &event.fact {
+                Fact::Network(NetworkFact::MessageSent { message, .. })
+                    if message.api == ApiKey::DeleteRecords && !is_requested => {}
+                Fact::Log(LogFact::LogStartAdvanced { partition, .. }) => {
+                    let mut deletion = event.clone();
+                    deletion.fact = ControllerFact::TopicDeleted { topic: partition.topic }.into();
+                    checks.observe(&deletion);
+                    checks.observe(event);
+                    break;
+                }
+                _ => checks.observe(event),
+            }
+        }
+        let violations = checks.into_report().violations;
+        let is_early = violations.iter().any(|it| it.kind.0 == EarlyLogStart.info().kind);
+        assert_eq!(is_early, !is_requested);
+    }
+}

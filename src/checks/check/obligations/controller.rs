@@ -168,9 +168,11 @@ impl ControllerTimeouts {
         let log =
             shared.ledger.partition(TopicPartition::METADATA).and_then(|it| it.replica(controller));
         let is_writing = log.is_none_or(|log| log.end() != shared.liveness.metadata_end);
-        let duty = |wait| {
-            Duty::within(wait).followed_by(config.quorum_append_linger).blocked_if(is_writing)
-        };
+        // The linger timer uses the wall clock, so a backward jump delays the next write.
+        let last_write = log.and_then(|log| log.before_sync).map_or(Instant::ZERO, |(at, _)| at);
+        let linger =
+            config.quorum_append_linger.plus(scope.clocks().jumps(controller, last_write).backward);
+        let duty = |wait| Duty::within(wait).followed_by(linger).blocked_if(is_writing);
         for (broker, session) in &self.sessions {
             if scope.has_expired(session.latest, config.broker_session_timeout)
                 && self.unfenced.contains_key(broker)

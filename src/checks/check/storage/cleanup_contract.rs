@@ -164,7 +164,10 @@ impl BrokerLogs {
                 }
             }
             LogFact::LogStartAdvanced { old, new, .. } => {
-                let is_leader = log.replica(scope).is_some_and(|it| it.leader_epoch.is_some());
+                // A leader serves DeleteRecords until it learns that its topic was deleted.
+                let ledger = scope.shared.ledger.partition(partition);
+                let replica = ledger.and_then(|it| it.replica(scope.process));
+                let is_leader = replica.is_some_and(|it| it.leader_epoch.is_some());
                 let is_requested =
                     if is_leader { self.may_delete_records } else { *new <= history.start };
                 scope.require(
