@@ -509,3 +509,20 @@ fn aborted_record_is_excused_only_on_a_leader_that_missed_its_marker() {
     in_time.passes();
     in_time.with_copy(0, 0).fails("uncommitted-record");
 }
+
+#[test]
+fn retention_by_size_counts_records_that_expired_later() {
+    let text = text_of("s6-microseconds")
+        .replace(r#""retention.ms" = 8000"#, r#""retention.ms" = 8000, "retention.bytes" = 8192"#);
+    let run = Run::from_text(&text);
+    run.passes();
+    run.edit(|event| {
+        if let Fact::Controller(ControllerFact::TopicCreated { topic }) = &mut event.fact {
+            let config = &mut Arc::make_mut(topic).config;
+            config.retain(|(key, _)| key != "retention.bytes");
+            config.push(("retention.bytes".to_owned(), "50000".to_owned()));
+        }
+        true
+    })
+    .fails("deleted-early");
+}

@@ -85,6 +85,14 @@ struct KeyState<'a> {
     last_hidden: Option<Offset>,
 }
 
+/// The values that limit the size of a log.
+#[derive(Clone, Copy)]
+struct SizeBound {
+    /// The highest log end offset that any replica can have had.
+    end: u64,
+    bytes_per_record: u64,
+}
+
 /// The removals that are allowed in one partition.
 pub(super) struct Cleanup<'a> {
     state: Shared<'a>,
@@ -96,7 +104,7 @@ pub(super) struct Cleanup<'a> {
     skew: ClockSkew,
     now: Timestamp,
     keys: OnceCell<SortedMap<&'a [u8], KeyState<'a>>>,
-    size_bound: OnceCell<u64>,
+    size_bound: OnceCell<Option<SizeBound>>,
 }
 
 impl<'a> Cleanup<'a> {
@@ -171,7 +179,7 @@ impl<'a> Cleanup<'a> {
         let timestamp = self.earliest_timestamp(send);
         let is_expired = self.configs.iter().filter(|it| it.cleanup_policy.delete).any(|config| {
             self.has_passed(timestamp, config.retention_ms)
-                || config.retention_bytes.0.is_some_and(|limit| limit <= self.size_bound())
+                || config.retention_bytes.0.is_some_and(|limit| limit <= self.bytes_after(offset))
         });
         if is_expired {
             return Some(RemovalCause::Retention);
@@ -262,22 +270,29 @@ impl<'a> Cleanup<'a> {
         result.offset.filter(|offset| *offset < self.read.start)?.previous()
     }
 
-    /// Returns an upper bound on the bytes that any replica has had above the log start offset.
-    fn size_bound(&self) -> u64 {
+    /// Returns an upper bound on the bytes that any replica has had after `offset`, including the
+    /// records that were deleted later.
+    fn bytes_after(&self, offset: Offset) -> u64 {
+        self.size_bound().map_or(u64::MAX, |bound| {
+            bound.end.saturating_sub(offset.next().0).saturating_mul(bound.bytes_per_record)
+        })
+    }
+
+    fn size_bound(&self) -> Option<SizeBound> {
         *self.size_bound.get_or_init(|| {
             let plan = &self.state.tolerances.clients;
-            let Some(log_end) = self.read.log_end else { return u64::MAX };
-            let mut records = log_end.0.saturating_sub(self.read.start.0);
+            let mut end = self.read.log_end?.max(self.read.start).0;
             let mut largest = 0;
             for send in self.sends {
                 if !plan.simulated.contains(&send.call.producer) {
-                    return u64::MAX;
+                    return None;
                 }
                 largest = largest.max(send.result.size as u64);
                 // Such a record may have been in a part of the log that was later truncated.
-                records += u64::from(send.result.offset.is_none() || send.call.acks != Acks::All);
+                let may_be_truncated = send.result.offset.is_none() || send.call.acks != Acks::All;
+                end = end.saturating_add(may_be_truncated.into());
             }
-            records.saturating_mul(largest + plan.header_bytes + BATCH_OVERHEAD)
+            Some(SizeBound { end, bytes_per_record: largest + plan.header_bytes + BATCH_OVERHEAD })
         })
     }
 }
