@@ -77,9 +77,7 @@ impl Check for Converges {
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         self.is_quiet &= !is_start(&ctx.event.fact);
-        if shared.guarantees.steady_readers.contains(&ctx.event.process) {
-            self.stalls.observe(ctx.event);
-        }
+        self.stalls.observe(ctx.event, shared);
     }
 
     #[inline(always)]

@@ -1,7 +1,8 @@
 //! Tests situations that look like violations but are not, and a leaderless partition that must not
 //! look like a recovery.
 use tribunal::check::{KnownKafkaBug, Status};
-use tribunal::event::{Fact, LogFact};
+use tribunal::event::{ClientFact, Fact, LogFact};
+use tribunal::ids::BrokerId;
 use tribunal::scenario::Scenario;
 use tribunal::trial::{Outcome, Trial};
 
@@ -336,4 +337,21 @@ fn former_coordinator_resends_no_marker_of_a_completed_transaction() {
 #[test]
 fn offset_reset_applies_to_the_earlier_id_of_a_recreated_topic() {
     assert_seed_passes("admin-actions", 0x0243_d60b);
+}
+
+#[test]
+fn group_leader_may_omit_partition_only_if_its_metadata_is_older() {
+    let scenario = super::unexpecting("downgrade-new-partition");
+    let outcome = super::run(&scenario);
+    assert_nothing_is_violated(&outcome);
+    let mut checks = scenario.checks();
+    for event in outcome.events() {
+        checks.observe(event);
+        if matches!(event.fact, Fact::Client(ClientFact::GroupJoined { .. })) {
+            let mut refresh = event.clone();
+            refresh.fact = ClientFact::MetadataRefreshed { from: BrokerId(1), topics: 1 }.into();
+            checks.observe(&refresh);
+        }
+    }
+    assert!(checks.into_report().violations.iter().any(|it| it.kind.0 == "no-owner"));
 }

@@ -12,7 +12,9 @@ use crate::check::shared::disruptions::Dependencies;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::stalls::Stall;
 use crate::check::violation::Detection;
-use tribunal_model::event::{ClientFact, Event, Fact, WorldFact};
+use tribunal_model::event::{
+    ApiKey, ClientFact, Event, Fact, MessageFacts, NetworkFact, WorldFact,
+};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 
@@ -30,6 +32,22 @@ struct ConsumerProgress {
     last_progress_at: Instant,
 }
 
+impl ConsumerProgress {
+    /// Counts a Fetch response as progress if it shows that the consumer has moved past offsets
+    /// without a readable record. No poll reports such offsets.
+    fn observe_fetch(&mut self, response: &MessageFacts, at: Instant, shared: Shared<'_>) {
+        if let Some((partition, base)) = response.partition.zip(response.offset)
+            && let Some(position) = self.positions.get_mut(&partition).filter(|it| **it < base)
+            && let Some(ledger) = shared.ledger.partition(partition)
+            && base < ledger.committed_end()
+            && !(position.0..base.0).any(|offset| ledger.is_readable(Offset(offset)))
+        {
+            *position = base;
+            self.last_progress_at = at;
+        }
+    }
+}
+
 impl StallDetector {
     pub(in crate::check) fn observes(fact: &Fact) -> bool {
         match fact {
@@ -44,11 +62,23 @@ impl StallDetector {
             Fact::World(fact) => {
                 fact.is_end_of_process() || matches!(fact, WorldFact::ProcessResumed {})
             }
+            Fact::Network(NetworkFact::MessageSent { to: ProcessId::Client(_), message }) => {
+                message.api == ApiKey::Fetch && message.batches > 0
+            }
             _ => false,
         }
     }
 
-    pub(in crate::check) fn observe(&mut self, event: &Event) {
+    pub(in crate::check) fn observe(&mut self, event: &Event, shared: Shared<'_>) {
+        if let Fact::Network(NetworkFact::MessageSent { to, message }) = &event.fact {
+            if let Some(consumer) = self.consumers.get_mut(to) {
+                consumer.observe_fetch(message, event.at, shared);
+            }
+            return;
+        }
+        if !shared.guarantees.steady_readers.contains(&event.process) {
+            return;
+        }
         let consumer = self.consumers.entry(event.process).or_default();
         consumer.last_progress_at = event.at;
         match &event.fact {

@@ -165,7 +165,9 @@ impl LiveGroup<'_> {
                 .ownership
                 .first_subscription(self.id)
                 .is_some_and(|subscribed| subscribed < ledger.created_at);
-        if is_new && self.group.kind() == GroupKind::Classic {
+        if (is_new || self.may_be_unknown_to_leader(ledger))
+            && self.group.kind() == GroupKind::Classic
+        {
             stall.is_routine = true;
             stall.deadline = stall
                 .deadline
@@ -173,6 +175,15 @@ impl LiveGroup<'_> {
         }
         stall.not_before = ledger.created_at;
         Some(stall)
+    }
+
+    /// Returns whether the assignment may omit a partition because the group leader's metadata
+    /// predates it. An earlier leader, or the coordinator before a downgrade, may have assigned it.
+    fn may_be_unknown_to_leader(&self, ledger: &PartitionLedger) -> bool {
+        self.group.owner(ledger.partition).is_none()
+            && self.consumers.iter().any(|(process, _)| {
+                self.shared.ownership.has_metadata_older_than(*process, ledger.created_at)
+            })
     }
 
     fn owners(

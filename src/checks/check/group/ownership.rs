@@ -28,6 +28,8 @@ pub(in crate::check) struct OwnershipHistory {
     /// The last time at which each consumer repeated a JoinGroup request after waiting for longer
     /// than `max.poll.interval.ms`.
     pub(in crate::check) join_timeouts: SortedMap<ProcessId, Instant>,
+    /// The last time at which each client received metadata.
+    metadata_refreshes: SortedMap<ProcessId, Instant>,
     /// The last time at which an application of each group exceeded `max.poll.interval.ms`.
     overdue: SortedMap<GroupId, Instant>,
     /// The time of the latest admin operation, which may have removed members from any group.
@@ -50,6 +52,9 @@ impl OwnershipHistory {
                     .or_insert(event.at);
             }
             ClientFact::PollOverdue { group } => _ = self.overdue.insert(group.clone(), event.at),
+            ClientFact::MetadataRefreshed { .. } => {
+                self.metadata_refreshes.insert(event.process, event.at);
+            }
             ClientFact::AdminAnswered { .. } => self.last_admin_operation = event.at,
             ClientFact::GroupJoined { .. } => _ = self.joining.remove(&event.process),
             ClientFact::PartitionsAssigned { group, partitions, .. } => {
@@ -99,6 +104,10 @@ impl OwnershipHistory {
         if previous.zip(timeout).is_some_and(|(sent, timeout)| event.at.since(sent) > timeout) {
             self.join_timeouts.insert(event.process, event.at);
         }
+    }
+
+    pub(super) fn has_metadata_older_than(&self, consumer: ProcessId, at: Instant) -> bool {
+        self.metadata_refreshes.get(&consumer).is_some_and(|refreshed| *refreshed < at)
     }
 
     pub(in crate::check) fn is_joining(&self, consumer: ProcessId) -> bool {
