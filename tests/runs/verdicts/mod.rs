@@ -14,6 +14,7 @@ mod group_violations;
 mod near_misses;
 mod new_violations;
 mod obligations;
+mod recovery;
 mod unrelated_changes;
 mod valid_scenarios;
 

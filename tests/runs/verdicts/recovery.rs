@@ -1,0 +1,239 @@
+//! Tests that the recovery phase decides every run, and that it changes nothing before it.
+
+use tribunal::event::{Fact, FaultFact, LogFact};
+use tribunal::sim::host::{RunOptions, Session};
+use tribunal::trace::Trace;
+use tribunal::trace::fingerprint::RunDigest;
+use tribunal::trial::Outcome;
+use tribunal::trial::verdict::RecoveryStatus;
+use tribunal::{Duration, Event, Scenario, Status, Trial, Verdict, VerdictStatus};
+use tribunal_checks::internal::{OUTAGE_FAULT, recovery_state};
+use tribunal_core::internal::scripted_trial;
+use tribunal_sim::internal::recover;
+use tribunal_tests::generated::{Generator, cases};
+use tribunal_tests::parse_valid;
+
+use super::{failed_checks, run, text_of};
+
+const CRASHES: &str = "processing = { commit = 'after', fails-on = 'bad', on-failure = 'restart' }";
+
+/// Returns a scenario with four orders and one consumer, to which `consumer` adds keys.
+fn shop_text(consumer: &str, rest: &str) -> String {
+    format!(
+        "name = 'shop'\nedition = 3\nprofile = 'fast'\nduration = '3s'\n{rest}
+[cluster]
+brokers = 3
+[[topics]]
+name = 'orders'
+assignment = [[1, 2, 3]]
+config = {{ 'min.insync.replicas' = 2, 'retention.ms' = -1 }}
+[[topics]]
+name = 'parcels'
+[[producers]]
+id = 'till'
+topic = 'orders'
+send = [
+  {{ at = '2s', value = 'a' }}, {{ at = '2.2s', value = 'bad' }},
+  {{ at = '2.4s', value = 'c' }}, {{ at = '2.6s', value = 'd' }},
+]
+[[consumers]]
+id = 'packer'
+group = 'packers'
+topics = ['orders']
+config = {{ 'auto.offset.reset' = 'earliest', 'isolation.level' = 'read_committed' }}
+{consumer}"
+    )
+}
+
+fn shop(consumer: &str, rest: &str) -> Scenario {
+    parse_valid(&shop_text(consumer, rest))
+}
+
+fn trace(outcome: &Outcome) -> &Trace {
+    outcome.trace.as_ref().expect("the trial keeps its trace")
+}
+
+fn records(outcome: &Outcome) -> String {
+    outcome.verdict.records.expect("a run has an account").to_string()
+}
+
+#[track_caller]
+fn assert_result(scenario: &Scenario, status: RecoveryStatus, label: &str) -> Outcome {
+    let outcome = run(scenario);
+    let verdict = &outcome.verdict;
+    assert_eq!(verdict.recovery.status, status, "{}", verdict.recovery);
+    assert!(verdict.conclusion().starts_with(label), "{verdict}");
+    let (replayed, checks, _) = Verdict::from_trace(scenario, trace(&outcome));
+    assert_eq!(replayed.conclusion(), verdict.conclusion());
+    assert_eq!(replayed.recovery, verdict.recovery);
+    assert_eq!(checks, outcome.checks);
+    outcome
+}
+
+/// Returns the events of a complete recovery phase.
+fn phase_events(scenario: &Scenario, seed: u64) -> Vec<Event> {
+    let mut checks = scenario.checks();
+    let mut session = Session::new(scenario, &RunOptions::from_seed(seed));
+    session.run_to_end(&mut |event, _| checks.observe(event));
+    let mut events = Vec::new();
+    recover(session, scenario, seed, &mut checks, Some(&mut events));
+    assert_eq!(recovery_state(&checks).stuck(), [], "seed {seed}");
+    events.into_iter().map(|(event, _)| event).collect()
+}
+
+#[test]
+fn slow_consumer_finishes_after_the_run() {
+    let scenario = shop("processing = { per-record = '4s', commit = 'after' }", "");
+    let outcome = assert_result(&scenario, RecoveryStatus::Complete, "PASSED");
+    assert_eq!(records(&outcome), "4 acknowledged: 4 processed");
+    assert_eq!((outcome.counts.acked, outcome.counts.processed), (4, 0));
+    assert!(outcome.verdict.recovery.after_run > Duration::from_secs(14));
+    assert_eq!(trace(&outcome).recovery_start(), None);
+    assert_eq!(outcome.check("converges").map(|it| it.status), Some(Status::Ok));
+}
+
+#[test]
+fn crash_loop_is_stuck_and_its_trace_keeps_its_hash() {
+    let scenario = shop(CRASHES, "");
+    let outcome = assert_result(&scenario, RecoveryStatus::Stuck, "FAILED");
+    assert_eq!(failed_checks(&outcome), ["recovery-completes"]);
+    assert_eq!(records(&outcome), "4 acknowledged: 1 processed, 3 unprocessed");
+    let owed = Vec::from_iter(outcome.verdict.recovery.owed());
+    assert_eq!(owed, ["packer keeps failing to process offset 1 of orders-0"]);
+
+    let scripted = scripted_trial(&scenario).run(scenario.seed);
+    assert_eq!(trace(&outcome).recovery_start(), trace(&scripted).last());
+    assert_eq!((outcome.hash, outcome.counts), (scripted.hash, scripted.counts));
+    assert_eq!(RunDigest::from_events(outcome.events()), RunDigest::from_events(scripted.events()));
+    let path = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("crash-loop.trace");
+    trace(&outcome).write(&path).expect("the directory is writable");
+    assert!(Trace::read(&path).as_ref() == Ok(trace(&outcome)));
+}
+
+#[test]
+fn pipeline_that_never_commits_is_stuck() {
+    let pipeline = |timeout: u32| {
+        let writes =
+            format!("topic = 'parcels', config = {{ 'transaction.timeout.ms' = {timeout} }}");
+        let keys = format!("per-poll = '3s', commit = 'transaction', writes = {{ {writes} }}");
+        shop(&format!("processing = {{ {keys} }}"), "")
+    };
+    assert_result(&pipeline(1_000), RecoveryStatus::Stuck, "FAILED");
+    assert_result(&pipeline(6_000), RecoveryStatus::Complete, "PASSED");
+}
+
+#[test]
+fn only_a_matching_expectation_accepts_a_stall() {
+    for (expect, label) in [
+        ("allow = ['unread']", "STALL ALLOWED"),
+        ("may-violate = ['recovery-completes']", "STALL ALLOWED"),
+        ("violated = ['recovery-completes']", "AS EXPECTED"),
+        ("counts = { processed = '= 1' }", "AS EXPECTED"),
+        ("allow = ['idle']", "FAILED"),
+        ("counts = { processed = '<= 4' }", "FAILED"),
+        ("counts = { acked = '= 4' }", "FAILED"),
+    ] {
+        let scenario = shop(CRASHES, &format!("expect = {{ {expect} }}"));
+        assert_result(&scenario, RecoveryStatus::Stuck, label);
+    }
+}
+
+#[test]
+fn temporary_faults_end_and_permanent_faults_stay() {
+    let crashes = |at: &str, end: &str| {
+        let faults =
+            ["b2", "b3"].map(|broker| format!("{{ at = '{at}', crash = '{broker}'{end} }}"));
+        shop("", &format!("faults = [{}]", faults.join(", ")))
+    };
+    assert_result(&crashes("2.3s", ", restart-after = '1h'"), RecoveryStatus::Complete, "PASSED");
+    assert_result(&crashes("2.3s", ""), RecoveryStatus::Stuck, "NO VERDICT");
+    assert_result(&crashes("2.9s", ""), RecoveryStatus::Stuck, "STALL ALLOWED");
+    let unrelated = shop(CRASHES, "faults = [{ at = '1.9s', crash = 'b3' }]");
+    assert_result(&unrelated, RecoveryStatus::Stuck, "FAILED");
+}
+
+#[test]
+fn random_faults_do_not_improve_a_verdict() {
+    let scenario = parse_valid(&text_of("writes-never-resume"));
+    for scenario in [&Scenario { chaos: None, ..scenario.clone() }, &scenario] {
+        let verdict = Trial::new(scenario).keep_trace(false).run(8_100_000).verdict;
+        assert_eq!(verdict.status(), VerdictStatus::NoVerdict, "{verdict}");
+    }
+}
+
+#[test]
+fn pattern_need_not_match_every_topic() {
+    let with_pattern = |pattern: &str| {
+        let other =
+            "[[producers]]\nid = 'post'\ntopic = 'parcels'\nsend = [{ at = '2s', value = 'x' }]";
+        let text = shop_text(other, "");
+        parse_valid(&text.replace("topics = ['orders']", &format!("pattern = '{pattern}'")))
+    };
+    assert_result(&with_pattern("ord.*"), RecoveryStatus::Complete, "PASSED");
+    assert_result(&with_pattern("odr.*"), RecoveryStatus::Complete, "NO VERDICT");
+}
+
+#[test]
+#[ignore = "slow"]
+fn endless_work_reaches_the_limit_and_does_not_pass() {
+    let echo = "processing = { commit = 'after', writes = { topic = 'orders' } }";
+    let text = shop_text(echo, "expect = { allow = ['unread', 'idle'] }");
+    // Unlike a value, a tombstone does not grow each time that it is copied.
+    let scenario = parse_valid(&text.replace("value =", "key ="));
+    let verdict = Trial::new(&scenario).keep_trace(false).run(1).verdict;
+    assert_eq!(verdict.recovery.status, RecoveryStatus::Unfinished);
+    assert_eq!(verdict.status(), VerdictStatus::NoVerdict);
+}
+
+#[test]
+fn phase_waits_for_retention_that_is_due() {
+    let deletes_segment = |retention: &str| {
+        let text = shop_text("", "").replace("= -1", retention);
+        let events = phase_events(&parse_valid(&text), 1);
+        events.iter().any(|it| matches!(it.fact, Fact::Log(LogFact::SegmentDeleted { .. })))
+    };
+    assert!(deletes_segment("= 100, 'segment.ms' = 100"));
+    assert!(!deletes_segment("= 3600000, 'segment.ms' = 100"));
+}
+
+#[test]
+fn some_seeds_of_a_search_recover_without_a_process() {
+    let outages = |rest: &str| {
+        let scenario = shop("", rest);
+        let events = (0..16).flat_map(|seed| phase_events(&scenario, seed));
+        events
+            .filter(|it| {
+                matches!(it.fact, Fact::Fault(FaultFact::FaultStruck { fault: OUTAGE_FAULT, .. }))
+            })
+            .count()
+    };
+    let chaos = "chaos = { from = '1s', until = '2s', every = '200ms', kinds = ['pause'] }";
+    assert!((1..8).contains(&outages(chaos)));
+    assert_eq!(outages(""), 0);
+}
+
+#[test]
+fn idle_time_does_not_change_whether_a_run_recovers() {
+    let mut mismatches = Vec::new();
+    for case in cases(3, 200) {
+        let mut scenario = parse_valid(&Generator::scenario(case));
+        scenario.faults.retain(|fault| fault.lasts.is_some());
+        let faults = scenario.faults.iter().filter_map(|it| Some(it.when.time()?.plus(it.lasts?)));
+        let loads = scenario.producers.iter().filter_map(|it| Some(it.load?.until));
+        let starts = scenario.consumers.iter().map(|it| it.start);
+        let commands = scenario.consumers.iter().flat_map(|it| &it.commands);
+        let commands = commands.chain(&scenario.admin_commands).map(|(at, _)| *at);
+        let end = faults.chain(loads).chain(starts).chain(commands).max().unwrap_or_default();
+        let [short, long] = [1, 2 + case % 20].map(|idle| {
+            scenario.duration = Duration(end.0).plus(Duration::from_secs(idle));
+            Trial::new(&scenario).keep_trace(false).run(case).verdict.recovery
+        });
+        let is_decided = matches!(short.status, RecoveryStatus::Complete | RecoveryStatus::Stuck);
+        if !is_decided || short.status != long.status {
+            mismatches.push(format!("case {case}: {short}, but with idle time {long}"));
+        } else if short.status == RecoveryStatus::Stuck {
+            eprintln!("case {case}: {short}");
+        }
+    }
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
+}
