@@ -12,13 +12,13 @@ use crate::check::transactions::progress::{hanging_transaction, stuck_transactio
 use crate::check::violation::Detection;
 use tribunal_model::event::{Event, Fact, FaultFact, WorldFact, is_internal};
 use tribunal_model::ids::{BrokerId, Offset, ProcessId, TopicPartition};
-use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::Instant;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClusterWork {
-    /// The servers that a fault has stopped. A server that halts by itself is not among them.
-    stopped: SortedSet<ProcessId>,
+    /// The time at which a fault stopped each server that is down. A halt is no such fault.
+    stopped: SortedMap<ProcessId, Instant>,
     /// The highest end offset of each replica while it was out of sync.
     catching_up: SortedMap<(TopicPartition, ProcessId), Offset>,
     /// The time at which a fault of the scenario last started or ended.
@@ -34,7 +34,7 @@ impl ClusterWork {
             }
             _ if matches!(event.process, ProcessId::Client(_)) => {}
             Fact::World(WorldFact::ProcessCrashed { .. } | WorldFact::ProcessStopped { .. }) => {
-                self.stopped.insert(event.process);
+                self.stopped.insert(event.process, event.at);
             }
             Fact::World(WorldFact::ProcessStarted { .. }) => {
                 self.stopped.remove(&event.process);
@@ -48,6 +48,16 @@ impl ClusterWork {
             || !self.stopped.is_empty()
             || shared.liveness.has_paused_process()
             || shared.disruptions.has_failed_link()
+    }
+
+    /// Returns a time before which no permanent fault can have affected the clients.
+    pub(super) fn unaffected_until(&self, shared: Shared<'_>) -> Instant {
+        self.stopped
+            .values()
+            .copied()
+            .min()
+            .filter(|_| !shared.guarantees.never_healed)
+            .unwrap_or_default()
     }
 
     /// Returns whether a replica has copied more records since the previous call. Idle groups keep

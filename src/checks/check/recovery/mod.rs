@@ -225,8 +225,11 @@ impl RecoveryCompletes {
             } else if has_permanent_fault && detection.kind != FAILING_RECORD {
                 let producer =
                     detection.subject.process.filter(|_| work.debtor == Debtor::Producer);
+                let unaffected = self.cluster.unaffected_until(shared);
                 let is_only_new_work = self.is_drained
-                    && producer.is_none_or(|it| self.producers.has_finished_workload(shared, it));
+                    && producer.is_none_or(|it| {
+                        self.producers.has_finished_workload(shared, it, unaffected)
+                    });
                 if is_only_new_work {
                     Explanation::BeyondWorkload
                 } else {

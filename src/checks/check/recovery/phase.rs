@@ -5,7 +5,7 @@ use super::{Debtor, Owed, Phase, StuckWork, cluster};
 use crate::check::change::ObservedChange;
 use crate::check::finding::CheckContext;
 use crate::check::{CheckId, Checks};
-use tribunal_model::event::{Event, Fact, FaultFact, FaultIndex, WorldFact};
+use tribunal_model::event::{ClientFact, Event, Fact, FaultFact, FaultIndex, WorldFact};
 use tribunal_model::ids::{ProcessId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 
@@ -25,6 +25,10 @@ impl Checks {
         let recovery = &mut self.checks.recovery_completes;
         match &event.fact {
             Fact::Client(fact) if is_probe_send(fact) => self.end_draining(event.at),
+            // A producer without metadata rejects a probe before any event shows its key.
+            Fact::Client(ClientFact::SendRefused { .. }) if recovery.is_drained => {
+                self.end_draining(event.at);
+            }
             Fact::Fault(FaultFact::FaultStruck { fault, .. }) if *fault == OUTAGE_FAULT => {
                 recovery.has_outage = true;
                 self.end_draining(event.at);

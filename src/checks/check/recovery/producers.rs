@@ -13,6 +13,7 @@ use tribunal_model::event::{
 };
 use tribunal_model::ids::{ProcessId, SendId, Step, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_model::time::Instant;
 use tribunal_trace::record_index::TrackedSend;
 
 /// The number of partitions to which one producer must write.
@@ -78,12 +79,18 @@ impl ProducerWork {
             .is_some_and(|(_, step)| send.sent.step >= step)
     }
 
-    /// Returns whether the last record of a producer's own workload was acknowledged.
-    pub(super) fn has_finished_workload(&self, shared: Shared<'_>, producer: ProcessId) -> bool {
+    /// Returns whether the last record of a producer's own workload was acknowledged, or had
+    /// failed by the given time.
+    pub(super) fn has_finished_workload(
+        &self,
+        shared: Shared<'_>,
+        producer: ProcessId,
+        by: Instant,
+    ) -> bool {
         let mut sends = shared.index.sends.all().iter();
         sends
             .rfind(|it| it.producer == producer && !self.is_probe(it))
-            .is_some_and(|it| it.is_acknowledged)
+            .is_some_and(|it| it.is_acknowledged || it.ended.is_some_and(|end| end.at < by))
     }
 
     pub(super) fn outstanding(&self, shared: Shared<'_>) -> Vec<Owed> {

@@ -124,8 +124,9 @@ pub(super) fn tolerates_stall(scenario: &Scenario, counts: &Counts, work: &Stuck
         all_consumed.reads = counts.acked;
         limits_consumption(count) && !count.is_met(&all_consumed)
     };
-    // A prediction says what the clients achieve despite a permanent fault.
-    let is_predicted = !written.violated.is_empty() || !written.counts.is_empty();
+    // Each of these says what the clients achieve despite a permanent fault.
+    let is_predicted =
+        !written.violated.is_empty() || !written.counts.is_empty() || allows(Allowance::Unread);
     written.allowed_violations().contains(CheckId::RecoveryCompletes.name())
         || allowances(written).contains(&Allowance::Leaderless)
         || (work.explanation == Explanation::PermanentFault
