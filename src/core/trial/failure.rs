@@ -118,7 +118,7 @@ impl TestFailure {
             trace.sources.push(outcome.verdict.to_stored());
         }
         let step = reason.and_then(|reason| reason.step).or(outcome
-            .events()
+            .all_events()
             .last()
             .filter(|_| !is_property)
             .map(|event| event.step));

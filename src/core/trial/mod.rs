@@ -106,10 +106,16 @@ impl Outcome {
         self.checks.iter().find(|check| check.name == name)
     }
 
-    /// Returns all events in order. The slice is empty if recording was disabled with
-    /// [`Trial::keep_trace`].
+    /// Returns the events in order, without those of the recovery phase, which only the trace can
+    /// have. The slice is empty if recording was disabled with [`Trial::keep_trace`].
     #[must_use]
     pub fn events(&self) -> &[Event] {
+        let all = self.all_events();
+        all.get(..all.partition_point(|it| u64::from(it.step.0) < self.summary.events))
+            .unwrap_or(all)
+    }
+
+    pub(crate) fn all_events(&self) -> &[Event] {
         self.trace.as_ref().map_or(&[], |trace| &trace.events)
     }
 

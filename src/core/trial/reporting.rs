@@ -144,7 +144,7 @@ impl Outcome {
     #[doc(hidden)]
     pub fn evidence(&self, check: &CheckResult, command: &str) -> Explanation {
         self.add_fingerprint(
-            Explanation::from_events(self.events(), check, Some(command)).evidence_only(),
+            Explanation::from_events(self.all_events(), check, Some(command)).evidence_only(),
             check,
         )
     }
@@ -153,8 +153,11 @@ impl Outcome {
         let Some(scenario) = &self.scenario else { return explanation };
         // The program cannot evaluate a custom check.
         let failed = (is_violated(check) && check_info(check.name).is_some()).then_some(check.name);
-        let fingerprint =
-            super::replay::fingerprint(scenario, self.seed, RunDigest::from_events(self.events()));
+        let fingerprint = super::replay::fingerprint(
+            scenario,
+            self.seed,
+            RunDigest::from_events(self.all_events()),
+        );
         explanation.with_fingerprint(fingerprint.with_check(failed))
     }
 }

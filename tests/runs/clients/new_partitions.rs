@@ -43,6 +43,6 @@ fn later_subscription_may_start_at_end() {
     let consumers = r#"{ id = "a", group = "g", topics = ["notes-a"] }, { id = "b", group = "g", topics = ["notes-b"], start = "6s" }"#;
     let verdict = verdict(consumers, "notes-b-0", 4);
     assert!(verdict.failures.is_empty() && verdict.skipped_records == 0, "{verdict}");
-    // The run ends before the group finds the second partition.
-    assert!(matches!(&verdict.doubts[..], [only] if only.contains("no member owns notes-b-1")));
+    // The group finds the second partition only during the recovery phase.
+    assert!(verdict.is_passed() && verdict.recovery.after_run.as_millis() > 1_000, "{verdict}");
 }

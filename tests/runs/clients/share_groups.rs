@@ -198,7 +198,7 @@ fn error_names_setting_if_share_state_topic_has_too_few_brokers() {
                     available broker";
     assert!(failures(&outcome).contains(expected), "{}", failures(&outcome));
     // Without a group coordinator, no broker tries to create the state topic.
-    let warnings = run("cluster = { brokers = 1 }", &[EARLIEST]).verdict.doubts.join("; ");
+    let warnings = run("cluster = { brokers = 1 }", &[EARLIEST]).verdict.conclusion();
     assert!(
         warnings.contains(
             "offsets.topic.replication.factor=3 and \

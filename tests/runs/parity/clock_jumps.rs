@@ -119,9 +119,8 @@ fn backward_jump_delays_election_and_its_deadline_until_clock_has_caught_up() {
     };
     let (early, late) = (run("30s", ""), run("50s", ""));
     assert_eq!((early.counts.quorum_elections, late.counts.quorum_elections), (1, 2));
-    let is_undecided =
-        |outcome: &Outcome| outcome.verdict.doubts.concat().contains("quorum has no leader");
-    assert!(early.verdict.failures.is_empty() && is_undecided(&early) && !is_undecided(&late));
+    assert_eq!(early.verdict.status(), VerdictStatus::Passed);
+    assert!(early.verdict.recovery.after_run.as_millis() >= 2_000);
     assert_eq!(late.verdict.status(), VerdictStatus::Passed);
     assert_eq!(
         run("50s", "'controller.quorum.fetch.timeout.ms' = 60000").verdict.status(),

@@ -239,8 +239,8 @@ fn reports_transaction_timeout_and_rejected_commit() {
 #[test]
 fn reports_hung_call_and_unsent_load() {
     let text = summary_text(&format!(
-        "name = \"one\"\nduration = \"5.5s\"\n{}config = {{ \"transactional.id\" = \"shop\" }}\n\
-         load = {{ rate = 100 }}\n",
+        "name = \"one\"\nduration = \"5.5s\"\nexpect = {{ allow = [\"idle\"] }}\n\
+         {}config = {{ \"transactional.id\" = \"shop\" }}\nload = {{ rate = 100 }}\n",
         SHOP.replace("brokers = 3", "brokers = 1")
     ));
     assert!(

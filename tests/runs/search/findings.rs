@@ -74,13 +74,15 @@ fn restart_after_data_loss_is_delayed_until_unfence_record_is_committed() {
 }
 
 #[test]
-fn run_that_skips_recovery_period_does_not_report_unconfirmed_data_loss() {
+fn short_tail_reports_only_the_loss_that_its_recovery_confirms() {
     let outcome = Trial::new(&saved_scenario("quorum-short-tail"))
         .keep_trace(false)
         .with_client_summary()
         .run(0x6a_d12a);
     assert!(outcome.verdict.skips_tail);
-    assert_eq!((outcome.lost_records, outcome.verdict.failures), (0, Vec::new()));
+    // The records with acks=1 are lost, but those on the disks that a restart keeps are not.
+    assert_eq!(outcome.verdict.records.map(|records| records.lost), Some(7));
+    assert_eq!((outcome.lost_records, outcome.verdict.failures), (7, Vec::new()));
 }
 
 #[test]

@@ -158,7 +158,8 @@ fn shrunk_scenario_lists_violated_advisory_check_as_expected() {
     let scenario = embedded("11-clock-skew");
     let (shrunk, _) =
         shrink_and_run(&scenario, scenario.seed, &Goal::Violated("healthy".to_owned()));
-    assert_eq!(shrunk.scenario.expect.violated, ["healthy"]);
+    // The broker's clock stays wrong, so the producer can never write.
+    assert_eq!(shrunk.scenario.expect.violated, ["healthy", "recovery-completes"]);
 }
 
 #[test]

@@ -57,7 +57,7 @@ fn slow_messages_option_delays_up_to_six_message_types_per_seed() {
 }
 
 #[test]
-fn recovery_phase_can_be_limited_to_every_fifth_seed() {
+fn short_tail_still_tests_recovery() {
     let (full, short) = (with_chaos(CRASHES), with_chaos(&format!("{CRASHES}tail = \"short\"")));
     for seed in 0..6 {
         let [full, short] =
@@ -77,14 +77,11 @@ fn recovery_phase_can_be_limited_to_every_fifth_seed() {
             );
         } else {
             assert_eq!(short.summary.simulated, Duration::from_secs(11));
-            assert!(
-                ![Some(Status::Ok), Some(Status::Violated)].contains(&converges(&short)),
-                "seed {seed} did not test recovery"
-            );
+            assert_eq!(converges(&short), Some(Status::Ok), "seed {seed}");
         }
     }
     let batch = tribunal::run_seeds(&short, 0..10);
-    assert_eq!((batch.failed, batch.short_tails), (0, 8));
+    assert_eq!((batch.failed, batch.short_tails, batch.run_counts().recovered), (0, 8, 10));
 }
 
 #[test]

@@ -30,10 +30,9 @@ fn stuck_group_fails_whatever_the_other_group_is_called() {
         let verdict =
             run(&parse_valid(&text_of("stuck-behind-known-bug").replace("a-group", other))).verdict;
         let groups = |is_excused: bool| -> Vec<&str> {
-            let matching = verdict
-                .violations
-                .iter()
-                .filter(|violation| violation.excuse.is_some() == is_excused);
+            let matching = verdict.violations.iter().filter(|violation| {
+                violation.check == "converges" && violation.excuse.is_some() == is_excused
+            });
             matching
                 .filter_map(|violation| Some(violation.subject.group.as_ref()?.as_str()))
                 .collect()
@@ -46,9 +45,9 @@ fn stuck_group_fails_whatever_the_other_group_is_called() {
 fn last_line_names_excused_violations() {
     assert_eq!(
         conclusion(&text_of("wrong-bug-named")),
-        "PASSED: wrong-bug had no unexpected violation; allowed: \
+        "STALL ALLOWED: wrong-bug had no unexpected violation; allowed: \
          the violation of the check converges; \
-         known in Kafka: found/downgrade-loses-one"
+         known in Kafka: found/downgrade-loses-one; some work stays stuck"
     );
 }
 
@@ -96,13 +95,9 @@ fn valid_scenarios_pass() {
 }
 
 #[test]
-fn run_that_ends_before_its_deadline_names_the_timeout() {
+fn run_that_ends_before_its_deadline_continues() {
     let short = conclusion(&text_of("slow-join"));
-    assert!(
-        short.starts_with("NO VERDICT")
-            && short.contains("too short to decide, because max.poll.interval.ms"),
-        "{short}"
-    );
+    assert!(short.starts_with("PASSED"), "{short}");
     assert!(conclusion(&text_of("slow-join").replace("21s", "60s")).starts_with("PASSED"));
     assert!(
         conclusion(&format!("heal-time = \"14s\"\n{}", text_of("slow-join"))).starts_with("FAILED")

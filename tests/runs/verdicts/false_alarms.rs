@@ -87,9 +87,7 @@ fn order_is_not_compared_across_incarnations_of_producer() {
                 {{ at = "1.3s", value = "c" }}, {{ at = "2s", value = "d" }}]"#
         ));
         let sent = outcome.events().iter().filter_map(|event| match &event.fact {
-            Fact::Client(tribunal::event::ClientFact::SendInvoked { record, .. }) => {
-                Some(record.digest)
-            }
+            Fact::Client(ClientFact::SendInvoked { record, .. }) => Some(record.digest),
             _ => None,
         });
         let sent: Vec<_> = sent.collect();

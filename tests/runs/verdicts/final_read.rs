@@ -522,7 +522,11 @@ fn retention_by_size_counts_records_that_expired_later() {
             config.retain(|(key, _)| key != "retention.bytes");
             config.push(("retention.bytes".to_owned(), "50000".to_owned()));
         }
-        true
+        // Otherwise, `retention-contract` would report the deletion first.
+        !matches!(
+            event.fact,
+            Fact::Log(LogFact::SegmentDeleted { .. } | LogFact::LogStartAdvanced { .. })
+        )
     })
     .fails("deleted-early");
 }

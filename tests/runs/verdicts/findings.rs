@@ -61,8 +61,8 @@ fn stuck_group_never_passes() {
     for (text, status) in [
         (text.clone(), VerdictStatus::Failed),
         (text.replace("process = \"b3\"", "process = \"z-1\""), VerdictStatus::Failed),
-        (text.replace("\"30s\"", "\"1h\""), VerdictStatus::NoVerdict),
-        (text + late_fault, VerdictStatus::NoVerdict),
+        (text.replace("\"30s\"", "\"1h\""), VerdictStatus::Failed),
+        (text + late_fault, VerdictStatus::Failed),
     ] {
         let scenario = parse_valid(&text);
         assert_eq!(run(&scenario).verdict.status(), status, "{text}");
@@ -71,17 +71,18 @@ fn stuck_group_never_passes() {
 }
 
 #[test]
-fn stall_at_the_end_passes_only_if_the_scenario_asks_for_it() {
+fn accepted_stall_is_never_called_passed() {
     let fixed = text_of("c9")
         .replace("sync-timer = \"off\"", "")
         .replace("[\"converges\"]", "[]")
         .replace("\"= 0\"", "\">= 50\"");
-    for (text, request, replacement) in [
-        (fixed, "heal = \"never\"", "heal-after = \"39s\""),
-        (text_of("found/min-isr-lowered"), "\"leaderless\"", ""),
+    for (text, label) in [
+        (fixed.replace("heal = \"never\"", "heal-after = \"39s\""), "PASSED"),
+        (fixed, "AS EXPECTED"),
+        (text_of("found/min-isr-lowered"), "AS EXPECTED"),
     ] {
-        assert!(run(&parse_valid(&text)).verdict.is_passed(), "{text}");
-        assert!(!run(&parse_valid(&text.replace(request, replacement))).verdict.doubts.is_empty());
+        let conclusion = run(&parse_valid(&text)).verdict.conclusion();
+        assert!(conclusion.starts_with(label), "{conclusion}");
     }
 }
 
@@ -89,7 +90,7 @@ fn stall_at_the_end_passes_only_if_the_scenario_asks_for_it() {
 fn deletion_before_first_read_is_one_finding() {
     let findings = run(&scenario("seconds-timestamp")).verdict.findings();
     let found = Vec::from_iter(findings.iter().map(|it| (it.standing, it.harm, it.records)));
-    assert_eq!(found, [(Standing::Undecided, Harm::Skipped, 1)]);
+    assert_eq!(found, [(Standing::Fails, Harm::Skipped, 1)]);
 }
 
 #[test]
@@ -110,8 +111,8 @@ fn last_line_names_allowed_damage() {
     );
     assert_eq!(
         conclusion("never-commits"),
-        "NO VERDICT: group service left 58 records unread; also allowed: 760 reprocessed records, \
-         the violation of the check healthy"
+        "FAILED: slow-poll violated the check recovery-completes; also allowed: 3220 reprocessed \
+         records, the violation of the check healthy"
     );
 }
 

@@ -104,7 +104,11 @@ fn crash_loop_is_stuck_and_its_trace_keeps_its_hash() {
     let scripted = scripted_trial(&scenario).run(scenario.seed);
     assert_eq!(trace(&outcome).recovery_start(), trace(&scripted).last());
     assert_eq!((outcome.hash, outcome.counts), (scripted.hash, scripted.counts));
-    assert_eq!(RunDigest::from_events(outcome.events()), RunDigest::from_events(scripted.events()));
+    assert_eq!(
+        RunDigest::from_events(&trace(&outcome).events),
+        RunDigest::from_events(scripted.events())
+    );
+    assert!(outcome.events() == scripted.events());
     let path = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("crash-loop.trace");
     trace(&outcome).write(&path).expect("the directory is writable");
     assert!(Trace::read(&path).as_ref() == Ok(trace(&outcome)));
@@ -145,7 +149,12 @@ fn temporary_faults_end_and_permanent_faults_stay() {
             ["b2", "b3"].map(|broker| format!("{{ at = '{at}', crash = '{broker}'{end} }}"));
         shop("", &format!("faults = [{}]", faults.join(", ")))
     };
-    assert_result(&crashes("2.3s", ", restart-after = '1h'"), RecoveryStatus::Complete, "PASSED");
+    let mut temporary = crashes("2.3s", ", restart-after = '1ms'");
+    for fault in &mut temporary.faults {
+        fault.lasts = Some(Duration::from_secs(3_600));
+    }
+    let outcome = assert_result(&temporary, RecoveryStatus::Complete, "PASSED");
+    assert!(outcome.verdict.recovery.after_run < Duration::from_secs(15));
     assert_result(&crashes("2.3s", ""), RecoveryStatus::Stuck, "NO VERDICT");
     assert_result(&crashes("2.9s", ""), RecoveryStatus::Stuck, "STALL ALLOWED");
     let unrelated = shop(CRASHES, "faults = [{ at = '1.9s', crash = 'b3' }]");
@@ -188,7 +197,9 @@ fn endless_work_reaches_the_limit_and_does_not_pass() {
 #[test]
 fn phase_waits_for_retention_that_is_due() {
     let deletes_segment = |retention: &str| {
-        let text = shop_text("", "").replace("= -1", retention);
+        // The first retention check precedes the records, and the second follows the run.
+        let early = "brokers = 3\nconfig = { 'log.initial.task.delay.ms' = 100 }";
+        let text = shop_text("", "").replace("= -1", retention).replace("brokers = 3", early);
         let events = phase_events(&parse_valid(&text), 1);
         events.iter().any(|it| matches!(it.fact, Fact::Log(LogFact::SegmentDeleted { .. })))
     };
@@ -207,7 +218,8 @@ fn some_seeds_of_a_search_recover_without_a_process() {
             })
             .count()
     };
-    let chaos = "chaos = { from = '1s', until = '2s', every = '200ms', kinds = ['pause'] }";
+    let chaos = "[chaos]\nfrom = '1s'\nuntil = '2s'\nevery = '200ms'\nlasts = ['1ms', '5ms']\n\
+                 kinds = ['pause']";
     assert!((1..8).contains(&outages(chaos)));
     assert_eq!(outages(""), 0);
 }

@@ -176,17 +176,16 @@ impl Run {
         }
         if let (Some(path), Some(trace)) = (&self.metrics, &outcome.trace) {
             let samples = metrics::sample_with(
-                &trace.events,
+                outcome.events(),
                 METRICS_INTERVAL,
                 &scenario.guarantees().read_committed,
             );
             let written = files::replace(path, &metrics::to_csv(&samples, &trace.names()));
             written.map_err(|error| Problem::cannot_write(path, error))?;
         }
-        let history_written =
-            self.history.iter().zip(&outcome.trace).try_for_each(|(path, trace)| {
-                history::write(path, &trace.events, &scenario.for_seed(seed).guarantees())
-            });
+        let history_written = self.history.iter().try_for_each(|path| {
+            history::write(path, outcome.events(), &scenario.for_seed(seed).guarantees())
+        });
         drop(saving);
         if shutdown::is_requested() {
             history_written?;

@@ -42,12 +42,12 @@ use super::list::{Check, RunEnd, Shared};
 use super::shared::convergence::NO_QUORUM_LEADER;
 use super::shared::stalls::Stall;
 use super::violation::Particulars;
-use super::{CheckInfo, Violation, ViolationKind};
+use super::{CheckInfo, ExcuseReason, Violation, ViolationKind};
 use tribunal_model::event::canonical::{record_fields, tagged_enum};
 use tribunal_model::event::keys::one_line;
 use tribunal_model::event::{Fact, FaultFact, ShareFact, WorldFact};
 use tribunal_model::ids::ProcessId;
-use tribunal_model::sorted::SortedSet;
+use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Duration, Instant};
 
 /// A consumer's application fails at the same record each time, which no fault explains.
@@ -82,7 +82,7 @@ pub enum Debtor {
 pub enum Explanation {
     /// Nothing does, so the stall violates this check.
     None,
-    /// A fault never ends, so the run cannot show whether the work would get done.
+    /// A fault or a denial of access never ends, so the run cannot show whether it would recover.
     PermanentFault,
     /// The stall is excused, or the violation of another check decides its standing.
     Reported,
@@ -202,6 +202,33 @@ impl RecoveryCompletes {
         (is_overdue && owed.iter().any(|it| self.is_awaited(it))).then_some(owed)
     }
 
+    fn explain_by_excuse(
+        &self,
+        shared: Shared<'_>,
+        work: &Owed,
+        violation: &Violation,
+    ) -> Option<Explanation> {
+        Some(match violation.excuse.as_ref()?.reason {
+            ExcuseReason::DeniedAccess | ExcuseReason::ActiveFault => {
+                self.explain_by_obstacle(shared, work)
+            }
+            _ => Explanation::Reported,
+        })
+    }
+
+    /// Explains work that the scenario itself prevents.
+    fn explain_by_obstacle(&self, shared: Shared<'_>, work: &Owed) -> Explanation {
+        let producer =
+            work.stall.detection.subject.process.filter(|_| work.debtor == Debtor::Producer);
+        let unaffected = self.cluster.unaffected_until(shared);
+        let has_finished = |it| self.producers.has_finished_workload(shared, it, unaffected);
+        if self.is_drained && producer.is_none_or(has_finished) {
+            Explanation::BeyondWorkload
+        } else {
+            Explanation::PermanentFault
+        }
+    }
+
     /// Reports the overdue work, and stops waiting for it. `reported` has the violations of all
     /// checks so far.
     fn abandon(
@@ -211,30 +238,21 @@ impl RecoveryCompletes {
         owed: &[Owed],
         reported: &[Violation],
     ) {
-        let reported: SortedSet<Identity> =
-            reported.iter().map(|it| identity(it.kind, &it.subject)).collect();
-        let causes = Vec::from_iter(owed.iter().filter(|it| reported.contains(&it.identity())));
+        let reported: SortedMap<Identity, &Violation> =
+            reported.iter().map(|it| (identity(it.kind, &it.subject), it)).collect();
+        let causes =
+            Vec::from_iter(owed.iter().filter_map(|it| Some((it, *reported.get(&it.identity())?))));
         let has_permanent_fault = !self.has_outage && self.cluster.has_permanent_fault(shared);
         for work in owed {
             if !self.abandoned.insert(work.debtor_key()) {
                 continue;
             }
             let Stall { detection, dependencies, .. } = &work.stall;
-            let explanation = if causes.iter().any(|cause| work.depends_on(cause)) {
-                Explanation::Reported
+            let cause = causes.iter().find(|(cause, _)| work.depends_on(cause));
+            let explanation = if let Some((_, violation)) = cause {
+                self.explain_by_excuse(shared, work, violation).unwrap_or(Explanation::Reported)
             } else if has_permanent_fault && detection.kind != FAILING_RECORD {
-                let producer =
-                    detection.subject.process.filter(|_| work.debtor == Debtor::Producer);
-                let unaffected = self.cluster.unaffected_until(shared);
-                let is_only_new_work = self.is_drained
-                    && producer.is_none_or(|it| {
-                        self.producers.has_finished_workload(shared, it, unaffected)
-                    });
-                if is_only_new_work {
-                    Explanation::BeyondWorkload
-                } else {
-                    Explanation::PermanentFault
-                }
+                self.explain_by_obstacle(shared, work)
             } else {
                 let mut detection = detection.clone();
                 // Kafka must tolerate the outage, so that fault excuses nothing.
@@ -244,10 +262,10 @@ impl RecoveryCompletes {
                     detection = detection.with(Particulars::Stalled(dependencies.clone()));
                 }
                 self.finding.report(ctx, detection);
-                match self.finding.violations().last() {
-                    Some(Violation { excuse: Some(_), .. }) => Explanation::Reported,
-                    _ => Explanation::None,
-                }
+                let violation = self.finding.violations().last();
+                violation
+                    .and_then(|it| self.explain_by_excuse(shared, work, it))
+                    .unwrap_or(Explanation::None)
             };
             let detail = one_line(detection.detail.clone()).into_owned();
             self.stuck.push(StuckWork { debtor: work.debtor, detail, explanation });

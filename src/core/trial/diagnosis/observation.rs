@@ -52,7 +52,7 @@ impl Observation {
         let mut outcome = rerun(scenario, seed);
         let summary = outcome.account.take().unwrap_or_default();
         let results = (&outcome.verdict, outcome.checks.as_slice(), &summary);
-        let run = Run::new(scenario, outcome.events(), results);
+        let run = Run::new(scenario, outcome.all_events(), results);
         let incidents = symptoms::incidents(&run, Some(original.kind));
         let (same, others): (Vec<_>, Vec<_>) = incidents
             .iter()

@@ -199,7 +199,7 @@ fn until_violation(
         outcome.verdict.failures.iter().find(|it| it.check == check && it.is_violated_check())?.step
     };
     let whole = run(scenario);
-    let violation = event_at(whole.events(), step(&whole)?)?;
+    let violation = event_at(whole.all_events(), step(&whole)?)?;
     let end = Duration((violation.at.0 + 100_000).next_multiple_of(100_000));
     ending_at(scenario, end)
         .filter(|shorter| end < scenario.duration && step(&run(shorter)) == Some(violation.step))

@@ -59,7 +59,7 @@ use crate::check::Status;
 use crate::scenario::internal::{
     followed_check, matches_text_with_any_seed, resolve, set_expectation,
 };
-use crate::scenario::{Allowance, Document, Expectation, Scenario};
+use crate::scenario::{Document, Expectation, Scenario};
 use crate::time::Duration;
 
 /// The behavior that the shrunk scenario must still reproduce.
@@ -330,12 +330,17 @@ pub fn script_random_faults(scenario: &Scenario, seed: u64) -> Result<Scenario, 
     script().ok_or(ShrinkError::NotInText)
 }
 
-/// Returns the other problems that fail the shrunk run, such as skipped records.
-fn remaining_problems(scenario: &Scenario) -> Vec<Allowance> {
+/// Allows the other problems that fail the shrunk run, such as skipped records or a violation that
+/// only its recovery phase shows.
+fn allow_remaining_problems(scenario: &Scenario, expect: &mut Expectation) {
+    let scenario = &Scenario { expect: expect.clone(), ..scenario.clone() };
     let verdict = Trial::new(scenario).keep_trace(false).run(scenario.seed).verdict;
     let allowed: std::collections::BTreeSet<_> =
         verdict.failures.iter().filter_map(super::verdict::FailureReason::allowance).collect();
-    allowed.into_iter().collect()
+    expect.allow = allowed.into_iter().collect();
+    let violated = verdict.failures.iter().filter(|failure| failure.is_violated_check());
+    expect.violated.extend(violated.map(|failure| failure.check.to_owned()));
+    expect.is_stated = !(expect.allow.is_empty() && expect.violated.is_empty());
 }
 
 /// Adds a name, a description and the expected result to the shrunk scenario.
@@ -372,8 +377,7 @@ fn describe(
         Expectation { is_stated: !violated.is_empty(), violated, ..Expectation::default() };
     // The remaining problems are allowed, so that `run` passes for as long as it reproduces the
     // failure.
-    expect.allow = remaining_problems(&Scenario { expect: expect.clone(), ..scenario.clone() });
-    expect.is_stated |= !expect.allow.is_empty();
+    allow_remaining_problems(&scenario, &mut expect);
     set_expectation(&mut keys, &finding::keep_failing(original, seed, expect));
     let undescribed = resolve(&keys, original, &[]);
     let description = violation

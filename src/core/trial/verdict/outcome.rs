@@ -40,7 +40,7 @@ impl Outcome {
         check: &CheckResult,
         rerun_command: Option<&str>,
     ) -> Explanation {
-        let explanation = Explanation::from_events(self.events(), check, rerun_command);
+        let explanation = Explanation::from_events(self.all_events(), check, rerun_command);
         // Fixes cannot be verified for a custom check. Rerunning the scenario would not evaluate
         // the custom check, so every fix would appear to work.
         let can_verify_fixes = (is_violated(check) || explanation.lost_record().is_some())

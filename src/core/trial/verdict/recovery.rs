@@ -7,7 +7,7 @@ use std::fmt;
 
 use super::conclusion::STALL_ALLOWED;
 use super::expectation::tolerates_stall;
-use super::test_gaps::{TestGap, unfinished_work};
+use super::test_gaps::{TestGap, unfinished_work, unmet_replication};
 use super::{Allowance, RunEvidence, Verdict};
 use crate::check::{CheckId, CheckResult, Checks, RecordAccount, Status};
 use crate::event::canonical::{Field, record_fields, tagged_enum};
@@ -216,9 +216,7 @@ impl Verdict {
             self.failures.retain(|failure| failure.check != RECOVERY_COMPLETES);
         }
         if let Some(StuckWork { detail, .. }) = first(Explanation::PermanentFault) {
-            self.doubts.push(format!(
-                "the recovery cannot be tested, because a fault never ends and {detail}"
-            ));
+            self.doubts.push(format!("{detail}, and a fault or a denial never ends"));
             self.is_unrecovered = true;
         }
         if let Some(detail) = &recovery.unfinished {
@@ -228,6 +226,9 @@ impl Verdict {
             self.is_unrecovered = true;
         }
         if recovery.status == RecoveryStatus::Stuck {
+            if scenario.consumers.iter().any(|it| it.setup.share.is_some()) {
+                self.causes.extend(unmet_replication(scenario));
+            }
             let is_predicted = !applied.violated.is_empty() || !applied.counts.is_empty();
             self.stall_label = Some(if is_predicted { "AS EXPECTED" } else { STALL_ALLOWED });
         }

@@ -151,10 +151,7 @@ pub(super) fn unfinished_work(
             && group.accepted + group.rejected + group.exhausted + group.deleted + group.skipped
                 == 0
         {
-            gaps.push((
-                Allowance::Idle,
-                format!("share group {name} received no record{}", unmet_replication(scenario)),
-            ));
+            gaps.push((Allowance::Idle, format!("share group {name} received no record")));
         }
     }
     // Faults can abort all transactions of a run. The phase has shown that a later one commits.
@@ -304,7 +301,7 @@ pub(super) fn for_applications(
 
 /// Returns a clause that names the replication factors of a share group's internal topics if the
 /// cluster is too small for them.
-fn unmet_replication(scenario: &Scenario) -> String {
+pub(super) fn unmet_replication(scenario: &Scenario) -> Option<String> {
     let config = &scenario.cluster.config;
     let factors = [
         ("offsets.topic.replication.factor", config.offsets_topic_replication),
@@ -313,9 +310,6 @@ fn unmet_replication(scenario: &Scenario) -> String {
     let unmet =
         factors.into_iter().filter(|(_, factor)| *factor > u32::from(scenario.cluster.brokers));
     let settings: Vec<String> = unmet.map(|(key, factor)| format!("{key}={factor}")).collect();
-    if settings.is_empty() {
-        String::new()
-    } else {
-        format!(", because the cluster has too few brokers for {}", settings.join(" and "))
-    }
+    (!settings.is_empty())
+        .then(|| format!("the cluster has too few brokers for {}", settings.join(" and ")))
 }
