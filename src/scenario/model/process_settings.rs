@@ -12,6 +12,8 @@ use tribunal_model::time::Duration;
 pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
     let cluster = &scenario.cluster;
     let consumers = scenario.consumers.iter().map(|it| &it.setup).filter(|it| it.share.is_none());
+    // An external client appears as a consumer that has nothing to do. Its settings are unknown.
+    let consumers = consumers.filter(|it| it.config.group_id.is_some() || !it.assign.is_empty());
     ProcessSettings {
         cluster: cluster.config.clone(),
         servers: cluster.servers.iter().map(|it| (it.process, it.config.clone())).collect(),

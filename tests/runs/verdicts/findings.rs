@@ -160,3 +160,14 @@ fn planted_bug_leads_the_diagnosis() {
     }
     println!("# {failed} runs with a planted bug failed");
 }
+
+#[test]
+fn strict_run_with_an_allowed_loss_says_how_to_require_durability() {
+    let hint = |scenario| {
+        let verdict = run(&scenario).verdict.strict();
+        assert!(verdict.is_passed(), "{verdict}");
+        verdict.conclusion().contains("holds = [")
+    };
+    assert!(hint(super::unexpecting("06-lost-ack")));
+    assert!(!hint(scenario("06-lost-ack")));
+}

@@ -133,7 +133,7 @@ fn only_a_matching_expectation_accepts_a_stall() {
         ("may-violate = ['recovery-completes']", "STALL ALLOWED"),
         ("violated = ['recovery-completes']", "AS EXPECTED"),
         ("counts = { processed = '= 1' }", "AS EXPECTED"),
-        ("allow = ['idle']", "FAILED"),
+        ("allow = ['idle', 'open', 'leaderless']", "FAILED"),
         ("counts = { processed = '<= 4' }", "FAILED"),
         ("counts = { acked = '= 4' }", "FAILED"),
     ] {

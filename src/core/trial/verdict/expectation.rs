@@ -1,6 +1,6 @@
 //! Applies a scenario's expectation to one run.
 
-use super::{Allowance, FailureKind, Verdict};
+use super::{Allowance, FailureKind, RunEvidence, Verdict};
 use crate::check::{CheckId, CheckResult, Counts};
 use crate::scenario::internal::{
     demands_predictions, followed_check, has_added_faults, nearest_expectation, with_expectation,
@@ -115,7 +115,8 @@ fn limits_consumption(count: &CountSpec) -> bool {
 }
 
 /// Returns whether a scenario allows or predicts that some work is never done.
-pub(super) fn tolerates_stall(scenario: &Scenario, counts: &Counts, work: &StuckWork) -> bool {
+pub(super) fn tolerates_stall(evidence: &RunEvidence<'_>, work: &StuckWork) -> bool {
+    let RunEvidence { scenario, counts, recovery, .. } = *evidence;
     let written = nearest_expectation(scenario);
     let allows = |kind| written.allow.contains(&kind) || scenario.expect.allow.contains(&kind);
     let predicts_unread = |count: &CountSpec| {
@@ -127,8 +128,9 @@ pub(super) fn tolerates_stall(scenario: &Scenario, counts: &Counts, work: &Stuck
     // Each of these says what the clients achieve despite a permanent fault.
     let is_predicted =
         !written.violated.is_empty() || !written.counts.is_empty() || allows(Allowance::Unread);
-    written.allowed_violations().contains(CheckId::RecoveryCompletes.name())
-        || allowances(written).contains(&Allowance::Leaderless)
+    let allowed = written.allowed_violations();
+    [CheckId::RecoveryCompletes, CheckId::Converges].iter().any(|it| allowed.contains(it.name()))
+        || (allows(Allowance::Leaderless) && !recovery.has_all_leaders)
         || (work.explanation == Explanation::PermanentFault
             && is_predicted
             && !has_added_faults(scenario))

@@ -5,7 +5,7 @@ use super::reason::{LEADERLESS, RECORDS, SKIPPED};
 use super::{FailureKind, FailureReason, Finding, Standing, Verdict};
 use crate::check::client_summary::{ConsumerSummary, ShareGroupSummary, SkipCause, SkippedRecords};
 use crate::check::loss::LossCause;
-use crate::check::{ClientSummary, Harm, KnownKafkaBug, Subject};
+use crate::check::{ClientSummary, Harm, Subject};
 use crate::event::{Acks, counted};
 use crate::scenario::{ProcessingGuarantee, Scenario};
 
@@ -121,20 +121,10 @@ impl Verdict {
         ));
     }
 
-    /// Adds a failure if a partition has no leader although its replicas are up, unless a known
-    /// bug of Kafka explains that.
+    /// Adds a failure if a partition has no leader although its replicas are up.
     pub(super) fn add_leaderless(&mut self, client_summary: &ClientSummary) {
-        let excused = self
-            .violations
-            .iter()
-            .filter(|it| it.known_bug() == Some(KnownKafkaBug::NoEligibleLeader));
-        let excused = Vec::from_iter(
-            excused.filter_map(|it| Some(self.names.partition(it.subject.partition?))),
-        );
-        let mut leaderless =
-            client_summary.health.leaderless.iter().filter(|it| !excused.contains(it));
-        let Some(first) = leaderless.next() else { return };
-        let others = leaderless.count();
+        let Some(first) = client_summary.health.leaderless.first() else { return };
+        let others = client_summary.health.leaderless.len() - 1;
         let others = if others > 0 {
             format!(", like {}", counted(others, "other partition"))
         } else {

@@ -105,7 +105,13 @@ impl Recovery {
         };
         let mut passed_checks = Vec::new();
         for (before, after) in scripted.report.results.iter().zip(&whole.report.results) {
-            if after.status == Status::Ok && before.status != Status::Ok && after.kind.is_none() {
+            let is_decided =
+                status == RecoveryStatus::Complete || after.name == CheckId::FinalRead.name();
+            if is_decided
+                && after.status == Status::Ok
+                && before.status != Status::Ok
+                && after.kind.is_none()
+            {
                 passed_checks.push((after.name.to_owned(), after.detail.clone()));
             }
         }
@@ -210,7 +216,7 @@ impl Verdict {
         }
         let first = |explanation| {
             let mut stuck = recovery.stuck.iter().filter(|work| work.explanation == explanation);
-            stuck.find(|work| !tolerates_stall(scenario, evidence.counts, work))
+            stuck.find(|work| !tolerates_stall(evidence, work))
         };
         if first(Explanation::None).is_none() && !self.listed_checks.contains(RECOVERY_COMPLETES) {
             self.failures.retain(|failure| failure.check != RECOVERY_COMPLETES);

@@ -215,12 +215,14 @@ fn search_and_merge_count_runs_that_end_with_fault_free_period() {
     let directory = Directory::new();
     directory.write("short.toml", SHORT_TAIL);
     let (status, printed) = directory.run("explore short.toml --seeds 0..10 --results all");
-    assert!(status == 0 && printed.contains("2 of the runs also tested recovery"), "{printed}");
+    assert!(status == 0 && printed.contains("complete in 10 of 10 runs"), "{printed}");
     let merged: Value =
         serde_json::from_str(&directory.run("merge --json all").1).expect("the output is JSON");
     assert_eq!((&merged["seeds"], &merged["runs_with_tail"]), (&json!(10), &json!(2)));
+    assert_eq!(merged["recovery"], json!({ "complete": 10, "stuck": 0 }));
+    assert_eq!(merged["records"]["stored"], 158);
     let (_, printed) = directory.run("explore short.toml --seeds 1..5");
-    assert!(printed.contains("no run tested recovery"), "{printed}");
+    assert!(printed.contains("complete in 4 of 4 runs"), "{printed}");
 
     let (status, printed) = directory.run("shrink short.toml --seed 1 --script-only");
     assert!(

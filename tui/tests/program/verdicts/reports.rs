@@ -114,7 +114,7 @@ fn run_that_tests_less_than_intended_has_no_verdict() {
         |keys: &str| format!("consumers = [{{ id = \"packer\", group = \"packers\", {keys} }}]");
     let cases = [
         (consumer("topics = [\"orders\"], stop = \"7s\""), "group packers left "),
-        (consumer("pattern = \"oders\""), "no consumer read orders"),
+        (consumer("pattern = \"oders\""), "the pattern oders matches no topic"),
         (
             consumer(
                 "topics = [\"orders\"], processing = { commit = \"transaction\", writes = { topic \
@@ -126,7 +126,7 @@ fn run_that_tests_less_than_intended_has_no_verdict() {
             "faults = [{ at = \"6s\", cut = [\"shop\", [\"b1\", \"b2\", \"b3\"]], heal = \
              \"never\" }]"
                 .to_owned(),
-            " sends were acknowledged",
+            "a fault or a denial never ends",
         ),
         (
             "chaos = { from = \"11s\", until = \"13s\", every = \"1s\", lasts = [\"100ms\", \
@@ -136,7 +136,7 @@ fn run_that_tests_less_than_intended_has_no_verdict() {
         ),
         (
             consumer("pattern = \"oders\"") + "\nexpect = { holds = [\"acks-all-durable\"] }",
-            "no consumer read orders",
+            "the pattern oders matches no topic",
         ),
         (
             "chaos = { from = \"1s\", until = \"3s\", every = \"300ms\", lasts = [\"100ms\", \

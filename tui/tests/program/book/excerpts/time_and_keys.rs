@@ -5,7 +5,7 @@ use super::{Excerpt, excerpt, line};
 pub const TIME_AND_KEYS: &[Excerpt] = &[
     // Chapter 11
     excerpt("11-head.txt", "run 11-clock-skew", &[line("clock-skew, seed")]),
-    excerpt("11-trace.txt", "run 11-clock-skew", &[("1 send of p2", "PASSED")]),
+    excerpt("11-trace.txt", "run 11-clock-skew", &[("1 send of p2", "STALL ALLOWED")]),
     excerpt(
         "11-accepted.txt",
         "run 11-clock-skew --set topic.metrics.message.timestamp.after.max.ms=9223372036854775807 \
