@@ -114,8 +114,13 @@ fn limits_consumption(count: &CountSpec) -> bool {
         && matches!(count.comparison, Comparison::Less | Comparison::AtMost | Comparison::Equal)
 }
 
-/// Returns whether a scenario allows or predicts that some work is never done.
-pub(super) fn tolerates_stall(evidence: &RunEvidence<'_>, work: &StuckWork) -> bool {
+/// Returns whether a scenario allows or predicts that some work is never done. `applied` is the
+/// result of [`for_run`].
+pub(super) fn tolerates_stall(
+    evidence: &RunEvidence<'_>,
+    applied: &Expectation,
+    work: &StuckWork,
+) -> bool {
     let RunEvidence { scenario, counts, recovery, .. } = *evidence;
     let written = nearest_expectation(scenario);
     let allows = |kind| written.allow.contains(&kind) || scenario.expect.allow.contains(&kind);
@@ -127,7 +132,7 @@ pub(super) fn tolerates_stall(evidence: &RunEvidence<'_>, work: &StuckWork) -> b
     };
     // Each of these says what the clients achieve despite a permanent fault.
     let is_predicted =
-        !written.violated.is_empty() || !written.counts.is_empty() || allows(Allowance::Unread);
+        !applied.violated.is_empty() || !applied.counts.is_empty() || allows(Allowance::Unread);
     let allowed = written.allowed_violations();
     [CheckId::RecoveryCompletes, CheckId::Converges].iter().any(|it| allowed.contains(it.name()))
         || (allows(Allowance::Leaderless) && !recovery.has_all_leaders)
@@ -135,7 +140,10 @@ pub(super) fn tolerates_stall(evidence: &RunEvidence<'_>, work: &StuckWork) -> b
             && is_predicted
             && !has_added_faults(scenario))
         || match work.debtor {
-            Debtor::Cluster => allows(Allowance::Open),
+            // The clients' work shows whether the cluster can do without a blocked server.
+            Debtor::Cluster => {
+                allows(Allowance::Open) || work.explanation == Explanation::PermanentFault
+            }
             Debtor::Producer => allows(Allowance::Idle),
             Debtor::Consumer => {
                 allows(Allowance::Unread) || written.counts.iter().any(predicts_unread)

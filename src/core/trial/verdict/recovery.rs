@@ -216,7 +216,7 @@ impl Verdict {
         }
         let first = |explanation| {
             let mut stuck = recovery.stuck.iter().filter(|work| work.explanation == explanation);
-            stuck.find(|work| !tolerates_stall(evidence, work))
+            stuck.find(|work| !tolerates_stall(evidence, applied, work))
         };
         if first(Explanation::None).is_none() && !self.listed_checks.contains(RECOVERY_COMPLETES) {
             self.failures.retain(|failure| failure.check != RECOVERY_COMPLETES);
