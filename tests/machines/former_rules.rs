@@ -105,6 +105,10 @@ former_rules! {
         input("abandoned-handshake"),
         |run| run.verdict.duplicate_records > 0;
 
+    recreated_producer_keeps_stale_metadata: RefreshAfterReplacement,
+        include_str!("../../scenarios/chaos/producers.toml").replace("seed = 0", "seed = 9000011"),
+        |run| run.verdict.to_string().contains("p5 cannot write to orders-0");
+
     restored_target_blocks_the_rebalance: AcknowledgeRestoredTarget,
         input("restored-target"),
         |run| !has!(run, Fact::Group(GroupFact::GroupStateChanged { state: GroupState::Stable, .. }),

@@ -145,6 +145,10 @@ impl Metadata {
         self.version
     }
 
+    pub(super) fn is_in_flight(&self) -> bool {
+        self.is_in_flight
+    }
+
     /// Returns whether a metadata request is due or in flight.
     pub(super) fn is_waiting(&self) -> bool {
         self.needs_update || self.is_in_flight

@@ -218,6 +218,11 @@ rules! {
         former: "a request that counts as unsent is delivered if its connection is established at \
                  the moment of its timeout",
     }
+    RefreshAfterReplacement {
+        edition: 3, revision: 6,
+        former: "a transactional producer never refreshes its metadata again if the application \
+                 recreates it during a Metadata request",
+    }
 
     // Consumer groups
     GroupErrors {

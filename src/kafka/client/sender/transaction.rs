@@ -17,6 +17,7 @@ use tribunal_model::context::{ConsumedOffsets, Context};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, ProducerState, TransactionCall};
 use tribunal_model::ids::{BrokerId, ProcessId, TopicPartition};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, CoordinatorType, EndTxnRequest,
     FindCoordinatorRequest, FindCoordinatorResponse, InitProducerIdRequest, Request, Response,
@@ -444,6 +445,9 @@ impl Sender {
         let purpose = self.connections.purpose();
         for broker in self.connections.in_use() {
             cx.close(ProcessId::Broker(broker), purpose);
+        }
+        if self.metadata.is_in_flight() && cx.follows(Rule::RefreshAfterReplacement) {
+            self.metadata.handle_lost_request(cx);
         }
         let fresh = Self::new(std::sync::Arc::clone(&self.setup));
         let completions = self.completions.take();
