@@ -353,3 +353,11 @@ fn group_leader_may_omit_partition_only_if_its_metadata_is_older() {
     }
     assert!(checks.into_report().violations.iter().any(|it| it.kind.0 == "no-owner"));
 }
+
+#[test]
+fn share_group_may_be_idle_if_the_seed_omits_its_producer() {
+    let scenario = tribunal_tests::parse_valid(&super::text_of("shares"));
+    assert_eq!(scenario.omissions(9_000_009).clients, ["p3"]);
+    let verdict = tribunal::run(&scenario, 9_000_009).verdict;
+    assert!(verdict.failures.is_empty() && verdict.doubts.is_empty(), "{verdict}");
+}

@@ -150,6 +150,7 @@ pub(super) fn unfinished_work(
         } else if counts.acked > 0
             && group.accepted + group.rejected + group.exhausted + group.deleted + group.skipped
                 == 0
+            && !has_disabled_input(scenario, name)
         {
             gaps.push((Allowance::Idle, format!("share group {name} received no record")));
         }
@@ -186,6 +187,19 @@ pub(super) fn unfinished_work(
     }
     gaps.dedup();
     gaps
+}
+
+/// Returns whether the topics of a share group have producers, all of which are disabled.
+fn has_disabled_input(scenario: &Scenario, group: &str) -> bool {
+    let is_input = |topic: &String| {
+        scenario.consumers.iter().map(|consumer| &consumer.setup).any(|setup| {
+            setup.share.as_ref().is_some_and(|share| share.group.as_str() == group)
+                && setup.subscribe.contains(topic)
+        })
+    };
+    let producers = scenario.producers.iter().filter(|producer| is_input(&producer.setup.topic));
+    let first_start = producers.map(|producer| producer.start).min();
+    first_start.is_some_and(|start| start > Instant::ZERO.plus(scenario.duration))
 }
 
 /// Returns whether the scenario stops all members of a group while other consumers keep running.
