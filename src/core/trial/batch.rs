@@ -186,7 +186,7 @@ pub struct RunCounts {
     pub recovered: u64,
     /// The runs whose recovery phase was stuck, whether or not that is allowed.
     pub stuck: u64,
-    /// What became of the records of all runs.
+    /// The outcome of the records of all runs.
     pub records: RecordAccount,
 }
 

@@ -367,7 +367,7 @@ fn rejected_password_excuses_no_stall_long_after_an_authentication() {
             let Fact::Network(fact) = &mut event.fact else { return };
             match fact.clone() {
                 NetworkFact::ClientAuthenticated { connection, access, .. } => {
-                    success = Some((connection, access))
+                    success = Some((connection, access));
                 }
                 NetworkFact::LoginRefused { client, identity, is_repeated: true, .. } => {
                     let (connection, access) =

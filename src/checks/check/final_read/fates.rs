@@ -1,4 +1,4 @@
-//! Counts what became of each record, for the `Records` line of a report.
+//! Counts the outcome of each record, for the `Records` line of a report.
 //!
 //! These counts decide no verdict. They use the brokers' events for what a final read cannot show:
 //! the state of a run without one, and a loss whose offsets have since been deleted.
@@ -25,7 +25,7 @@ macro_rules! record_account {
         fates { $($(#[$fate_doc:meta])* $fate:ident $fate_label:literal,)* }
         others { $($(#[$other_doc:meta])* $other:ident $other_label:literal,)* }
     ) => {
-        /// What became of the records of a run. Each acknowledged record has exactly one fate, so
+        /// The outcome of the records of a run. Each acknowledged record has exactly one fate, so
         /// the fields from `processed` to `lost` add up to `acknowledged`.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
         #[non_exhaustive]

@@ -13,7 +13,7 @@
 //! work that is done for the first time is progress, so a crash loop or a rebalance loop is stuck.
 //!
 //! A stall that another check has reported is not reported again. Neither is a stall during a
-//! permanent fault, because Kafka does not promise to recover from every such fault. The verdict
+//! permanent fault, because Kafka guarantees no recovery from some of those. The verdict
 //! still names such a stall (see [`Explanation`]).
 //!
 //! The simulator runs the phase until nothing is owed, but decides nothing. A saved trace therefore

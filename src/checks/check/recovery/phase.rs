@@ -1,4 +1,4 @@
-//! Follows the recovery phase through its events, and tells the simulator what is left to do.
+//! Follows the recovery phase through its events, and reports the remaining work.
 
 use super::producers::{is_probe_send, probe_targets};
 use super::{Debtor, Owed, Phase, StuckWork, cluster};
@@ -120,7 +120,7 @@ impl<'a> RecoveryState<'a> {
     }
 
     /// Returns the producers and partitions that need a probe. A consumer whose commit has failed
-    /// tries again only after another record.
+    /// retries only after another record.
     #[must_use]
     pub fn missing_probes(self) -> Vec<(ProcessId, TopicPartition)> {
         let mut missing = Vec::new();

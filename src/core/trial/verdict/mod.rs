@@ -131,7 +131,7 @@ pub struct Verdict {
     doubt_kinds: Vec<Allowance>,
     /// The result of the recovery phase.
     pub recovery: Recovery,
-    /// What became of the records, if the verdict is that of a run or a trace.
+    /// The outcome of the records, if the verdict is that of a run or a trace.
     pub records: Option<RecordAccount>,
     /// The label that replaces `PASSED` because work is stuck.
     stall_label: Option<&'static str>,

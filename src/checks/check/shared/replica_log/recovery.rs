@@ -10,7 +10,7 @@ use tribunal_model::ids::{Digest, LeaderEpoch, Offset};
 
 /// The longest gap of unknown offsets that gets placeholder entries. A batch's checksum does not
 /// cover its base offset, so corruption can create a gap of billions of offsets. The rebuilt log
-/// ends before such a gap, which `recovery-prefix` reports.
+/// ends before such a gap.
 const MAX_UNKNOWN_GAP: u64 = 1 << 16;
 
 impl ReplicaLog {
