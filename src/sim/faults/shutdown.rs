@@ -16,6 +16,7 @@ use crate::env::SimEnv;
 use crate::process::{Instance, ProcessIndex, Slot, Slots};
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::Duration;
+use tribunal_scenario::internal::Effect;
 
 /// The interval at which a rolling restart checks whether it can proceed.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(10);
@@ -83,6 +84,32 @@ impl Faults {
         for fault in std::mem::take(&mut slot.shutdown_faults) {
             if let Some(duration) = self[fault].spec.lasts {
                 env.schedule_fault(env.now.plus(duration), FaultTask::Restart(fault, slot.index));
+            }
+        }
+    }
+
+    /// Stops each temporary shutdown from waiting for the targets that were already down when it
+    /// began, because it never restarts them.
+    pub fn skip_absent_targets(&mut self, slots: &Slots, env: &mut SimEnv) {
+        let active = self.records.iter().filter(|(_, record)| {
+            record.spec.action.effect == Effect::ShutDown
+                && record.spec.lasts.is_some()
+                && record.injected_at.is_some()
+                && !record.has_ended
+        });
+        for fault in Vec::from_iter(active.map(|(fault, _)| *fault)) {
+            let is_pending = |victim: &&Instance| {
+                slots[victim.index].shutdown_faults.contains(&fault)
+                    || env
+                        .queue
+                        .fault_tasks()
+                        .any(|it| it == FaultTask::Restart(fault, victim.index))
+            };
+            let record = &mut self[fault];
+            let pending = record.victims.iter().filter(is_pending).count();
+            record.restarted = record.victims.len() - pending;
+            if pending == 0 {
+                env.schedule_fault(env.now.plus(Duration(1)), FaultTask::Heal(fault));
             }
         }
     }

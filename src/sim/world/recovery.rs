@@ -49,6 +49,7 @@ impl World {
             _ if task.ends_fault() => Some(at.min(now.plus(Duration(1)))),
             _ => Some(at),
         });
+        self.faults.skip_absent_targets(&self.slots, &mut self.env);
         let offsets = self.env.roles.partitions_of(OFFSETS_TOPIC).first().map(|it| it.topic);
         self.env.events.activity.get_or_insert_with(|| Activity::starting_at(now, offsets));
     }

@@ -225,6 +225,22 @@ fn some_seeds_of_a_search_recover_without_a_process() {
 }
 
 #[test]
+fn shutdown_of_a_crashed_broker_ends() {
+    for targets in ["'b1'", "['b1', 'b2']"] {
+        let faults = format!(
+            "faults = [{{ at = '1s', crash = 'b1', restart-after = '1s' }}, \
+             {{ at = '1500ms', shutdown = {targets}, restart-after = '5s' }}]"
+        );
+        let scenario = shop("", &faults);
+        let ends = phase_events(&scenario, scenario.seed).into_iter().filter(|event| {
+            matches!(event.fact, Fact::Fault(FaultFact::FaultHealed { fault, .. }) if fault.0 == 1)
+        });
+        assert_eq!(ends.count(), 1, "{targets}");
+        assert_eq!(run(&scenario).verdict.recovery.status, RecoveryStatus::Complete);
+    }
+}
+
+#[test]
 fn idle_time_does_not_change_whether_a_run_recovers() {
     let mut mismatches = Vec::new();
     for case in cases(3, 200) {
