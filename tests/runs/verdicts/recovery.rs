@@ -229,7 +229,7 @@ fn shutdown_of_a_crashed_broker_ends() {
     for targets in ["'b1'", "['b1', 'b2']"] {
         let faults = format!(
             "faults = [{{ at = '1s', crash = 'b1', restart-after = '1s' }}, \
-             {{ at = '1500ms', shutdown = {targets}, restart-after = '5s' }}]"
+             {{ at = '1500ms', shutdown = {targets}, restart-after = '1490ms' }}]"
         );
         let scenario = shop("", &faults);
         let ends = phase_events(&scenario, scenario.seed).into_iter().filter(|event| {
