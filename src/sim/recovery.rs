@@ -1,6 +1,7 @@
 //! Runs the recovery phase, which continues a run after its scripted part until nothing is owed.
 //!
-//! 1. The load stops, the temporary faults end, and the outstanding work drains.
+//! 1. The load stops, the temporary faults end, and the outstanding work drains. After random
+//!    faults, a consumer that has stopped for a temporary reason is restarted if its group needs it.
 //! 2. In some runs of a search, a process that Kafka must do without then fails for good, so that no
 //!    restart can hide a stall. TigerBeetle's simulator calls this its liveness mode.
 //! 3. Each producer gets new work, which is repeated a few times if it fails.
@@ -33,6 +34,8 @@ const OUTAGE_ODDS: u64 = 8;
 /// The number of times that new work is tried. The pause between two attempts doubles, so the last
 /// attempt follows every timeout.
 const ATTEMPTS: u32 = 6;
+/// The number of times that a stopped consumer is restarted.
+const RESTARTS: u32 = 2;
 
 struct Recovery<'a> {
     session: Session,
@@ -68,10 +71,7 @@ pub fn recover(
         checks,
         kept,
     };
-    recovery.wait(&|it| {
-        (!it.session.world().is_healing() || it.now() > it.owed().deadline())
-            && it.owed().is_drained()
-    });
+    recovery.drain();
     recovery.begin_outage(seed);
     recovery.give_new_work();
     recovery.finish().events - u64::from(events)
@@ -131,6 +131,29 @@ impl Recovery<'_> {
             }
             self.advance(Duration(self.now().since(start).0 / 16).max(INTERVAL_MIN));
         }
+    }
+
+    fn drain(&mut self) {
+        let is_healed =
+            |it: &Self| !it.session.world().is_healing() || it.now() > it.owed().deadline();
+        let restarts = if self.session.world().has_bounded_faults() { RESTARTS } else { 0 };
+        for _ in 0..restarts {
+            self.wait(&|it| {
+                is_healed(it)
+                    && (it.owed().is_drained() || !it.owed().stopped_consumers().is_empty())
+            });
+            // The session of the previous incarnation must expire first.
+            let expired = self.now().plus(self.timeouts.member_session);
+            self.wait(&|it| it.now() > expired || it.owed().is_drained());
+            if self.is_over() || self.owed().is_drained() {
+                return;
+            }
+            for consumer in self.owed().stopped_consumers() {
+                self.session.world_mut().restart_application(consumer);
+            }
+            self.advance(INTERVAL_MIN);
+        }
+        self.wait(&|it| is_healed(it) && it.owed().is_drained());
     }
 
     fn begin_outage(&mut self, seed: u64) {

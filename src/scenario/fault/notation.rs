@@ -86,18 +86,24 @@ impl Fault {
         duration: Duration,
         name: ProcessNames<'_>,
     ) -> Self {
-        let RandomOrigin { at, kind, reason } = origin;
-        let sides = [&action.targets, &action.peers].map(|side| side_names(side, name).join(" "));
-        let placeholders = Placeholders { kind, sides: sides.into(), spelling: &|_| None };
-        let text = action.effect.notation(Style::Random, &placeholders);
         let (duration, ending) = match &action.effect {
             effect if effect.ending() == Ending::None => (Duration::ZERO, String::new()),
             Effect::ShutDown => (duration, format!(", back after {duration}")),
             _ => (duration, format!(", for {duration}")),
         };
+        let fault = Self::permanent(origin, action, name);
+        Self { notation: fault.notation + &ending, lasts: Some(duration), ..fault }
+    }
+
+    /// Like [`Fault::random`], for a fault that never ends.
+    #[must_use]
+    pub fn permanent(origin: RandomOrigin<'_>, action: Action, name: ProcessNames<'_>) -> Self {
+        let RandomOrigin { at, kind, reason } = origin;
+        let sides = [&action.targets, &action.peers].map(|side| side_names(side, name).join(" "));
+        let placeholders = Placeholders { kind, sides: sides.into(), spelling: &|_| None };
+        let text = action.effect.notation(Style::Random, &placeholders);
         let reason = reason.map(|reason| format!("{reason}, ")).unwrap_or_default();
-        let notation = format!("{at} {reason}{text}{ending}");
-        Self { notation, ..Self::new(at, action, Some(duration)) }
+        Self { notation: format!("{at} {reason}{text}"), ..Self::new(at, action, None) }
     }
 
     /// Creates the record of a random fault for which no process was eligible. Its action is a

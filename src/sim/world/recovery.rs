@@ -8,10 +8,11 @@ use crate::process::PendingInput;
 use crate::queue::Timer;
 use tribunal_checks::internal::OUTAGE_FAULT;
 use tribunal_model::context::{Command, NewRecord};
-use tribunal_model::event::{FaultFact, OFFSETS_TOPIC};
+use tribunal_model::event::{CrashKind, FaultFact, OFFSETS_TOPIC};
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::{CausalContext, Duration};
-use tribunal_scenario::internal::{Action, Fault};
+use tribunal_scenario::ChaosKind;
+use tribunal_scenario::internal::{Action, Fault, RandomOrigin};
 
 impl FaultTask {
     /// Returns whether the task starts a fault, which no longer happens in the recovery phase.
@@ -74,12 +75,21 @@ impl World {
     /// Injects a fault that never ends.
     pub(crate) fn begin_outage(&mut self, action: Action) {
         self.interrupt_skip();
-        let spec = Fault::new(self.env.now, action, None);
+        let kind = if action.peers.is_empty() { ChaosKind::Crash } else { ChaosKind::Cut };
+        let origin = RandomOrigin { at: self.env.now, kind: kind.word(), reason: None };
+        let spec = Fault::permanent(origin, action, &|process| self.env.setup.name(process));
         let drawn =
             FaultFact::FaultDrawn { fault: OUTAGE_FAULT, text: spec.notation.clone().into() };
         self.faults.insert(OUTAGE_FAULT, spec);
         self.env.emit(ProcessId::World, CausalContext::NONE, drawn);
         self.fire_fault(OUTAGE_FAULT);
+    }
+
+    pub(crate) fn restart_application(&mut self, process: ProcessId) {
+        self.interrupt_skip();
+        let index = self.env.index_of(process);
+        self.crash(index, CrashKind::Process, None, CausalContext::NONE);
+        self.restart(index, None, CausalContext::NONE);
     }
 
     pub(crate) fn send_now(&mut self, producer: ProcessId, record: NewRecord) {

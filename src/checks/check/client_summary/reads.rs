@@ -599,7 +599,16 @@ impl ConsumerProgress {
                 readable,
             );
         }
-        let Some(progress) = self.partitions.get_mut(&poll.partition) else { return };
+        // A consumer keeps its position when a topic is recreated, so no event sets a new one.
+        let progress = self.partitions.entry(poll.partition).or_insert_with(|| ReadProgress {
+            max_position: first,
+            received: Ranges::default(),
+            position: first,
+            gaps: Vec::new(),
+            read_at: at,
+            is_paused: false,
+            is_set_by_seek: false,
+        });
         self.longest.keep_longest(
             poll.partition,
             progress.read_at.max(readable.readable_since(poll.partition, first).unwrap_or(at)),

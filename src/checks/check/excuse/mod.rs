@@ -231,7 +231,13 @@ pub(super) fn classify(
             (Rule::Stall, _, Particulars::Stalled(dependencies)) => groups
                 .unassigned(case)
                 .or_else(|| groups.restarted_leader(case))
+                .or_else(|| positions.inherited_epoch(case))
+                .or_else(|| producers.forgotten_batch(case))
                 .or_else(|| progress.stall(case, dependencies)),
+            // The outage of a recovery phase excuses nothing, but these stalls do not depend on it.
+            (Rule::Stall, ..) => {
+                positions.inherited_epoch(case).or_else(|| producers.forgotten_batch(case))
+            }
             (Rule::NoEligibleLeader, "no-partition-leader", _) => {
                 progress.no_eligible_leader(case, case.subject.partition?)
             }

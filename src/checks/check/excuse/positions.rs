@@ -1,12 +1,13 @@
-//! Excuses the records that `auto.offset.reset` skips, if the scenario allows skipped records.
+//! Excuses the records that `auto.offset.reset` skips, if the scenario allows skipped records,
+//! and a consumer that cannot use its position in a recreated topic.
 
 use super::{Case, Excuse, ExcuseReason};
 use crate::check::list::Shared;
 use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::config::AutoOffsetReset;
-use tribunal_model::event::{ClientFact, Event, Fact, PositionReason};
-use tribunal_model::ids::{Offset, ProcessId, Step, TopicPartition};
-use tribunal_model::sorted::SortedMap;
+use tribunal_model::event::{ClientFact, ControllerFact, Event, Fact, PositionReason};
+use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
+use tribunal_model::sorted::{SortedMap, SortedSet};
 
 /// The next offset that a consumer reads, and the step at which the consumer reached it.
 #[derive(Clone, Copy, Debug)]
@@ -42,17 +43,42 @@ pub(in crate::check) struct PositionEvidence {
     current: SortedMap<(ProcessId, TopicPartition), ConsumerPosition>,
     /// The position that the latest `PositionSet` event replaced.
     pub(in crate::check) replaced: Option<ConsumerPosition>,
+    /// The partitions from which each consumer has received records at its current position.
+    polled: SortedSet<(ProcessId, TopicPartition)>,
+    /// The latest leader epoch of each partition that has had an election, even if it is deleted.
+    epochs: SortedMap<TopicPartition, LeaderEpoch>,
 }
 
 impl PositionEvidence {
+    /// Excuses a consumer that has not started to read a recreated partition, for as long as the
+    /// leader epoch is below that of the deleted partition.
+    pub(super) fn inherited_epoch(&self, case: Case<'_>) -> Option<Excuse> {
+        let Case { subject, state, .. } = case;
+        let (consumer, partition) = subject.process.zip(subject.partition)?;
+        if case.detection.kind.0 != "unprocessed-records"
+            || self.polled.contains(&(consumer, partition))
+        {
+            return None;
+        }
+        let epoch = |partition| self.epochs.get(&partition).map_or(0, |epoch| epoch.0);
+        state.deleted_namesakes(partition).find(|old| epoch(*old) > epoch(partition))?;
+        let (_, recreated) = state.recreated_topics.get(&partition.topic)?;
+        Excuse::citing(ExcuseReason::InheritedEpoch, &[*recreated])
+    }
+
     pub(super) fn observe(&mut self, event: &Event) {
         let position = |offset| ConsumerPosition { offset, since: event.step };
         match &event.fact {
+            Fact::Controller(ControllerFact::LeaderElected { partition, epoch, .. }) => {
+                self.epochs.insert(*partition, *epoch);
+            }
             Fact::Client(ClientFact::PollReturned { poll }) => {
                 self.current.insert((event.process, poll.partition), position(poll.position));
+                self.polled.insert((event.process, poll.partition));
             }
             Fact::Client(ClientFact::PositionSet { partition, offset, .. }) => {
                 self.replaced = self.current.insert((event.process, *partition), position(*offset));
+                self.polled.remove(&(event.process, *partition));
             }
             _ => {}
         }

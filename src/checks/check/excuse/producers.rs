@@ -16,11 +16,16 @@ use tribunal_model::ids::{Digest, LeaderEpoch, Offset, ProducerId, Step, TopicPa
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_trace::record_index::StoredRecord;
 
+/// Kafka's `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.
+const REMEMBERED_BATCHES: usize = 5;
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct ProducerEvidence {
     /// The latest change of leader epoch or rejected Produce request of each partition. After such
     /// an event, a batch can overtake an earlier batch of the same producer.
     interruptions: SortedMap<TopicPartition, Step>,
+    /// The latest rejected Produce request of each partition, if its sequence was out of order.
+    out_of_order: SortedMap<TopicPartition, Option<Step>>,
     /// The step at which the network duplicated each client request. A duplicate can overtake too.
     copies: SortedMap<Step, Step>,
     /// The transactional IDs whose producers were last fenced by a coordinator that had been
@@ -57,8 +62,13 @@ impl ProducerEvidence {
                 self.interruptions.insert(*partition, event.step);
             }
             Fact::Replica(ReplicaFact::RequestRefused {
-                api: ApiKey::Produce, partition, ..
+                api: ApiKey::Produce,
+                partition,
+                code,
+                ..
             }) => {
+                let is_out_of_order = *code == ErrorCode::OutOfOrderSequenceNumber;
+                self.out_of_order.insert(*partition, is_out_of_order.then_some(event.step));
                 self.interruptions.insert(*partition, event.step);
             }
             Fact::Controller(ControllerFact::FeatureChanged { feature, level }) => {
@@ -105,6 +115,28 @@ impl ProducerEvidence {
             evidence.push(case.state.sends.queued(oldest).step);
         }
         Excuse::citing(KnownKafkaBug::AnyFirstSequence, &evidence)
+    }
+
+    /// Excuses a send whose record is stored, if the leader has since forgotten its batch.
+    pub(super) fn forgotten_batch(&self, case: Case<'_>) -> Option<Excuse> {
+        let (producer, partition) = case.subject.process.zip(case.subject.partition)?;
+        let rejection = (*self.out_of_order.get(&partition)?)?;
+        let sends = &case.state.index.sends;
+        let oldest = sends.pending(producer, partition).next()?;
+        let ledger = case.state.ledger.partition(partition)?;
+        let mut batches = SortedSet::new();
+        for offset in (0..ledger.committed_end().0).rev().map(Offset) {
+            let digest = ledger.committed(offset)?.digest;
+            let mut senders = sends.with_content(partition, digest);
+            let Some(send) = senders.find(|it| it.producer == producer) else { continue };
+            let (stored, ..) = self.append(case, offset, Some(digest))?;
+            batches.insert(stored.written);
+            if send.number == oldest.number {
+                return Excuse::citing(ExcuseReason::ForgottenBatch, &[stored.written, rejection])
+                    .filter(|_| batches.len() > REMEMBERED_BATCHES);
+            }
+        }
+        None
     }
 
     /// Returns whether consecutive transactions may have the same producer epoch.

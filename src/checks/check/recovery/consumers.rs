@@ -79,6 +79,8 @@ struct Consumer {
     is_overdue: bool,
     /// Whether a fatal error has ended the consumer's membership.
     is_excluded: bool,
+    /// Whether that error has a temporary cause, so that a restart can help.
+    needs_restart: bool,
     has_polled_probe: bool,
     has_committed_probe: bool,
     last_error: Option<ErrorCode>,
@@ -204,6 +206,11 @@ impl ConsumerWork {
         uncommitted.map(owed).collect()
     }
 
+    pub(super) fn needing_restart(&self) -> Vec<ProcessId> {
+        let stopped = self.consumers.iter().filter(|(_, it)| it.is_excluded && it.needs_restart);
+        stopped.map(|(process, _)| *process).collect()
+    }
+
     /// Returns whether another member of a consumer's group can take over its partitions.
     pub(super) fn has_substitute(&self, shared: Shared<'_>, process: ProcessId) -> bool {
         let subscription = |consumer: &Consumer| {
@@ -232,6 +239,12 @@ impl Consumer {
             ClientFact::MembershipLost { code, .. } if !rejoins_after(*code) => {
                 self.positions.clear();
                 self.is_excluded = true;
+                self.needs_restart = matches!(
+                    code,
+                    ErrorCode::TopicAuthorizationFailed
+                        | ErrorCode::GroupAuthorizationFailed
+                        | ErrorCode::UnreleasedInstanceId
+                );
                 self.last_error = Some(*code);
             }
             ClientFact::PollOverdue { .. } => self.is_overdue = true,

@@ -133,6 +133,13 @@ impl<'a> RecoveryState<'a> {
         missing
     }
 
+    /// Returns the consumers that have stopped because of a missing permission, or because their
+    /// previous incarnation still held their `group.instance.id`.
+    #[must_use]
+    pub fn stopped_consumers(self) -> Vec<ProcessId> {
+        self.0.checks.recovery_completes.consumers.needing_restart()
+    }
+
     /// Returns the time without progress after which work is stuck.
     #[must_use]
     pub fn patience(self) -> Duration {

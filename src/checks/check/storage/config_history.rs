@@ -58,12 +58,12 @@ impl ConfigHistories {
     }
 
     pub(super) fn create(&mut self, facts: &TopicFacts) {
+        self.brokers.values_mut().for_each(|broker| broker.create(facts));
         // A new controller may report an existing topic again, which must not reset the topic's
         // configuration history.
         if self.names.contains_key(&facts.id) {
-            return;
+            return self.forget_predecessor(facts);
         }
-        self.brokers.values_mut().for_each(|broker| broker.create(facts));
         let mut topic = ConfigHistory {
             id: facts.id,
             overrides: facts.config.iter().cloned().collect(),
@@ -73,6 +73,20 @@ impl ConfigHistories {
         topic.change(&defaults, Offset::ZERO);
         self.names.insert(facts.id, facts.name.clone());
         self.topics.insert(facts.name.clone(), topic);
+    }
+
+    /// A controller that replays the creation of a topic has just replayed the changes of a deleted
+    /// topic with the same name. The changes of the current topic follow.
+    fn forget_predecessor(&mut self, facts: &TopicFacts) {
+        let is_recreated =
+            self.names.iter().any(|(id, name)| *id != facts.id && *name == facts.name);
+        if let Some(defaults) = self.defaults().filter(|_| is_recreated)
+            && let Some(topic) = self.topics.get_mut(&facts.name).filter(|it| it.id == facts.id)
+        {
+            let replayed_at = topic.versions.last().map_or(Offset::ZERO, |it| it.effective_after);
+            topic.overrides = facts.config.iter().cloned().collect();
+            topic.change(&defaults, replayed_at);
+        }
     }
 
     /// Applies a configuration change that was reported when the committed metadata ended at
