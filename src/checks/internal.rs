@@ -2,10 +2,16 @@
 //! any release may change it.
 
 pub use crate::check::bounds::DamageBounds;
-pub use crate::check::final_read::{ClientPlan, CommandNotation, record_account};
+pub use crate::check::custom::requiring;
+pub use crate::check::final_read::{ClientPlan, CommandNotation, ReaderPlan, record_account};
 pub use crate::check::obligations::settings::{ConsumerSettings, ProcessSettings};
 pub use crate::check::obligations::table::{
     Direction, Obligation, ObligationInfo, SETTINGS_WITHOUT_OBLIGATION,
+};
+pub use crate::check::records::evidence::{describe_records, note_if_superficial};
+pub use crate::check::records::required::{
+    EVIDENCE_WAIT_MAX, EvidenceWait, Guarantee, GuaranteeInfo, GuaranteeResult, GuaranteeStatus,
+    Parameter, RequiredGuarantee, Stress, evidence_wait, guarantee_results, period_text, require,
 };
 pub use crate::check::recovery::{
     ConsumerPlan, Debtor, Explanation, OUTAGE_FAULT, ProducerPlan, RecoveryPlan, RecoveryState,

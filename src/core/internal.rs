@@ -8,7 +8,9 @@ pub use crate::revisions::{
 };
 pub use crate::scenario::internal::shipped_text;
 pub use crate::trial::search::counterexample::shrink_counterexample;
-pub use tribunal_checks::internal::{Direction, Obligation, SETTINGS_WITHOUT_OBLIGATION};
+pub use tribunal_checks::internal::{
+    Direction, Guarantee, GuaranteeStatus, Obligation, SETTINGS_WITHOUT_OBLIGATION,
+};
 pub use tribunal_model::internal::{Rule, is_final_read};
 
 /// Records that the run of `history` was interrupted, which its events do not show.
@@ -22,9 +24,15 @@ pub fn session_corrections(session: &crate::live::replay::SessionFile) -> Option
     session.later_corrections()
 }
 pub use crate::trial::evaluation::{EndedRun, seal};
+pub use crate::trial::guarantee_totals::{
+    CountsByGuarantee, GuaranteeCounts, GuaranteeLine, GuaranteeTotals,
+};
 pub use crate::trial::options::scripted_trial;
 pub use crate::trial::replay::{
     ReplayError, deciding_check, failure_named, failure_names, fingerprint, scenario_for,
 };
+pub use crate::trial::search::operations::OperationMenu;
 pub use crate::trial::shrink::finding::{failure_to_shrink, following_goal};
 pub use crate::trial::verdict::expectation::self_contained;
+pub use crate::trial::verdict::guarantees::guarantee_lines;
+pub use crate::trial::whole_test::TestScope;

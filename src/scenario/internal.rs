@@ -1,7 +1,7 @@
 //! The items that this crate shares with Tribunal's other crates. This module is not an API, and
 //! any release may change it.
 
-pub use crate::changes::add::{has_inline_list, read_fault, with_options};
+pub use crate::changes::add::{has_inline_list, read_fault, with_options, with_requirements};
 pub use crate::changes::edits::matches_text_with_any_seed;
 pub use crate::changes::keys::{keys, resolve, set_expectation, with_expectation};
 pub use crate::editions::{follows, rules};
@@ -14,6 +14,7 @@ pub use crate::fault::{
 pub use crate::former::{former_versions, shipped_text};
 pub use crate::former_names::resolved_with_edits;
 pub use crate::model::expectation::{demands_predictions, nearest_expectation};
+pub use crate::model::unsafe_settings::unsafe_setting;
 pub use crate::parser::vary::sampled_keys;
 pub use crate::resolved::context::{
     followed_check, following, has_added_faults, revision, with_added_faults, with_revision,

@@ -5,7 +5,8 @@
 //! 2. In some runs of a search, a process that Kafka must do without then fails for good, so that no
 //!    restart can hide a stall. TigerBeetle's simulator calls this its liveness mode.
 //! 3. Each producer gets new work, which is repeated a few times if it fails.
-//! 4. The background work that is due happens, and every partition is read once more.
+//! 4. The run skips ahead until each required guarantee has its evidence.
+//! 5. The background work that is due happens, and every partition is read once more.
 //!
 //! The check `recovery-completes` knows what is owed and decides when it is stuck.
 //!
@@ -14,9 +15,9 @@
 use crate::host::{RunSummary, Session, is_abandoned};
 use crate::world::LocatedEvent;
 use tribunal_checks::check::{Checks, PROBE_KEY};
-use tribunal_checks::internal::{RecoveryState, recovery_state};
+use tribunal_checks::internal::{EvidenceWait, RecoveryState, evidence_wait, recovery_state};
 use tribunal_model::context::NewRecord;
-use tribunal_model::ids::ProcessId;
+use tribunal_model::ids::{ProcessId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 use tribunal_scenario::internal::{Effect, Selector};
 use tribunal_scenario::{FailureTimeouts, Scenario};
@@ -74,6 +75,7 @@ pub fn recover(
     recovery.drain();
     recovery.begin_outage(seed);
     recovery.give_new_work();
+    recovery.await_evidence();
     recovery.finish().events - u64::from(events)
 }
 
@@ -191,23 +193,61 @@ impl Recovery<'_> {
             if missing.is_empty() || self.is_over() {
                 return;
             }
-            for (producer, partition) in missing {
-                self.probes += 1;
-                let record = NewRecord {
-                    key: Some(PROBE_KEY.into()),
-                    value: Some(format!("recovery-{}", self.probes).into()),
-                    partition: Some(partition.partition),
-                    ..NewRecord::default()
-                };
-                self.session.world_mut().send_now(producer, record);
-            }
-            self.advance(INTERVAL_MIN);
+            self.send_probes(missing);
             let pause = Duration((self.owed().patience().0 / 8 * 7) >> (ATTEMPTS - 1 - attempt));
             let retry_at = self.now().plus(pause);
             self.wait(&|it| {
                 (it.now() >= retry_at || it.owed().missing_probes().is_empty())
                     && it.owed().is_drained()
             });
+        }
+    }
+
+    fn send_probes(&mut self, targets: Vec<(ProcessId, TopicPartition)>) {
+        for (producer, partition) in targets {
+            self.probes += 1;
+            let record = NewRecord {
+                key: Some(PROBE_KEY.into()),
+                value: Some(format!("recovery-{}", self.probes).into()),
+                partition: Some(partition.partition),
+                ..NewRecord::default()
+            };
+            self.session.world_mut().send_now(producer, record);
+        }
+        self.advance(INTERVAL_MIN);
+    }
+
+    /// The time for which a guarantee waits does not count toward the limit of the phase. Stuck work
+    /// would keep the cluster from becoming idle, so such a run does not wait.
+    fn await_evidence(&mut self) {
+        let start = self.now();
+        let mut writes_left = ATTEMPTS;
+        while !self.is_over()
+            && self.owed().stuck().is_empty()
+            && let Some(EvidenceWait { until, writes }) = evidence_wait(self.checks)
+        {
+            if until > self.now() {
+                // The steps grow, so that a violation ends the wait soon after it has occurred.
+                let step = self
+                    .now()
+                    .since(start)
+                    .max(Duration::from_secs(10))
+                    .min(until.since(self.now()));
+                self.last_time = self.last_time.plus(step);
+                self.advance(step);
+                continue;
+            }
+            // The checks see the time pass only when an event occurs.
+            self.session.world_mut().interrupt_skip();
+            self.advance(Duration::from_secs(1));
+            if let Some(writes) = writes {
+                if writes_left == 0 {
+                    return;
+                }
+                writes_left -= 1;
+                self.send_probes(writes);
+                self.wait(&|it| it.owed().is_drained());
+            }
         }
     }
 

@@ -49,6 +49,7 @@
 //! |---|---|---|
 //! | Kafka's guarantees | [`check_seeds`] | [`assert_passed`] |
 //! | Kafka's guarantees and a custom check | [`check_seeds_with`] | [`assert_passed_with`] |
+//! | the properties of a [`Trial`](crate::Trial) | [`Trial::check`](crate::Trial::check) | |
 //! | a service (feature `service`) | `ServiceTrial::check_seeds`, `ServiceTrial::check_seeds_with` | `ServiceTrial::assert_passed`, `ServiceTrial::assert_passed_with` |
 //!
 //! Every assertion also fails if the runs tested nothing, for example because no record was
@@ -60,6 +61,7 @@
 //! |---|---|
 //! | `faults`, `model` | generate the kinds, times and targets of faults |
 //! | `clusters`, `workloads` | generate the clusters and clients for [`scenarios`] |
+//! | `operations` | generates sequences of sends, waits and faults |
 //! | `assertion` | implements the assertions and their failure reports |
 
 mod assertion;
@@ -67,6 +69,7 @@ mod clusters;
 mod faults;
 mod generated;
 mod model;
+mod operations;
 mod runner;
 #[cfg(feature = "service")]
 mod services;
@@ -78,10 +81,11 @@ pub use crate::trial::TestFailure;
 #[doc(hidden)]
 pub use assertion::{assert_kept, assert_kept_with};
 pub use assertion::{assert_passed, assert_passed_with, check_seeds, check_seeds_with};
-pub use clusters::{clusters, scenarios};
+pub use clusters::{clusters, current_clusters, current_scenarios, scenarios};
 pub use faults::{faults_for, faults_of};
 pub use generated::GeneratedScenario;
 pub use model::faults_in;
+pub use operations::operations;
 pub use runner::config;
 pub use whole_test::whole_test;
 pub use workloads::loads_for;

@@ -1,7 +1,11 @@
 //! Configures the proptest runner.
 
-use proptest::test_runner::{Config, RngSeed};
+use std::any::Any;
+use std::fmt;
 
+use proptest::test_runner::{Config, FailurePersistence, PersistedSeed, RngSeed};
+
+use super::whole_test::TestScope;
 use crate::trial::search::number_from_env;
 
 /// Returns a `proptest!` configuration that runs the given number of cases and generates the same
@@ -10,7 +14,8 @@ use crate::trial::search::number_from_env;
 /// Simulating a cluster takes longer than a typical proptest case, so proptest's default of 256
 /// cases is usually too many. To generate different cases, set the `PROPTEST_RNG_SEED` environment
 /// variable. `PROPTEST_CASES` overrides the number of cases, and proptest saves failed cases in its
-/// regression files.
+/// regression files. Whether a property was tested is decided for the
+/// [whole test](super::whole_test).
 ///
 /// ```
 /// use proptest::prelude::*;
@@ -33,7 +38,50 @@ pub fn config(cases: u32) -> Config {
     // By default, proptest picks a new seed for each run, which would make tests flaky.
     let rng_seed =
         if default.rng_seed == RngSeed::Random { RngSeed::Fixed(0) } else { default.rng_seed };
-    Config { cases, rng_seed, ..default }
+    let hook =
+        StartHook { persistence: default.failure_persistence.clone(), scope: TestScope::default() };
+    Config { cases, rng_seed, failure_persistence: Some(Box::new(hook)), ..default }
+}
+
+/// Starts a whole test when proptest loads its regressions, which is its first action.
+#[derive(Clone, Debug)]
+struct StartHook {
+    persistence: Option<Box<dyn FailurePersistence>>,
+    scope: TestScope,
+}
+
+impl FailurePersistence for StartHook {
+    fn load_persisted_failures2(&self, file: Option<&'static str>) -> Vec<PersistedSeed> {
+        self.scope.enter();
+        self.persistence.iter().flat_map(|it| it.load_persisted_failures2(file)).collect()
+    }
+
+    fn save_persisted_failure2(
+        &mut self,
+        file: Option<&'static str>,
+        seed: PersistedSeed,
+        value: &dyn fmt::Debug,
+    ) {
+        TestScope::fail();
+        if let Some(persistence) = &mut self.persistence {
+            persistence.save_persisted_failure2(file, seed, value);
+        }
+    }
+
+    fn box_clone(&self) -> Box<dyn FailurePersistence> {
+        Box::new(self.clone())
+    }
+
+    fn eq(&self, other: &dyn FailurePersistence) -> bool {
+        other
+            .as_any()
+            .downcast_ref::<Self>()
+            .is_some_and(|other| self.persistence == other.persistence)
+    }
+
+    fn as_any(&self) -> &dyn Any {
+        self
+    }
 }
 
 #[cfg(test)]

@@ -208,8 +208,9 @@ impl Checks {
         if let Some(client_summary) = &mut self.client_summary {
             client_summary.observe(event, &self.state, sender);
         }
+        let is_workload = self.records.is_some() && self.final_damage().is_none();
         if let Some(records) = &mut self.records {
-            records.observe(event, &self.state);
+            records.observe(event, &self.state, is_workload);
         }
     }
 

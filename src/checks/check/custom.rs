@@ -4,6 +4,7 @@
 //! the event. The check can compare the two states to find out what the event changed.
 
 use super::checks::Checks;
+use super::records::required::{RequiredGuarantee, require};
 use super::{CheckResult, Status};
 use crate::check::shared::run_state::RunState;
 use tribunal_model::event::{ConnectionNumber, Event};
@@ -86,11 +87,21 @@ impl<'a> CustomCheckRunner<'a> {
 /// Like [`CustomCheckRunner`], but owns any number of checks.
 #[derive(Default)]
 #[doc(hidden)]
-pub struct CustomCheckSet<'a>(Vec<(Box<dyn CustomCheck + 'a>, FirstViolation)>);
+pub struct CustomCheckSet<'a> {
+    custom: Vec<(Box<dyn CustomCheck + 'a>, FirstViolation)>,
+    /// The guarantees that the set passes to the built-in checks before the first event.
+    required: Vec<RequiredGuarantee>,
+}
+
+/// Returns a set that adds guarantees to those of the scenario.
+#[must_use]
+pub fn requiring<'a>(required: Vec<RequiredGuarantee>) -> CustomCheckSet<'a> {
+    CustomCheckSet { custom: Vec::new(), required }
+}
 
 impl<'a> CustomCheckSet<'a> {
     pub fn add(&mut self, check: Box<dyn CustomCheck + 'a>) {
-        self.0.push((check, FirstViolation::default()));
+        self.custom.push((check, FirstViolation::default()));
     }
 
     /// Returns a function that passes each event to `record` and then evaluates it. It is defined
@@ -102,7 +113,8 @@ impl<'a> CustomCheckSet<'a> {
         checks: &'b mut Checks,
         record: &'b mut Observer<'_>,
     ) -> Box<Observer<'b>> {
-        if self.0.is_empty() {
+        self.pass_guarantees(checks);
+        if self.custom.is_empty() {
             Box::new(move |event, source| {
                 record(event, source);
                 checks.observe(event);
@@ -116,7 +128,7 @@ impl<'a> CustomCheckSet<'a> {
     }
 
     pub fn observe(&mut self, event: &Event, checks: &mut Checks) {
-        if self.0.is_empty() {
+        if self.custom.is_empty() && self.required.is_empty() {
             checks.observe(event);
         } else {
             self.around(event, checks, &mut |checks| checks.observe(event));
@@ -131,35 +143,41 @@ impl<'a> CustomCheckSet<'a> {
         checks: &mut Checks,
         apply: &mut dyn FnMut(&mut Checks),
     ) {
-        for (check, violation) in &mut self.0 {
+        self.pass_guarantees(checks);
+        for (check, violation) in &mut self.custom {
             checks.enable_records();
             violation.evaluate(event, || check.before(event, checks.state()));
         }
         apply(checks);
-        for (check, violation) in &mut self.0 {
+        for (check, violation) in &mut self.custom {
             violation.evaluate(event, || check.after(event, checks.state()));
         }
     }
 
+    fn pass_guarantees(&mut self, checks: &mut Checks) {
+        self.required.drain(..).for_each(|required| require(checks, &required));
+    }
+
     pub fn has_violation(&self) -> bool {
-        self.0.iter().any(|(_, violation)| violation.0.is_some())
+        self.custom.iter().any(|(_, violation)| violation.0.is_some())
     }
 
     pub fn names(&self) -> Vec<&'static str> {
-        self.0.iter().map(|(check, _)| check.name()).collect()
+        let guarantees = self.required.iter().map(|required| required.name);
+        guarantees.chain(self.custom.iter().map(|(check, _)| check.name())).collect()
     }
 
     /// Returns a copy of the set, unless one of its checks cannot be copied.
     pub fn fork(&self) -> Option<Self> {
-        self.0
+        self.custom
             .iter()
             .map(|(check, violation)| Some((check.fork()?, violation.clone())))
             .collect::<Option<_>>()
-            .map(Self)
+            .map(|custom| Self { custom, required: self.required.clone() })
     }
 
     pub fn finish(self, checks: &Checks) -> Vec<CheckResult> {
-        self.0
+        self.custom
             .into_iter()
             .map(|(mut check, violation)| violation.finish(&mut *check, checks))
             .collect()

@@ -43,7 +43,7 @@ mod coordinator_commits;
 mod counting;
 #[doc(hidden)]
 pub mod counts;
-mod custom;
+pub(crate) mod custom;
 mod durability;
 mod excuse;
 pub(crate) mod final_read;
@@ -57,7 +57,7 @@ mod list;
 pub mod loss;
 pub(crate) mod obligations;
 mod quorum;
-mod records;
+pub(crate) mod records;
 pub(crate) mod recovery;
 mod replicas;
 mod report;

@@ -5,10 +5,12 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeBounds;
 
+use super::guarantee_totals::{CountsByGuarantee, GuaranteeTotals};
 use super::verdict::RecoveryStatus;
 use super::verdict::{Allowance, FailureReason};
 use super::{Outcome, Trial};
 use crate::check::CheckId;
+use crate::check::Harm;
 use crate::check::RecordAccount;
 use crate::check::{ClientSummary, Counts, KnownKafkaBug, Status};
 use crate::coverage::{CoveragePoint, MARKS};
@@ -127,7 +129,7 @@ pub struct Batch {
     pub failure_kinds: BTreeMap<(u64, &'static str), Vec<FailureKind>>,
     /// The required parts of the test that runs did not exercise, such as an expected violation,
     /// each with its number of runs. A finished search turns the parts that no run exercised into
-    /// failures and clears this map.
+    /// failures, and keeps only the evidence that the required guarantees lacked.
     pub unexercised: BTreeMap<(&'static str, FailureKind, String), u64>,
     /// The entries of [`Verdict::not_tested`](crate::Verdict::not_tested), each with its number of
     /// runs.
@@ -188,6 +190,7 @@ pub struct RunCounts {
     pub stuck: u64,
     /// The outcome of the records of all runs.
     pub records: RecordAccount,
+    pub(super) guarantees: CountsByGuarantee,
 }
 
 impl RunCounts {
@@ -203,6 +206,7 @@ impl RunCounts {
             recovered: self.recovered + other.recovered,
             stuck: self.stuck + other.stuck,
             records: self.records.plus(other.records),
+            guarantees: self.guarantees.plus(&other.guarantees),
         }
     }
 }
@@ -223,7 +227,9 @@ impl Batch {
         let (untested, failures): (Vec<_>, Vec<_>) =
             verdict.failures.iter().partition(|failure| failure.depends_on_seed);
         let is_loss_failure = |failure: &&FailureReason| {
-            failure.check == ANY_LOSS || failure.allowance() == Some(Allowance::Lost)
+            failure.check == ANY_LOSS
+                || verdict.guarantee(failure.check).is_some_and(|it| it.harm == Harm::Lost)
+                || failure.allowance() == Some(Allowance::Lost)
         };
         let has_loss = verdict.lost_records > 0 && !failures.iter().any(is_loss_failure);
         let losses = has_loss
@@ -251,6 +257,7 @@ impl Batch {
             failure_kinds: BTreeMap::new(),
             unexercised: untested
                 .iter()
+                .filter(|it| verdict.guarantee(it.check).is_none())
                 .map(|it| ((it.check, it.kind.clone(), it.detail.clone()), 1))
                 .collect(),
             not_tested: verdict.not_tested.iter().map(|text| (text.clone(), 1)).collect(),
@@ -289,6 +296,7 @@ impl Batch {
                 ..RunCounts::default()
             },
         };
+        GuaranteeTotals::from_run(&verdict.recovery.guarantees, true).store_in(&mut batch);
         for FailureReason { check, kind, detail, .. } in failures {
             batch.add_failure(Failure { seed, check, detail: detail.clone() }, kind.clone());
         }
@@ -478,12 +486,13 @@ impl Batch {
         self.failed = self.failed.max(1);
     }
 
-    /// Adds a failure if the batch has no run.
+    /// Adds a failure if the batch has no run, or if no run has tested a required guarantee.
     #[doc(hidden)]
     pub fn require_seeds(&mut self, first_seed: u64) {
         if self.seeds == 0 {
             self.add_untested(first_seed, "seeds", "the seed range is empty");
         }
+        self.require_evidence();
     }
 
     /// Removes the parts of the test that some runs did not exercise, and returns a batch with a
@@ -494,7 +503,9 @@ impl Batch {
         let (mut untested, seed) =
             (Self::default(), self.done.first().copied().unwrap_or_default());
         for ((check, kind, detail), runs) in std::mem::take(&mut self.unexercised) {
-            if runs == self.seeds && self.failed == 0 {
+            if matches!(kind, FailureKind::MissingEvidence(_)) {
+                self.unexercised.insert((check, kind, detail), runs);
+            } else if runs == self.seeds && self.failed == 0 {
                 untested.add_failure(Failure { seed, check, detail }, kind);
                 untested.failed = 1;
             }

@@ -46,7 +46,10 @@ impl EndedRun<'_> {
         let recovery = Recovery::new(self.scenario, &self.checks, scripted, &whole);
         let scripted = self.outcome(scripted.clone(), &recovery, services);
         let whole = self.outcome(whole, &recovery, services);
-        if !shows_more(&whole.verdict, &scripted.verdict) {
+        let mut steps =
+            recovery.guarantees.iter().flat_map(|it| it.evidence.steps.iter().chain(&it.step));
+        let is_violated_later = steps.any(|step| u64::from(step.0) >= self.summary.events);
+        if !is_violated_later && !shows_more(&whole.verdict, &scripted.verdict) {
             return scripted;
         }
         if let Some(record) = record {

@@ -5,7 +5,7 @@ use std::panic::Location;
 
 use super::batch::Failure;
 use super::diagnosis::{Diagnosis, Experiments, Rerun};
-use super::shrink::with_custom_check;
+use super::shrink::with_failed_property;
 use super::{Outcome, test_output};
 use crate::check::{KnownKafkaBug, check_info};
 use crate::escape::shown;
@@ -98,7 +98,8 @@ impl TestFailure {
         }
         if check_info(failure.check).is_none()
             && outcome.check(failure.check).is_some()
-            && let Some(marked) = with_custom_check(scenario, failure)
+            && let Some(marked) =
+                with_failed_property(scenario, failure, outcome.verdict.guarantee(failure.check))
         {
             *scenario = marked;
             outcome = run(scenario);
@@ -108,7 +109,7 @@ impl TestFailure {
             .iter()
             .copied()
             .find(|bug| outcome.verdict.is_caused_by(failure.check, &[*bug]));
-        // No command can evaluate a property, so the trace carries its result.
+        // No command can evaluate a closure, so the trace carries the result of a property.
         let is_property = outcome.verdict.evidence_for(failure.check).is_some();
         if let Some(trace) = outcome.trace.as_mut().filter(|_| is_property) {
             outcome
@@ -168,16 +169,15 @@ impl fmt::Display for TestFailure {
             incident +=
                 &format!("\nTo accept this known Kafka bug, call `accept_known_bug({name:?})`.\n");
         }
+        // The replay command must not end the message, to which proptest appends a period.
         if let Some(introduction) = introduction {
             let text = scenario.text.trim_end();
             write!(
                 f,
                 "{incident}\n{count}. {introduction} reproduces the failure:\n\n{text}\n\n\
-                 To replay the run:{command}"
+                 To replay the run:{command}\n"
             )?;
         } else {
-            // The replay command must not be at the end of the message, because proptest appends a
-            // period to the message.
             write!(f, "{command}{incident}\n{count}")?;
         }
         Ok(())

@@ -21,6 +21,7 @@ pub(crate) mod evaluation;
 pub mod explore;
 mod failure;
 pub mod fixes;
+pub(crate) mod guarantee_totals;
 pub(crate) mod options;
 pub mod point_of_no_return;
 mod property;
@@ -37,6 +38,7 @@ pub mod test_output;
 mod useful_work;
 pub mod verdict;
 pub mod what_if;
+pub(crate) mod whole_test;
 
 use crate::check::{CheckResult, Checks, ClientSummary, Counts, IdleTime, Status};
 use crate::coverage::CoveragePoint;
@@ -56,6 +58,7 @@ pub use options::{Services, Trial};
 #[doc(hidden)]
 pub use property::PanicGuard;
 pub use property::{Offenders, Property, PropertyResult};
+pub use search::operations::Operation;
 pub use simulation::{InjectedFault, Simulation};
 
 /// The result of running a scenario with one seed.
@@ -67,7 +70,7 @@ pub struct Outcome {
     /// A hash of all events in the run, except those of its recovery phase.
     pub hash: u64,
     /// The results of the built-in checks in the order of [`CLAIMS`](crate::check::CLAIMS),
-    /// followed by the results of the custom checks.
+    /// followed by the results of the custom checks and of the required guarantees.
     pub checks: Vec<CheckResult>,
     pub counts: Counts,
     /// The number of acknowledged records affected by the run's first data loss.

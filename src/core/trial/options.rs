@@ -10,18 +10,34 @@ use super::explore::{Plan, Shard, explore, seed_range};
 use super::property::{PanicGuard, Predicate, Property, PropertyCheck, PropertyResult, Quantifier};
 use super::search::SearchOptions;
 use super::simulation::{Simulation, settled};
+use super::verdict::Verdict;
+use super::whole_test::{batch_damage, report_damage, report_limits};
 use crate::check::{CustomCheck, CustomCheckSet, KnownKafkaBug, RunState};
 use crate::coverage::Coverage;
 use crate::event::Event;
 use crate::scenario::Scenario;
+use crate::scenario::internal::resolved;
 use crate::sim::host::{self, HostKind, Observer, RunOptions, Session};
 use crate::trace::Recorder;
 use crate::trace::fingerprint::RunDigest;
+use tribunal_checks::internal::{RequiredGuarantee, requiring};
 
 /// The definition of a custom check, from which each run creates an instance.
 enum CheckDefinition<'a> {
     Factory(Box<dyn Fn() -> Box<dyn CustomCheck + 'a> + Sync + 'a>),
     Property(&'static str, Quantifier, Box<Predicate<'a>>),
+    Guarantee(RequiredGuarantee),
+}
+
+impl CheckDefinition<'_> {
+    fn property_name(&self) -> Option<&'static str> {
+        match self {
+            Self::Factory(_) => None,
+            Self::Property(name, ..) | Self::Guarantee(RequiredGuarantee { name, .. }) => {
+                Some(name)
+            }
+        }
+    }
 }
 
 /// The services that [`Trial::with_services`] runs. `tribunal::service` returns such a value.
@@ -41,6 +57,8 @@ pub(super) trait CheckSource: Sync {
     fn new_checks(&self) -> CustomCheckSet<'_>;
     /// Returns the names of the properties that need a settled run.
     fn final_properties(&self) -> Vec<&'static str>;
+    /// Returns whether the test has written a property of its own.
+    fn has_closures(&self) -> bool;
     /// Allows the failures that an accepted Kafka bug has caused.
     fn accept(&self, outcome: Outcome) -> Outcome;
     /// Returns `None` if the trial has no services.
@@ -50,10 +68,16 @@ pub(super) trait CheckSource: Sync {
 impl CheckSource for Trial<'_> {
     fn final_properties(&self) -> Vec<&'static str> {
         let names = self.checks.iter().filter_map(|check| match check {
-            CheckDefinition::Property(name, Quantifier::AtEnd, _) => Some(*name),
+            CheckDefinition::Property(_, Quantifier::AtEnd, _) | CheckDefinition::Guarantee(_) => {
+                check.property_name()
+            }
             _ => None,
         });
         names.collect()
+    }
+
+    fn has_closures(&self) -> bool {
+        self.checks.iter().any(|check| matches!(check, CheckDefinition::Property(..)))
     }
 
     fn accept(&self, mut outcome: Outcome) -> Outcome {
@@ -75,9 +99,14 @@ impl CheckSource for Trial<'_> {
     }
 
     fn new_checks(&self) -> CustomCheckSet<'_> {
-        let mut checks = CustomCheckSet::default();
+        let required = self.checks.iter().filter_map(|check| match check {
+            CheckDefinition::Guarantee(required) => Some(required.clone()),
+            _ => None,
+        });
+        let mut checks = requiring(required.collect());
         for definition in &self.checks {
             match definition {
+                CheckDefinition::Guarantee(_) => {}
                 CheckDefinition::Factory(new_check) => {
                     checks.add(Box::new(PanicGuard(new_check())));
                 }
@@ -101,7 +130,7 @@ impl CheckSource for Trial<'_> {
 /// [`always`](Self::always), and then call [`check_random`](Self::check_random) or
 /// [`check_exhaustive`](Self::check_exhaustive). [`run`](Self::run) and
 /// [`run_seeds`](Self::run_seeds) inject only the scenario's own faults. Kafka's guarantees are
-/// checked in every run.
+/// checked in every run. Inside `proptest!`, call [`check`](Self::check).
 #[must_use]
 pub struct Trial<'a> {
     pub(super) scenario: &'a Scenario,
@@ -133,16 +162,17 @@ impl<'a> Trial<'a> {
     }
 
     /// Adds a ready-made property, such as `Property::no_duplicates("orders")`.
-    pub fn require(self, Property { mut name, predicate }: Property) -> Self {
+    pub fn require(self, Property(mut required): Property) -> Self {
         // The same property can be required of several topics.
-        let (base, taken) = (name, self.final_properties());
+        let base = required.name;
+        let taken = self.final_properties();
         for number in 2.. {
-            if !taken.contains(&name) {
+            if !taken.contains(&required.name) {
                 break;
             }
-            name = format!("{base}-{number}").leak();
+            required.name = format!("{base}-{number}").leak();
         }
-        self.with_property(name, Quantifier::AtEnd, predicate)
+        self.with_named(required.name, CheckDefinition::Guarantee(required))
     }
 
     /// Accepts the violations that a known bug of Apache Kafka causes, such as `stored-twice`. A
@@ -316,16 +346,16 @@ impl<'a> Trial<'a> {
     }
 
     fn with_property(
-        mut self,
+        self,
         name: &'static str,
         quantifier: Quantifier,
         predicate: Box<Predicate<'a>>,
     ) -> Self {
-        let is_taken = |other: &CheckDefinition<'_>| {
-            matches!(
-                other, CheckDefinition::Property(other, ..) if *other == name
-            )
-        };
+        self.with_named(name, CheckDefinition::Property(name, quantifier, predicate))
+    }
+
+    fn with_named(mut self, name: &str, definition: CheckDefinition<'a>) -> Self {
+        let is_taken = |other: &CheckDefinition<'_>| other.property_name() == Some(name);
         let is_unique =
             crate::check::check_info(name).is_none() && !self.checks.iter().any(is_taken);
         assert!(
@@ -333,8 +363,14 @@ impl<'a> Trial<'a> {
             "`{name}` is already the name of a built-in check or another property; choose a \
              different name"
         );
-        self.checks.push(CheckDefinition::Property(name, quantifier, predicate));
+        self.checks.push(definition);
         self
+    }
+
+    /// Returns whether the trial or its scenario states a property.
+    pub(super) fn has_properties(&self) -> bool {
+        self.checks.iter().any(|it| it.property_name().is_some())
+            || !resolved(self.scenario).required().is_empty()
     }
 
     pub(super) fn check_source(&self) -> Option<&dyn CheckSource> {
@@ -374,7 +410,12 @@ impl<'a> Trial<'a> {
         if let Some(outcome) = self.run_services(self.scenario, seed, keeps_trace) {
             return outcome;
         }
-        if self.final_properties().is_empty() {
+        // A guarantee is evaluated after the recovery phase, so it needs no longer run.
+        if !self
+            .checks
+            .iter()
+            .any(|it| matches!(it, CheckDefinition::Property(_, Quantifier::AtEnd, _)))
+        {
             return self.accept(run(self.scenario));
         }
         let (scenario, is_settled) = settled::extended(self.scenario, seed);
@@ -432,6 +473,12 @@ impl<'a> Trial<'a> {
         let mut batch =
             self.run_plan(&plan, &BTreeSet::new(), &mut |_, _| ControlFlow::Continue(()));
         batch.require_seeds(plan.seeds.start);
+        if batch.failed == 0 && self.has_properties() {
+            report_limits(Verdict::from_batch(&batch).not_tested);
+        }
+        if batch.failed == 0 && self.has_closures() {
+            report_damage(&batch_damage(&batch));
+        }
         batch
     }
 
@@ -445,7 +492,12 @@ impl<'a> Trial<'a> {
         done: &BTreeSet<u64>,
         after_each: &mut dyn FnMut(&Batch, &Batch) -> ControlFlow<()>,
     ) -> Batch {
-        self.run_plan_with_digests(plan, done, |batch, last, _| after_each(batch, last))
+        let mut batch =
+            self.run_plan_with_digests(plan, done, |batch, last, _| after_each(batch, last));
+        if done.is_empty() && plan.shard == Shard::WHOLE {
+            batch.require_evidence();
+        }
+        batch
     }
 
     /// Like [`Trial::run_plan`], but `after_each` also receives the digest of the run. A failure of

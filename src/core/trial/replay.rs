@@ -7,10 +7,11 @@ use super::reporting::scenario_digest;
 use super::verdict::{RULES, Verdict};
 use crate::check::CLAIMS;
 use crate::revisions::{NewerRevision, at_revision, recorded_version, run_revision};
-use crate::scenario::internal::{following, with_added_faults, with_options};
+use crate::scenario::internal::{following, with_added_faults, with_options, with_requirements};
 use crate::scenario::{Scenario, ScenarioError};
 use crate::trace::fingerprint::{Fingerprint, RunDigest, RunIdentity};
 use crate::trace::internal::RunReference;
+use tribunal_checks::internal::Guarantee;
 
 #[derive(Debug, Error)]
 pub enum ReplayError {
@@ -31,6 +32,7 @@ pub fn scenario_for(run: &RunReference, named: Scenario) -> Result<Scenario, Rep
 
 fn apply_options(run: &RunReference, scenario: Scenario) -> Result<Scenario, ScenarioError> {
     let scenario = if run.faults.is_empty() { scenario } else { with_added_faults(&scenario) };
+    let scenario = with_requirements(&scenario, &run.requirements)?;
     with_options(&scenario, &run.settings, &run.faults, &run.choices, run.randomness)
 }
 
@@ -41,9 +43,13 @@ pub fn fingerprint(scenario: &Scenario, seed: u64, digest: RunDigest) -> Fingerp
     Fingerprint::stored(scenario_digest(scenario), seed, Some(run_revision(scenario)), events)
 }
 
-/// Returns the names of all checks and rules that a run can fail.
+/// Returns the names of all checks, rules and guarantees that a run can fail.
 pub fn failure_names() -> impl Iterator<Item = &'static str> {
-    CLAIMS.iter().map(|info| info.name).chain(RULES)
+    CLAIMS
+        .iter()
+        .map(|info| info.name)
+        .chain(RULES)
+        .chain(Guarantee::ALL.iter().map(|it| it.name()))
 }
 
 /// Returns the name of a check or a rule, unless this release does not have it.

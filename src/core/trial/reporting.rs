@@ -2,6 +2,7 @@
 
 use super::evaluation::seal;
 use super::options::CheckSource as _;
+use super::verdict::guarantees::requires;
 use super::{Outcome, Trial, is_violated};
 use crate::check::loss::{Explanation, is_metadata_loss};
 use crate::check::{CheckResult, check_info};
@@ -152,7 +153,8 @@ impl Outcome {
     fn add_fingerprint(&self, explanation: Explanation, check: &CheckResult) -> Explanation {
         let Some(scenario) = &self.scenario else { return explanation };
         // The program cannot evaluate a custom check.
-        let failed = (is_violated(check) && check_info(check.name).is_some()).then_some(check.name);
+        let is_known = check_info(check.name).is_some() || requires(scenario, check.name);
+        let failed = (is_violated(check) && is_known).then_some(check.name);
         let fingerprint = super::replay::fingerprint(
             scenario,
             self.seed,

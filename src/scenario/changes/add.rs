@@ -9,6 +9,7 @@ use crate::model::faults::FaultSpec;
 use crate::model::types::Scenario;
 use crate::parser::faults::fault;
 use crate::parser::read::Reader;
+use crate::parser::require::requirement;
 use crate::parser::scope::NamesInScope;
 use crate::value::{Document, Literal, parse_literal, seed_literal};
 use tribunal_model::choice::Randomness;
@@ -146,6 +147,25 @@ pub fn with_options(
         Some(randomness) => scenario.with_randomness(randomness),
         None => Ok(scenario),
     }
+}
+
+/// Applies `--require`.
+pub fn with_requirements(scenario: &Scenario, texts: &[String]) -> Result<Scenario, ScenarioError> {
+    let mut all = scenario.resolved().required().to_vec();
+    for text in texts {
+        let source = SourceText::new("--require", text);
+        let mut literal = Literal::from(text.as_str());
+        literal.span = 0..text.len();
+        let required = requirement(&KeyItem::new(source, "require", &literal))?;
+        if !all.contains(&required) {
+            all.push(required);
+        }
+    }
+    if all == scenario.resolved().required() {
+        return Ok(scenario.clone());
+    }
+    let texts = Vec::from_iter(all.iter().map(ToString::to_string));
+    scenario.with_top_level_key("require", None, texts.into())
 }
 
 /// Returns whether a scenario writes a list as `list = [ … ]`, to which no table can be appended.

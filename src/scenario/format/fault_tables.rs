@@ -95,7 +95,11 @@ pub(crate) const CHAOS: TableSpec = TableSpec {
           tolerate.",
     keys: &[
         optional("from", Shape::Time, "The time at which random faults start. Default: 0s."),
-        required("until", Shape::Time, "The time by which all random faults have ended."),
+        optional(
+            "until",
+            Shape::Time,
+            "The time by which all random faults have ended. Default: the duration.",
+        ),
         optional(
             "every",
             Shape::Time,
@@ -113,13 +117,13 @@ pub(crate) const CHAOS: TableSpec = TableSpec {
             Shape::Integer(1, crate::FaultModel::OVERLAP_MAX as i64),
             "The number of faults that can occur before the cluster has recovered. This limit \
              replaces the protection of disks and of the quorum, and `aim` then defaults to all \
-             events.",
+             events. Default: 1, unless `every`, `lasts` or `protect` is set.",
         ),
-        required(
+        optional(
             "kinds",
             Shape::List(&Shape::Keywords(crate::CHAOS_KINDS)),
             "The kinds of fault to choose from. A kind that is listed twice is chosen twice as \
-             often.",
+             often. Default: crashes, power failures, pauses, network faults and clock faults.",
         ),
         optional(
             "protect",

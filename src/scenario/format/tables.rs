@@ -94,6 +94,12 @@ pub(crate) const SCENARIO: TableSpec = TableSpec {
         optional("seed", Shape::Seed, "The seed to use if `--seed` is not given. Default: 1."),
         required("duration", Shape::Time, "The simulated duration of a run."),
         optional(
+            "require",
+            Shape::List(&Shape::Text),
+            "The guarantees that must hold whatever the configuration allows, such as \
+             \"order-per-key\" or \"retained,period=7d,topic=orders\".",
+        ),
+        optional(
             "profile",
             Shape::Keywords(&["fast", "kafka"]),
             "The set of default configuration values. The `fast` profile divides timeouts and \

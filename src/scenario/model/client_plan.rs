@@ -7,10 +7,12 @@ use crate::format::document::KeyItem;
 use crate::internal::{Effect, typed_faults};
 use crate::parser::admin;
 use crate::{ADMIN_TIMEOUT, Cluster, Literal, Scenario};
-use tribunal_checks::internal::{ClientPlan, CommandNotation};
+use tribunal_checks::internal::{ClientPlan, CommandNotation, ReaderPlan};
 use tribunal_kafka::client::application::ApplicationSetup;
+use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::context::Command;
 use tribunal_model::event::{FaultIndex, TransactionCall};
+use tribunal_model::pattern::Pattern;
 use tribunal_model::protocol::CreateTopicsRequest;
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::{Duration, Instant};
@@ -66,11 +68,30 @@ pub(super) fn client_plan(scenario: &Scenario) -> ClientPlan {
         }
         plan.groups.extend(group.map(|group| (setup.process, group)));
     }
+    // A disabled consumer starts after the end of the run.
+    let readers = scenario.consumers.iter().filter(|it| it.start.0 < scenario.duration.0);
+    plan.readers.extend(readers.map(|it| (it.setup.process, reader_plan(scenario, &it.setup))));
     let cluster = &scenario.cluster;
     let servers = cluster.servers.iter().map(|server| server.config.offsets_retention_minutes);
     let minutes = servers.fold(cluster.config.offsets_retention_minutes, u32::min);
     plan.offsets_retention = Duration::from_secs(u64::from(minutes) * 60);
     plan
+}
+
+fn reader_plan(scenario: &Scenario, setup: &ConsumerSetup) -> ReaderPlan {
+    let group = setup.share.as_ref().map(|share| &share.group).or(setup.config.group_id.as_ref());
+    let mut inputs = Vec::from_iter(setup.subscribe.iter().map(|topic| (topic.clone(), None)));
+    inputs.extend(setup.assign.iter().map(|(topic, index)| (topic.clone(), Some(index.0))));
+    if let Some(pattern) = setup.pattern.as_ref().and_then(|text| Pattern::compile(text).ok()) {
+        let written = scenario.producers.iter().map(|producer| &producer.setup.topic);
+        let topics = scenario.topics.iter().map(|topic| &topic.name).chain(written);
+        inputs.extend(topics.filter(|it| pattern.matches(it)).map(|topic| (topic.clone(), None)));
+    }
+    ReaderPlan {
+        name: group.map_or_else(|| setup.name.clone(), ToString::to_string),
+        inputs,
+        output: setup.application.writes.as_ref().map(|writes| writes.topic.clone()),
+    }
 }
 
 fn add_admin(plan: &mut ClientPlan, scenario: &Scenario) {

@@ -21,3 +21,4 @@ pub(super) mod strategy;
 pub(crate) mod tolerances;
 pub(super) mod trigger_match;
 pub(super) mod types;
+pub(super) mod unsafe_settings;

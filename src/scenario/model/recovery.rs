@@ -26,6 +26,7 @@ pub(super) fn plan(scenario: &Scenario) -> RecoveryPlan {
     let heal_time = scenario.heal_time.max(default_heal_time(scenario.profile));
     RecoveryPlan {
         patience: heal_time.plus(longest_wait(scenario)),
+        cleaner_patience: Duration(scenario.cluster.config.cleaner_backoff.0.saturating_mul(4)),
         producers: producers.map(|it| (it.setup.process, producer_plan(it))).collect(),
         consumers: consumers.map(|it| (it.setup.process, consumer_plan(it))).collect(),
     }

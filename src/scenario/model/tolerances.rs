@@ -10,7 +10,7 @@ use crate::model::expectation::nearest_expectation;
 use crate::model::process_settings::process_settings;
 use tribunal_checks::check::Harm;
 use tribunal_checks::check::{Checks, Deadline, Tolerances};
-use tribunal_checks::internal::DamageBounds;
+use tribunal_checks::internal::{DamageBounds, require};
 use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::config::{BrokerConfig, Profile};
 use tribunal_model::event::Acks;
@@ -31,6 +31,7 @@ impl Scenario {
     pub fn checks(&self) -> Checks {
         let mut checks = Checks::new(self.guarantees());
         checks.set_tolerances(self.tolerances());
+        self.resolved().required().iter().for_each(|required| require(&mut checks, required));
         checks
     }
 

@@ -94,11 +94,14 @@ pub(crate) fn chaos(root: &ValidatedTable<'_>, scope: &NamesInScope) -> ParseRes
     };
     let table = item.table(&CHAOS)?;
     let from = table.get_or("from", Instant::ZERO, |item| scope.start_time(item))?;
-    let until = scope.end_time(&table.required("until"))?;
+    let until = table.get_or("until", scope.end, |item| scope.end_time(item))?;
     if from >= until {
-        return Err(table.required("until").error("`until` must be later than `from`"));
+        let message = "`until` must be later than `from`";
+        return Err(table
+            .get("until")
+            .map_or_else(|| table.error(message), |it| it.error(message)));
     }
-    let has_overlap = table.get("overlap").is_some();
+    let has_overlap = overlap(&table)?.is_some();
     if let Some(key) =
         ["every", "lasts"].into_iter().find(|key| !has_overlap && table.get(key).is_none())
     {
@@ -115,22 +118,7 @@ pub(crate) fn chaos(root: &ValidatedTable<'_>, scope: &NamesInScope) -> ParseRes
         interval => Ok(interval),
     })?;
     let (min_duration, max_duration) = table.get_or("lasts", Default::default(), time_range)?;
-    let item = table.required("kinds");
-    let mut kinds = Vec::new();
-    for token in item.items()? {
-        let kind = ChaosKind::from_word(token.raw_text());
-        kinds.push(kind.ok_or_else(|| {
-            let suggestion =
-                nearest(token.raw_text(), CHAOS_KINDS.iter().copied()).unwrap_or_default();
-            token.error(format!(
-                "unknown fault kind `{}` (did you mean `{suggestion}`?)",
-                token.raw_text()
-            ))
-        })?);
-    }
-    if kinds.is_empty() {
-        return Err(item.error("`kinds` must not be empty"));
-    }
+    let kinds = table.get_or("kinds", default_kinds(), kinds)?;
     let protects_single_replicas = table.get_or("protect", true, |item| match item.text()? {
         "last-copy" => Ok(true),
         "none" => Ok(false),
@@ -154,6 +142,37 @@ pub(crate) fn chaos(root: &ValidatedTable<'_>, scope: &NamesInScope) -> ParseRes
     })
 }
 
+fn kinds(item: &KeyItem<'_>) -> ParseResult<Vec<ChaosKind>> {
+    let mut kinds = Vec::new();
+    for token in item.items()? {
+        let kind = ChaosKind::from_word(token.raw_text());
+        kinds.push(kind.ok_or_else(|| {
+            let suggestion =
+                nearest(token.raw_text(), CHAOS_KINDS.iter().copied()).unwrap_or_default();
+            token.error(format!(
+                "unknown fault kind `{}` (did you mean `{suggestion}`?)",
+                token.raw_text()
+            ))
+        })?);
+    }
+    if kinds.is_empty() {
+        return Err(item.error("`kinds` must not be empty"));
+    }
+    Ok(kinds)
+}
+
+fn default_kinds() -> Vec<ChaosKind> {
+    [FaultModel::DEFAULT_KINDS, &FaultModel::CLOCKS].concat()
+}
+
+/// A table that does not say how its faults are timed or limited injects one fault at a time.
+fn overlap(table: &ValidatedTable<'_>) -> ParseResult<Option<u32>> {
+    let is_limited = ["every", "lasts", "protect"].iter().any(|key| table.get(key).is_some());
+    table.get_or("overlap", (!is_limited).then_some(1), |item| {
+        item.number(1, FaultModel::OVERLAP_MAX.into()).map(Some)
+    })
+}
+
 fn strategy(table: &ValidatedTable<'_>, kinds: &[ChaosKind]) -> ParseResult<SearchStrategy> {
     let slows_messages = table.get_or("slow-messages", false, KeyItem::boolean)?;
     let has_late_requests = table.get_or("late-requests", false, KeyItem::boolean)?;
@@ -168,8 +187,7 @@ fn strategy(table: &ValidatedTable<'_>, kinds: &[ChaosKind]) -> ParseResult<Sear
                 .error("`speedup` must be a power of two")
                 .help("the valid values are 1, 2, 4, 8, 16, 32 and 64")),
         })?;
-    let overlap = table
-        .get_or("overlap", None, |item| item.number(1, FaultModel::OVERLAP_MAX.into()).map(Some))?;
+    let overlap = overlap(table)?;
     let is_aimed = overlap.is_some() && !kinds.iter().all(|kind| kind.is_operator_action());
     let aim = table.get_or(
         "aim",
@@ -206,17 +224,27 @@ fn strategy(table: &ValidatedTable<'_>, kinds: &[ChaosKind]) -> ParseResult<Sear
     })
 }
 
-/// Derives the missing times of `[chaos]` from the scenario's timeouts, and verifies that each kind
+/// Derives the missing keys of `[chaos]` from the scenario's timeouts, and verifies that each kind
 /// of fault can be generated.
 pub(crate) fn complete_chaos(
     root: &ValidatedTable<'_>,
     scenario: &mut Scenario,
 ) -> ParseResult<()> {
     let timeouts = scenario.failure_timeouts();
+    let mut possible = default_kinds();
+    possible.retain(|kind| scenario.chaos.is_some() && kind.missing_target(scenario).is_none());
     if let Some((item, chaos)) = root.get("chaos").zip(scenario.chaos.as_mut()) {
         let table = item.table(&CHAOS)?;
+        if table.get("kinds").is_none() {
+            chaos.kinds = possible;
+        }
         if table.get("every").is_none() {
-            chaos.every = timeouts.broker_session;
+            // Without a stated overlap, the next fault follows soon after the cluster has recovered.
+            chaos.every = if table.get("overlap").is_some() {
+                timeouts.broker_session
+            } else {
+                timeouts.brief()
+            };
         }
         if table.get("lasts").is_none() {
             (chaos.lasts_min, chaos.lasts_max) = (timeouts.brief(), timeouts.longest());
@@ -252,7 +280,8 @@ fn check_targets(root: &ValidatedTable<'_>, scenario: &Scenario) -> ParseResult<
         _ if kind.is_operator_action() => kind.missing_subject(scenario),
         _ => scenario.strategy.overlap.and(kind.missing_target(scenario)),
     };
-    for (token, kind) in item.table(&CHAOS)?.required("kinds").items()?.iter().zip(&chaos.kinds) {
+    let listed = item.table(&CHAOS)?.get_or("kinds", Vec::new(), KeyItem::items)?;
+    for (token, kind) in listed.iter().zip(&chaos.kinds) {
         if let Some(needed) = missing(*kind) {
             let valid: Vec<_> = KINDS
                 .iter()

@@ -27,6 +27,7 @@ pub(super) mod pins;
 pub(super) mod read;
 pub(super) mod regions;
 pub(super) mod releases;
+pub(crate) mod require;
 pub(super) mod response_faults;
 pub(super) mod scope;
 pub(super) mod security;

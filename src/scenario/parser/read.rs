@@ -357,7 +357,11 @@ fn assemble(
     let variants = variants(root, cluster.release, settings)?;
     let releases = releases(root, &scope, settings)?;
     let (release, mixed) = (cluster.release, &releases);
-    let mut options = Options { tokens: scope.tokens.clone(), ..Options::default() };
+    let mut options = Options {
+        tokens: scope.tokens.clone(),
+        required: super::require::requirements(root)?,
+        ..Options::default()
+    };
     let mut client_parser = ClientParser {
         root,
         profile,

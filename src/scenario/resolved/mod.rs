@@ -23,6 +23,7 @@ use crate::model::security_model::TokenSpec;
 use crate::model::types::Scenario;
 use crate::parser::aliases::Aliases;
 use crate::parser::read::read_with;
+use tribunal_checks::internal::RequiredGuarantee;
 use tribunal_model::config::ExtraBrokerConfig;
 use tribunal_model::ids::ProcessId;
 
@@ -49,6 +50,7 @@ pub(crate) struct Options {
     /// The reason why Kafka would reject the settings of a scenario whose edition accepts them.
     pub invalid_setting: Option<String>,
     pub tokens: Vec<TokenSpec>,
+    pub required: Vec<RequiredGuarantee>,
     /// Whether idle time is simulated although the edition would skip it (`skip-idle = false`).
     pub simulates_idle_time: bool,
 }
@@ -75,6 +77,12 @@ impl Resolved {
     #[must_use]
     pub fn consumer(&self, name: &str) -> ConsumerOptions {
         self.options.consumers.get(name).copied().unwrap_or_default()
+    }
+
+    /// Returns the guarantees in `require`.
+    #[must_use]
+    pub fn required(&self) -> &[RequiredGuarantee] {
+        &self.options.required
     }
 
     /// Returns the users who authenticate with tokens.

@@ -40,6 +40,7 @@ pub struct RunReference {
     pub scenario: String,
     /// The seed, or `None` for the seed of the scenario.
     pub seed: Option<u64>,
+    pub requirements: Vec<String>,
     pub settings: Vec<(String, String)>,
     /// The added faults as the user wrote them, because their spelling is part of the trace hash.
     pub faults: Vec<String>,
@@ -89,6 +90,7 @@ impl RunReference {
     pub fn add_option(&mut self, name: &str, value: &str) -> Result<(), InvalidOption> {
         match name {
             "seed" => self.seed = Some(parse_seed(value)?),
+            "require" => self.requirements.push(value.to_owned()),
             "set" => self.settings.push(parse_setting(value)?),
             "fault" => self.faults.push(value.to_owned()),
             "choose" => self.choices.push(value.to_owned()),
@@ -104,6 +106,7 @@ impl RunReference {
     #[must_use]
     pub fn options(&self) -> Vec<(&'static str, String)> {
         let mut options = Vec::from_iter(self.seed.map(|seed| ("seed", format!("{seed:#x}"))));
+        options.extend(self.requirements.iter().map(|text| ("require", text.clone())));
         options.extend(self.settings.iter().map(|(key, value)| ("set", format!("{key}={value}"))));
         options.extend(self.faults.iter().map(|fault| ("fault", fault.clone())));
         options.extend(self.choices.iter().map(|choice| ("choose", choice.clone())));
@@ -187,8 +190,12 @@ impl RunReference {
     /// choices. A reference to a finding has none, because it asks for that finding's walkthrough.
     #[must_use]
     pub fn baseline(&self) -> Option<Self> {
-        let baseline =
-            Self { seed: self.seed, randomness: self.randomness, ..Self::new(&self.scenario) };
+        let baseline = Self {
+            seed: self.seed,
+            requirements: self.requirements.clone(),
+            randomness: self.randomness,
+            ..Self::new(&self.scenario)
+        };
         (self.finding().is_none() && baseline != self.without_fingerprint()).then_some(baseline)
     }
 }

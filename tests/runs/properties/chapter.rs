@@ -86,6 +86,23 @@ fn isolated_leader_loses_records_only_if_it_crashes() -> TestResult {
 }
 // ANCHOR_END: steps
 
+// ANCHOR: proptest
+#[test]
+fn orders_survive_any_sequence_of_operations() -> TestResult {
+    use tribunal::testing::{config, operations};
+
+    let shop = shop(Acks::All).topic("orders", |topic| topic.replication_factor(3)).build()?;
+    let trial = Trial::new(&shop).require(Property::acknowledged_records_survive("orders"));
+    let model = FaultModel::default().overlap(1);
+    proptest::proptest!(config(10), |(sequence in operations(&shop, &model, 1..12))| {
+        let mut cluster = trial.start(1);
+        sequence.iter().for_each(|operation| cluster.apply(operation));
+        cluster.finish()?;
+    });
+    Ok(())
+}
+// ANCHOR_END: proptest
+
 /// Each example fails or passes according to its argument.
 const EXAMPLES: [fn(bool) -> TestResult; 4] = [
     |holds| orders_survive(if holds { Acks::All } else { Acks::Leader }),

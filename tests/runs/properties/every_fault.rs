@@ -92,7 +92,7 @@ fn two_records() -> Scenario {
 #[ignore = "slow"]
 fn exhaustive_clock_jumps_cross_the_retention_period_unless_the_model_limits_them() -> TestResult {
     let (scenario, model) = (two_records(), FaultModel::new([ChaosKind::ClockJump]));
-    let trial = Trial::new(&scenario).require(Property::nothing_deleted_early("orders"));
+    let trial = Trial::new(&scenario).require(Property::retained_for("orders", ms(30_000)));
     let failure = trial.check_exhaustive(&model, 1).expect_err("retention.ms is 60 s").to_string();
     assert!(failure.contains("66s") && failure.contains("wall clock"), "{failure}");
     trial.check_exhaustive(&model.clock_error_up_to(ms(500)), 1)?;

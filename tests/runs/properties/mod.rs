@@ -1,7 +1,9 @@
 //! Tests properties, fault models, step-by-step simulations and exhaustive searches.
 
+mod breaking_settings;
 mod chapter;
 mod every_fault;
+mod evidence;
 mod false_properties;
 mod models;
 mod oracle;
@@ -9,6 +11,7 @@ mod ready_made;
 mod reports;
 mod requirements;
 mod state_machine;
+mod with_proptest;
 
 use tribunal::ProducerBuilder;
 use tribunal::prelude::*;
@@ -29,6 +32,27 @@ fn durable(shop: &Scenario) -> Trial<'_> {
             None => Ok(()),
         }
     })
+}
+
+/// `settings` are separated by spaces.
+fn with_settings(scenario: &Scenario, settings: &str) -> Scenario {
+    let settings = settings.split(' ').filter_map(|it| it.split_once('='));
+    let settings = Vec::from_iter(settings.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    scenario.with_settings(&settings).expect("the settings are valid")
+}
+
+/// Runs an ignored test in another process, asserts that it passes, and returns its standard error.
+fn output_of(test: &str, variables: &[(&str, &str)]) -> String {
+    let mut command =
+        std::process::Command::new(std::env::current_exe().expect("the test has a path"));
+    let output = command
+        .args(["--ignored", test])
+        .envs(variables.iter().copied())
+        .output()
+        .expect("the test starts");
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert!(report.contains("ok. 1 passed"), "{variables:?}: {report}");
+    String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
 fn ms(count: u64) -> Duration {

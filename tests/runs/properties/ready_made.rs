@@ -20,11 +20,8 @@ const JUMP: &str = "{ at = '3.5s', clock-jump = { process = 'b1', by = '2min' } 
 
 /// Returns the cause if the property is violated. `settings` are separated by spaces.
 fn cause(property: Property, faults: &str, settings: &str) -> Option<String> {
-    let settings = settings.split(' ').filter_map(|it| it.split_once('='));
-    let settings = Vec::from_iter(settings.map(|(key, value)| (key.to_owned(), value.to_owned())));
-    let scenario = parse_valid(&format!("{PIPELINE}\nfaults = [{faults}]"))
-        .with_settings(&settings)
-        .expect("the settings are valid");
+    let scenario =
+        super::with_settings(&parse_valid(&format!("{PIPELINE}\nfaults = [{faults}]")), settings);
     let outcome = Trial::new(&scenario).with_client_summary().require(property.named("own")).run(1);
     let status = outcome.check("own").map(|check| check.status);
     (status != Some(Status::Ok)).then(|| {
@@ -120,6 +117,14 @@ fn latest_value_survives_compaction_but_not_retention() {
 #[test]
 fn wrong_clock_deletes_early_unless_the_retention_has_a_margin() {
     let twins = ["", "topic.t.retention.ms=600000"];
+    assert_twins(
+        || Property::retained_for("t", Duration::from_secs(60)),
+        JUMP,
+        twins,
+        "wall clock",
+    );
+    // A clock that stays ahead shortens every finite retention.
+    let twins = ["topic.t.retention.ms=600000", "topic.t.retention.ms=-1"];
     assert_twins(|| Property::nothing_deleted_early("t"), JUMP, twins, "wall clock");
     assert_twins(
         || Property::retained_for("t", Duration::from_secs(2)),

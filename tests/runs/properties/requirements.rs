@@ -225,7 +225,7 @@ fn saved_case_runs_first_and_variables_select_the_others() {
         String::from_utf8_lossy(&output.stderr).into_owned()
     };
     assert!(run("0", "0").contains("the number of cases must be from 1"));
-    assert!(run("77", "5").contains(" of 77 failed"));
+    assert!(run("77", "5").contains("with a single fault failed"));
     assert!(run("1", "6").contains("Case 1 of 2 failed"));
 
     let file = package.path().join("proptest-regressions/requirements.cases");
@@ -247,7 +247,7 @@ fn saved_case_runs_first_and_variables_select_the_others() {
     }
 
     // Earlier releases saved only the seed and the test.
-    let (seed_only, _) = header.rsplit_once(' ').expect("the line has a model");
-    std::fs::write(&file, seed_only).expect("the file exists");
-    assert!(run("1", "6").contains("Case 1 of 2 failed"));
+    let seeds = String::from_iter((0..20).map(|seed| seed.to_string() + " main\n"));
+    std::fs::write(&file, seeds).expect("the file exists");
+    assert!(run("1", "6").contains(" of 21 failed"));
 }

@@ -214,7 +214,8 @@ fn some_seeds_of_a_search_recover_without_a_process() {
         let events = (0..16).flat_map(|seed| phase_events(&scenario, seed));
         events
             .filter(|it| {
-                matches!(it.fact, Fact::Fault(FaultFact::FaultStruck { fault: OUTAGE_FAULT, .. }))
+                matches!(&it.fact, Fact::Fault(FaultFact::FaultDrawn { fault: OUTAGE_FAULT, text })
+                    if text.contains(" crash ") || text.contains(" cut "))
             })
             .count()
     };
@@ -264,4 +265,82 @@ fn idle_time_does_not_change_whether_a_run_recovers() {
         }
     }
     assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
+}
+
+#[test]
+fn consumer_that_a_random_fault_has_stopped_is_restarted() {
+    for (name, seed) in [("admin-actions", 9_000_118), ("groups", 9_000_054)] {
+        let verdict = tribunal::run(&parse_valid(&text_of(name)), seed).verdict;
+        assert!(
+            verdict.is_passed() && verdict.recovery.status == RecoveryStatus::Complete,
+            "{verdict}"
+        );
+    }
+}
+
+#[test]
+fn recreated_topic_has_its_own_settings_and_unread_records() {
+    for seed in [9_000_175, 9_000_194, 0x0089_54dd] {
+        let verdict = tribunal::run(&parse_valid(&text_of("admin-actions")), seed).verdict;
+        assert!(verdict.is_passed(), "{verdict}");
+    }
+}
+
+/// Asserts that a stall has an excuse, but not after `edit` has changed the events.
+fn assert_stall_needs(name: &str, seed: u64, reason: &str, edit: fn(&mut Event)) {
+    let scenario = parse_valid(&text_of(name));
+    let sampled = scenario.for_seed(seed);
+    let mut checks = sampled.checks();
+    let mut events = Vec::new();
+    let mut session = Session::new(&scenario, &RunOptions::from_seed(seed));
+    session.run_to_end(&mut |event, source| {
+        checks.observe(event);
+        events.push((event.clone(), source));
+    });
+    recover(session, &sampled, seed, &mut checks, Some(&mut events));
+    let mut edited = sampled.checks();
+    for (event, _) in &mut events {
+        edit(event);
+        edited.observe(event);
+    }
+    let excuses = [checks, edited].map(|checks| {
+        let stall =
+            checks.into_report().violations.into_iter().find(|it| it.check == "recovery-completes");
+        stall.expect("some work is stuck").excuse.map(|excuse| excuse.reason.name())
+    });
+    assert_eq!(excuses, [Some(reason), None]);
+}
+
+#[test]
+fn recreated_topic_excuses_a_stall_only_if_it_had_a_higher_leader_epoch() {
+    assert_stall_needs("admin-actions", 9_000_114, "inherited-leader-epoch", |event| {
+        if let Fact::Controller(tribunal::ControllerFact::LeaderElected { epoch, .. }) =
+            &mut event.fact
+        {
+            epoch.0 = 0;
+        }
+    });
+}
+
+#[test]
+fn stuck_send_is_excused_only_by_a_rejected_sequence() {
+    assert_stall_needs("safe-settings", 9_000_158, "forgotten-batch", |event| {
+        if let Fact::Replica(tribunal::ReplicaFact::RequestRefused { code, .. }) = &mut event.fact {
+            *code = tribunal::error::ErrorCode::NotEnoughReplicas;
+        }
+    });
+}
+
+#[test]
+fn clock_beyond_the_timestamp_limit_is_a_permanent_fault() {
+    let skewed = |by| {
+        shop(
+            "",
+            &format!(
+                "faults = [{{ at = '2.9s', clock-jump = {{ process = 'till', by = '{by}' }} }}]\nexpect = {{ allow = ['unused'] }}"
+            ),
+        )
+    };
+    assert_result(&skewed("61min"), RecoveryStatus::Stuck, "STALL ALLOWED");
+    assert_result(&skewed("59min"), RecoveryStatus::Complete, "PASSED");
 }

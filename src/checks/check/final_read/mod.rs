@@ -35,7 +35,7 @@ mod sends;
 mod snapshot;
 
 pub use fates::{RecordAccount, record_account};
-pub use plan::{ClientPlan, CommandNotation};
+pub use plan::{ClientPlan, CommandNotation, ReaderPlan};
 
 use super::CheckInfo;
 use super::finding::{CheckContext, Finding};

@@ -24,6 +24,8 @@ pub struct ClientPlan {
     pub simulated: SortedSet<ProcessId>,
     /// The `group.id` of each built-in consumer that has one.
     pub groups: SortedMap<ProcessId, GroupId>,
+    /// What each built-in consumer is meant to read.
+    pub readers: SortedMap<ProcessId, ReaderPlan>,
     /// The consumers whose applications report each record that they process.
     pub processors: SortedSet<ProcessId>,
     /// The arguments of each producer's scripted `sendOffsetsToTransaction` calls, in order.
@@ -35,6 +37,25 @@ pub struct ClientPlan {
 }
 
 impl Eq for ClientPlan {}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReaderPlan {
+    /// The group, or the name of a consumer without a group.
+    pub name: String,
+    /// The topics, each with a partition if the consumer uses `assign`.
+    pub inputs: Vec<(String, Option<u32>)>,
+    /// The topic to which the application writes.
+    pub output: Option<String>,
+}
+
+impl ReaderPlan {
+    /// Returns whether the consumer reads a partition or, with `None`, any partition of a topic.
+    pub(in crate::check) fn reads(&self, topic: &str, partition: Option<u32>) -> bool {
+        self.inputs.iter().any(|(name, only)| {
+            name == topic && only.zip(partition).is_none_or(|(only, wanted)| only == wanted)
+        })
+    }
+}
 
 /// Reads the scenario notation in which a trace stores a random fault.
 pub trait CommandNotation: Debug + Send + Sync + RefUnwindSafe {

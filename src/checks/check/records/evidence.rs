@@ -91,6 +91,8 @@ pub enum PropertyNote {
     Violated(Evidence),
     /// The property with this name cannot be decided, for the given reason.
     Undecided(&'static str, String),
+    /// The property with this name listed records, but looked up none of them.
+    Superficial(&'static str),
 }
 
 #[doc(hidden)]
@@ -117,8 +119,18 @@ impl RunState<'_> {
         (records, events): (&[Record], &[Step]),
         fate: Option<Fate>,
     ) {
+        let evidence = self.evidence(check, (records, events), fate);
+        self.history().log.lock().notes.push(PropertyNote::Violated(evidence));
+    }
+
+    pub(super) fn evidence(
+        self,
+        check: &str,
+        (records, events): (&[Record], &[Step]),
+        fate: Option<Fate>,
+    ) -> Evidence {
         let history = self.history();
-        let (queries, last) = {
+        let (mut queries, last) = {
             let log = history.log.lock();
             (log.flags, log.last_record)
         };
@@ -126,6 +138,17 @@ impl RunState<'_> {
         let is_complete = !records.is_empty();
         let records =
             if is_complete { records } else { last.map_or(&[][..], std::slice::from_ref) };
+        // An intact output can violate a property because its input was processed twice.
+        let is_intact =
+            |record: &&Record| fate.is_none() && self.fates(record, queries).next().is_none();
+        let input = records.first().filter(is_intact).and_then(|output| self.input_of(output));
+        let input =
+            input.filter(|it| self.fates(it, CONSUMPTION).any(|fate| fate == Fate::Reprocessed));
+        let records = input.map_or(records, std::slice::from_ref);
+        if input.is_some() {
+            queries |= CONSUMPTION;
+        }
+        let is_complete = is_complete && input.is_none();
         let (mut fates, mut steps) = (Vec::from_iter(fate), events.to_vec());
         if let Some(first) = records.first() {
             fates.extend(self.fates(first, queries));
@@ -141,8 +164,7 @@ impl RunState<'_> {
             (record.partition, self.appends(record).iter().filter_map(|it| it.offset).collect())
         };
         let records = records.iter().map(position).collect();
-        let evidence = Evidence { check: check.to_owned(), fates, records, is_complete, steps };
-        history.log.lock().notes.push(PropertyNote::Violated(evidence));
+        Evidence { check: check.to_owned(), fates, records, is_complete, steps }
     }
 
     fn fates(self, record: &Record, queries: u8) -> impl Iterator<Item = Fate> {
@@ -151,8 +173,7 @@ impl RunState<'_> {
             (self.is_acknowledged(record), queries & CONSUMPTION != 0);
         let processed = self.history().processed.iter().filter(|it| it.number() == record.number());
         let mut seen = tribunal_model::sorted::SortedSet::new();
-        let repetitions =
-            processed.filter(|it| !seen.insert((it.group().or(it.consumer()), it.offset))).count();
+        let repetitions = processed.filter(|it| !seen.insert((it.reader(), it.offset))).count();
         // A consumer does not miss a record that is removed after it has been processed.
         let removal = self
             .removal(record)
@@ -169,5 +190,23 @@ impl RunState<'_> {
         ]
         .into_iter()
         .flatten()
+    }
+}
+
+/// Describes the records that violate a property. `problem` completes a sentence about one record.
+#[must_use]
+pub fn describe_records(problem: &str, records: &[Record]) -> Option<String> {
+    let first = records.first()?;
+    Some(match records.len() {
+        1 => format!("{first:?} {problem}"),
+        count => format!("{first:?} {problem} (the first of {count} such records)"),
+    })
+}
+
+/// Notes a property whose latest evaluation only listed the sent or the acknowledged records.
+pub fn note_if_superficial(run: RunState<'_>, check: &'static str) {
+    let mut log = run.history().log.lock();
+    if log.queries == 1 && log.lists == 1 {
+        log.notes.push(PropertyNote::Superficial(check));
     }
 }

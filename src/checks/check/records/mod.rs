@@ -5,12 +5,15 @@
 //! digest. If several sends have the same key and value, an appended record belongs to the send
 //! with the same timestamp that has been appended least often.
 
-mod evidence;
+mod disturbances;
+pub(crate) mod evidence;
 mod progress;
 mod queries;
 mod record;
+pub(crate) mod required;
 mod visibility;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub use self::evidence::{Evidence, Fate, PropertyNote};
@@ -20,7 +23,7 @@ pub use self::record::Record;
 use self::record::SendCall;
 use super::list::Shared;
 use tribunal_model::event::{BatchFacts, ClientFact, Event, Fact, LogFact, ReplicaFact, ShareFact};
-use tribunal_model::ids::{Digest, Offset, ProcessId, TopicPartition};
+use tribunal_model::ids::{Digest, Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::Instant;
 use tribunal_trace::record_index::TrackedSend;
@@ -47,8 +50,14 @@ pub(super) struct RecordHistory {
     transactions: Vec<Transaction>,
     /// The index of each producer's current transaction.
     open: SortedMap<ProcessId, usize>,
-    /// The log start offsets that leaders have had, each with the time since which it applied.
-    deletions: Vec<(TopicPartition, Offset, Instant)>,
+    /// The log start offsets that leaders have had, each with the event since which it applied.
+    deletions: Vec<(TopicPartition, Offset, (Instant, Step))>,
+    /// The event at which each replica compacted each record.
+    compactions: BTreeMap<(TopicPartition, Offset, ProcessId), (Instant, Step)>,
+    /// The indexes in `received` of the records with each offset.
+    received_at: BTreeMap<Offset, Vec<usize>>,
+    disturbances: disturbances::Disturbances,
+    required: Vec<required::RequiredGuarantee>,
     log: SharedQueryLog,
 }
 
@@ -60,7 +69,11 @@ struct SendHistory {
 }
 
 impl RecordHistory {
-    pub(super) fn observe(&mut self, event: &Event, state: Shared<'_>) {
+    /// `is_workload` is false once the recovery phase adds its own work and its own outage.
+    pub(super) fn observe(&mut self, event: &Event, state: Shared<'_>, is_workload: bool) {
+        if is_workload {
+            self.disturbances.observe(event, state);
+        }
         self.observe_progress(event, state);
         match &event.fact {
             // A leader can crash after a write but before the event of the append.
@@ -82,7 +95,14 @@ impl RecordHistory {
                     .partition(*partition)
                     .and_then(|it| it.replica(it.newest_leader?.0));
                 let start = leader.map(|it| it.start).filter(|start| *start > Offset::ZERO);
-                self.deletions.extend(start.map(|start| (*partition, start, event.at)));
+                self.deletions
+                    .extend(start.map(|start| (*partition, start, (event.at, event.step))));
+            }
+            Fact::Log(LogFact::SegmentCleaned { cleaned }) => {
+                for (offset, _) in &cleaned.dropped {
+                    let key = (cleaned.partition, *offset, event.process);
+                    self.compactions.entry(key).or_insert((event.at, event.step));
+                }
             }
             Fact::Client(fact) => _ = self.observe_client(event, fact, state),
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
@@ -147,13 +167,20 @@ impl RecordHistory {
             }
 
             ClientFact::PollReturned { poll } => {
+                let clients = &state.tolerances.clients;
+                let only_polls =
+                    clients.simulated.contains(&process) && !clients.processors.contains(&process);
                 for read in &poll.records {
-                    self.received.extend(self.consumed(
-                        event,
-                        state,
-                        (poll.partition, read.offset),
-                        Some(read.digest),
-                    ));
+                    let position = (poll.partition, read.offset);
+                    let Some(record) = self.consumed(event, state, position, Some(read.digest))
+                    else {
+                        continue;
+                    };
+                    if only_polls {
+                        self.process(record.clone());
+                    }
+                    self.received_at.entry(read.offset).or_default().push(self.received.len());
+                    self.received.push(record);
                 }
             }
             ClientFact::RecordProcessed { partition, offset, digest } => {
@@ -212,7 +239,9 @@ impl RecordHistory {
             .get(&position)?
             .iter()
             .rfind(|record| digest.is_none_or(|digest| digest == record.digest()))?;
-        let group = state.groups.consumer(event.process).map(|consumer| consumer.group.clone());
+        // A consumer that uses `assign` has a `group.id`, but never joins its group.
+        let joined = state.groups.consumer(event.process).map(|consumer| &consumer.group);
+        let group = joined.or(state.tolerances.clients.groups.get(&event.process)).cloned();
         Some(Record {
             at: event.at,
             step: event.step,

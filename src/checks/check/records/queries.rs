@@ -5,8 +5,9 @@ use std::vec::IntoIter;
 
 use super::{PropertyNote, Record, RecordHistory, SendHistory};
 use crate::check::RunState;
+use crate::check::final_read::ReaderPlan;
 use tribunal_model::event::{PartitionFacts, is_internal};
-use tribunal_model::ids::{BrokerId, PartitionIndex, TopicPartition};
+use tribunal_model::ids::{BrokerId, Offset, PartitionIndex, TopicPartition};
 use tribunal_model::time::Instant;
 
 pub(super) const FOUND: u8 = 1;
@@ -23,6 +24,9 @@ pub(super) const REPLICAS: u8 = 32;
 pub(super) struct QueryLog {
     pub flags: u8,
     pub last_record: Option<usize>,
+    /// The number of queries, and of those that only list the sent or the acknowledged records.
+    pub queries: u64,
+    pub lists: u64,
     /// The reason why the results say nothing about the end of a run.
     pub obstacle: Option<String>,
     /// The notes of all properties so far.
@@ -49,12 +53,14 @@ impl Clone for SharedQueryLog {
 impl<'a> RunState<'a> {
     /// Returns the records that producers have sent to a topic, in that order.
     pub fn sent(self, topic: &str) -> IntoIter<&'a Record> {
+        self.history().log.lock().lists += 1;
         self.select(topic, self.history().sent.iter())
     }
 
     /// Returns the records whose sends have succeeded, in that order. With `acks=0`, a send
     /// succeeds without a response.
     pub fn acknowledged(self, topic: &str) -> IntoIter<&'a Record> {
+        self.history().log.lock().lists += 1;
         self.select(topic, self.history().acknowledged.iter())
     }
 
@@ -106,7 +112,7 @@ impl<'a> RunState<'a> {
     pub fn processed_by(self, topic: &str, group: &str) -> IntoIter<&'a Record> {
         self.note(CONSUMPTION);
         let processed = self.history().processed.iter();
-        self.select(topic, processed.filter(|it| it.group().or(it.consumer()) == Some(group)))
+        self.select(topic, processed.filter(|it| it.reader() == Some(group)))
     }
 
     pub fn is_acknowledged(self, record: &Record) -> bool {
@@ -150,10 +156,10 @@ impl<'a> RunState<'a> {
         // with the position of its input.
         let value = str::from_utf8(output.value_bytes()?).ok()?;
         let (source, offset) = value.rsplit_once(" record ")?;
-        let offset = Some(offset.parse().ok()?);
-        let mut polled = self.history().received.iter().filter(|input| {
-            input.offset() == offset && input.consumer() == Some(output.producer())
-        });
+        let history = self.history();
+        let indexes = history.received_at.get(&Offset(offset.parse().ok()?))?;
+        let polled = indexes.iter().filter_map(|index| history.received.get(*index));
+        let mut polled = polled.filter(|input| input.consumer() == Some(output.producer()));
         let sent_at = self.history().sent.get(output.number())?.at;
         polled.rfind(|input| {
             input.at <= sent_at
@@ -183,8 +189,14 @@ impl<'a> RunState<'a> {
     pub fn take_is_vacuous(self) -> bool {
         let mut log = self.history().log.lock();
         (log.last_record, log.obstacle) = (None, None);
+        log.queries = 0;
+        log.lists = 0;
         let flags = std::mem::take(&mut log.flags);
         flags & UNKNOWN_NAME != 0 || flags & (FOUND | EMPTY) == EMPTY
+    }
+
+    pub(super) fn readers(self) -> impl Iterator<Item = &'a ReaderPlan> {
+        self.0.state.tolerances.clients.readers.values()
     }
 
     pub(super) fn history(self) -> &'a RecordHistory {
@@ -195,12 +207,14 @@ impl<'a> RunState<'a> {
     }
 
     pub(super) fn note(self, flag: u8) {
-        self.history().log.lock().flags |= flag;
+        let mut log = self.history().log.lock();
+        log.flags |= flag;
+        log.queries += 1;
     }
 
     fn note_record(self, record: &Record, flag: u8) {
-        let mut log = self.history().log.lock();
-        (log.flags, log.last_record) = (log.flags | flag, Some(record.number()));
+        self.note(flag);
+        self.history().log.lock().last_record = Some(record.number());
     }
 
     /// Notes a topic that does not exist or cannot be read, and returns whether it exists.

@@ -109,6 +109,11 @@ impl Record {
         self.group.as_ref().map(|group| group.as_str())
     }
 
+    /// Returns the group, or the name of a consumer without a group.
+    pub(super) fn reader(&self) -> Option<&str> {
+        self.group().or(self.consumer())
+    }
+
     pub(super) fn is_probe(&self) -> bool {
         self.key_bytes() == Some(super::PROBE_KEY.as_bytes())
     }

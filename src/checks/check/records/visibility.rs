@@ -10,8 +10,8 @@ use crate::check::RunState;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
 use tribunal_model::event::CrashKind;
-use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
-use tribunal_model::time::Duration;
+use tribunal_model::ids::{Offset, ProcessId, Step, TopicPartition};
+use tribunal_model::time::{Duration, Instant};
 
 impl<'a> RunState<'a> {
     pub(super) fn is_committed(self, append: &Record) -> bool {
@@ -52,7 +52,7 @@ impl<'a> RunState<'a> {
             && self.sources(ledger).any(has_record)
     }
 
-    /// Returns why a record is not stored and, if it was deleted, the time from its send until then.
+    /// Returns why a record is not stored and, if it was removed, the time from its send until then.
     #[doc(hidden)]
     pub fn removal(self, record: &Record) -> Option<(Fate, Duration)> {
         let appends = self.appends(record);
@@ -66,23 +66,55 @@ impl<'a> RunState<'a> {
                 return Some((Fate::Aborted, Duration::ZERO));
             }
             let replica = self.sources(ledger).find(|replica| offset < replica.end())?;
-            if offset >= replica.start {
-                let fate =
-                    if replica.gaps.contains(offset) { Fate::Compacted } else { Fate::Delayed };
-                return Some((fate, Duration::ZERO));
-            }
-            let mut deletions = self.history().deletions.iter();
-            let deletion = deletions
-                .find(|(partition, start, _)| *partition == ledger.partition && *start > offset);
-            Some((Fate::Deleted, deletion.map_or(self.0.state.now, |(.., at)| *at).since(sent)))
+            let fate = match self.cleanup(append, replica) {
+                Some((fate, (at, _))) => (fate, at.since(sent)),
+                None if offset < replica.start => (Fate::Deleted, self.0.state.now.since(sent)),
+                None if replica.gaps.contains(offset) => {
+                    (Fate::Compacted, self.0.state.now.since(sent))
+                }
+                None => (Fate::Delayed, Duration::ZERO),
+            };
+            Some(fate)
         };
         appends.iter().rev().find_map(reason).or(Some((Fate::Lost, Duration::ZERO)))
+    }
+
+    /// Returns the event at which retention or compaction removed an appended record from a replica.
+    fn cleanup(self, append: &Record, replica: &ReplicaLog) -> Option<(Fate, (Instant, Step))> {
+        let history = self.history();
+        let offset =
+            append.offset.filter(|it| *it < replica.start || replica.gaps.contains(*it))?;
+        if let Some(event) = history.compactions.get(&(append.partition, offset, replica.process)) {
+            return Some((Fate::Compacted, *event));
+        }
+        let mut deletions = history.deletions.iter().filter(|_| offset < replica.start);
+        let (.., event) = deletions
+            .find(|(partition, start, _)| *partition == append.partition && *start > offset)?;
+        Some((Fate::Deleted, *event))
+    }
+
+    pub(super) fn cleanup_step(self, record: &Record) -> Option<Step> {
+        let append = self.appends(record).iter().rfind(|append| self.is_committed(append))?;
+        let (ledger, _) = self.position(append)?;
+        let (_, (_, step)) =
+            self.sources(ledger).find_map(|replica| self.cleanup(append, replica))?;
+        Some(step)
+    }
+
+    /// Returns the time of the last acknowledged write to a topic, including the probes.
+    pub(super) fn last_write(self, topic: &str) -> Instant {
+        let last = self.history().acknowledged.iter().rfind(|record| record.topic() == topic);
+        last.map(|record| record.at).unwrap_or_default()
     }
 
     /// Returns the current `retention.ms` of a record's topic.
     #[doc(hidden)]
     pub fn retention(self, record: &Record) -> Option<Duration> {
-        self.0.state.retention_state.retention_time(record.partition.topic)
+        self.0
+            .state
+            .retention_state
+            .current_config(record.partition.topic)
+            .map(|config| config.retention_ms)
     }
 
     /// Returns the partitions whose replicas are all down or offline.

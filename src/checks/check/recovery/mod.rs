@@ -30,6 +30,7 @@ mod results;
 
 pub use phase::{OUTAGE_FAULT, RecoveryState, recovery_state};
 pub use plan::{ConsumerPlan, ProducerPlan, RecoveryPlan, deadline_length};
+pub(super) use producers::probe_targets;
 pub(super) use results::Snapshots;
 pub use results::{RunResults, scripted_results};
 
@@ -146,6 +147,8 @@ pub(super) struct RecoveryCompletes {
     fewest_owed: Option<usize>,
     /// Whether the outstanding work has been done, so that the new work is due.
     is_drained: bool,
+    /// Whether no work of any kind was owed at the latest sample.
+    has_nothing_to_do: bool,
     /// Whether the phase itself has put a process out of service.
     has_outage: bool,
     stuck: Vec<StuckWork>,
@@ -184,6 +187,12 @@ impl RecoveryCompletes {
         let awaited = owed.iter().filter(|it| self.is_awaited(it)).count();
         if self.cluster.has_advanced(shared) || self.fewest_owed.is_none_or(|it| awaited < it) {
             self.fewest_owed = Some(self.fewest_owed.map_or(awaited, |it| it.min(awaited)));
+            self.progress_at = shared.now;
+        }
+        // A phase that waits for a guarantee's evidence owes nothing, so it is not stalled.
+        let is_idle = awaited == 0 && self.is_drained && background.is_empty();
+        self.has_nothing_to_do = is_idle && self.new_work(shared).is_empty();
+        if self.has_nothing_to_do {
             self.progress_at = shared.now;
         }
         self.is_drained |= awaited == 0 || self.producers.has_probes();
@@ -251,7 +260,9 @@ impl RecoveryCompletes {
             let cause = causes.iter().find(|(cause, _)| work.depends_on(cause));
             let explanation = if let Some((_, violation)) = cause {
                 self.explain_by_excuse(shared, work, violation).unwrap_or(Explanation::Reported)
-            } else if has_permanent_fault && detection.kind != FAILING_RECORD {
+            } else if (has_permanent_fault && detection.kind != FAILING_RECORD)
+                || producers::has_invalid_timestamps(shared, work)
+            {
                 self.explain_by_obstacle(shared, work)
             } else {
                 let mut detection = detection.clone();
@@ -315,6 +326,11 @@ impl Check for RecoveryCompletes {
             _ => false,
         };
         if is_progress {
+            self.progress_at = event.at;
+        }
+        if let Fact::World(WorldFact::IdleTimeSkipped { .. }) = event.fact
+            && self.has_nothing_to_do
+        {
             self.progress_at = event.at;
         }
         self.cluster.observe(event, shared);

@@ -10,6 +10,8 @@ use tribunal_model::time::Duration;
 pub struct RecoveryPlan {
     /// The time without progress after which every timeout has expired and has had its effect.
     pub patience: Duration,
+    /// The time within which the log cleaner has compacted a log that is ready.
+    pub cleaner_patience: Duration,
     /// The producers that get new work.
     pub producers: BTreeMap<ProcessId, ProducerPlan>,
     /// The simulated consumers, except the members of share groups.

@@ -7,6 +7,7 @@ use crate::check::shared::disruptions::Dependencies;
 use crate::check::shared::stalls::Stall;
 use crate::check::violation::Detection;
 use crate::check::{PROBE_KEY, ViolationKind};
+use tribunal_model::config::TimestampType;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
     ClientFact, Event, Fact, TRANSACTIONS_TOPIC, TransactionCall, TransactionalId,
@@ -208,13 +209,35 @@ impl Producer {
     }
 }
 
+/// Returns whether a clock stays so wrong that a leader must reject the timestamps of a producer.
+pub(super) fn has_invalid_timestamps(shared: Shared<'_>, work: &Owed) -> bool {
+    let subject = &work.stall.detection.subject;
+    let is_rejected = |(producer, partition): (ProcessId, TopicPartition)| {
+        let config = shared.retention_state.current_config(partition.topic)?;
+        let leader = ProcessId::Broker(shared.ledger.partition(partition)?.facts.as_ref()?.leader?);
+        let [own, broker] =
+            [producer, leader].map(|it| shared.retention_state.wall_time(it, shared.now).0);
+        let limit = if own > broker {
+            config.message_timestamp_after_max
+        } else {
+            config.message_timestamp_before_max
+        };
+        Some(
+            config.message_timestamp_type == TimestampType::CreateTime
+                && own.abs_diff(broker) > limit.as_millis(),
+        )
+    };
+    work.stall.detection.kind.0 == "cannot-write"
+        && subject.process.zip(subject.partition).and_then(is_rejected) == Some(true)
+}
+
 pub(super) fn is_probe_send(fact: &ClientFact) -> bool {
     matches!(fact, ClientFact::SendInvoked { record, .. }
         if record.key.as_deref() == Some(PROBE_KEY.as_bytes()))
 }
 
 /// Returns each surviving producer with the partitions to which it must write a probe.
-pub(super) fn probe_targets(shared: Shared<'_>) -> Vec<(ProcessId, TopicPartition)> {
+pub(in crate::check) fn probe_targets(shared: Shared<'_>) -> Vec<(ProcessId, TopicPartition)> {
     let mut targets = Vec::new();
     for (&process, plan) in &shared.tolerances.plan.producers {
         if shared.liveness.is_running(process) && !shared.liveness.is_suspended(process, shared.now)

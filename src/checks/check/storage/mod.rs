@@ -60,8 +60,8 @@ impl RetentionState {
         Self { configs: ConfigHistories::new(&guarantees.topic_defaults), ..Self::default() }
     }
 
-    pub(super) fn retention_time(&self, topic: TopicId) -> Option<tribunal_model::time::Duration> {
-        self.configs.current(topic).map(|config| config.retention_ms)
+    pub(super) fn current_config(&self, topic: TopicId) -> Option<&TopicConfig> {
+        self.configs.current(topic)
     }
 
     /// Returns whether the leaders of a topic set the timestamps of its records.

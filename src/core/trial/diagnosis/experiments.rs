@@ -85,7 +85,8 @@ impl Experiments {
             budget,
             time_limit: None,
             is_exhausted: false,
-            recovers: diagnosis.has_recovery,
+            recovers: diagnosis.has_recovery
+                || diagnosis.incidents.iter().any(Incident::is_property),
             baselines: SortedMap::new(),
         }
     }

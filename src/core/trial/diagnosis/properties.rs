@@ -22,11 +22,18 @@ use crate::trial::remedies::catalog;
 const OTHER_FATES: [Fate; 2] = [Fate::Reordered, Fate::Delayed];
 
 pub(super) fn incidents(run: &Run<'_>, others: &[Incident]) -> Vec<Incident> {
-    let mut found = Vec::new();
+    let mut found: Vec<Incident> = Vec::new();
     for (index, finding) in run.findings.iter().enumerate() {
         let Some(&check) = finding.checks.first() else { continue };
         let Some(evidence) = run.verdict.evidence_for(check) else { continue };
-        let steps = evidence.steps.iter().copied().chain(finding.step);
+        if let Some(first) = found.iter_mut().find(|it| it.check == Some(check)) {
+            first.findings.push(index);
+            continue;
+        }
+        let steps =
+            evidence.steps.iter().copied().chain(
+                run.verdict.failures.iter().find(|it| it.check == check).and_then(|it| it.step),
+            );
         let events = Vec::from_iter(steps.filter_map(|step| event_at(run.events, step)));
         let at = events.last().map_or(run.end, |last| last.at);
         let symptom = format!("Violation of {check}: {}", finding.detail);

@@ -121,7 +121,8 @@ fn segment_deletion(run: &Run<'_>, event: &Event, segment: &RetentionFacts) -> (
         );
     }
     let (ahead, _) = skew(segment.wall, event.at);
-    if ahead >= half {
+    let is_hastened = age.plus(MIN_WAIT) < retention && age.plus(ahead) >= retention;
+    if ahead >= half || is_hastened {
         // A margin is reasonable only for an error that is comparable to the retention period.
         let margin =
             catalog::RETENTION_TIME.to(retention.plus(ahead).as_millis().next_multiple_of(1_000));

@@ -80,6 +80,8 @@ pub(super) fn incidents(run: &Run<'_>, only: Option<IncidentKind>) -> Vec<Incide
             deciding.map_or((usize::MAX, false), |index| {
                 (*index, it.mechanism.is_none() && it.kind != Kind::Violation)
             }),
+            // A remedy must make the whole property hold.
+            !it.is_property(),
             severity(it),
         )
     });

@@ -9,6 +9,7 @@ pub use ready_made::Property;
 use crate::check::{CustomCheck, RunState};
 use crate::event::{Event, Fact, ReplicaFact};
 use crate::sim::assertion::catch_assertion;
+use tribunal_checks::internal::note_if_superficial;
 
 /// The value that a property returns: its [`Offenders`], a `bool`, a `Result` whose error describes
 /// the violation, or `()` if the property uses `assert!`.
@@ -77,8 +78,11 @@ impl PropertyCheck<'_> {
         let holds = found.message.is_none();
         let violation = found.message.filter(|_| self.quantifier != Quantifier::Sometimes);
         if let Some(message) = panic.or(violation) {
-            state.note_violation(self.name, (&found.records, &found.events), found.fate);
+            state.note_violation(self.name, (&found.records, &found.events), None);
             return Err(message);
+        }
+        if is_end && self.quantifier != Quantifier::Sometimes {
+            note_if_superficial(state, self.name);
         }
         self.cases += u64::from(holds && !state.take_is_vacuous());
         Ok(())

@@ -1,8 +1,9 @@
 //! The result with which a property names what violates it.
 
 use super::PropertyResult;
-use crate::check::{Fate, Record};
+use crate::check::Record;
 use crate::ids::Step;
+use tribunal_checks::internal::describe_records;
 
 /// The records or events that violate a property. The property holds if there are none.
 ///
@@ -22,17 +23,13 @@ pub struct Offenders {
     pub(super) message: Option<String>,
     pub(super) records: Vec<Record>,
     pub(super) events: Vec<Step>,
-    pub(super) fate: Option<Fate>,
 }
 
 impl Offenders {
     /// Reports records. `problem` completes a sentence about one record, such as `was lost`.
     pub fn records<'a>(problem: &str, records: impl IntoIterator<Item = &'a Record>) -> Self {
         let records = Vec::from_iter(records.into_iter().cloned());
-        let message = records.first().map(|first| match records.len() {
-            1 => format!("{first:?} {problem}"),
-            count => format!("{first:?} {problem} (the first of {count} such records)"),
-        });
+        let message = describe_records(problem, &records);
         Self { message, records, ..Self::default() }
     }
 
@@ -45,10 +42,6 @@ impl Offenders {
     /// Returns these offenders or, if there are none, the others.
     pub fn or(self, others: Self) -> Self {
         if self.message.is_some() { self } else { others }
-    }
-
-    pub(super) fn because(self, fate: Fate) -> Self {
-        Self { fate: Some(fate), ..self }
     }
 }
 

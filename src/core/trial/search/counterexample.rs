@@ -117,10 +117,7 @@ impl Trial<'_> {
             Scenario { functions: self.scenario.functions, ..with_rules_of(scenario, original) };
         let shrunk = self.search.shrinks.then(|| shrink(&scenario, check, source)).flatten();
         let custom = self.new_checks().names();
-        let mut names = custom
-            .into_iter()
-            .chain(crate::check::CLAIMS.iter().map(|info| info.name))
-            .chain(crate::trial::verdict::RULES);
+        let mut names = custom.into_iter().chain(crate::trial::replay::failure_names());
         let failure = Failure::new(
             scenario.seed,
             names.find(|name| name == check).unwrap_or("search"),
@@ -180,6 +177,7 @@ pub(in crate::trial) fn report_failure(
     (scenario, is_shrunk): (Scenario, bool),
     source: Option<&dyn CheckSource>,
 ) -> TestFailure {
+    crate::trial::whole_test::TestScope::fail();
     let run = |scenario: &Scenario| settled::replay(scenario, scenario.seed, source);
     let shorter = is_shrunk.then(|| until_violation(&scenario, failure.check, &run)).flatten();
     let runs =

@@ -5,14 +5,17 @@
 //! when the cluster has settled.
 
 mod baseline;
+mod cases;
 pub(crate) mod counterexample;
 mod exhaustive;
 mod generator;
 mod menu;
+pub(crate) mod operations;
 mod operator;
 mod random;
 mod regressions;
 mod report;
+mod systematic;
 mod totals;
 
 use std::fmt;
@@ -23,11 +26,12 @@ pub use self::exhaustive::{DEPTH_MAX, ExhaustiveSearch, STEPS_MAX};
 pub use self::report::{Branch, ExhaustiveReport, SearchSpace};
 pub use self::totals::{Finding, SearchTotals};
 #[doc(hidden)]
-pub use self::{random::RandomCases, regressions::number_from_env, totals::grouped};
+pub use self::{cases::RandomCases, regressions::number_from_env, totals::grouped};
 use super::explore::{Plan, Shard};
 use super::options::CheckSource as _;
 use super::{TestFailure, Trial};
 use crate::event::counted;
+use crate::scenario::internal::resolved;
 use crate::scenario::{ChaosKind, FaultModel, FaultModelError};
 
 /// The reason why a search cannot start.
@@ -88,9 +92,14 @@ pub struct SearchSummary {
 
 impl SearchSummary {
     /// Creates the summary and prints it, so that `cargo test -- --nocapture` shows what a passing
-    /// test has covered.
-    fn print(conclusion: String, totals: SearchTotals) -> Self {
+    /// test has covered. What it has not covered is always shown.
+    fn print(trial: &Trial<'_>, conclusion: String, totals: SearchTotals) -> Self {
+        totals.guarantees.lines().iter().for_each(|line| eprintln!("{line}"));
         eprintln!("{conclusion}");
+        super::whole_test::report_limits(totals.not_tested.iter().cloned());
+        if trial.has_closures() || totals.losses > 0 {
+            super::whole_test::report_damage(&totals.damage);
+        }
         Self { conclusion, totals }
     }
 }
@@ -102,7 +111,7 @@ impl fmt::Display for SearchSummary {
 }
 
 pub(super) struct SearchOptions {
-    cases: u32,
+    cases: Option<u32>,
     shrinks: bool,
     saves_regressions: bool,
     sends_probes: bool,
@@ -110,14 +119,15 @@ pub(super) struct SearchOptions {
 
 impl Default for SearchOptions {
     fn default() -> Self {
-        Self { cases: 200, shrinks: true, saves_regressions: true, sends_probes: true }
+        Self { cases: None, shrinks: true, saves_regressions: true, sends_probes: true }
     }
 }
 
 impl Trial<'_> {
-    /// Sets the number of cases in [`Trial::check_random`]. The default is 200.
+    /// Sets the number of random cases in [`Trial::check_random`], and limits its systematic cases to
+    /// the same number. By default, all systematic cases and 200 random cases run.
     pub fn cases(mut self, count: u32) -> Self {
-        self.search.cases = count;
+        self.search.cases = Some(count);
         self
     }
 
@@ -213,7 +223,7 @@ impl Trial<'_> {
         }
         let conclusion = report.verdict(Shard::WHOLE).1;
         if report.is_passed() {
-            Ok(SearchSummary::print(conclusion, report.totals()))
+            Ok(SearchSummary::print(self, conclusion, report.totals()))
         } else {
             Err(self.unfinished(conclusion, &report.totals()))
         }
@@ -226,6 +236,7 @@ impl Trial<'_> {
             .new_checks()
             .names()
             .into_iter()
+            .chain(resolved(self.scenario).required().iter().map(|it| it.name))
             .map(str::to_owned)
             .chain(self.scenario.listed_checks());
         stated

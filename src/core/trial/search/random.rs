@@ -1,112 +1,100 @@
-//! Tests properties in random cases of a fault model.
+//! Tests properties in the saved, the systematic and the random cases of a fault model.
 
 use std::ops::ControlFlow;
 use std::panic::Location;
-use std::sync::Arc;
 
 use super::baseline::Baseline;
-use super::generator::Generator;
-use super::menu::FaultMenu;
-use super::regressions::{Case, Regressions, number_from_env};
-use super::{Finding, SearchError, SearchSummary, SearchTotals};
+use super::cases::{CaseFaults, CaseResults, RandomCases};
+use super::regressions::{Regressions, number_from_env};
+use super::{Finding, SearchError, SearchSummary, systematic};
 use crate::event::counted;
 use crate::revisions::later::LaterCorrections;
 use crate::revisions::run_revision;
-use crate::scenario::{ChaosKind, FaultModel, Scenario};
+use crate::scenario::{FaultModel, Scenario};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::trial::explore::{Plan, explore};
-use crate::trial::options::CheckSource;
-use crate::trial::simulation::checked_run::CheckedRun;
 use crate::trial::simulation::settled;
-use crate::trial::simulation::setup::RunSetup;
 use crate::trial::{TestFailure, Trial};
-use tribunal_scenario::internal::{Effect, revision};
+use tribunal_scenario::internal::revision;
 
-/// The maximum number of bursts of faults in a case.
-const BURSTS_MAX: usize = 4;
+const DEFAULT_CASES: u64 = 200;
 /// The distance between the first cases of two values of `PROPTEST_RNG_SEED`.
 const CASES_MAX: u64 = 1 << 24;
 
-/// The random cases of a fault model in one scenario.
-#[doc(hidden)]
-pub struct RandomCases {
-    baseline: Baseline,
-    model: FaultModel,
+/// The cases of one test, in the order in which they run.
+struct CasePlan {
+    /// The seed of each saved case, and the scenario with its faults.
+    saved: Vec<(u64, Option<Scenario>)>,
+    systematic: Vec<CaseFaults>,
+    /// The number of systematic cases for which the test has too few cases.
+    omitted: usize,
+    seeds: Vec<u64>,
 }
 
-impl RandomCases {
-    pub fn new(scenario: &Scenario, model: &FaultModel) -> Result<Self, SearchError> {
-        Ok(Self { baseline: Baseline::new(scenario, model, None)?, model: model.clone() })
+impl CasePlan {
+    fn new(
+        baseline: &Baseline,
+        stated: Option<u32>,
+        regressions: Option<&Regressions>,
+    ) -> Result<Self, SearchError> {
+        let stated = number_from_env("PROPTEST_CASES")?.or(stated.map(u64::from));
+        let count = stated.unwrap_or(DEFAULT_CASES);
+        if !(1..=CASES_MAX).contains(&count) {
+            return Err(SearchError::InvalidCases(count));
+        }
+        let mut saved = Vec::new();
+        if let Some(file) = regressions {
+            for case in file.cases() {
+                saved.push((case.seed, file.scenario(&case, &baseline.setup)?));
+            }
+        }
+        let known = SortedSet::from_iter(saved.iter().map(|(seed, _)| *seed));
+        // A scenario file stores its seed as a signed integer.
+        let first = number_from_env("PROPTEST_RNG_SEED")?.unwrap_or(0) % (1 << 38) * CASES_MAX;
+        let seeds = (first..first + count).filter(|seed| !known.contains(seed)).collect();
+        let mut faults = systematic::faults(baseline).into_iter();
+        let kept =
+            faults.by_ref().take(stated.and_then(|it| it.try_into().ok()).unwrap_or(usize::MAX));
+        let systematic = kept.map(|(kind, fault)| CaseFaults::Single(kind, fault.into())).collect();
+        Ok(Self { saved, systematic, omitted: faults.len(), seeds })
     }
 
-    /// Returns the scenario with one burst of faults, of which it keeps those that `is_kept`
-    /// selects by their index. A second burst could overlap the first one if the scenario runs with
-    /// another seed.
-    pub fn scenario(&self, case: u64, is_kept: &dyn Fn(usize) -> bool) -> Option<Scenario> {
-        self.burst(case, is_kept).map(|(scenario, _)| scenario)
+    fn random_cases(&self) -> usize {
+        self.saved.len() + self.seeds.len()
     }
 
-    fn burst(
-        &self,
-        case: u64,
-        is_kept: &dyn Fn(usize) -> bool,
-    ) -> Option<(Scenario, SortedSet<ChaosKind>)> {
-        let Baseline { setup, menu, steps, .. } = &self.baseline;
-        let mut run = CheckedRun::new(Arc::clone(setup), None);
-        let mut generator = Generator::new(menu, steps, self.overlap(), case);
-        generator.inject(&mut run, 1);
-        let mut schedule = run.driver.schedule.clone();
-        schedule.end = run.driver.now().max(setup.planned_end()).plus(setup.timeouts.longest());
-        let mut indexes = 0..;
-        schedule.faults.retain(|fault| fault.is_follow_up || indexes.next().is_some_and(is_kept));
-        Some((schedule.add_to(&setup.original)?, generator.injected))
+    fn systematic_case(&self, index: usize) -> Option<&CaseFaults> {
+        self.systematic.get(index.checked_sub(self.saved.len())?)
     }
 
-    fn overlap(&self) -> u32 {
-        self.model.stated_overlap().unwrap_or(FaultModel::DEFAULT_OVERLAP)
+    /// Returns the seed of a saved or a random case.
+    fn seed(&self, index: usize) -> Option<u64> {
+        let random =
+            || self.seeds.get(index.checked_sub(self.saved.len() + self.systematic.len())?);
+        self.saved.get(index).map(|(seed, _)| seed).or_else(random).copied()
     }
 
-    /// Runs the case with this seed, which decides both the faults and the random choices of the
-    /// run.
-    fn run(
-        &self,
-        seed: u64,
-        source: Option<&dyn CheckSource>,
-    ) -> (SearchTotals, SortedSet<ChaosKind>) {
-        let setup = Arc::new(RunSetup::new(&self.baseline.setup.original, seed));
-        // `[[vary]]` can give each seed different timeouts.
-        let menu = FaultMenu::new(&setup.scenario, &self.model);
-        let mut generator = Generator::new(
-            menu.as_ref().unwrap_or(&self.baseline.menu),
-            &self.baseline.steps,
-            self.overlap(),
-            seed,
-        );
-        let (mut run, mut totals) =
-            (CheckedRun::new(Arc::clone(&setup), source), SearchTotals::default());
-        generator.inject(&mut run, BURSTS_MAX);
-        run.settle(setup.planned_end());
-        let run = run.finish();
-        totals.add_run(&run, &setup.original);
-        // For example, bit rot tests nothing unless the broker reads its disk.
-        let effects = run.outcome.summary.faults.iter().skip(setup.scenario.faults.len());
-        let effective =
-            run.schedule.faults.iter().zip(effects).filter(|(_, it)| it.effect.disk_calls > 0);
-        let disks =
-            Vec::from_iter(effective.filter_map(|(added, _)| match added.spec.action.effect {
-                Effect::Disk { failure, capacity: None, .. } => Some(failure),
-                _ => None,
-            }));
-        generator
-            .injected
-            .retain(|kind| kind.disk_fault().is_none_or(|fault| disks.contains(&fault)));
-        (totals, generator.injected)
+    fn saved_scenario(&self, index: usize) -> Option<&Scenario> {
+        self.saved.get(index)?.1.as_ref()
+    }
+
+    fn describe_failure(&self, index: usize) -> String {
+        let systematic = self.systematic.len();
+        if self.systematic_case(index).is_some() {
+            return format!(
+                "Case {} of {systematic} with a single fault failed",
+                index - self.saved.len() + 1
+            );
+        }
+        let earlier = if index < self.saved.len() { index } else { index - systematic };
+        format!("Case {} of {} failed", earlier + 1, self.random_cases())
     }
 }
 
 impl Trial<'_> {
-    /// Tests the properties and Kafka's guarantees in random cases, each with different faults of
-    /// the model.
+    /// Tests the properties and Kafka's guarantees under the faults of a model. The *systematic* cases
+    /// inject each kind of fault into each role, such as a leader or a consumer. Random cases with
+    /// several faults follow.
     ///
     /// The cases are the same in every run of the test. As in proptest, the environment variable
     /// `PROPTEST_RNG_SEED` selects other cases, `PROPTEST_CASES` overrides their number, and the
@@ -123,80 +111,94 @@ impl Trial<'_> {
             (self.check_source(), |error: SearchError| self.untested(error.to_string()));
         let regressions = Regressions::new(Location::caller(), self.scenario, model)
             .filter(|_| self.search.saves_regressions);
-        let seeds = self.case_seeds(regressions.as_ref()).map_err(invalid)?;
         let baseline = Baseline::new(self.scenario, model, source)
             .and_then(Baseline::verified)
             .map_err(invalid)?;
-        let (mut totals, mut injected) = (baseline.totals.clone(), SortedSet::new());
-        if let Some(finding) = self.main_finding(&totals) {
+        let plan =
+            CasePlan::new(&baseline, self.search.cases, regressions.as_ref()).map_err(invalid)?;
+        if let Some(finding) = self.main_finding(&baseline.totals) {
             return Err(
                 self.refutation(finding, "The test failed without any generated fault".to_owned())
             );
         }
-        let mut saved = SortedMap::new();
-        for ((index, case), file) in (0_u64..).zip(&seeds).zip(regressions.iter().cycle()) {
-            saved.extend(
-                file.scenario(case, &baseline.setup).map_err(invalid)?.map(|it| (index, it)),
-            );
-        }
-        let (cases, mut failed) =
-            (RandomCases { baseline, model: model.clone() }, SortedMap::new());
-        let seed = |index: u64| {
-            usize::try_from(index)
-                .ok()
-                .and_then(|index| seeds.get(index))
-                .map_or(0, |case| case.seed)
-        };
+        let mut results = CaseResults { totals: baseline.totals.clone(), ..CaseResults::default() };
+        let cases = RandomCases { baseline, model: model.clone() };
+        let mut failed = SortedMap::new();
+        let position = |index: u64| usize::try_from(index).unwrap_or_default();
         explore(
-            &Plan::from_seeds(0..seeds.len() as u64),
-            |index| self.run_case(&cases, seed(index), saved.get(&index)),
-            |index, (case, kinds)| {
-                totals.add(&case);
-                injected.extend(kinds);
-                failed.extend((case.failed > 0).then_some((index, case)));
+            &Plan::from_seeds(0..(plan.random_cases() + plan.systematic.len()) as u64),
+            |index| self.run_case(&cases, &plan, position(index)),
+            |index, case| {
+                results.add(&case);
+                failed.extend((case.totals.failed > 0).then_some((position(index), case.totals)));
                 if failed.is_empty() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
             },
         );
-        if let Some((index, finding)) =
-            failed.iter().find_map(|(index, case)| Some((*index, self.main_finding(case)?)))
+        let first =
+            failed.iter().find_map(|(index, case)| Some((*index, self.main_finding(case)?)));
+        let Some((index, finding)) = first else { return self.summarize(&cases, &plan, results) };
+        let mut runs = plan.describe_failure(index);
+        if let Some(replayed) =
+            plan.saved_scenario(index).filter(|it| revision(it).is_some() && self.fails(it))
         {
-            // The cases for services all run with the seed of the scenario.
-            let seed = if self.services.is_some() { self.scenario.seed } else { seed(index) };
-            let replayed = saved.get(&index).filter(|it| revision(it).is_some() && self.fails(it));
-            if let Some(replayed) = replayed {
-                let runs = format!("Case {} of {} failed", index + 1, seeds.len());
-                return Err(self.replayed_refutation(finding, runs, replayed));
-            }
-            let error = regressions.and_then(|regressions| {
-                regressions.save(seed, self.scenario, &finding.1.scenario).err()
-            });
-            let note =
-                error.map(|error| format!(" and could not be saved ({error})")).unwrap_or_default();
-            return Err(self.refutation(
-                finding,
-                format!("Case {} of {} failed{note}", index + 1, seeds.len()),
-            ));
+            return Err(self.replayed_refutation(finding, runs, replayed));
         }
+        // The cases for services all run with the seed of the scenario.
+        let seed =
+            plan.seed(index).filter(|_| self.services.is_none()).unwrap_or(self.scenario.seed);
+        if let Some(Err(error)) =
+            regressions.map(|it| it.save(seed, self.scenario, &finding.1.scenario))
+        {
+            runs += &format!(" and could not be saved ({error})");
+        }
+        Err(self.refutation(finding, runs))
+    }
+
+    /// Returns the result of a search without a violation, which passes only if it has evidence.
+    #[track_caller]
+    fn summarize(
+        &self,
+        cases: &RandomCases,
+        plan: &CasePlan,
+        results: CaseResults,
+    ) -> Result<SearchSummary, TestFailure> {
+        let CaseResults { mut totals, injected, relevant } = results;
+        let kinds = &cases.baseline.menu.kinds;
         // A few cases cannot be expected to contain every kind, so the summary lists only the kinds
         // that occurred.
-        let kinds = &cases.baseline.menu.kinds;
         let missing = kinds
             .iter()
             .find(|(kind, _)| !injected.contains(kind))
-            .filter(|_| injected.is_empty() || seeds.len() >= 16 * kinds.len());
-        if let Some(reason) = missing
-            .map(|(kind, _)| SearchError::NeverGenerated(*kind).to_string())
-            .or(totals.gap("case"))
-        {
+            .filter(|_| injected.is_empty() || plan.random_cases() >= 16 * kinds.len());
+        let mut reason = missing.map(|(kind, _)| SearchError::NeverGenerated(*kind).to_string());
+        let misplaced =
+            Vec::from_iter(injected.iter().filter(|it| !relevant.contains(it)).map(|it| it.word()));
+        if !misplaced.is_empty() {
+            let limit = format!(
+                "{} in the records, because only other files were hit; a broker reads a topic's files \
+                 for a consumer that starts late, and syncs them with flush.messages=1",
+                misplaced.join(", ")
+            );
+            if relevant.is_empty() && totals.guarantees.counts.required().next().is_some() {
+                reason.get_or_insert(format!("not tested: {limit}"));
+            }
+            totals.not_tested.insert(limit);
+        }
+        if let Some(reason) = reason.or(totals.gap("case")) {
             return Err(self.unfinished(reason, &totals));
+        }
+        if plan.omitted > 0 {
+            let all = plan.systematic.len() + plan.omitted;
+            totals.not_tested.insert(format!("{} of the {all} single faults, because the test has too few cases; use `cases({all})`", plan.omitted));
         }
         let names = injected.iter().map(|kind| kind.word()).collect::<Vec<_>>().join(", ");
         let covered = format!(
-            "{} with up to {} of these faults at a time ({names})",
-            counted(seeds.len(), "random case"),
-            cases.overlap()
+            "{} with up to {} of these faults at a time ({names}) and {}",
+            counted(plan.random_cases(), "random case"),
+            cases.overlap(),
+            counted(plan.systematic.len(), "systematic case")
         );
-        Ok(SearchSummary::print(format!("{}.", totals.conclusion(&covered)), totals))
+        Ok(SearchSummary::print(self, format!("{}.", totals.conclusion(&covered)), totals))
     }
 
     fn fails(&self, scenario: &Scenario) -> bool {
@@ -223,39 +225,17 @@ impl Trial<'_> {
         self.refutation_with_rules(finding, runs, replayed)
     }
 
-    fn run_case(
-        &self,
-        cases: &RandomCases,
-        seed: u64,
-        saved: Option<&Scenario>,
-    ) -> (SearchTotals, SortedSet<ChaosKind>) {
-        let run = |scenario: &Scenario| {
-            let mut totals = SearchTotals::default();
-            totals.add_run(&settled::run(scenario, true, self.check_source()), scenario);
-            totals
-        };
-        if let Some(totals) = saved.map(run).filter(|totals| totals.failed + totals.unsettled > 0) {
-            return (totals, SortedSet::new());
+    fn run_case(&self, cases: &RandomCases, plan: &CasePlan, index: usize) -> CaseResults {
+        let source = self.check_source();
+        let saved = plan.saved_scenario(index).map(|it| CaseResults::from_scenario(it, source));
+        if let Some(results) = saved.filter(|it| it.totals.failed + it.totals.unsettled > 0) {
+            return results;
         }
-        if self.services.is_none() {
-            return cases.run(seed, self.check_source());
+        let random = CaseFaults::Random(plan.seed(index).unwrap_or_default());
+        let faults = plan.systematic_case(index).unwrap_or(&random);
+        match self.services {
+            Some(_) => cases.run_with_services(faults, source),
+            None => cases.run(faults, source),
         }
-        let (scenario, kinds) =
-            cases.burst(seed, &|_| true).expect("the generated faults are valid");
-        (run(&scenario), kinds)
-    }
-
-    fn case_seeds(&self, regressions: Option<&Regressions>) -> Result<Vec<Case>, SearchError> {
-        let count = number_from_env("PROPTEST_CASES")?.unwrap_or(self.search.cases.into());
-        if !(1..=CASES_MAX).contains(&count) {
-            return Err(SearchError::InvalidCases(count));
-        }
-        // A scenario file stores its seed as a signed integer.
-        let first = number_from_env("PROPTEST_RNG_SEED")?.unwrap_or(0) % (1 << 38) * CASES_MAX;
-        let mut cases = regressions.map(Regressions::cases).unwrap_or_default();
-        let saved = SortedSet::from_iter(cases.iter().map(|case| case.seed));
-        let new = (first..first + count).filter(|seed| !saved.contains(seed));
-        cases.extend(new.map(|seed| Case { seed, revision: None, faults: None }));
-        Ok(cases)
     }
 }

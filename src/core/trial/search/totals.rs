@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::event::counted;
 use crate::scenario::Scenario;
+use crate::trial::guarantee_totals::GuaranteeTotals;
 use crate::trial::simulation::checked_run::FinishedRun;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,6 +27,11 @@ pub struct SearchTotals {
     /// The text of a scenario that did not settle.
     #[doc(hidden)]
     pub unsettled_example: Option<String>,
+    /// The entries that [`Verdict::not_tested`](crate::Verdict::not_tested) has in every run.
+    pub not_tested: BTreeSet<String>,
+    #[doc(hidden)]
+    pub guarantees: GuaranteeTotals,
+    pub(super) damage: BTreeSet<crate::check::Harm>,
 }
 
 /// The failures of one check, with the first example that has the fewest faults.
@@ -74,6 +80,9 @@ impl SearchTotals {
                 .map(|violation| (violation.check.to_owned(), 1))
                 .collect(),
             findings: BTreeMap::new(),
+            damage: crate::trial::whole_test::damage(outcome),
+            not_tested: outcome.verdict.not_tested.iter().cloned().collect(),
+            guarantees: GuaranteeTotals::from_run(&outcome.verdict.recovery.guarantees, true),
             unsettled_example: (is_undecided && !has_failed && self.unsettled == 0)
                 .then(|| Some(schedule.add_to(base)?.text))
                 .flatten(),
@@ -85,9 +94,13 @@ impl SearchTotals {
     pub fn add(&mut self, other: &Self) {
         if self.runs == 0 {
             self.unexercised.clone_from(&other.unexercised);
+            self.not_tested.clone_from(&other.not_tested);
         } else if other.runs > 0 {
             self.unexercised.retain(|check| other.unexercised.contains(check));
+            self.not_tested.retain(|part| other.not_tested.contains(part));
         }
+        self.damage.extend(&other.damage);
+        self.guarantees.add(&other.guarantees);
         self.unsettled_example =
             self.unsettled_example.take().into_iter().chain(other.unsettled_example.clone()).min();
         // The totals can come from a damaged results file, so they must not overflow.
@@ -111,6 +124,9 @@ impl SearchTotals {
 
     /// Returns the reason why a finished search does not pass although it has no failure.
     pub(super) fn gap(&self, noun: &str) -> Option<String> {
+        if let Some(untested) = self.guarantees.failures().into_iter().next() {
+            return Some(untested.detail);
+        }
         if let Some(check) = self.unexercised.first() {
             return Some(format!(
                 "no {noun} exercised {check} or met its condition, so it was not tested"

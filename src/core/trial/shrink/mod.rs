@@ -44,7 +44,7 @@ pub use self::custom::{Test, TestOutcome, shrink_by};
 pub(super) use self::faults::shrink_faults;
 use self::runner::Runner;
 pub(super) use self::schedule::{
-    AddedFault, AddedSend, Schedule, ending_at, with_custom_check, with_first_faults,
+    AddedFault, AddedSend, Schedule, ending_at, with_failed_property, with_first_faults,
 };
 #[doc(hidden)]
 pub use self::scripted::scripted as fault_document;
@@ -55,9 +55,10 @@ pub(super) use self::workload::shrink_workload;
 use super::Trial;
 use super::batch::{COUNTS, Failure};
 use super::explore::Plan;
+use super::verdict::guarantees::requires;
 use crate::check::Status;
 use crate::scenario::internal::{
-    followed_check, matches_text_with_any_seed, resolve, set_expectation,
+    followed_check, matches_text_with_any_seed, resolve, resolved, set_expectation,
 };
 use crate::scenario::{Document, Expectation, Scenario};
 use crate::time::Duration;
@@ -66,7 +67,8 @@ use crate::time::Duration;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Goal {
     /// The named check is violated, with the same [`ViolationKind`](crate::check::ViolationKind) as
-    /// in the original run. The name can also be that of the rule `skipped` or `leaderless`.
+    /// in the original run. The name can also be that of a required guarantee, or of the rule
+    /// `skipped` or `leaderless`.
     Violated(String),
     /// Records are stored or consumed more than once.
     Twice,
@@ -258,6 +260,7 @@ pub fn shrink_until(
         return Err(ShrinkError::NotShown { seed, shows: violated.collect() });
     };
     let mut keys = keys_for_seed(scenario, seed, &[]).ok_or(ShrinkError::NotInText)?;
+    keep_requirements_of(goal, scenario, &mut keys);
     let mut notes = Vec::new();
     if let Some(wait) = symptom.wait_without_faults() {
         keys.retain(|key| key != "faults" && key != "chaos");
@@ -330,6 +333,17 @@ pub fn script_random_faults(scenario: &Scenario, seed: u64) -> Result<Scenario, 
     script().ok_or(ShrinkError::NotInText)
 }
 
+/// Removes the requirements that are not the goal, because a smaller run may not test them.
+fn keep_requirements_of(goal: &Goal, scenario: &Scenario, keys: &mut Document) {
+    let own = resolved(scenario).required().iter().filter(|it| Some(it.name) == goal.check());
+    let own = Vec::from_iter(own.map(ToString::to_string));
+    if own.is_empty() {
+        keys.remove("require");
+    } else {
+        keys.set("require", own);
+    }
+}
+
 /// Allows the other problems that fail the shrunk run, such as skipped records or a violation that
 /// only its recovery phase shows.
 fn allow_remaining_problems(scenario: &Scenario, expect: &mut Expectation) {
@@ -338,7 +352,10 @@ fn allow_remaining_problems(scenario: &Scenario, expect: &mut Expectation) {
     let allowed: std::collections::BTreeSet<_> =
         verdict.failures.iter().filter_map(super::verdict::FailureReason::allowance).collect();
     expect.allow = allowed.into_iter().collect();
-    let violated = verdict.failures.iter().filter(|failure| failure.is_violated_check());
+    let violated = verdict
+        .failures
+        .iter()
+        .filter(|it| it.is_violated_check() && !requires(scenario, it.check));
     expect.violated.extend(violated.map(|failure| failure.check.to_owned()));
     expect.is_stated = !(expect.allow.is_empty() && expect.violated.is_empty());
 }
@@ -370,8 +387,9 @@ fn describe(
         (_, None) => "a-lost-record",
     };
     keys.set("name", name);
-    let violated =
-        run_result.checks.iter().filter(|check| check.status == Status::Violated && check.decides);
+    let violated = run_result.checks.iter().filter(|check| {
+        check.status == Status::Violated && check.decides && !requires(&scenario, check.name)
+    });
     let violated: Vec<String> = violated.map(|check| check.name.to_owned()).collect();
     let mut expect =
         Expectation { is_stated: !violated.is_empty(), violated, ..Expectation::default() };

@@ -14,6 +14,7 @@ use crate::scenario::{Document, Scenario};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
 use crate::trial::batch::Failure;
+use tribunal_checks::internal::GuaranteeResult;
 use tribunal_scenario::internal::Fault;
 
 /// The faults and sends that were added to a run.
@@ -117,14 +118,18 @@ fn expectation(scenario: &Scenario, keys: &Document) -> Document {
     table
 }
 
-/// Notes the failure of a custom check in a scenario, so that a run without that check does not
-/// appear to pass.
-pub(in crate::trial) fn with_custom_check(
+/// Notes the failure of a property in a scenario, so that a run without the test does not pass.
+pub(in crate::trial) fn with_failed_property(
     scenario: &Scenario,
     failure: &Failure,
+    guarantee: Option<&GuaranteeResult>,
 ) -> Option<Scenario> {
     let mut keys = internal::keys(scenario)?;
-    keys.edit_table("expect", |expect| expect.set("custom", vec![failure.check]));
+
+    match guarantee {
+        Some(result) => keys.set("require", vec![result.requirement.as_str()]),
+        None => keys.edit_table("expect", |expect| expect.set("custom", vec![failure.check])),
+    }
     let story = format!("This run violates {}: {}", failure.check, failure.detail);
     let with_story = replay_of(scenario, &keys.clone().with("story", story));
     Some(scenario.copy_edits_to(with_story.or_else(|| replay_of(scenario, &keys))?))

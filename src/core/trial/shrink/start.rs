@@ -21,6 +21,8 @@ pub(super) fn keys_for_seed(scenario: &Scenario, seed: u64, kept: &[&str]) -> Op
     if let Some(chaos) = &scenario.for_seed(seed).chaos {
         keys.edit_existing_table("chaos", |table| {
             table.remove("swarm");
+            // The default would follow a change of the duration.
+            table.set_default("until", chaos.until.since(crate::time::Instant::ZERO));
             table.set("kinds", chaos.kinds.iter().map(|kind| kind.word()).collect::<Vec<_>>());
         });
     }

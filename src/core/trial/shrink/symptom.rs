@@ -11,12 +11,14 @@ use crate::check::{
     CheckResult, Checks, ClientSummary, Harm, KnownKafkaBug, Status, ViolationKind,
 };
 use crate::scenario::Scenario;
-use crate::scenario::internal::followed_check;
+use crate::scenario::internal::{followed_check, resolved};
 use crate::sim::host::{RunOptions, RunSummary, Session};
 use crate::sorted::StableSort;
 use crate::time::{Duration, Instant};
 use crate::trial::Outcome;
+use crate::trial::verdict::guarantees::requires;
 use crate::trial::verdict::{FailureKind, FailureReason, ServiceCode, Verdict};
+use tribunal_checks::internal::require;
 use tribunal_sim::internal::recover;
 
 /// The maximum number of simulator inputs that a run may process for each event in its budget. The
@@ -41,7 +43,8 @@ pub(super) struct RunResult {
 /// The options of a run.
 #[derive(Clone, Copy)]
 pub(super) struct RunConfig<'a> {
-    /// The check to evaluate as if the scenario's expectation named it. The scenario's own
+    /// The guarantee to evaluate, or the check to evaluate as if the expectation named it.
+    /// The scenario's own
     /// expectation is ignored.
     pub(super) forced_check: Option<&'a str>,
     pub(super) keeps_client_summary: bool,
@@ -57,12 +60,19 @@ impl RunConfig<'_> {
 
     /// Like [`RunConfig::run_to_end`], but returns `None` as soon as the run exceeds `limit`
     /// events.
-    fn run_with_limit(self, scenario: &Scenario, seed: u64, limit: u64) -> Option<RunResult> {
+    fn run_with_limit(mut self, scenario: &Scenario, seed: u64, limit: u64) -> Option<RunResult> {
         let scenario = &*scenario.for_seed(seed);
         let mut guarantees = scenario.guarantees();
         guarantees.named = self.forced_check.map(str::to_owned).into_iter().collect();
         let mut checks = Checks::new(guarantees);
         checks.set_tolerances(scenario.tolerances());
+        for required in resolved(scenario).required() {
+            if Some(required.name) == self.forced_check {
+                require(&mut checks, required);
+                self.keeps_client_summary = true;
+                self.recovers = true;
+            }
+        }
         if self.keeps_client_summary {
             checks.enable_client_summary();
         }
@@ -377,7 +387,8 @@ impl Symptom {
 
 impl FindingKind {
     fn find(scenario: &Scenario, seed: u64, check: &'static str, recovers: bool) -> Option<Self> {
-        let forced_check = scenario.listed_checks().contains(check).then_some(check);
+        let forced_check = (scenario.listed_checks().contains(check) || requires(scenario, check))
+            .then_some(check);
         RunConfig { forced_check, keeps_client_summary: true, recovers }
             .run_to_end(scenario, seed)
             .findings(check)

@@ -137,6 +137,10 @@ impl Driver {
         self.steps.latest.map(|(at, _)| at)
     }
 
+    pub fn topic_disk_faults(&self) -> &[crate::event::DiskFault] {
+        &self.steps.topic_disk_faults
+    }
+
     pub fn record_steps(&mut self) {
         self.steps.recorded = Some(Vec::new());
     }

@@ -6,6 +6,7 @@ pub(super) mod driver;
 mod restarts;
 pub(super) mod settled;
 pub(super) mod setup;
+mod single_case;
 pub(super) mod steps;
 
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use crate::check::RunState;
 use crate::scenario::fault_kinds::missing_duration_key;
 use crate::scenario::{FaultBuilder, Scenario};
 use crate::time::{Duration, Instant};
-use tribunal_scenario::internal::{Effect, read_fault};
+use tribunal_scenario::internal::{Effect, read_fault, resolved};
 
 /// A run that a test drives step by step: inject a fault, advance the time, fork the run and assert
 /// on its state.
@@ -227,6 +228,11 @@ impl<'a> Simulation<'a> {
         self.advance(TICK);
     }
 
+    /// Performs an operation that `tribunal::testing::operations` has generated for this scenario.
+    pub fn apply(&mut self, operation: &super::Operation) {
+        operation.apply(&mut self.0);
+    }
+
     /// Evaluates the built-in checks and the properties as if the run ended now. The run can
     /// continue afterward.
     ///
@@ -248,7 +254,8 @@ impl<'a> Simulation<'a> {
 
     /// Like [`Simulation::check`], but first lets the run settle if it has an `at_end` property,
     /// and runs the recovery phase. This method also fails if a property or a required check was
-    /// never exercised or cannot be decided.
+    /// never exercised or cannot be decided. As in [`Trial::check`](super::Trial::check), another case of
+    /// a proptest test can exercise it instead.
     ///
     /// # Errors
     ///
@@ -256,19 +263,15 @@ impl<'a> Simulation<'a> {
     #[track_caller]
     pub fn finish(mut self) -> Result<(), TestFailure> {
         self.1.set(true);
-        if self.0.source.is_some_and(|it| !it.final_properties().is_empty()) && !self.0.is_settled()
+        let has_requirements = !resolved(&self.0.driver.setup.scenario).required().is_empty();
+        if (has_requirements || self.0.source.is_some_and(|it| !it.final_properties().is_empty()))
+            && !self.0.is_settled()
         {
             self.0.settle(Instant::ZERO);
         }
         let run = self.0.fork().finish();
         self.report(&run)?;
-        let outcome = run.outcome;
-        let Some(reason) = outcome.verdict.failures.first() else { return Ok(()) };
-        Err(TestFailure::new(
-            Failure::new(outcome.seed, reason.check, &reason.detail),
-            None,
-            self.scenario(),
-        ))
+        single_case::require_evidence(&run, self.0.source, &|| self.scenario())
     }
 
     /// Returns a scenario that repeats this run with all of its faults and sends. Save its `text`

@@ -60,10 +60,11 @@ impl RunSetup {
             scenario.listed_checks().iter().any(|check| Harm::from_check(check) == Harm::Stalled);
         let quiet_period = needs_quiet_period.then_some(scenario.heal_time.plus(POSTPONEMENT));
         let quiet_time = consumers.chain(quiet_period).fold(timeouts.brief(), Duration::max);
-        let recovery_limit = scenario
-            .heal_time
-            .plus(scenario.heal_time.max(scenario.tolerances().longest()))
-            .plus(POSTPONEMENT);
+        // A timeout such as `delivery.timeout.ms` can last for weeks, and the recovery phase decides sooner.
+        let tolerances = scenario.tolerances();
+        let longest = tolerances.longest().min(tolerances.plan.patience);
+        let recovery_limit =
+            scenario.heal_time.plus(scenario.heal_time.max(longest)).plus(POSTPONEMENT);
         let has_table = |name: &str| resolved(original).producer_table(name).is_none();
         let senders = scenario
             .producers

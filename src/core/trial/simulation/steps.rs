@@ -10,8 +10,10 @@ use crate::event::{
     ApiKey, ClientFact, CommitFacts, ControllerFact, Event, Fact, GroupFact, GroupId, MessageFacts,
     NetworkFact,
 };
+use crate::event::{DiskFault, WorldFact};
 use crate::event::{OFFSETS_TOPIC, offsets_partition};
 use crate::event::{PartitionFacts, Purpose, StepScope, TopicFacts, is_internal};
+use crate::files::DirectoryPath;
 use crate::ids::PartitionIndex;
 use crate::ids::{Offset, ProcessId, TopicId, TopicPartition};
 use crate::scenario::MessageSpec;
@@ -65,6 +67,8 @@ pub(super) struct StepTracker {
     /// The topics, except for Kafka's internal topics.
     pub topics: SortedMap<TopicId, Arc<TopicFacts>>,
     pub partitions: SortedMap<TopicPartition, Arc<PartitionFacts>>,
+    /// The disk faults that have hit a file of one of `topics`.
+    pub topic_disk_faults: Vec<DiskFault>,
     offsets_topic: Option<Arc<TopicFacts>>,
     offsets_partitions: SortedMap<PartitionIndex, Arc<PartitionFacts>>,
     /// The time, the receiver and the sender of the latest delivery.
@@ -105,6 +109,14 @@ impl StepTracker {
                 if self.offsets_topic.as_ref().is_some_and(|topic| topic.id == partition.topic) =>
             {
                 self.offsets_partitions.insert(partition.partition, Arc::clone(now));
+            }
+            Fact::World(WorldFact::DiskFaulted { file, fault }) => {
+                if let DirectoryPath::Log(_, partition) = file.folder
+                    && self.topics.contains_key(&partition.topic)
+                    && !self.topic_disk_faults.contains(fault)
+                {
+                    self.topic_disk_faults.push(*fault);
+                }
             }
             Fact::Client(ClientFact::CommitInvoked { commit }) => {
                 let is_new = self

@@ -104,6 +104,7 @@ impl Verdict {
         verdict.add_unused_faults(evidence, &findings, &client_summary);
         if let Some(scenario) = scenario {
             verdict.add_scenario(scenario, applications.checks().counts(), names);
+            verdict.add_unenforced_guarantees(scenario, &allowed);
         }
         verdict.add_requirements(requirements, (applications, names, &findings), &allowed);
         verdict.allow(&allowed);

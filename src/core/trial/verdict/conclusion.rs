@@ -114,10 +114,16 @@ impl Verdict {
         let (violations, others): (Vec<_>, Vec<_>) =
             self.failures.iter().partition(|failure| failure.is_violated_check);
         let deciding = findings.iter().filter(|it| it.standing < Standing::Expected);
-        let deciding = deciding.filter_map(|it| Some(it.violation.as_ref()?.check));
+        let deciding = deciding.filter_map(|it| {
+            Some(it.violation.as_ref()?.check).filter(|check| it.checks.first() == Some(check))
+        });
         let checks = distinct(deciding.chain(violations.iter().map(|failure| failure.check)));
-        let violated = (!checks.is_empty())
-            .then(|| format!("{} violated {}", self.subject, check_names(&checks)));
+        let names = if checks.iter().all(|check| self.guarantee(check).is_some()) {
+            join_names(&checks)
+        } else {
+            check_names(&checks)
+        };
+        let violated = (!checks.is_empty()).then(|| format!("{} violated {names}", self.subject));
         distinct(lost.into_iter().chain(violated).chain(others.iter().map(|it| it.summary.clone())))
     }
 }

@@ -11,6 +11,7 @@ use crate::check::{Harm, Subject, Violation};
 use crate::event::counted;
 use crate::ids::{ProcessId, Step};
 use crate::sorted::StableSort;
+use tribunal_checks::internal::{GuaranteeResult, GuaranteeStatus};
 
 /// The effect of a [`Finding`] on the verdict, starting with the strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,7 +62,8 @@ pub struct Finding {
     pub step: Option<Step>,
     /// The checks and rules that report the finding, starting with the one that sets its standing.
     pub checks: Vec<&'static str>,
-    /// The violation that sets the standing, if a built-in check does.
+    /// The violation of a built-in check that sets the standing, or that shows the same damage as
+    /// the guarantee that does.
     pub violation: Option<Violation>,
     /// Whether the lost records were never committed, so that no check of the replicas covers them.
     pub(super) is_uncommitted: bool,
@@ -120,7 +122,8 @@ impl Finding {
         let is_stronger = self.checks.is_empty() || other.standing < self.standing;
         if is_stronger {
             self.standing = other.standing;
-            (self.detail, self.violation) = (other.detail.clone(), other.violation.clone());
+            self.detail.clone_from(&other.detail);
+            self.violation.clone_from(&other.violation);
             self.checks.retain(|check| !other.checks.contains(check));
         }
         for check in &other.checks {
@@ -202,7 +205,13 @@ impl Verdict {
             let is_listed = |known: &Finding| {
                 known.standing <= standing && known.checks.contains(&reason.check)
             };
-            if !(reason.is_violated_check && findings.iter().any(is_listed)) {
+            let guarantee = self.guarantee(reason.check).filter(|it| {
+                it.status == GuaranteeStatus::Violated
+                    && matches!(reason.kind, FailureKind::Violation(_))
+            });
+            if let Some(result) = guarantee {
+                self.add_guarantee(&mut findings, result, standing);
+            } else if !(reason.is_violated_check && findings.iter().any(is_listed)) {
                 self.add_reason(&mut findings, reason, standing);
             }
         }
@@ -228,6 +237,46 @@ impl Verdict {
         }
     }
 
+    /// Adds a violated guarantee to the findings that show the harm of its records.
+    fn add_guarantee(
+        &self,
+        findings: &mut Vec<Finding>,
+        result: &GuaranteeResult,
+        standing: Standing,
+    ) {
+        let records = Vec::from_iter(result.evidence.subjects());
+        let new = Finding {
+            step: result.step.or(result.evidence.steps.last().copied()),
+            checks: vec![result.name()],
+            subject: records.first().cloned().unwrap_or_default(),
+            records: records.len() as u64,
+            ..Finding::new(standing, result.harm, result.detail.clone())
+        };
+        let is_same = |known: &Finding| match (result.harm, known.harm) {
+            (Harm::Skipped, Harm::Skipped) | (Harm::Reprocessed, Harm::Reprocessed) => {
+                result.reader.as_ref().is_none_or(|reader| self.is_about(&known.subject, reader))
+            }
+            (Harm::Lost, Harm::Lost | Harm::Dropped)
+            | (Harm::Duplicated, Harm::Duplicated)
+            | (Harm::Reordered, Harm::Reordered) => {
+                known.subject == Subject::default()
+                    || records.iter().any(|it| it.agrees_with(&known.subject))
+            }
+            _ => false,
+        };
+        let mut is_new = true;
+        for known in findings.iter_mut().filter(|known| is_same(known)) {
+            known.absorb(&Finding { violation: known.violation.clone(), ..new.clone() });
+            is_new = false;
+        }
+        findings.extend(is_new.then_some(new));
+    }
+
+    fn is_about(&self, Subject { group, process, .. }: &Subject, name: &str) -> bool {
+        group.as_deref().is_some_and(|group| group == name)
+            || process.is_some_and(|process| self.names.process(process) == name)
+    }
+
     /// Adds the result of a custom check or of a rule, such as `skipped`.
     fn add_reason(&self, findings: &mut Vec<Finding>, reason: &FailureReason, standing: Standing) {
         let harm = match reason.allowance() {
@@ -250,11 +299,8 @@ impl Verdict {
                 .unwrap_or_default(),
             ..Finding::new(standing, harm, detail.clone())
         };
-        let is_named = |Subject { group, process, .. }: &Subject| {
-            reason.subject.is_empty()
-                || group.as_deref() == Some(&reason.subject)
-                || process.is_some_and(|process| self.names.process(process) == reason.subject)
-        };
+        let is_named =
+            |it: &Subject| reason.subject.is_empty() || self.is_about(it, &reason.subject);
         merge(findings, new, &|it| it.harm == harm && it.records > 0 && is_named(&it.subject));
     }
 }

@@ -15,6 +15,7 @@
 //! | `admin` | admin commands that were rejected or that name no client |
 //! | `records` | skipped records, partitions without a leader and expired tokens |
 //! | `recovery` | work that was stuck or unfinished after the recovery phase |
+//! | `guarantees` | required guarantees that lack evidence |
 //! | `applications` | the records of external applications and services, and the [`Requirements`] of their tests |
 //! | `test_gaps` | signs that a run tested less than its author intended |
 //! | `findings` | the ordered list of everything that these rules and the checks report |
@@ -28,6 +29,7 @@ mod differences;
 pub(crate) mod expectation;
 mod faults;
 mod findings;
+pub(crate) mod guarantees;
 mod hidden_gaps;
 mod others;
 mod outcome;
@@ -131,6 +133,7 @@ pub struct Verdict {
     doubt_kinds: Vec<Allowance>,
     /// The result of the recovery phase.
     pub recovery: Recovery,
+    guarantees: super::guarantee_totals::GuaranteeTotals,
     /// The outcome of the records, if the verdict is that of a run or a trace.
     pub records: Option<RecordAccount>,
     /// The label that replaces `PASSED` because work is stuck.

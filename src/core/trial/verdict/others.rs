@@ -6,12 +6,16 @@ use crate::event::counted;
 use crate::history::{CheckerResult, Severity, Validity};
 use crate::ids::Step;
 use crate::trial::batch::Batch;
+use crate::trial::guarantee_totals::GuaranteeTotals;
 
 impl Verdict {
     /// Evaluates a search. The verdict has one failure for each kind of failure in the batch.
     #[must_use]
     pub fn from_batch(batch: &Batch) -> Self {
-        let mut verdict = Self::default();
+        let mut verdict =
+            Self { guarantees: GuaranteeTotals::from_batch(batch), ..Self::default() };
+        let required =
+            Vec::from_iter(verdict.guarantees.counts.required().map(|(it, _)| it.name()));
         if batch.seeds == 0 && batch.failures.is_empty() {
             verdict.failures.push(FailureReason::new(
                 "seeds",
@@ -27,6 +31,9 @@ impl Verdict {
                 .cloned()
                 .unwrap_or_else(|| FailureKind::Violation(failure.check.to_owned()));
             let summary = match &kind {
+                FailureKind::Violation(_) if required.contains(&failure.check) => {
+                    format!("{runs} violated {}", failure.check)
+                }
                 FailureKind::Violation(_) => format!("{runs} violated the check {}", failure.check),
                 FailureKind::WrongCount(name) => format!("{runs} had a wrong count of {name}"),
                 FailureKind::SkippedRecords => {
@@ -42,6 +49,10 @@ impl Verdict {
                     .with_detail(failure.detail.clone()),
             );
         }
+        let untested = verdict.guarantees.failures().into_iter();
+        verdict.failures.extend(
+            untested.filter(|it| batch.failures.iter().all(|known| known.check != it.check)),
+        );
         let in_every_run = batch.not_tested.iter().filter(|(_, runs)| **runs == batch.seeds);
         verdict.not_tested = in_every_run.map(|(text, _)| text.clone()).collect();
         let runs = counted(batch.seeds, "run");

@@ -9,7 +9,10 @@ impl Verdict {
             match note {
                 PropertyNote::Violated(evidence) => self.evidence.push(evidence),
                 PropertyNote::Undecided(check, reason) => self.add_undecided(check, &reason),
-                _ => {}
+                PropertyNote::Superficial(check) => self.not_tested.push(format!(
+"what became of the records in `{check}`, which listed them but looked up none; \
+                     if it has a filter, that filter may match no record")),
+_ => {}
             }
         }
     }

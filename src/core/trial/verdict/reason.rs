@@ -33,6 +33,9 @@ macro_rules! failure_kinds {
             /// A counter or a topic's record count differs from its expected value. This variant
             /// holds the name of the counter or the topic.
             WrongCount(String),
+            /// A run lacks the evidence for the requirement that this variant holds. Only
+            /// [`Batch::unexercised`](crate::Batch::unexercised) has this kind.
+            MissingEvidence(String),
             $($(#[doc = $doc])+ $variant,)*
         }
 
@@ -43,6 +46,7 @@ macro_rules! failure_kinds {
                 match self {
                     Self::Violation(_) => "violation",
                     Self::WrongCount(_) => "wrong-count",
+                    Self::MissingEvidence(_) => "missing-evidence",
                     $(Self::$variant => $name,)*
                 }
             }

@@ -17,7 +17,8 @@ use crate::sorted::StableSort;
 use crate::time::Duration;
 use crate::trace::{Source, Trace};
 use tribunal_checks::internal::{
-    Explanation, RunResults, StuckWork, record_account, recovery_state,
+    Explanation, GuaranteeResult, RunResults, StuckWork, guarantee_results, record_account,
+    recovery_state,
 };
 
 pub(super) const RECOVERY_COMPLETES: &str = CheckId::RecoveryCompletes.name();
@@ -73,6 +74,7 @@ pub struct Recovery {
     gaps: Vec<(String, String)>,
     pub(super) has_all_leaders: bool,
     records: RecordAccount,
+    pub(in crate::trial) guarantees: Vec<GuaranteeResult>,
 }
 
 // Saved traces contain this encoding. A reader ignores trailing bytes.
@@ -85,7 +87,8 @@ record_fields!(Recovery {
     passed_checks,
     gaps,
     has_all_leaders,
-    records
+    records,
+    guarantees
 });
 
 impl Recovery {
@@ -129,11 +132,16 @@ impl Recovery {
             gaps: gaps.into_iter().map(|(kind, gap)| (kind.name().to_owned(), gap)).collect(),
             has_all_leaders: whole.client_summary.health.leaderless.is_empty(),
             records: record_account(checks),
+            guarantees: guarantee_results(checks),
         }
     }
 
     pub(in crate::trial) fn not_tested(checks: &Checks) -> Self {
-        Self { records: record_account(checks), ..Self::default() }
+        Self {
+            records: record_account(checks),
+            guarantees: guarantee_results(checks),
+            ..Self::default()
+        }
     }
 
     /// Returns one clause for each client or part of the cluster whose work was not done.
@@ -150,8 +158,9 @@ impl Recovery {
         self.gaps.iter().filter_map(gap).collect()
     }
 
-    /// Adds the checks that the phase has exercised to the results of the scripted part.
-    pub(in crate::trial) fn complete_results(&self, results: &mut [CheckResult]) {
+    /// Adds the guarantees, and the checks that the phase has exercised, to the results of the scripted
+    /// part.
+    pub(in crate::trial) fn complete_results(&self, results: &mut Vec<CheckResult>) {
         for result in results.iter_mut().filter(|result| result.kind.is_none()) {
             if let Some((_, detail)) =
                 self.passed_checks.iter().find(|(name, _)| name == result.name)
@@ -159,6 +168,13 @@ impl Recovery {
                 *result = CheckResult::new(result.name, Status::Ok, detail);
             }
         }
+        let worst = self.guarantees.iter().filter(|it| self.guarantee(it.name()) == Some(it));
+        results.extend(worst.map(GuaranteeResult::to_check));
+    }
+
+    /// Returns the worst result with this name. A scenario can require a guarantee for several topics.
+    pub(super) fn guarantee(&self, name: &str) -> Option<&GuaranteeResult> {
+        self.guarantees.iter().filter(|it| it.name() == name).min_by_key(|it| it.status)
     }
 
     /// Stores the result in a trace, which usually lacks the events of the phase.

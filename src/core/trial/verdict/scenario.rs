@@ -117,6 +117,7 @@ impl Verdict {
         verdict.add_late_faults(&scenario.faults, client_summary);
 
         verdict.bind_failures(scenario, expectation);
+        verdict.add_guarantees(scenario, &evidence.recovery.guarantees);
         let loss = verdict.describe_loss(expectation);
         verdict.loss_label = loss.as_ref().map(|(label, _)| *label);
         verdict.confirmed =
@@ -143,7 +144,7 @@ impl Verdict {
                  can do that"
             ));
         }
-        for check in checks {
+        for check in checks.iter().filter(|it| evidence.recovery.guarantee(it.name).is_none()) {
             let is_listed = |names: &[String]| names.iter().any(|name| name == check.name);
             let name = check.name;
             let failure = if is_listed(&expectation.violated) && !is_violated(check) {

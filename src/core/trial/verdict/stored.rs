@@ -125,6 +125,7 @@ impl Verdict {
                 damage: self.damage,
                 is_stored: true,
                 recovery: self.recovery,
+                guarantees: self.guarantees,
                 records: self.records,
                 names: self.names,
                 ..stored

@@ -137,6 +137,17 @@ fn one_short(
     })
 }
 
+/// Applies [`one_short`] to the last commit in a record's partition.
+fn ends_one_short(
+    traffic: &Traffic<'_>,
+    group: &Group<'_>,
+    record: &Append<'_>,
+) -> Option<Mechanism> {
+    let (offset, _) = group.commits.get(&record.partition)?.last()?;
+    let (_, last) = traffic.record_at(record.partition, *offset)?;
+    one_short(traffic, group, last, traffic.fetches_of(Some(group), last).first()?)
+}
+
 fn skip(traffic: &Traffic<'_>, group: &Group<'_>, record: &Append<'_>) -> Option<Mechanism> {
     let partition = traffic.run.verdict.names.partition(record.partition);
     let mut skipped = traffic
@@ -291,6 +302,22 @@ pub(super) fn redelivery(
             let lost = (again.step < end).then(|| interruption(traffic, group, input, fetch))??;
             (lost.event.step < again.step).then_some((fetch, lost, again))
         })?;
+    let between = first.step..again.step;
+    let mut commits = group.commits.get(&input.partition).into_iter().flatten();
+    if let Some((offset, commit)) =
+        commits.find(|(offset, it)| *offset == input.offset && between.contains(&it.step))
+        && let Some(last_commit) = ends_one_short(traffic, group, input)
+    {
+        let text = format!(
+            "The committed offset is one too low. After sending the output, the group committed \
+             {offset}, which is the offset of the input itself, so it resumed with that input. Its \
+             last commit is one too low as well."
+        );
+        let mut mechanism =
+            Mechanism::new(last_commit.rule, text, [first.step, commit.step, again.step]);
+        mechanism.advice = last_commit.advice;
+        return Some(mechanism);
+    }
     // If both sends follow the second fetch, the former member must still have been working, which
     // its rejected commit shows.
     let is_stale = |event: &&Event| {

@@ -1,0 +1,247 @@
+//! The guarantees that a scenario or a test can require, each with the evidence that a pass needs.
+
+use std::fmt;
+
+use super::examination::{Examination, Test};
+use super::{consumers, logs, retention};
+use crate::check::CheckId;
+use tribunal_model::time::Duration;
+
+/// A value that narrows a guarantee.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Parameter {
+    Topic,
+    Group,
+    Output,
+    Period,
+}
+
+impl Parameter {
+    #[must_use]
+    pub fn key(self) -> &'static str {
+        match self {
+            Self::Topic => "topic",
+            Self::Group => "group",
+            Self::Output => "output",
+            Self::Period => "period",
+        }
+    }
+}
+
+/// The kind of event in which a guarantee is most likely to break.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stress {
+    LeaderChange,
+    Retry,
+    /// A consumer resumes a partition after a restart or a rebalance.
+    Resumption,
+    /// Retention or compaction runs. Unlike the other kinds, this one needs no fault.
+    Cleanup,
+}
+
+pub struct GuaranteeInfo {
+    /// The name that a failure shows.
+    pub name: &'static str,
+    /// Another name, which the constructor of the property has.
+    pub alias: Option<&'static str>,
+    /// The built-in check for the part of the guarantee that a configuration promises.
+    pub check: Option<CheckId>,
+    pub sentence: &'static str,
+    pub parameters: &'static [Parameter],
+    /// The noun for what the guarantee examines.
+    pub case: &'static str,
+    pub stress: Stress,
+    pub(super) examine: fn(Test<'_>, &mut Examination),
+}
+
+macro_rules! guarantees {
+    ($($variant:ident $info:expr,)*) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum Guarantee { $($variant),* }
+
+        impl Guarantee {
+            pub const ALL: &[Self] = &[$(Self::$variant),*];
+
+            #[must_use]
+            pub const fn info(self) -> GuaranteeInfo {
+                match self { $(Self::$variant => $info),* }
+            }
+        }
+    };
+}
+
+guarantees! {
+    AcknowledgedRecordsSurvive GuaranteeInfo {
+        name: "acknowledged-records-survive",
+        alias: None,
+        check: Some(CheckId::AnyAckDurable),
+        sentence: "No acknowledged record is lost in a failure.",
+        parameters: &[Parameter::Topic],
+        case: "record",
+        stress: Stress::LeaderChange,
+        examine: logs::records_survive,
+    },
+    StoredOnce GuaranteeInfo {
+        name: "stored-once",
+        alias: None,
+        check: Some(CheckId::NoDuplicates),
+        sentence: "No send is stored twice.",
+        parameters: &[Parameter::Topic],
+        case: "record",
+        stress: Stress::Retry,
+        examine: logs::stored_once,
+    },
+    OrderPerKey GuaranteeInfo {
+        name: "order-per-key",
+        alias: None,
+        check: None,
+        sentence: "One producer's records with one key stay in order.",
+        parameters: &[Parameter::Topic],
+        case: "record",
+        stress: Stress::Retry,
+        examine: logs::order_per_key,
+    },
+    AtLeastOnce GuaranteeInfo {
+        name: "at-least-once",
+        alias: None,
+        check: Some(CheckId::ProcessedAtLeastOnce),
+        sentence: "A group processes every acknowledged record.",
+        parameters: &[Parameter::Topic, Parameter::Group],
+        case: "record",
+        stress: Stress::Resumption,
+        examine: consumers::at_least_once,
+    },
+    AtMostOnce GuaranteeInfo {
+        name: "at-most-once",
+        alias: None,
+        check: Some(CheckId::ProcessedAtMostOnce),
+        sentence: "A group processes no record twice.",
+        parameters: &[Parameter::Topic, Parameter::Group],
+        case: "record",
+        stress: Stress::Resumption,
+        examine: consumers::at_most_once,
+    },
+    OutputExactlyOnce GuaranteeInfo {
+        name: "output-exactly-once",
+        alias: None,
+        check: Some(CheckId::ExactlyOnce),
+        sentence: "Each input record has exactly one output record.",
+        parameters: &[Parameter::Topic, Parameter::Output],
+        case: "record",
+        stress: Stress::Resumption,
+        examine: consumers::exactly_once,
+    },
+    CommitsNeverGoBack GuaranteeInfo {
+        name: "commits-never-go-back",
+        alias: None,
+        check: None,
+        sentence: "No commit lowers a group's committed offset.",
+        parameters: &[Parameter::Group],
+        case: "commit",
+        stress: Stress::Resumption,
+        examine: consumers::commits_advance,
+    },
+    LatestValueSurvives GuaranteeInfo {
+        name: "latest-value-survives",
+        alias: None,
+        check: None,
+        sentence: "A new consumer finds the latest value of each key.",
+        parameters: &[Parameter::Topic],
+        case: "key",
+        stress: Stress::Cleanup,
+        examine: retention::latest_value,
+    },
+    NothingDeletedEarly GuaranteeInfo {
+        name: "nothing-deleted-early",
+        alias: None,
+        check: None,
+        sentence: "No record is deleted before retention.ms has passed.",
+        parameters: &[Parameter::Topic],
+        case: "record",
+        stress: Stress::Cleanup,
+        examine: retention::nothing_early,
+    },
+    Retained GuaranteeInfo {
+        name: "retained",
+        alias: Some("retained-for"),
+        check: None,
+        sentence: "Every acknowledged record is kept for a period.",
+        parameters: &[Parameter::Period, Parameter::Topic],
+        case: "record",
+        stress: Stress::Cleanup,
+        examine: retention::retained,
+    },
+}
+
+impl Guarantee {
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        self.info().name
+    }
+
+    /// Returns the guarantee whose failures have this name.
+    #[must_use]
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|guarantee| guarantee.name() == name)
+    }
+
+    /// Returns every name under which the guarantee can be required.
+    pub fn names(self) -> impl Iterator<Item = &'static str> {
+        let info = self.info();
+        [Some(info.name), info.alias, info.check.map(CheckId::name)].into_iter().flatten()
+    }
+}
+
+/// A guarantee with its subject. A parameter that is `None` selects everything that applies. The
+/// value displays in the syntax of `--require`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RequiredGuarantee {
+    pub guarantee: Guarantee,
+    /// The name that a failure shows, which a Rust test can replace.
+    pub name: &'static str,
+    pub topic: Option<String>,
+    /// A group, or a consumer without a group.
+    pub group: Option<String>,
+    pub output: Option<String>,
+    pub period: Option<Duration>,
+}
+
+impl RequiredGuarantee {
+    #[must_use]
+    pub fn new(guarantee: Guarantee) -> Self {
+        Self {
+            guarantee,
+            name: guarantee.name(),
+            topic: None,
+            group: None,
+            output: None,
+            period: None,
+        }
+    }
+}
+
+impl fmt::Display for RequiredGuarantee {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.guarantee.name())?;
+        for parameter in self.guarantee.info().parameters {
+            let value = match parameter {
+                Parameter::Topic => self.topic.clone(),
+                Parameter::Group => self.group.clone(),
+                Parameter::Output => self.output.clone(),
+                Parameter::Period => self.period.map(period_text),
+            };
+            value.iter().try_for_each(|value| write!(f, ",{}={value}", parameter.key()))?;
+        }
+        Ok(())
+    }
+}
+
+/// Formats a period exactly, in the largest unit that divides it.
+#[must_use]
+pub fn period_text(period: Duration) -> String {
+    let units = [("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1_000), ("ms", 1)];
+    match units.into_iter().find(|(_, millis)| period.0.is_multiple_of(millis * 1_000)) {
+        Some((unit, millis)) => format!("{}{unit}", period.as_millis() / millis),
+        None => format!("{}us", period.0),
+    }
+}

@@ -1,0 +1,127 @@
+//! Finds the setting because of which Kafka does not promise a required guarantee. A test of such a
+//! configuration passes only because it lacks the right fault.
+//!
+//! Tests: `tests/runs/properties/evidence.rs`.
+
+use crate::Scenario;
+use tribunal_checks::internal::Guarantee;
+use tribunal_kafka::client::application::CommitMode;
+use tribunal_kafka::client::consumer::ConsumerSetup;
+use tribunal_model::config::{AutoOffsetReset, IsolationLevel, ProducerConfig};
+use tribunal_model::event::Acks;
+
+/// Returns a phrase such as `acks=1 on shop`, for the given topic and group or for any of them.
+#[must_use]
+pub fn unsafe_setting(
+    scenario: &Scenario,
+    guarantee: Guarantee,
+    topic: Option<&str>,
+    group: Option<&str>,
+) -> Option<String> {
+    let topics = scenario.topics.iter().map(|it| it.name.as_str());
+    topics.filter(|name| topic.is_none_or(|only| only == *name)).find_map(|topic| {
+        let path = RecordPath { scenario, topic, group };
+        path.producers().next()?;
+        match guarantee {
+            Guarantee::AcknowledgedRecordsSurvive | Guarantee::Retained => path.loses(),
+            Guarantee::StoredOnce => path.repeats(),
+            Guarantee::OrderPerKey => path.reorders(),
+            Guarantee::LatestValueSurvives => path.loses().or_else(|| path.reorders()),
+            Guarantee::AtLeastOnce | Guarantee::AtMostOnce | Guarantee::OutputExactlyOnce => {
+                path.consumers().find_map(|consumer| path.for_consumer(guarantee, consumer))
+            }
+            Guarantee::CommitsNeverGoBack | Guarantee::NothingDeletedEarly => None,
+        }
+    })
+}
+
+/// The clients of one topic.
+#[derive(Clone, Copy)]
+struct RecordPath<'a> {
+    scenario: &'a Scenario,
+    topic: &'a str,
+    group: Option<&'a str>,
+}
+
+impl<'a> RecordPath<'a> {
+    fn producers(self) -> impl Iterator<Item = (&'a String, &'a ProducerConfig)> {
+        let producers = self
+            .scenario
+            .producers
+            .iter()
+            .map(|it| (&it.setup.name, &it.setup.topic, &it.setup.config));
+        let outputs = self.scenario.consumers.iter().filter_map(|it| {
+            let writes = it.setup.application.writes.as_ref()?;
+            Some((&it.setup.name, &writes.topic, &writes.config))
+        });
+        producers
+            .chain(outputs)
+            .filter(move |it| it.1 == self.topic)
+            .map(|(name, _, config)| (name, config))
+    }
+
+    fn consumers(self) -> impl Iterator<Item = &'a ConsumerSetup> {
+        self.scenario.consumers.iter().map(|it| &it.setup).filter(move |it| {
+            let mut topics = it.subscribe.iter().chain(it.assign.iter().map(|(topic, _)| topic));
+            let name = it.config.group_id.as_ref().map_or(it.name.as_str(), |group| group.as_str());
+            it.share.is_none()
+                && topics.any(|topic| topic == self.topic)
+                && self.group.is_none_or(|only| only == name)
+        })
+    }
+
+    fn loses(self) -> Option<String> {
+        if let Some((name, config)) = self.producers().find(|(_, config)| config.acks != Acks::All)
+        {
+            return Some(format!("{} on {name}", config.acks.text()));
+        }
+        let topic = self.scenario.topics.iter().find(|it| it.name == self.topic)?;
+        let config = self.scenario.topic_config(&topic.config);
+        let setting =
+            match topic.assignment.first().map_or(topic.replication_factor.into(), Vec::len) {
+                1 => "one replica",
+                _ if config.unclean_leader_election => "unclean.leader.election.enable=true",
+                _ if config.min_insync_replicas < 2 => "min.insync.replicas=1",
+                _ => return None,
+            };
+        Some(format!("{setting} for {}", topic.name))
+    }
+
+    fn repeats(self) -> Option<String> {
+        self.without_idempotence(|config| config.retries > 0 && config.acks != Acks::None)
+    }
+
+    fn reorders(self) -> Option<String> {
+        self.without_idempotence(|config| config.max_in_flight > 1)
+    }
+
+    fn without_idempotence(self, is_affected: fn(&ProducerConfig) -> bool) -> Option<String> {
+        let (name, _) =
+            self.producers().find(|(_, it)| !it.enable_idempotence && is_affected(it))?;
+        Some(format!("enable.idempotence=false on {name}"))
+    }
+
+    fn for_consumer(self, guarantee: Guarantee, consumer: &ConsumerSetup) -> Option<String> {
+        let ConsumerSetup { name, config, application, .. } = consumer;
+        let commits_first = application.commit == CommitMode::BeforeProcessing;
+        let reads_aborted = config.isolation_level != IsolationLevel::ReadCommitted
+            && self.producers().any(|(_, it)| it.transactional_id.is_some());
+        let setting = match guarantee {
+            Guarantee::AtMostOnce if commits_first => return self.repeats(),
+            Guarantee::AtMostOnce => "processing before the commit",
+            Guarantee::OutputExactlyOnce
+                if application.writes.as_ref()?.config.transactional_id.is_none() =>
+            {
+                "output outside a transaction"
+            }
+            Guarantee::OutputExactlyOnce if reads_aborted => "isolation.level=read_uncommitted",
+            _ if commits_first || application.hands_over => {
+                "commits that do not wait for the processing"
+            }
+            _ if config.auto_offset_reset == AutoOffsetReset::Latest => "auto.offset.reset=latest",
+            Guarantee::OutputExactlyOnce => return self.loses().or_else(|| self.repeats()),
+            _ => return self.loses(),
+        };
+        Some(format!("{setting} on {name}"))
+    }
+}
