@@ -11,6 +11,7 @@ use tribunal_core::check::client_summary::{
 };
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::Names;
+use tribunal_core::internal::{GuaranteeLine, GuaranteeStatus, guarantee_lines};
 use tribunal_core::time::Duration;
 use tribunal_core::trial::diagnosis::{Diagnosis, Incident, Trigger};
 use tribunal_core::trial::verdict::Finding;
@@ -105,6 +106,7 @@ pub fn of_verdict(verdict: &Verdict) -> Value {
             "after_last_fault_ms": verdict.recovery.after_last_fault.map(Duration::as_millis),
             "owed": verdict.recovery.owed().collect::<Value>(),
         },
+        "guarantees": guarantees_json(&guarantee_lines(verdict)),
         "findings": verdict.findings().iter().map(finding).collect::<Value>(),
         "failures": reasons(&verdict.failures),
         "allowed": reasons(&verdict.allowed),
@@ -115,6 +117,26 @@ pub fn of_verdict(verdict: &Verdict) -> Value {
             .map(|violation| of_violation(violation, &verdict.names))
             .collect::<Value>(),
     })
+}
+
+#[doc(hidden)]
+pub fn guarantees_json(lines: &[GuaranteeLine]) -> Value {
+    let entry = |line: &GuaranteeLine| {
+        let status = match line.status {
+            GuaranteeStatus::Holds => "holds",
+            GuaranteeStatus::Violated => "violated",
+            _ => "not-tested",
+        };
+        json!({
+            "name": line.name,
+            "status": status,
+            "detail": line.text,
+            "runs": line.counts.runs,
+            "violated": line.counts.violated,
+            "examined": line.counts.cases,
+        })
+    };
+    lines.iter().map(entry).collect()
 }
 
 fn of_violation(violation: &Violation, names: &Names) -> Value {

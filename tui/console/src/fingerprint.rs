@@ -23,6 +23,8 @@ pub struct FingerprintOption {
     /// Tribunal adds this option to the replay commands that it prints.
     #[arg(long)]
     pub(crate) fingerprint: Option<Fingerprint>,
+    #[command(flatten)]
+    pub(crate) required: crate::guarantees::RequireOption,
 }
 
 impl FingerprintOption {

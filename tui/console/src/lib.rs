@@ -15,6 +15,8 @@ pub mod files;
 pub mod fingerprint;
 mod former_names;
 #[cfg(not(target_family = "wasm"))]
+mod guarantees;
+#[cfg(not(target_family = "wasm"))]
 pub mod history;
 #[doc(hidden)]
 pub mod incidents;

@@ -27,7 +27,17 @@ impl From<ReplayError> for Problem {
 /// Returns the run that the options of a command select.
 #[must_use]
 pub fn reference(options: &ScenarioOptions, option: &FingerprintOption) -> RunReference {
-    RunReference { fingerprint: option.fingerprint.clone(), ..options.into() }
+    RunReference {
+        fingerprint: option.fingerprint.clone(),
+        requirements: option.required.requirements.clone(),
+        ..options.into()
+    }
+}
+
+/// Returns the options for another run with the same requirements.
+#[must_use]
+pub fn without_fingerprint(option: &FingerprintOption) -> FingerprintOption {
+    FingerprintOption { fingerprint: None, ..option.clone() }
 }
 
 /// Reads the scenario of a run, and returns it with the seed.

@@ -2,10 +2,12 @@
 
 use tribunal_core::check::RecordAccount;
 use tribunal_core::event::counted;
+use tribunal_core::internal::guarantee_lines;
 use tribunal_core::trial::verdict::Standing;
 use tribunal_core::{Verdict, VerdictStatus};
 pub use tribunal_serve::json::of_verdict as json;
 
+use crate::guarantees::add_line;
 use crate::output::{self, escape_line};
 use crate::problem::Problem;
 use crate::run::page::{Page, Rank};
@@ -61,9 +63,14 @@ pub(crate) fn add_warnings(page: &mut Page, verdict: &Verdict, is_short: bool) {
     }
 }
 
-/// Adds the lines for the records and the recovery, which precede the result line of a run.
+/// Adds the lines for the guarantees, the records and the recovery, which precede the result of a run.
 pub(crate) fn add_outcome(page: &mut Page, verdict: &Verdict) {
     if let Some(records) = &verdict.records {
+        // The result line names each guarantee that fails a run.
+        let lines = guarantee_lines(verdict)
+            .into_iter()
+            .filter(|_| verdict.status() != VerdictStatus::Failed);
+        lines.for_each(|line| add_line(page, &line));
         add_outcome_lines(page, records, &verdict.recovery.to_string());
     }
 }

@@ -6,11 +6,15 @@ use std::path::PathBuf;
 use clap::Args;
 use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::fingerprint::failure_names;
+use tribunal_console::internal::RequireOption;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::report::RerunCommand;
 use tribunal_console::search::run::{ReportOptions, SEEDS_MAX, SeedSearch};
 use tribunal_console::source::{Changes, find, seeds, shard};
 use tribunal_console::{output, shutdown};
+use tribunal_core::internal::Guarantee;
+use tribunal_core::scenario::internal::{resolved, with_requirements};
+use tribunal_core::trace::internal::CommandLine;
 use tribunal_core::trial::explore::{Plan, Shard};
 use tribunal_core::{ChaosKind, FaultModel, Scenario};
 
@@ -81,6 +85,8 @@ pub(crate) struct Explore {
     report: ReportOptions,
     #[command(flatten)]
     changes: Changes,
+    #[command(flatten)]
+    required: RequireOption,
 }
 
 impl Explore {
@@ -100,7 +106,11 @@ impl Explore {
             OutputKind::Appended,
         )?;
         let paths = paths.writing_into(self.shrink.as_deref())?;
-        let scenario = self.changes.apply(find(&self.scenario)?)?;
+        let requirements = &self.required.requirements;
+        let scenario =
+            self.changes.apply(with_requirements(&find(&self.scenario)?, requirements)?)?;
+        let required =
+            requirements.iter().fold(CommandLine::default(), |line, it| line.option("require", it));
         let jobs = self
             .jobs
             .unwrap_or_else(|| {
@@ -115,7 +125,7 @@ impl Explore {
         let plan = Plan { seeds, jobs, shard: self.shard.unwrap_or(Shard::WHOLE) };
         let rerun = RerunCommand {
             scenario: self.scenario.clone(),
-            arguments: self.changes.as_arguments(&self.changes.settings),
+            arguments: required.to_suffix() + &self.changes.as_arguments(&self.changes.settings),
         };
         let search = SeedSearch {
             scenario,
@@ -129,6 +139,14 @@ impl Explore {
             json: self.json,
         };
         if let Some(check) = &self.find {
+            let is_required =
+                resolved(&search.scenario).required().iter().any(|it| it.name == check);
+            if Guarantee::from_name(check).is_some() && !is_required {
+                return Err(Problem::with_help(
+                    format!("the scenario does not require {check}"),
+                    format!("add `--require {check}`"),
+                ));
+            }
             return search.find(check);
         }
         match self.exhaustive {

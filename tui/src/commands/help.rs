@@ -11,16 +11,16 @@ and disk faults, and replays any failure from its seed.";
 /// The commands that the program's help shows, under the use that they serve.
 const USES: [(&str, &[&str]); 4] = [
     ("Replay a failure", &["run", "museum"]),
-    ("Test a guarantee", &["explore", "test", "audit"]),
+    ("Test a guarantee", &["new", "explore", "test", "audit"]),
     ("Walk through a run", &["watch", "play"]),
     ("Take the course", &["book", "learn"]),
 ];
 
-const MORE: &str = "More: tribunal COMMAND -h, tribunal --list commands, tribunal --list scenarios";
+const MORE: &str = "More: tribunal COMMAND -h, tribunal --list commands (or scenarios, guarantees)";
 
 /// Each command with its summary, the arguments of an example, and the options of its short help.
 /// The full help of a command comes from the doc comment of its type.
-const COMMANDS: [(&str, &str, &str, &str); 24] = [
+const COMMANDS: [(&str, &str, &str, &str); 25] = [
     (
         "run",
         "Run a scenario and report what happened",
@@ -33,11 +33,12 @@ const COMMANDS: [(&str, &str, &str, &str); 24] = [
         "r1",
         "seeds json",
     ),
+    ("new", "Write a scenario with random faults to start from", "shop", ""),
     (
         "explore",
         "Run a scenario with many seeds and list the distinct failures",
         "safe-settings --seeds 0..100 --set producer.shop.acks=1",
-        "seeds set exhaustive until-failure shrink",
+        "require seeds set exhaustive shrink",
     ),
     (
         "test",
@@ -136,7 +137,7 @@ const HEADINGS: [(&str, &str); 10] = [
     ("The report", "json quiet checks long steps all coverage budget no-fixes doom"),
     (
         "The verdict",
-        "guarantee ignore each strict allow count expect within fail-on accept max-stall ww-deps timeout defer-verdict",
+        "require guarantee ignore each strict allow count expect within fail-on accept max-stall ww-deps timeout defer-verdict",
     ),
     ("Files", "trace metrics history results session markdown save html page"),
     (

@@ -14,6 +14,7 @@ mod import;
 mod learn;
 mod merge;
 mod museum;
+mod new;
 mod open;
 mod play;
 mod replay;
@@ -40,7 +41,7 @@ static VERSION: LazyLock<String> = LazyLock::new(tribunal_core::trace::revision:
 struct Arguments {
     #[command(subcommand)]
     command: Option<ProgramCommand>,
-    /// List the commands or the built-in scenarios.
+    /// List the commands, the built-in scenarios or the guarantees.
     #[arg(long, value_name = "WHAT")]
     list: Option<Listing>,
 }
@@ -49,10 +50,12 @@ struct Arguments {
 enum Listing {
     Commands,
     Scenarios,
+    Guarantees,
 }
 
 #[derive(Subcommand, Debug)]
 enum ProgramCommand {
+    New(new::New),
     Run(run::Run),
     Watch(watch::Watch),
     Play(play::Play),
@@ -108,6 +111,7 @@ impl ProgramCommand {
             | Self::Export(_)
             | Self::Dump(_)
             | Self::Import(_)
+            | Self::New(_)
             | Self::Book(_)
             | Self::Schema
             | Self::Completions { .. } => OnClosedPipe::Succeed,
@@ -150,7 +154,11 @@ pub(crate) fn run() -> ExitCode {
             None => scenarios::browse(),
             Some(Listing::Commands) => output::print(&help::all_commands()),
             Some(Listing::Scenarios) => scenarios::list(),
+            Some(Listing::Guarantees) => {
+                output::print(&tribunal_console::internal::guarantee_list())
+            }
         },
+        Some(ProgramCommand::New(command)) => command.execute(),
         Some(ProgramCommand::Run(command)) => command.execute(),
         Some(ProgramCommand::Watch(command)) => command.execute(),
         Some(ProgramCommand::Play(command)) => command.execute(),

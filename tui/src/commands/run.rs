@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use tribunal_console::files::{self, CommandPaths, OutputKind};
 use tribunal_console::fingerprint::{FingerprintOption, ReplayNotice};
-use tribunal_console::internal::{Report, compare, load, reference};
+use tribunal_console::internal::{Report, compare, load, reference, without_fingerprint};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::progress::ProgressBar;
 use tribunal_console::run::diagnosis::Budget;
@@ -294,7 +294,7 @@ impl Run {
             trace: numbered(&self.trace),
             metrics: numbered(&self.metrics),
             history: numbered(&self.history),
-            fingerprint: FingerprintOption::default(),
+            fingerprint: without_fingerprint(&self.fingerprint),
             ..self.clone()
         }
     }

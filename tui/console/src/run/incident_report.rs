@@ -138,11 +138,14 @@ impl IncidentReport<'_> {
 
     pub(super) fn add_rest(&self, page: &mut Page, mut printed: usize) {
         // A violation inside the cluster must not hide what happened to the clients.
-        if self.diagnosis.leading().is_some_and(|it| it.kind == IncidentKind::Violation)
-            && let Some(other) =
-                self.diagnosis.incidents.iter().find(|it| {
-                    it.kind != IncidentKind::Violation && it.kind <= IncidentKind::NoLeader
-                })
+        if self.diagnosis.leading().is_some_and(|it| {
+            it.kind == IncidentKind::Violation
+                && self.diagnosis.finding(it).is_none_or(|finding| finding.records == 0)
+        }) && let Some(other) = self
+            .diagnosis
+            .incidents
+            .iter()
+            .find(|it| it.kind != IncidentKind::Violation && it.kind <= IncidentKind::NoLeader)
         {
             page.row(Rank::Required, Color::Plain, "Also: ", &other.symptom);
             printed += 1;

@@ -1,11 +1,12 @@
 //! The text that `tribunal run` prints: what happened, the cause, the fix and the result.
 
 use tribunal_core::check::{CheckResult, Status, check_info};
-use tribunal_core::event::{Acks, counted};
+use tribunal_core::config::Profile;
+use tribunal_core::event::counted;
 use tribunal_core::ids::Step;
-use tribunal_core::internal::{deciding_check, fingerprint};
+use tribunal_core::internal::{Guarantee, deciding_check, fingerprint};
 use tribunal_core::scenario::internal::nearest_expectation;
-use tribunal_core::scenario::{Omissions, ProducerSpec, Scenario, ScenarioKind, embedded};
+use tribunal_core::scenario::{MUSEUM, Omissions, Scenario, ScenarioKind, embedded};
 use tribunal_core::trace::fingerprint::RunDigest;
 use tribunal_core::trace::fold::{self, CollapsedEvents, Part};
 use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
@@ -65,6 +66,9 @@ impl Report<'_> {
         let deciding = diagnosis.findings.first().filter(|it| it.standing < Standing::Expected);
         let heading =
             format!("{}, seed {:#x}: {}", title(scenario), outcome.seed, cluster(scenario));
+        if let Some(notice) = edition_notice(scenario) {
+            page.row(Rank::Required, Color::Warning, "", &notice);
+        }
         page.row(Rank::Required, Color::Plain, "", &heading);
         if deciding.is_none() && !scenario.story.is_empty() {
             page.row(Rank::Background, Color::Faint, "", &scenario.story.replace('\n', " "));
@@ -101,11 +105,6 @@ impl Report<'_> {
             outcome.account.as_ref().filter(|it| is_clean && it.lines().is_empty())
         {
             page.row(Rank::Useful, Color::Plain, "", &summary.to_string());
-        }
-        if let Some(note) = default_note(scenario)
-            .filter(|_| deciding.is_none() && embedded(&scenario.name).is_none())
-        {
-            page.row(Rank::Useful, Color::Faint, "", note);
         }
         if lists_checks {
             page.print(self.printer, true)?;
@@ -213,6 +212,7 @@ impl Report<'_> {
     /// Prints the scenario's name, description and setup.
     fn print_heading(&self) -> Result<(), Problem> {
         let scenario = self.scenario;
+        edition_notice(scenario).iter().try_for_each(|it| self.printer.text(Color::Warning, it))?;
         let colon = if scenario.story.is_empty() { "" } else { ":" };
         let heading = format!("{}{colon} {}", title(scenario), scenario.story).replace('\n', " ");
         self.printer.text(Color::Plain, &heading)?;
@@ -313,7 +313,8 @@ impl Report<'_> {
                 Status::Violated => "✗",
                 Status::NotExercised | Status::NotPromised => "·",
             };
-            let guarantee = check_info(check.name).map_or("", |info| info.sentence);
+            let required = Guarantee::from_name(check.name).map_or("", |it| it.info().sentence);
+            let guarantee = check_info(check.name).map_or(required, |info| info.sentence);
             output::line(&format!(
                 "  {symbol} {:<14} {:<24} {guarantee}",
                 check.label(),
@@ -393,19 +394,22 @@ fn describe_setup(scenario: &Scenario, seed: u64) -> String {
     for (label, items) in [("Random settings", settings), ("Omitted with this seed", omitted)] {
         lines.extend((!items.is_empty()).then(|| format!("{label}: {}", items.join(", "))));
     }
-    lines.extend(default_note(scenario).map(str::to_owned));
+
     lines.join("\n")
 }
 
-/// Returns a note for the scenario's author if a default differs from Kafka's.
-fn default_note(scenario: &Scenario) -> Option<&'static str> {
-    let is_not_idempotent = |producer: &ProducerSpec| {
-        !producer.setup.config.enable_idempotence && producer.setup.config.acks == Acks::All
-    };
-    (scenario.edition == 1 && scenario.producers.iter().any(is_not_idempotent)).then_some(
-        "Unlike in Kafka, producers are not idempotent by default, because the file has no \
-         `edition = 3`.",
-    )
+/// Returns the first lines of the report on a user's file that has no `edition`.
+pub(crate) fn edition_notice(scenario: &Scenario) -> Option<String> {
+    let is_built_in =
+        embedded(&scenario.name).is_some() || MUSEUM.iter().any(|it| it.0 == scenario.name);
+    if scenario.edition > 1 || is_built_in || scenario.document()?.has("edition") {
+        return None;
+    }
+    let timeouts = if scenario.profile == Profile::Fast { "timeouts are shortened, " } else { "" };
+    Some(format!(
+        "This is not today's Kafka, because the file has no edition: {timeouts}producers are not \
+         idempotent by default, and later corrections are off. Add `edition = 3` as its first line."
+    ))
 }
 
 /// Returns the results of a `measure` scenario: its counters, and how long the partitions of each

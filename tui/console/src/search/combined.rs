@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use tribunal_core::internal::GuaranteeTotals;
 use tribunal_core::trace::fingerprint::RunIdentity;
 use tribunal_core::trial::batch::Batch;
 
@@ -94,6 +95,9 @@ impl CombinedRuns {
         ] {
             *runs = runs.saturating_sub(repeated.len() as u64);
         }
+        line.not_tested.values_mut().for_each(|runs| *runs = line.seeds);
+        line.unexercised.clear();
+        GuaranteeTotals::default().store_in(&mut line);
         (line.events, line.turns, line.counts, line.spared) = Default::default();
         line
     }

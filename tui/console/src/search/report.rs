@@ -3,12 +3,14 @@
 use tribunal_core::Verdict;
 use tribunal_core::check::{CheckId, Harm};
 use tribunal_core::event::counted;
+use tribunal_core::internal::{Guarantee, GuaranteeStatus, GuaranteeTotals};
 use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
 use tribunal_core::trial::batch::{Batch, Failure, FailureKind, Kind};
 
 use super::commands::ReplayCommands;
 use super::diagnosis::SeedIncident;
+use crate::guarantees::add_line;
 use crate::output::line;
 use crate::problem::Problem;
 use crate::run::page::{Page, Rank};
@@ -95,6 +97,10 @@ impl SearchReport<'_> {
     fn page(&self, rerun: &ReplayCommands, incident: Option<&SeedIncident>, is_long: bool) -> Page {
         let (batch, mut page) = (self.batch, Page::default());
         self.add_failures(&mut page, rerun, incident, is_long);
+        self.add_guarantees(&mut page, rerun, incident);
+        if let Some(summary) = rerun.host_comparison.summary() {
+            page.row(Rank::Required, Color::Faint, "", &summary);
+        }
         if is_long || batch.failures.is_empty() {
             self.add_examples(&mut page, rerun, is_long);
         }
@@ -150,7 +156,8 @@ impl SearchReport<'_> {
         is_long: bool,
     ) {
         let (mut seeds, mut omitted) = (Vec::new(), 0_usize);
-        for kind in ordered_kinds(self.batch) {
+        for kind in ordered_kinds(self.batch).into_iter().filter(|it| is_long || !is_guarantee(it))
+        {
             let Failure { seed, check, detail } = kind.shortest;
             if !is_long && (seeds.contains(seed) || seeds.len() == RUNS_MAX) {
                 omitted += 1;
@@ -167,17 +174,47 @@ impl SearchReport<'_> {
                 Some(_) => format!("{count} failed the rule `{check}`"),
             };
             page.row(Rank::Required, Color::Bad, "✗ ", &format!("{heading}: {detail}"));
-            incident.iter().filter(|_| seeds.is_empty()).for_each(|it| it.add_to(page));
+            incident
+                .iter()
+                .filter(|_| seeds.is_empty() && !is_guarantee(&kind))
+                .for_each(|it| it.add_to(page));
             page.command(Rank::Required, "  ", &rerun.for_failure(kind.shortest));
             page.blank();
             seeds.push(*seed);
         }
-        if let Some(summary) = rerun.host_comparison.summary() {
-            page.row(Rank::Required, Color::Faint, "", &summary);
-        }
         if omitted > 0 {
             let text = format!("{} of failure (--long)", counted(omitted, "more kind"));
             page.row(Rank::Required, Color::Faint, "… ", &text);
+        }
+    }
+
+    /// Adds one line for each guarantee, and the shortest run that violates it.
+    fn add_guarantees(
+        &self,
+        page: &mut Page,
+        rerun: &ReplayCommands,
+        incident: Option<&SeedIncident>,
+    ) {
+        let kinds = ordered_kinds(self.batch);
+        let lines = GuaranteeTotals::from_batch(self.batch).lines();
+        for line in &lines {
+            add_line(page, line);
+            let mut own = kinds
+                .iter()
+                .enumerate()
+                .filter(|(_, it)| it.shortest.check == line.name && is_guarantee(it));
+            if let Some((index, kind)) =
+                own.next().filter(|_| line.status == GuaranteeStatus::Violated)
+            {
+                page.labeled(Rank::Useful, "Example", &kind.shortest.detail);
+                if let Some(cause) = incident.filter(|_| index == 0).and_then(SeedIncident::cause) {
+                    page.labeled(Rank::Useful, "Cause", cause);
+                }
+                page.command(Rank::Required, "  ", &rerun.for_failure(kind.shortest));
+            }
+        }
+        if !lines.is_empty() {
+            page.blank();
         }
     }
 
@@ -236,12 +273,18 @@ pub fn print_verdict(verdict: &Verdict) -> Result<(), Problem> {
     line(&format!("{}.", verdict.conclusion()))
 }
 
+fn is_guarantee(kind: &Kind<'_>) -> bool {
+    Guarantee::from_name(kind.shortest.check).is_some()
+        && matches!(kind.kind, Some(FailureKind::Violation(_)))
+}
+
 /// Returns the kinds of failure in the order of a run's findings.
 pub(super) fn ordered_kinds(batch: &Batch) -> Vec<Kind<'_>> {
     let mut kinds = batch.kinds();
     kinds.stable_sort_by_key(|kind| {
         let check = CheckId::from_name(kind.shortest.check);
-        (check.map_or(Harm::Unmet, CheckId::harm), check)
+        let guarantee = Guarantee::from_name(kind.shortest.check).filter(|_| is_guarantee(kind));
+        (guarantee, check.map_or(Harm::Unmet, CheckId::harm), check)
     });
     kinds
 }

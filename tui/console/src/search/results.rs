@@ -12,6 +12,7 @@ use serde_json::{Map, Value, json};
 use tribunal_core::check::RecordAccount;
 use tribunal_core::check::{Counts, KnownKafkaBug};
 use tribunal_core::coverage::{CoveragePoint, MARKS};
+use tribunal_core::internal::GuaranteeTotals;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::REVISION;
@@ -24,6 +25,7 @@ use tribunal_core::trial::verdict::Verdict;
 use super::commands::{ReplayCommands, reported_seeds};
 use super::report::RerunCommand;
 use crate::fingerprint::failure_names;
+use crate::guarantees::StoredGuarantees;
 use crate::json::counts_json;
 use crate::output::escape_line;
 use crate::verdict;
@@ -232,6 +234,11 @@ pub(super) fn format_line_with(
                 json!([batch.omitted.recovered, batch.omitted.stuck]),
             );
         }
+        let guarantees = StoredGuarantees::from(GuaranteeTotals::from_batch(batch));
+        if !guarantees.is_empty() {
+            object.insert("guarantees".to_owned(), json!(guarantees));
+            object.insert("not_tested".to_owned(), json!(Verdict::from_batch(batch).not_tested));
+        }
         let runs = batch.omitted.little_work;
         if runs != LittleWork::default() {
             let stored = json!([runs.sends, runs.transactions, runs.processing]);
@@ -316,6 +323,11 @@ struct ResultsLine {
     recovery: [u64; 2],
     #[serde(default)]
     records: BTreeMap<String, u64>,
+    #[serde(default)]
+    guarantees: StoredGuarantees,
+    /// What none of the runs has tested.
+    #[serde(default)]
+    not_tested: Vec<String>,
 }
 
 /// Parses a line written by [`format_line`].
@@ -392,6 +404,8 @@ pub(super) fn read_line_with_digests(text: &str) -> Result<(Batch, Vec<StoredDig
     let runs = &mut batch.omitted.little_work;
     [runs.sends, runs.transactions, runs.processing] =
         line.little_work.map(|count| count.min(batch.seeds));
+    GuaranteeTotals::from(line.guarantees).store_in(&mut batch);
+    batch.not_tested = line.not_tested.into_iter().map(|part| (part, batch.seeds)).collect();
     batch.counts = Counts::default();
     for (name, count) in line.counts {
         *batch.counts.by_name_mut(&name).ok_or_else(|| format!("unknown counter `{name}`"))? =

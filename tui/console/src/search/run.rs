@@ -31,6 +31,7 @@ use crate::output;
 use crate::problem::{ExitVerdict, Problem};
 use crate::progress::ProgressBar;
 use crate::replay::saved_run;
+use crate::run::run_report::edition_notice;
 use crate::stopwatch::Stopwatch;
 
 /// A search for failing seeds. The fields after `repeat` are the options of `tribunal explore`.
@@ -203,6 +204,7 @@ impl SeedSearch<'_> {
             ];
             stream.end(&batch_json_with(&batch, &verdict, &commands, extra))?;
         } else {
+            edition_notice(scenario).iter().try_for_each(|notice| output::line(notice))?;
             let report = SearchReport {
                 name: &scenario.name,
                 repeat: rerun,

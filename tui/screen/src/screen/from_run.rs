@@ -44,17 +44,24 @@ impl Recording {
             });
         let guide = Guide::from_run(&scenario, &trace.events, &checks);
 
+        let violated = checks.iter().filter(|it| it.status == Status::Violated);
+        let violated = Vec::from_iter(violated.map(|it| it.name));
         let findings = checks.into_iter().map(|check| CheckFinding {
             name: check.name.to_owned(),
             status: Some(check.status),
-            step: check.step,
+            // A missing record violates a guarantee only at the end of the run.
+            step: check.step.or(trace
+                .last()
+                .filter(|_| check_info(check.name).is_none() && check.status == Status::Violated)),
             place: check.place.map(|position| (position.partition, position.offset)),
             detail: check.detail,
         });
         // The trace of a Rust test stores the violations of its properties.
         let stored = Verdict::from_stored(&trace).into_iter().flat_map(|verdict| verdict.failures);
         let properties = stored.filter(|it| {
-            check_info(it.check).is_none() && matches!(it.kind, FailureKind::Violation(_))
+            check_info(it.check).is_none()
+                && !violated.contains(&it.check)
+                && matches!(it.kind, FailureKind::Violation(_))
         });
         let properties = properties.map(|failure| CheckFinding {
             name: failure.check.to_owned(),

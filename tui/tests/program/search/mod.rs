@@ -2,6 +2,7 @@
 
 mod diagnosis;
 mod exhaustive;
+mod guarantees;
 mod results_files;
 #[cfg(unix)]
 mod schedulers;

@@ -10,6 +10,7 @@ use tribunal_core::scenario::internal::{former_versions, with_rules_of};
 use tribunal_core::scenario::{ChaosKind, Scenario, run_text};
 use tribunal_core::trial::search::{Branch, ExhaustiveReport, SearchSpace};
 
+use crate::guarantees::StoredGuarantees;
 use crate::problem::Problem;
 use crate::search::journal::{Journal, JournalReader};
 
@@ -75,6 +76,10 @@ struct Line {
     losses: u64,
     tolerated: BTreeMap<String, u64>,
     unexercised: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "StoredGuarantees::is_empty")]
+    guarantees: StoredGuarantees,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    not_tested: BTreeSet<String>,
     /// The number of schedules for each check, and the faults, the detail and the scenario of its
     /// example.
     findings: BTreeMap<String, (u64, usize, String, String)>,
@@ -96,6 +101,8 @@ impl From<Branch> for Line {
             losses: totals.losses,
             tolerated: totals.tolerated,
             unexercised: totals.unexercised,
+            guarantees: totals.guarantees.into(),
+            not_tested: totals.not_tested,
             findings: findings.collect(),
         }
     }
@@ -109,6 +116,8 @@ impl From<Line> for Branch {
         (totals.runs, totals.events, totals.failed) = (line.schedules, line.events, line.failed);
         (totals.unsettled, totals.losses) = (line.unsettled, line.losses);
         (totals.tolerated, totals.unexercised) = (line.tolerated, line.unexercised);
+        totals.guarantees = line.guarantees.into();
+        totals.not_tested = line.not_tested;
         for (check, stored) in line.findings {
             let finding = totals.findings.entry(check).or_default();
             (finding.runs, finding.faults, finding.detail, finding.scenario) = stored;

@@ -20,6 +20,7 @@ use super::journal::JournalReader;
 use super::run::SeedSearch;
 use crate::problem::{ExitVerdict, Problem};
 use crate::progress::ProgressBar;
+use crate::run::run_report::edition_notice;
 use crate::stopwatch::Stopwatch;
 use crate::{output, shutdown};
 
@@ -98,6 +99,7 @@ impl SeedSearch<'_> {
             120..7_200 => counted(seconds / 60, "minute"),
             _ => counted(seconds / 3_600, "hour"),
         };
+        edition_notice(&self.scenario).iter().try_for_each(|notice| output::line(notice))?;
         let name = &self.scenario.name;
         output::line(&format!(
             "{name}: searching {missing} of {}, one for each first fault",

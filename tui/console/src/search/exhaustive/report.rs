@@ -90,6 +90,7 @@ impl ReportOptions<'_> {
             }));
         }
         if self.json {
+            let guarantees = tribunal_serve::json::guarantees_json(&totals.guarantees.lines());
             let object = json!({
                 "scenario": self.name,
                 "depth": space.depth,
@@ -105,12 +106,18 @@ impl ReportOptions<'_> {
                 "schedules_with_loss": totals.losses,
                 "tolerated": totals.tolerated,
                 "failures": failures,
-                "verdict": { "status": status.as_str(), "conclusion": conclusion },
+                "verdict": {
+                    "status": status.as_str(),
+                    "conclusion": conclusion,
+                    "guarantees": guarantees,
+                    "not_tested": totals.not_tested,
+                },
             });
             output::line(&object.to_string())?;
         } else {
-            let advice = "To see a schedule that loses a record, add holds = \
-                          [\"any-ack-durable\"] to [expect].";
+            lines.extend(totals.guarantees.lines().iter().map(ToString::to_string));
+            lines.extend(totals.not_tested.iter().map(|part| format!("Not tested: {part}")));
+            let advice = "To see a schedule that loses a record, add --require acknowledged-records-survive.";
             lines.extend(
                 (totals.losses > 0).then(|| advice.to_owned()).into_iter().chain([conclusion]),
             );
