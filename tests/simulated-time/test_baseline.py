@@ -1,5 +1,6 @@
 """A service is compared with its own output without faults, and passes only if something was checked."""
 
+import json
 import sys
 from xml.etree import ElementTree
 
@@ -61,6 +62,26 @@ def test_a_mistake_is_named_in_the_report_and_in_its_trace(arguments, options, c
 
 def test_a_commit_that_omits_the_last_record_is_named():
     assert "commit its offset plus one" in run(EACH, service("copy", "one-short")).output
+
+
+def test_a_repeated_output_is_traced_to_a_commit_that_is_one_too_low():
+    result = run(f"{BASELINE} {AFTER_COMMIT} --guarantee exactly-once", service("copy", "one-short"))
+    assert "The committed offset is one too low" in result.text
+
+
+@pytest.mark.parametrize(("mistake", "status"), [("", 0), ("short-flush", 1)])
+def test_the_baseline_combines_a_broker_outage_with_a_crash(mistake, status):
+    result = run(f"{BASELINE} --outages isolated-leader,application-killed --json", service("copy", mistake))
+    summary = json.loads(result.output.splitlines()[-1])
+    assert (result.status, summary["runs"], 7700000000001 in summary["failed_seeds"]) == (status, 16, status == 1)
+
+
+def test_a_failed_verification_says_that_input_was_redelivered():
+    write("count.py", """import os, sqlite3
+[[count]] = sqlite3.connect(os.environ["TRIBUNAL_STATE_DIR"] + "/db").execute("SELECT count(*) FROM orders")
+assert count == 24""")
+    result = run(f"{BASELINE} {BEFORE_COMMIT} --verify '{sys.executable} count.py'", service("database", "twice"))
+    assert (result.status, "Kafka redelivered" in result.text) == (1, True)
 
 
 def test_a_finished_results_file_does_not_vouch_for_a_changed_service():

@@ -52,7 +52,7 @@ while True:
         consumer.commit(record, asynchronous=False)
     for topic, key, value in outputs(record):
         producer.produce(topic, value, key, on_delivery=lambda error, _: errors.append(error))
-    producer.flush()
+    producer.flush(2 if MISTAKE == "short-flush" else -1)
     if any(errors) and MISTAKE == "pause":
         consumer.pause(consumer.assignment())
     elif any(errors) and MISTAKE in ("divert", "resend"):

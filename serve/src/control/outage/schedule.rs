@@ -2,7 +2,8 @@
 //!
 //! The seeds take turns among the variants of the selected outages, so that a short range of seeds
 //! tries each of them. In the first round, an outage starts as early as possible. In later rounds,
-//! it starts at a random time, and every second round adds other outages.
+//! it starts at a random time, and every second round adds other outages. A few reserved seeds
+//! combine each outage of the brokers with the crash of the application.
 
 use tribunal_core::sorted::StableSort;
 use tribunal_core::time::Duration;
@@ -17,6 +18,9 @@ const LONG_DOWNTIME: Duration = Duration::from_secs(310);
 const LONG_DOWNTIME_INTERVAL: u64 = 3;
 /// The latest start of an outage if the length of the application's work is unknown.
 const UNKNOWN_PERIOD: Duration = Duration::from_secs(8);
+
+/// The first of the reserved seeds, which no range of ordinary seeds reaches.
+const FIRST_COMBINED_SEED: u64 = 7_700_000_000_000;
 
 #[derive(Clone, Debug, Default)]
 pub struct OutageSchedule {
@@ -71,8 +75,27 @@ impl OutageSchedule {
         self.variants.len() as u64
     }
 
+    /// Returns the seeds that kill the application during an outage of the brokers, right after its first
+    /// commit. Whatever it has committed but not yet written is then lost.
+    #[must_use]
+    pub fn combined_seeds(&self) -> Vec<u64> {
+        self.combinations().map(|(seed, _)| seed).collect()
+    }
+
+    fn combinations(&self) -> impl Iterator<Item = (u64, Outage)> {
+        let is_selected = |outage| self.variants.iter().any(|variant| variant.outage == outage);
+        (FIRST_COMBINED_SEED..).zip(Outage::ALL.iter().copied()).filter(move |(_, outage)| {
+            !outage.needs_instance()
+                && is_selected(*outage)
+                && is_selected(Outage::ApplicationKilled)
+        })
+    }
+
     #[must_use]
     pub fn outages_of(&self, seed: u64) -> Vec<OutageSpec> {
+        if let Some((_, outage)) = self.combinations().find(|(reserved, _)| *reserved == seed) {
+            return vec![outage.into(), Outage::ApplicationKilled.into()];
+        }
         let Some(round) = seed.checked_div(self.round_length()) else { return Vec::new() };
         let random = |purpose: &str, number: u64| {
             xxh64(purpose.as_bytes(), xxh64(&number.to_le_bytes(), seed))
@@ -113,6 +136,21 @@ impl OutageSchedule {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn reserved_seeds_combine_each_broker_outage_with_a_crash() {
+        let schedule = OutageSchedule::new(Outage::ALL, None, true);
+        let names = |seed| Vec::from_iter(schedule.outages_of(seed).iter().map(|it| it.outage));
+        let expected = Outage::ALL.iter().filter(|it| !it.needs_instance());
+        assert!(
+            schedule
+                .combined_seeds()
+                .into_iter()
+                .map(names)
+                .eq(expected.map(|it| [*it, Outage::ApplicationKilled]))
+        );
+        assert!(OutageSchedule::new(&Outage::STANDARD, None, true).combined_seeds().is_empty());
+    }
 
     #[test]
     fn first_round_tries_every_outage_alone() {

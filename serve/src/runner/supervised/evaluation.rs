@@ -141,6 +141,12 @@ impl ActiveRun<'_> {
             Some(failure)
         } else {
             let problem = self.control.monitor.shared.supervisor.borrow().verify();
+            if problem.is_some()
+                && run.diagnoses
+                && let Ok((_, trace)) = self.live.recording()
+            {
+                rows.push(("input", super::redelivery::describe(&trace.events)));
+            }
             rows.extend(
                 problem
                     .iter()

@@ -7,6 +7,7 @@
 use std::collections::VecDeque;
 use std::io::Read as _;
 
+use serde::de::IgnoredAny;
 use tribunal_core::encoding::decode;
 use tribunal_core::live::Live;
 use tribunal_core::time::{Duration, Instant};
@@ -83,10 +84,9 @@ impl TopicInput {
         if size.map_err(|error| error.to_string())? as u64 > FILE_MAX {
             return Err(format!("the file is larger than {} MiB", FILE_MAX >> 20));
         }
-        let lines =
-            bytes.split(|byte| *byte == b'\n').map(|line| line.strip_suffix(b"\r").unwrap_or(line));
+        reject_json_document(&bytes)?;
         for (number, line) in
-            (1..).zip(lines).filter(|(_, line)| !line.is_empty()).take(RECORDS_MAX + 1)
+            (1..).zip(lines(&bytes)).filter(|(_, line)| !is_blank(line)).take(RECORDS_MAX + 1)
         {
             let line = std::str::from_utf8(line).map_err(|_| {
                 "the text is not UTF-8; use Base64 in --input-records for binary data".to_owned()
@@ -100,6 +100,40 @@ impl TopicInput {
             _ => Err(too_many()),
         }
     }
+}
+
+/// Splits a text at LF and CRLF, or at CR if it has no other line ends.
+fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let end = if text.trim_ascii_end().contains(&b'\n') { b'\n' } else { b'\r' };
+    text.split(move |byte| *byte == end).map(|mut line| {
+        while let [rest @ .., b'\r' | b'\n'] = line {
+            line = rest;
+        }
+        line
+    })
+}
+
+fn is_blank(line: &[u8]) -> bool {
+    std::str::from_utf8(line).is_ok_and(|line| line.trim().is_empty())
+}
+
+/// Rejects JSON whose lines would not be the records that its author means.
+fn reject_json_document(text: &[u8]) -> Result<(), String> {
+    let mut values = serde_json::Deserializer::from_slice(text).into_iter::<IgnoredAny>();
+    let Some(Ok(_)) = values.next() else { return Ok(()) };
+    let (first, rest) = text.split_at(values.byte_offset());
+    let first = first.trim_ascii();
+    if first.starts_with(b"[") && is_blank(rest) {
+        return Err("the file is a JSON array, but each record must be one line; convert it with \
+                    `jq -c '.[]'`"
+            .to_owned());
+    }
+    if lines(first).nth(1).is_some() {
+        return Err("a JSON value spans several lines, but each record must be one line; convert \
+                    the file with `jq -c .`"
+            .to_owned());
+    }
+    Ok(())
 }
 
 fn split(text: &str) -> Result<(&str, &str), String> {
@@ -192,6 +226,31 @@ impl InputFeed {
             Ok(())
         } else {
             control.enqueue_input(live, &self.topic, due).map(drop)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn line_ends_and_blank_lines_change_no_record() {
+        for text in ["a\nb c", "a\r\nb c\r\n", "a\rb c\r", "a\rb c\n", "\na\r\r\n \t\nb c\n  "] {
+            let records = Vec::from_iter(lines(text.as_bytes()).filter(|line| !is_blank(line)));
+            assert_eq!(records, [&b"a"[..], b"b c"], "{text:?}");
+        }
+    }
+
+    #[test]
+    fn json_document_is_rejected_unless_each_value_has_one_line() {
+        for (text, cause) in
+            [("[\n{},\n{}\n]\n", "array"), ("[1, 2]", "array"), ("{\r\"a\": 1}", "spans")]
+        {
+            assert!(reject_json_document(text.as_bytes()).is_err_and(|it| it.contains(cause)));
+        }
+        for text in ["[1]\n[2]", "{}\n{}", "[INFO] started", "1\t[2]"] {
+            assert_eq!(reject_json_document(text.as_bytes()), Ok(()));
         }
     }
 }

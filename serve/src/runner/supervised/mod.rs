@@ -15,6 +15,7 @@ mod evaluation;
 mod input;
 mod preparation;
 mod record_file;
+mod redelivery;
 mod rules;
 
 use std::path::Path;

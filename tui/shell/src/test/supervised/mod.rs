@@ -47,6 +47,8 @@ struct Search<'a> {
     scenario: Option<Scenario>,
     schedule: OutageSchedule,
     plan: Plan,
+    /// The seeds that run in addition to those of `plan`.
+    combined_seeds: Vec<u64>,
     interrupt: Interrupt,
 
     has_failed: AtomicBool,
@@ -154,9 +156,12 @@ impl Test {
             (!test.inputs.is_empty()).then_some(test.input_time),
             test.is_simulated,
         );
+        let mut combined_seeds = Vec::new();
         let seeds = match (options.seeds.clone(), self.seed) {
             (Some(seeds), _) => seeds,
             (None, None) if !outages.is_empty() && self.repeat == 1 => {
+                combined_seeds
+                    .extend(schedule.combined_seeds().into_iter().filter(|_| options.baseline));
                 0..schedule.round_length() * if test.is_simulated { SIMULATED_ROUNDS } else { 1 }
             }
             (None, seed) => {
@@ -176,6 +181,7 @@ impl Test {
             scenario,
             schedule,
             plan,
+            combined_seeds,
             interrupt,
             has_failed: AtomicBool::new(false),
         };
@@ -197,6 +203,25 @@ impl Search<'_> {
         self.plan.seeds.end - self.plan.seeds.start == 1
             && self.options.supervision.results.is_none()
             && self.plan.shard == Shard::WHOLE
+    }
+
+    /// Returns the numbers of all runs, which [`Search::seed_of`] turns into seeds.
+    fn numbers(&self) -> Plan {
+        let seeds = self.plan.seeds.start..self.plan.seeds.end + self.combined_seeds.len() as u64;
+        Plan { seeds, ..self.plan.clone() }
+    }
+
+    /// The combined seeds precede the last round, so that `merge` notices if a test ends before them.
+    fn seed_of(&self, number: u64) -> u64 {
+        let last_round = self.plan.seeds.end.saturating_sub(self.schedule.round_length());
+        let Some(index) = number.checked_sub(last_round).and_then(|it| usize::try_from(it).ok())
+        else {
+            return number;
+        };
+        self.combined_seeds
+            .get(index)
+            .copied()
+            .unwrap_or_else(|| number - self.combined_seeds.len() as u64)
     }
 
     fn case_of(&self, seed: u64) -> Case {
@@ -238,9 +263,12 @@ impl Search<'_> {
             options.supervision.results.as_deref().filter(|file| is_requested && file.is_file())
         {
             let (_, runs) = ApplicationResultsFile::open(file, &self.header())?;
-            if runs.iter().filter(|run| self.plan.seeds.contains(&run.seed)).count() as u64
-                >= self.plan.count()
-            {
+            let is_planned =
+                |seed| self.plan.seeds.contains(seed) || self.combined_seeds.contains(seed);
+            let planned = runs.iter().filter(|run| is_planned(&run.seed)).count() as u64;
+            // The results of an earlier release have no combined seeds.
+            let has_combined = runs.iter().any(|run| self.combined_seeds.contains(&run.seed));
+            if planned >= if has_combined { self.numbers().count() } else { self.plan.count() } {
                 files::replace(file, "").map_err(|error| Problem::cannot_write(file, error))?;
             }
         }
@@ -428,13 +456,16 @@ impl Search<'_> {
             (BTreeMap::new(), Ok(()), ProgressBar::new(!options.json));
         let mut failed = runs.values().filter(|run| run.failure.is_some()).count();
         let mut times = BTreeMap::new();
-        let run_seed = |seed: u64| {
+        let numbers = self.numbers();
+        let run_seed = |number: u64| {
+            let seed = self.seed_of(number);
             let started = Stopwatch::start();
             done.binary_search(&seed)
                 .is_err()
                 .then(|| (self.run_seed(seed, &bar), started.elapsed()))
         };
-        explore(&self.plan, run_seed, |seed, finished| {
+        explore(&numbers, run_seed, |number, finished| {
+            let seed = self.seed_of(number);
             let Some((finished, time)) = finished.filter(|_| outcome.is_ok()) else {
                 return ControlFlow::Continue(());
             };
@@ -449,7 +480,7 @@ impl Search<'_> {
                 times.insert(seed, time);
                 Ok(())
             });
-            bar.show(runs.len() as u64, self.plan.count(), &format!("seeds, {failed} failed"));
+            bar.show(runs.len() as u64, numbers.count(), &format!("seeds, {failed} failed"));
             let stops = outcome.is_err()
                 || output::is_closed()
                 || (options.supervision.until_failure && failed > 0);
@@ -459,7 +490,7 @@ impl Search<'_> {
         let is_interrupted = self.interrupt.load(Ordering::Relaxed);
         outcome.or_else(|problem| if is_interrupted { Ok(()) } else { Err(problem) })?;
         let left = if is_interrupted || failed == 0 {
-            self.plan.count().saturating_sub(runs.len() as u64)
+            numbers.count().saturating_sub(runs.len() as u64)
         } else {
             0
         };
