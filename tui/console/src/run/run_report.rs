@@ -398,17 +398,17 @@ fn describe_setup(scenario: &Scenario, seed: u64) -> String {
     lines.join("\n")
 }
 
-/// Returns the first lines of the report on a user's file that has no `edition`.
+/// Returns the first line of the report on a user's file that has no `edition`.
 pub(crate) fn edition_notice(scenario: &Scenario) -> Option<String> {
     let is_built_in =
         embedded(&scenario.name).is_some() || MUSEUM.iter().any(|it| it.0 == scenario.name);
     if scenario.edition > 1 || is_built_in || scenario.document()?.has("edition") {
         return None;
     }
-    let timeouts = if scenario.profile == Profile::Fast { "timeouts are shortened, " } else { "" };
+    let timeouts = if scenario.profile == Profile::Fast { "timeouts are shorter and " } else { "" };
     Some(format!(
-        "This is not today's Kafka, because the file has no edition: {timeouts}producers are not \
-         idempotent by default, and later corrections are off. Add `edition = 3` as its first line."
+        "This is not today's Kafka: {timeouts}idempotence is off by default. Start the file with \
+         `edition = 3`."
     ))
 }
 

@@ -456,11 +456,15 @@ fn generate_excerpt(excerpt: &Excerpt) -> Result<String, String> {
 fn tribunal(command: &str) -> Output {
     let mut program = program(split_command(command));
     program.current_dir(root()).env("NO_COLOR", "1");
-    if !command.starts_with("learn") {
+    let is_tutorial = command.contains(" shop.toml");
+    if !command.starts_with("learn") && !command.starts_with("new") && !is_tutorial {
         return program.output().expect("the binary was built");
     }
-    // `learn` writes answer files, so each command gets an empty directory.
+    // `learn` and `new` write files, so each command gets an empty directory.
     let directory = Directory::empty();
+    if is_tutorial {
+        directory.run("new shop");
+    }
     program.current_dir(&directory.0).output().expect("the binary was built")
 }
 
