@@ -197,7 +197,7 @@ fn reads_committed(setup: &&ConsumerSetup) -> bool {
 
 /// Returns whether a permanent fault with this action would prevent the cluster from converging.
 /// The convergence check ignores processes that are down and does not depend on clocks.
-fn prevents_convergence(action: &FaultAction) -> bool {
+pub(super) fn prevents_convergence(action: &FaultAction) -> bool {
     matches!(
         action,
         FaultAction::Pause { .. }

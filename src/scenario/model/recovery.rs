@@ -1,10 +1,12 @@
 //! Describes the work that a scenario's clients owe in the recovery phase, and how long it may take.
 
+use super::guarantees::prevents_convergence;
 use super::tolerances::{consumer_recovery, default_heal_time, election, server_recovery};
-use crate::{ConsumerSpec, ProducerSpec, Scenario};
+use crate::{ConsumerSpec, ProducerSpec, Scenario, Target};
 use tribunal_checks::internal::{ConsumerPlan, ProducerPlan, RecoveryPlan, deadline_length};
 use tribunal_kafka::client::application::{ApplicationSetup, CommitMode};
 use tribunal_model::context::{Command, ConsumerCommand};
+use tribunal_model::ids::ProcessId;
 use tribunal_model::time::Duration;
 
 pub(super) fn plan(scenario: &Scenario) -> RecoveryPlan {
@@ -29,7 +31,26 @@ pub(super) fn plan(scenario: &Scenario) -> RecoveryPlan {
         cleaner_patience: Duration(scenario.cluster.config.cleaner_backoff.0.saturating_mul(4)),
         producers: producers.map(|it| (it.setup.process, producer_plan(it))).collect(),
         consumers: consumers.map(|it| (it.setup.process, consumer_plan(it))).collect(),
+        impaired_clients: impaired_clients(scenario).unwrap_or_default(),
     }
+}
+
+/// Returns the clients that the permanent faults affect, or `None` if a fault affects a server.
+fn impaired_clients(scenario: &Scenario) -> Option<Vec<ProcessId>> {
+    let clients = |targets: &[Target]| {
+        let all = targets.iter().map(|target| match target {
+            Target::Process(client @ ProcessId::Client(_)) => Some(*client),
+            _ => None,
+        });
+        all.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())
+    };
+    let permanent = scenario.faults.iter().filter(|fault| fault.lasts.is_none());
+    let mut impaired = Vec::new();
+    for fault in permanent.filter(|fault| prevents_convergence(&fault.action)) {
+        let (from, to) = fault.action.sides().unwrap_or((fault.action.victims(), &[]));
+        impaired.extend(clients(from).or_else(|| clients(to))?);
+    }
+    Some(impaired)
 }
 
 fn producer_plan(ProducerSpec { setup, .. }: &ProducerSpec) -> ProducerPlan {

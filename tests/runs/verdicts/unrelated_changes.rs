@@ -266,6 +266,35 @@ fn unrelated_changes_never_hide_a_failure() {
     );
 }
 
+#[test]
+fn permanent_fault_explains_only_the_stalls_of_its_own_client() {
+    for (client, expected) in [("other", "FAILED"), ("shop", "NO VERDICT")] {
+        // The static member restarts while its instance ID is still in use.
+        let crash = "{ at = '20s', crash = 'c', restart-after = '1s' }";
+        let scenario = parse_valid(&format!(
+            "name = 'stalled'
+             edition = 3
+             duration = '30s'
+             cluster = {{ brokers = 3 }}
+             topics = [{{ name = 't' }}, {{ name = 'u' }}]
+             producers = [
+                 {{ id = 'shop', topic = 't', send = [{{ at = '25s', value = 'a' }}] }},
+                 {{ id = 'other', topic = 'u', send = [{{ at = '2s', value = 'b' }}] }},
+             ]
+             faults = [{{ at = '22s', cut = ['{client}', ['b1', 'b2', 'b3']], heal = 'never' }}, {}]
+             [[consumers]]
+             id = 'c'
+             group = 'g'
+             instance = 'static'
+             topics = ['t']
+             config = {{ 'group.protocol' = 'consumer' }}",
+            if client == "other" { crash } else { "" }
+        ));
+        let verdict = run(&scenario, None, 1).verdict;
+        assert_eq!(verdict.status().label(), expected, "{verdict}");
+    }
+}
+
 /// Adds a fault or a setting that affects the original processes.
 fn interfere(random: &mut Random, original: &FailingRun) -> String {
     let (mut tables, scenario) = (original.tables.clone(), &original.scenario);
@@ -329,7 +358,12 @@ fn no_fault_or_setting_turns_the_same_damage_into_a_pass() {
             .expect("a change is valid");
         let outcome = run(&changed, original.bug, original.seed);
         *statuses.entry(outcome.verdict.status().label()).or_default() += 1;
-        if outcome.verdict.is_passed() && outcomes(&outcome) == original.outcomes {
+        // `heal-time` is the deadline of `converges`, so a late recovery can meet a longer one.
+        let is_in_time = original.checks == ["converges"]
+            && changed.heal_time > original.scenario.heal_time
+            && outcome.verdict.recovery.status
+                == tribunal::trial::verdict::RecoveryStatus::Complete;
+        if outcome.verdict.is_passed() && !is_in_time && outcomes(&outcome) == original.outcomes {
             println!("# case {case}\n{}", changed.text);
             hidden.push(format!("case {case} hides {:?}: {}", original.checks, outcome.verdict));
         }

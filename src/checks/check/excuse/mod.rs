@@ -235,7 +235,7 @@ pub(super) fn classify(
                 .or_else(|| producers.forgotten_batch(case))
                 .or_else(|| progress.stall(case, dependencies)),
             // The outage of a recovery phase excuses nothing, but these stalls do not depend on it.
-            (Rule::Stall, ..) => {
+            (Rule::Stall, ..) if case.check == CheckId::RecoveryCompletes => {
                 positions.inherited_epoch(case).or_else(|| producers.forgotten_batch(case))
             }
             (Rule::NoEligibleLeader, "no-partition-leader", _) => {

@@ -50,6 +50,22 @@ impl ClusterWork {
             || shared.disruptions.has_failed_link()
     }
 
+    /// Returns whether a permanent fault can block the work. The fault of another client cannot.
+    pub(super) fn is_obstructed(&self, shared: Shared<'_>, work: &Owed) -> bool {
+        let impaired = &shared.tolerances.plan.impaired_clients;
+        let Stall { detection, dependencies, .. } = &work.stall;
+        let group = detection.subject.group.as_ref();
+        let is_needed = |client: &ProcessId| {
+            dependencies.processes.contains(client)
+                || group.is_some_and(|group| shared.groups.is_member(*client, group))
+        };
+        self.has_permanent_fault(shared)
+            && (impaired.is_empty()
+                || !self.stopped.is_empty()
+                || dependencies.is_blocked(shared)
+                || impaired.iter().any(is_needed))
+    }
+
     /// Returns a time before which no permanent fault can have affected the clients.
     pub(super) fn unaffected_until(&self, shared: Shared<'_>) -> Instant {
         self.stopped

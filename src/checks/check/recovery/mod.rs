@@ -42,6 +42,7 @@ use super::group::convergence::NO_OWNER;
 use super::list::{Check, RunEnd, Shared};
 use super::shared::convergence::NO_QUORUM_LEADER;
 use super::shared::stalls::Stall;
+use super::transactions::progress::STUCK_TRANSACTION;
 use super::violation::Particulars;
 use super::{CheckInfo, ExcuseReason, Violation, ViolationKind};
 use tribunal_model::event::canonical::{record_fields, tagged_enum};
@@ -251,16 +252,17 @@ impl RecoveryCompletes {
             reported.iter().map(|it| (identity(it.kind, &it.subject), it)).collect();
         let causes =
             Vec::from_iter(owed.iter().filter_map(|it| Some((it, *reported.get(&it.identity())?))));
-        let has_permanent_fault = !self.has_outage && self.cluster.has_permanent_fault(shared);
+
         for work in owed {
             if !self.abandoned.insert(work.debtor_key()) {
                 continue;
             }
             let Stall { detection, dependencies, .. } = &work.stall;
             let cause = causes.iter().find(|(cause, _)| work.depends_on(cause));
+            let is_obstructed = !self.has_outage && self.cluster.is_obstructed(shared, work);
             let explanation = if let Some((_, violation)) = cause {
                 self.explain_by_excuse(shared, work, violation).unwrap_or(Explanation::Reported)
-            } else if (has_permanent_fault && detection.kind != FAILING_RECORD)
+            } else if (is_obstructed && detection.kind != FAILING_RECORD)
                 || producers::has_invalid_timestamps(shared, work)
             {
                 self.explain_by_obstacle(shared, work)
@@ -279,7 +281,11 @@ impl RecoveryCompletes {
                     .unwrap_or(Explanation::None)
             };
             let detail = one_line(detection.detail.clone()).into_owned();
-            self.stuck.push(StuckWork { debtor: work.debtor, detail, explanation });
+            // A cluster can do without a blocked server, but a producer needs its transaction.
+            let blocks_producer =
+                detection.kind == STUCK_TRANSACTION && explanation == Explanation::PermanentFault;
+            let debtor = if blocks_producer { Debtor::Producer } else { work.debtor };
+            self.stuck.push(StuckWork { debtor, detail, explanation });
         }
         self.progress_at = shared.now;
     }

@@ -16,6 +16,9 @@ pub struct RecoveryPlan {
     pub producers: BTreeMap<ProcessId, ProducerPlan>,
     /// The simulated consumers, except the members of share groups.
     pub consumers: BTreeMap<ProcessId, ConsumerPlan>,
+    /// The clients that a permanent fault affects, if there are such faults and they affect no
+    /// other process.
+    pub impaired_clients: Vec<ProcessId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -23,6 +23,8 @@ use tribunal_model::ids::{Offset, ProducerId, TopicPartition};
 use tribunal_model::sorted::SortedSet;
 use tribunal_model::time::{Duration, Instant};
 
+pub(in crate::check) const STUCK_TRANSACTION: ViolationKind = ViolationKind("stuck-transaction");
+
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct TransactionsComplete {
     finding: Finding,
@@ -48,7 +50,7 @@ pub(in crate::check) fn stuck_transactions(shared: Shared<'_>, decided_by: Insta
             continue;
         }
         let detail = format!("transaction {id} is stuck in state {}", transaction.state.text());
-        let detection = Detection::new(ViolationKind("stuck-transaction"), None, detail)
+        let detection = Detection::new(STUCK_TRANSACTION, None, detail)
             .in_transaction(id)
             .for_process(coordinator);
         stalls.push(Stall::new(

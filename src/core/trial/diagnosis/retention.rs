@@ -194,9 +194,10 @@ fn segment_deletion(run: &Run<'_>, event: &Event, segment: &RetentionFacts) -> (
             true,
         );
     }
-    let expiry = expiry.with_fix(
-        run.for_topic(partition, catalog::RETENTION_TIME.to(run.scenario.duration.as_millis())),
-    );
+    // The records can also expire in the recovery phase.
+    let length = run.scenario.duration.max(run.end.since(Instant::ZERO));
+    let expiry =
+        expiry.with_fix(run.for_topic(partition, catalog::RETENTION_TIME.to(length.as_millis())));
     if original.cleanup_policy.compact {
         let policy = Mechanism::new(
             "cleanup-policy",

@@ -602,5 +602,26 @@ pub(super) fn partitions(run: &Run<'_>) -> Vec<Incident> {
             ..Incident::lasting(kind, &replicas.broker, period, symptom, cause)
         });
     }
+    let mut late = run.verdict.violations.iter().filter(|it| it.kind.0 == "incomplete-isr");
+    found.extend(late.find_map(|it| late_replica(run, it.subject.partition?, it.at)));
     found
+}
+
+/// Describes a replica that returned to the ISR only after its deadline.
+fn late_replica(run: &Run<'_>, partition: TopicPartition, deadline: Instant) -> Option<Incident> {
+    let states = run.states(partition, Period::new(Instant::ZERO, run.end));
+    let (earlier, later) = states.split_at(states.partition_point(|it| it.change.at <= deadline));
+    let (overdue, last) = (earlier.last()?.facts, later.last()?.facts);
+    let mut replicas = overdue.replicas.iter().copied();
+    let id = replicas.find(|id| !overdue.isr.contains(*id) && last.isr.contains(*id))?;
+    let left = earlier.iter().rev().take_while(|it| !it.facts.isr.contains(id)).last()?;
+    let returned = later.iter().find(|it| it.facts.isr.contains(id))?;
+    let (broker, period) = (ProcessId::Broker(id), Period::new(left.change.at, returned.change.at));
+    let name = run.verdict.names.partition(partition);
+    let symptom = format!("{id} was outside the ISR of {name} {period}.");
+    let cause = partition_waits::out_of_sync(run, partition, broker, period);
+    Some(Incident {
+        subjects: std::iter::once(partition.into()).collect(),
+        ..Incident::lasting(IncidentKind::UnderReplicated, &id.to_string(), period, symptom, cause)
+    })
 }
