@@ -26,10 +26,14 @@ fn twins() -> Vec<Twin> {
     list(&table["twins"]).iter().map(twin).collect()
 }
 
-fn search(scenario: &Scenario, overlap: u32) -> Result<SearchSummary, TestFailure> {
+fn search(
+    scenario: &Scenario,
+    overlap: u32,
+    disks: &[ChaosKind],
+) -> Result<SearchSummary, TestFailure> {
     let model = FaultModel::default()
         .with(FaultModel::CLOCKS)
-        .with(FaultModel::DISKS)
+        .with(disks.iter().copied())
         .clock_error_up_to(Duration::from_hours(2));
     Trial::new(scenario)
         .save_regressions(false)
@@ -45,7 +49,8 @@ fn each_setting_is_refuted() {
         for (setting, guarantee) in &twin.breaking {
             let others = twin.scenario.text.lines().filter(|line| !line.starts_with("require"));
             let text = format!("require = ['{guarantee}']\n{}", Vec::from_iter(others).join("\n"));
-            match search(&super::with_settings(&parse_valid(&text), setting), twin.overlap) {
+            let broken = super::with_settings(&parse_valid(&text), setting);
+            match search(&broken, twin.overlap, &FaultModel::DISKS) {
                 Err(failure) if guarantee.starts_with(failure.failure().check) => {
                     println!(
                         "{setting}: {:?}",
@@ -68,11 +73,21 @@ fn nine_other_base_seeds_refute_them_too() {
     }
 }
 
+/// No setting protects a replica from a flipped bit in a batch's leader epoch, or from an intact
+/// batch of another log. The search of two twins finds these cases.
 #[test]
 #[ignore = "slow"]
-fn safe_twins_pass() {
-    let failures = Vec::from_iter(
-        twins().iter().filter_map(|twin| search(&twin.scenario, twin.overlap).err()),
-    );
-    assert!(failures.is_empty(), "{failures:#?}");
+fn safe_twins_fail_only_for_damage_that_the_checksum_misses() {
+    let mut detectable = FaultModel::DISKS.to_vec();
+    detectable.retain(|kind| !matches!(kind, ChaosKind::BitRot | ChaosKind::MisdirectedWrite));
+    for Twin { scenario, overlap, .. } in twins() {
+        let mut result = search(&scenario, overlap, &FaultModel::DISKS);
+        let damage = [("commit-before", "bit-rot"), ("pipeline", "misdirected-write")];
+        if let Some((_, fault)) = damage.iter().find(|(name, _)| *name == scenario.name) {
+            let text = result.expect_err("a replica is damaged").to_string();
+            assert!(text.contains("log-matching") && text.contains(fault), "{text}");
+            result = search(&scenario, overlap, &detectable);
+        }
+        assert!(result.is_ok(), "{result:?}");
+    }
 }

@@ -51,11 +51,13 @@ fn counterexample_of_every_kind_replays_the_same_run() {
 fn safe_configuration_survives_each_kind_unless_it_deletes_records() {
     let mut wrong = Vec::new();
     for &kind in first_or_all(ChaosKind::ALL) {
+        let needs_sync = matches!(kind, ChaosKind::SyncFails | ChaosKind::SyncLies);
+        let flush = if needs_sync { 1 } else { i64::MAX };
         let shop = Scenario::builder("safe").edition(3).min_insync_replicas(2).allow(Allowance::Skipped)
             .controllers(if kind == ChaosKind::Voter { 3 } else { 1 })
             .server_config("offsets.topic.num.partitions", 1)
             .toml("users = [{ name = '*', acls = ['read,write topic orders', 'read group billing'] }]")
-            .topic("orders", |topic| topic.replication_factor(3))
+                        .topic("orders", |topic| topic.replication_factor(3).config("flush.messages", flush))
             .producer("till", "orders", |till| till.records_per_second(3))
             .consumer("clerk", |clerk| clerk.group("billing").subscribe(["orders"]).read_from_earliest());
         let result = Trial::new(&shop.build().expect("the scenario is valid"))
@@ -67,10 +69,15 @@ fn safe_configuration_survives_each_kind_unless_it_deletes_records() {
             .check_random(
                 &FaultModel::new([kind]).overlap(1).clock_error_up_to(Duration::from_hours(2)),
             );
-        let deletes = matches!(kind, ChaosKind::RecreateTopic | ChaosKind::DeleteRecords);
-        if result.as_ref().err().map(|it| it.failure().check)
-            != deletes.then_some("acknowledged-records-survive")
-        {
+        let expected = match kind {
+            ChaosKind::RecreateTopic | ChaosKind::DeleteRecords => {
+                Some("acknowledged-records-survive")
+            }
+            // A consumer stops when it may not join its group, and no case restarts it.
+            ChaosKind::ChangeAcl => Some("recovery-completes"),
+            _ => None,
+        };
+        if result.as_ref().err().map(|it| it.failure().check) != expected {
             wrong.push(format!("{kind:?}: {result:?}"));
         }
     }

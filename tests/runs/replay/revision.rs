@@ -106,7 +106,7 @@ fn released_scenario_files_keep_their_hashes() {
             seed.parse().expect("the seed is a number"),
         );
         let mut bytes = Vec::new();
-        for mut event in outcome.trace.expect("the trace is kept").events {
+        for mut event in outcome.events().iter().cloned() {
             // The trace hash includes the version of the program.
             if let Fact::World(WorldFact::RunStarted { run }) = &mut event.fact {
                 "0.1.0".clone_into(&mut Arc::make_mut(run).version);

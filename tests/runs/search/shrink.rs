@@ -158,8 +158,7 @@ fn shrunk_scenario_lists_violated_advisory_check_as_expected() {
     let scenario = embedded("11-clock-skew");
     let (shrunk, _) =
         shrink_and_run(&scenario, scenario.seed, &Goal::Violated("healthy".to_owned()));
-    // The broker's clock stays wrong, so the producer can never write.
-    assert_eq!(shrunk.scenario.expect.violated, ["healthy", "recovery-completes"]);
+    assert_eq!(shrunk.scenario.expect.violated, ["healthy"]);
 }
 
 #[test]

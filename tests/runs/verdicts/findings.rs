@@ -153,8 +153,12 @@ fn planted_bug_leads_the_diagnosis() {
         assert_eq!(Verdict::from_trace(&scenario, trace).0.findings(), outcome.verdict.findings());
         if !failed_checks(&outcome).is_empty() {
             failed += 1;
-            let check =
-                Diagnosis::from_outcome(&scenario, &outcome).leading().and_then(|it| it.check);
+            let diagnosis = Diagnosis::from_outcome(&scenario, &outcome);
+            // Skipped records fail a run by themselves, and can come first.
+            let skips = diagnosis.findings.iter().take_while(|it| it.checks == ["skipped"]).count();
+            let first = if skips == 0 { diagnosis.leading() } else { diagnosis.for_finding(skips) };
+            let check = first.and_then(|it| it.check);
+
             assert!(check.is_some_and(|it| failed_checks(&outcome).contains(&it)), "case {case}");
         }
     }

@@ -33,7 +33,11 @@ fn is_damaged_by_loss(outcome: &Outcome) -> bool {
         .violations
         .iter()
         .any(|violation| violation.check == "leader-completeness" && violation.excuse.is_some());
-    has_loss && verdict.failures.iter().all(|failure| EFFECTS_OF_LOSS.contains(&failure.check))
+    // The producer of a stuck transaction cannot recover either.
+    let is_stuck = failed_checks(outcome).contains(&"transactions-complete");
+    let is_effect =
+        |check| EFFECTS_OF_LOSS.contains(&check) || (is_stuck && check == "recovery-completes");
+    has_loss && verdict.failures.iter().all(|failure| is_effect(failure.check))
 }
 
 /// Returns whether a broker stopped for good before the share state topic was created, which then

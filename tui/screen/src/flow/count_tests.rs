@@ -100,12 +100,13 @@ fn last_frame_agrees_with_the_verdict() {
         let (losses, duplicates) = (verdict.lost_records, verdict.duplicate_records);
         // A run whose last event reveals a loss ends with that step instead of a result.
         let (last, caption) = flow.captioned_steps().next_back().expect("the run has steps");
+        // The trace of a failed recovery phase also has the records that the phase sends.
+        let phase =
+            events.iter().filter(|it| trace.recovery_start().is_some_and(|at| it.step > at));
+        let acked = outcome.counts.acked
+            + phase.filter(|it| it.fact.name() == "SendAcknowledged").count() as u64;
         for (word, count, phrase) in [
-            (
-                "acknowledged",
-                outcome.counts.acked,
-                format!(" {} ", counted(outcome.counts.acked, "record")),
-            ),
+            ("acknowledged", acked, format!(" {} ", counted(acked, "record"))),
             ("lost", losses, format!(", {losses} of them lost")),
             ("duplicate", duplicates, format!(", {} in", counted(duplicates, "duplicate"))),
             ("skipped", skips, format!("skipped {skips}.")),

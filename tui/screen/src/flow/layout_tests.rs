@@ -100,8 +100,10 @@ fn omissions(diagram: &Diagram, Layout { frame, objects }: &Layout) -> Vec<Strin
             _ => None,
         })
     };
+    // The mark of an open transaction follows a label without a space.
+    let is_cut = |word: &str| word.contains('…') && !matches!(word, "…" | "…?");
     let mut problems: Vec<String> = texts()
-        .filter(|(_, text)| text.split(' ').any(|word| word.contains('…') && word != "…"))
+        .filter(|(_, text)| text.split(' ').any(is_cut))
         .map(|(_, text)| format!("`{text}` is cut"))
         .collect();
     problems.extend(

@@ -233,14 +233,14 @@ fn verdict_fails_if_fault_is_injected_after_last_client_request() {
 
 #[test]
 #[ignore = "slow"]
-fn skip_is_printed_first_and_fails_only_with_an_expectation() {
+fn skip_is_printed_first_and_fails_with_or_without_an_expectation() {
     let rule = rules_for(Clients::Simulated)
         .find(|rule| rule.name == "retention")
         .expect("the table has this row");
     let with_expectations = rule.scenario(Clients::Simulated);
-    for (scenario, settings, label, status) in [
-        (with_expectations.replace("[expect]\n", ""), &[][..], "NO VERDICT", 0),
-        (with_expectations, &["--set", "producer.shop.linger.ms=1"], "FAILED", 1),
+    for (scenario, settings) in [
+        (with_expectations.replace("[expect]\n", ""), &[][..]),
+        (with_expectations, &["--set", "producer.shop.linger.ms=1"]),
     ] {
         let directory = directory_with(&scenario);
         let run = |extra: &[&str]| {
@@ -251,14 +251,8 @@ fn skip_is_printed_first_and_fails_only_with_an_expectation() {
             text.lines().nth(2).is_some_and(|line| line.starts_with("Group packers skipped 2 ")),
             "{text}"
         );
-        assert!(
-            text.contains(&format!("\n{label}: group packers skipped 2 acknowledged records")),
-            "{text}"
-        );
-        assert_eq!(
-            (run(&[]).status.code(), run(&["--strict"]).status.code()),
-            (Some(status), Some(1))
-        );
+        assert!(text.contains("\nFAILED: group packers skipped 2 acknowledged records"), "{text}");
+        assert_eq!((run(&[]).status.code(), run(&["--strict"]).status.code()), (Some(1), Some(1)));
     }
 }
 
