@@ -108,9 +108,7 @@ fn generated_runs_have_one_verdict_and_one_set_of_counts() {
             let command = search.lines().find_map(|line| line.strip_prefix("  tribunal "));
             require(command.is_some_and(|it| ask(&format!("{it} --quiet")).0 == Some(1)), "replay");
         } else {
-            // A search also needs one run that tests the recovery.
-            let passes = verdict.is_passed() && !verdict.skips_tail;
-            require(search.contains("\nNO VERDICT") != passes, "an undecided search");
+            require(search.contains("\nNO VERDICT") != verdict.is_passed(), "an undecided search");
         }
 
         let findings = list(&checked["verdict"]["findings"]);
