@@ -16,6 +16,7 @@ fn twins() -> Vec<Twin> {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/data/breaking-settings.toml");
     let table: toml::Table =
         std::fs::read_to_string(file).expect("the file exists").parse().expect("the file is TOML");
+    let table = toml::Value::Table(table);
     let text = |value: &toml::Value| value.as_str().expect("the value is a string").to_owned();
     let list = |value: &toml::Value| value.as_array().expect("the value is a list").clone();
     let twin = |twin: &toml::Value| Twin {

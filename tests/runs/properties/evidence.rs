@@ -40,7 +40,7 @@ fn missing_evidence_fails_the_run_and_says_what_to_add() {
         ("stored-once,topic=ride", "", "", "`ride`"),
     ] {
         let verdict = verdict(requirement, tables, settings);
-        let failure = &verdict.failures[0];
+        let failure = verdict.failures.first().expect("the run fails");
         assert_eq!(verdict.status(), VerdictStatus::Failed, "{requirement}");
         assert!(failure.kind.is_error_in_test() && failure.detail.contains(advice), "{verdict}");
     }
@@ -75,7 +75,7 @@ fn search_needs_a_fault_that_reaches_the_records() {
             .failures
     };
     for faults in ["", "faults = [{ at = '15s', crash = 'b1', restart-after = '1s' }]"] {
-        assert!(failures(faults)[0].detail.contains("no fault reached"), "{faults}");
+        assert!(failures(faults).remove(0).detail.contains("no fault reached"), "{faults}");
     }
     assert_eq!(failures(ISOLATION), []);
 }
