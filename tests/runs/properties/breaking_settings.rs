@@ -16,15 +16,15 @@ fn twins() -> Vec<Twin> {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/data/breaking-settings.toml");
     let table: toml::Table =
         std::fs::read_to_string(file).expect("the file exists").parse().expect("the file is TOML");
-    let table = toml::Value::Table(table);
+    let entry = |key: &str| table.get(key).expect("the key is set");
     let text = |value: &toml::Value| value.as_str().expect("the value is a string").to_owned();
     let list = |value: &toml::Value| value.as_array().expect("the value is a list").clone();
     let twin = |twin: &toml::Value| Twin {
-        scenario: parse_valid(&(text(&table["cluster"]) + &text(&twin["safe"]))),
+        scenario: parse_valid(&(text(entry("cluster")) + &text(&twin["safe"]))),
         breaking: list(&twin["breaking"]).iter().map(|it| (text(&it[0]), text(&it[1]))).collect(),
         overlap: twin.get("overlap").and_then(|it| it.as_integer()?.try_into().ok()).unwrap_or(1),
     };
-    list(&table["twins"]).iter().map(twin).collect()
+    list(entry("twins")).iter().map(twin).collect()
 }
 
 fn search(

@@ -154,7 +154,7 @@ fn planted_bug_leads_the_diagnosis() {
         if !failed_checks(&outcome).is_empty() {
             failed += 1;
             let diagnosis = Diagnosis::from_outcome(&scenario, &outcome);
-            // Skipped records fail a run by themselves, and can come first.
+            // Skipped records also fail a run, and can come first.
             let skips = diagnosis.findings.iter().take_while(|it| it.checks == ["skipped"]).count();
             let first = if skips == 0 { diagnosis.leading() } else { diagnosis.for_finding(skips) };
             let check = first.and_then(|it| it.check);
