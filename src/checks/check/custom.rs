@@ -87,7 +87,10 @@ impl<'a> CustomCheckRunner<'a> {
 /// Like [`CustomCheckRunner`], but owns any number of checks.
 #[derive(Default)]
 #[doc(hidden)]
-pub struct CustomCheckSet<'a> {
+pub struct CustomCheckSet<'a>(Members<'a>);
+
+#[derive(Default)]
+struct Members<'a> {
     custom: Vec<(Box<dyn CustomCheck + 'a>, FirstViolation)>,
     /// The guarantees that the set passes to the built-in checks before the first event.
     required: Vec<RequiredGuarantee>,
@@ -96,12 +99,12 @@ pub struct CustomCheckSet<'a> {
 /// Returns a set that adds guarantees to those of the scenario.
 #[must_use]
 pub fn requiring<'a>(required: Vec<RequiredGuarantee>) -> CustomCheckSet<'a> {
-    CustomCheckSet { custom: Vec::new(), required }
+    CustomCheckSet(Members { custom: Vec::new(), required })
 }
 
 impl<'a> CustomCheckSet<'a> {
     pub fn add(&mut self, check: Box<dyn CustomCheck + 'a>) {
-        self.custom.push((check, FirstViolation::default()));
+        self.0.custom.push((check, FirstViolation::default()));
     }
 
     /// Returns a function that passes each event to `record` and then evaluates it. It is defined
@@ -114,7 +117,7 @@ impl<'a> CustomCheckSet<'a> {
         record: &'b mut Observer<'_>,
     ) -> Box<Observer<'b>> {
         self.pass_guarantees(checks);
-        if self.custom.is_empty() {
+        if self.0.custom.is_empty() {
             Box::new(move |event, source| {
                 record(event, source);
                 checks.observe(event);
@@ -128,7 +131,7 @@ impl<'a> CustomCheckSet<'a> {
     }
 
     pub fn observe(&mut self, event: &Event, checks: &mut Checks) {
-        if self.custom.is_empty() && self.required.is_empty() {
+        if self.0.custom.is_empty() && self.0.required.is_empty() {
             checks.observe(event);
         } else {
             self.around(event, checks, &mut |checks| checks.observe(event));
@@ -144,40 +147,42 @@ impl<'a> CustomCheckSet<'a> {
         apply: &mut dyn FnMut(&mut Checks),
     ) {
         self.pass_guarantees(checks);
-        for (check, violation) in &mut self.custom {
+        for (check, violation) in &mut self.0.custom {
             checks.enable_records();
             violation.evaluate(event, || check.before(event, checks.state()));
         }
         apply(checks);
-        for (check, violation) in &mut self.custom {
+        for (check, violation) in &mut self.0.custom {
             violation.evaluate(event, || check.after(event, checks.state()));
         }
     }
 
     fn pass_guarantees(&mut self, checks: &mut Checks) {
-        self.required.drain(..).for_each(|required| require(checks, &required));
+        self.0.required.drain(..).for_each(|required| require(checks, &required));
     }
 
     pub fn has_violation(&self) -> bool {
-        self.custom.iter().any(|(_, violation)| violation.0.is_some())
+        self.0.custom.iter().any(|(_, violation)| violation.0.is_some())
     }
 
     pub fn names(&self) -> Vec<&'static str> {
-        let guarantees = self.required.iter().map(|required| required.name);
-        guarantees.chain(self.custom.iter().map(|(check, _)| check.name())).collect()
+        let guarantees = self.0.required.iter().map(|required| required.name);
+        guarantees.chain(self.0.custom.iter().map(|(check, _)| check.name())).collect()
     }
 
     /// Returns a copy of the set, unless one of its checks cannot be copied.
     pub fn fork(&self) -> Option<Self> {
-        self.custom
+        self.0
+            .custom
             .iter()
             .map(|(check, violation)| Some((check.fork()?, violation.clone())))
             .collect::<Option<_>>()
-            .map(|custom| Self { custom, required: self.required.clone() })
+            .map(|custom| Self(Members { custom, required: self.0.required.clone() }))
     }
 
     pub fn finish(self, checks: &Checks) -> Vec<CheckResult> {
-        self.custom
+        self.0
+            .custom
             .into_iter()
             .map(|(mut check, violation)| violation.finish(&mut *check, checks))
             .collect()
