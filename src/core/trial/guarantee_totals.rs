@@ -65,7 +65,7 @@ pub struct GuaranteeTotals {
 }
 
 impl GuaranteeTotals {
-    /// Only a search `needs_fault`, because the run without faults is a useful run by itself.
+    /// Only a search `needs_fault`, because a single run is useful even without faults.
     pub(super) fn from_run(results: &[GuaranteeResult], needs_fault: bool) -> Self {
         let mut totals = Self::default();
         for &guarantee in Guarantee::ALL {

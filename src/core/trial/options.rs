@@ -57,7 +57,7 @@ pub(super) trait CheckSource: Sync {
     fn new_checks(&self) -> CustomCheckSet<'_>;
     /// Returns the names of the properties that need a settled run.
     fn final_properties(&self) -> Vec<&'static str>;
-    /// Returns whether the test has written a property of its own.
+    /// Returns whether the test has a custom property.
     fn has_closures(&self) -> bool;
     /// Allows the failures that an accepted Kafka bug has caused.
     fn accept(&self, outcome: Outcome) -> Outcome;

@@ -1,4 +1,4 @@
-//! Decides over all cases of a proptest test what was not tested, and says so although the test
+//! Decides over all cases of a proptest test what was not tested, and reports it although the test
 //! harness hides the output of a passing test.
 //!
 //! Proptest has no hook for the end of a test, but it drops its strategy and its configuration at
@@ -107,8 +107,8 @@ pub(super) fn batch_damage(batch: &Batch) -> BTreeSet<Harm> {
     harms.into_iter().filter_map(|(harm, has_occurred)| has_occurred.then_some(harm)).collect()
 }
 
-/// Prints the damage in a passing test. No code can tell whether a closure says what its author means,
-/// but the author can tell whether it should have failed.
+/// Prints the damage in a passing test. No code can decide whether a closure says what its author means,
+/// but the author knows whether it should have failed.
 pub(super) fn report_damage(harms: &BTreeSet<Harm>) {
     if !harms.is_empty() {
         let names = Vec::from_iter(harms.iter().map(|harm| harm.name())).join(", ");

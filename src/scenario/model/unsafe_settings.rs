@@ -1,5 +1,5 @@
-//! Finds the setting because of which Kafka does not promise a required guarantee. A test of such a
-//! configuration passes only because it lacks the right fault.
+//! Finds the setting because of which Kafka does not provide a required guarantee. A test of such a
+//! configuration passes only because it lacks a suitable fault.
 //!
 //! Tests: `tests/runs/properties/evidence.rs`.
 

@@ -1,6 +1,6 @@
 //! The operations from which proptest builds a sequence for a [`Simulation`](crate::Simulation).
 //!
-//! Invariant: every operation is valid in every state, and each fault ends by itself. Removing
+//! Invariant: every operation is valid in every state, and each fault ends automatically. Removing
 //! operations therefore never yields an invalid sequence. A reference state machine could not state
 //! the preconditions instead, because only the simulation knows the current leaders.
 

@@ -237,7 +237,7 @@ impl Verdict {
         }
     }
 
-    /// Adds a violated guarantee to the findings that show the harm of its records.
+    /// Adds a violated guarantee to the findings that show the damage to its records.
     fn add_guarantee(
         &self,
         findings: &mut Vec<Finding>,

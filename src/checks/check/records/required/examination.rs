@@ -85,7 +85,7 @@ pub(super) struct Examination {
 }
 
 impl Examination {
-    /// Attributes the next violation to a reader, unless there already is a violation.
+    /// Attributes the next violation to a consumer or group, unless there already is one.
     pub fn turn_to(&mut self, reader: &str) {
         if self.breach.is_none() {
             self.reader = Some(reader.to_owned());

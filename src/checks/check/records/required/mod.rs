@@ -1,6 +1,6 @@
 //! The guarantees that a scenario's `require` key or a test's `Property` asks for.
 //!
-//! A built-in check verifies what Kafka promises for a configuration, and has excuses. A required
+//! A built-in check verifies what Kafka guarantees for a configuration, and has excuses. A required
 //! guarantee is what an application relies on, so it must hold whatever the configuration allows. It
 //! is evaluated on the history of the records when the recovery phase has ended.
 //!

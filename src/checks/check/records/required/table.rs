@@ -44,7 +44,7 @@ pub struct GuaranteeInfo {
     pub name: &'static str,
     /// Another name, which the constructor of the property has.
     pub alias: Option<&'static str>,
-    /// The built-in check for the part of the guarantee that a configuration promises.
+    /// The built-in check for the part of the guarantee that a configuration provides.
     pub check: Option<CheckId>,
     pub sentence: &'static str,
     pub parameters: &'static [Parameter],
