@@ -47,7 +47,7 @@ final class LateInitialization {
         // Looking up a group's offsets makes the cluster create __consumer_offsets.
         admin.listConsumerGroupOffsets(name).all().get();
         var offsets = admin.describeTopics(List.of("__consumer_offsets")).allTopicNames().get().get("__consumer_offsets").partitions();
-        int coordinator = offsets.get((name.hashCode() & Integer.MAX_VALUE) % offsets.size()).leader().id();
+        int coordinator = offsets.get(Math.abs(name.hashCode() % offsets.size())).leader().id();
         int first = coordinator % 3 + 1, second = first % 3 + 1;
         admin.createTopics(List.of(new NewTopic(name, Map.of(0, List.of(first, second))))).all().get();
         try (KafkaProducer<String, String> producer =
