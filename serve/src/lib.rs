@@ -55,6 +55,8 @@ pub mod host;
 #[doc(hidden)]
 pub mod instances;
 #[doc(hidden)]
+pub mod internal;
+#[doc(hidden)]
 pub mod json;
 #[doc(hidden)]
 pub mod limits;

@@ -121,7 +121,7 @@ fn bind(live: &Live, listen: Listen<'_>) -> Result<(Host, OpenCluster), AddressE
     create_host(live, listen, false)
 }
 
-fn create_host(
+pub(crate) fn create_host(
     live: &Live,
     listen: Listen<'_>,
     is_simulated: bool,

@@ -36,3 +36,8 @@ pub use crate::trial::shrink::finding::{failure_to_shrink, following_goal};
 pub use crate::trial::verdict::expectation::self_contained;
 pub use crate::trial::verdict::guarantees::guarantee_lines;
 pub use crate::trial::whole_test::TestScope;
+
+/// Turns off a rule of a session's servers, so that a test can show the former behavior.
+pub fn omit_rule(live: &mut crate::live::Live, rule: Rule) {
+    tribunal_sim::internal::omit_rule(live.world_mut(), rule);
+}

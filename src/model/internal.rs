@@ -6,3 +6,10 @@ pub use crate::event::fault_notation::{FaultNotation, mask_names};
 pub use crate::event::final_read::is_final_read;
 pub use crate::event::source_path::source_path;
 pub use crate::rules::{Rule, RuleInfo, Rules};
+
+/// Returns the position of a key in the iteration order of a small Java `HashMap`.
+#[must_use]
+pub fn hash_map_order(key: &str) -> u32 {
+    let hash = crate::event::java_hash(key).cast_unsigned();
+    (hash ^ (hash >> 16)) % 16
+}

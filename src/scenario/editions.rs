@@ -37,7 +37,8 @@ const DIFFERENCES: &[Difference] = &[
 #[must_use]
 pub fn rules(scenario: &Scenario) -> Rules {
     let context = scenario.resolved().context;
-    let mut rules = Rules::latest(scenario.edition, scenario.profile);
+    let mut rules = Rules::latest(scenario.edition, scenario.profile)
+        .without(scenario.resolved().options.repaired);
     if let Some(revision) = context.revision {
         rules = rules.until_revision(revision);
     }

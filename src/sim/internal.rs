@@ -25,3 +25,8 @@ pub fn end_now(session: &mut Session, observe: Observer<'_>) {
     }
     world.drain(observe);
 }
+
+/// Turns off a rule of the servers from now on. A session does not record the call.
+pub fn omit_rule(world: &mut World, rule: tribunal_model::internal::Rule) {
+    world.omit_rule(rule);
+}

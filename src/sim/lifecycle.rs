@@ -223,7 +223,14 @@ impl Slot {
     ) {
         self.clock.jump(by_us);
         if env.setup.has_wall_clock_timers(self.index) {
-            self.clock_jumps.add(by_us, self.clock.mono(env.now));
+            let now = self.clock.mono(env.now);
+            let is_stopped = self.clock_jumps.caught_up_at() > now;
+            self.clock_jumps.add(by_us, now);
+            // A consumer's application keeps polling while the consumer's timers are stopped.
+            if is_stopped && self.is_up && env.setup.polls_its_clock(self.index) {
+                self.deadline = Some(self.deadline.map_or(now, |at| at.min(now)));
+                self.set_deadline_timer(env.now, env);
+            }
         }
         // The new offset includes the earlier fault, even if no reading came in between.
         if fault.is_some() {

@@ -174,6 +174,18 @@ impl Setup {
             && !matches!(self.process(index).setup, ProcessSetup::Service(_))
     }
 
+    /// Returns whether a process reads its wall clock even if it has no deadline.
+    pub(super) fn polls_its_clock(&self, index: ProcessIndex) -> bool {
+        self.corrections.rules.contains(Rule::PollNoticesClockJump)
+            && matches!(self.process(index).setup, ProcessSetup::Consumer(_))
+    }
+
+    /// Returns whether a backward clock jump can stop a timer that a skip of idle time would move.
+    pub(super) fn has_stoppable_timers(&self, index: ProcessIndex) -> bool {
+        !(self.corrections.rules.contains(Rule::SkipDespiteProducerClock)
+            && matches!(self.process(index).setup, ProcessSetup::Producer(_)))
+    }
+
     pub(super) fn ids(&self) -> Arc<[ProcessId]> {
         self.processes.iter().map(|process| process.id).collect()
     }

@@ -1,7 +1,7 @@
 //! Tests the former behavior of every rule, on which saved runs depend.
 //!
-//! Most rules have a golden script whose name starts with `without_`. The rules in this file need a
-//! whole simulation.
+//! Most rules have a golden script whose name starts with `without_`, or a case in
+//! `tests/differential`. The rules in this file need a whole simulation.
 
 use std::path::Path;
 
@@ -132,6 +132,40 @@ former_rules! {
         ),
         |run| has_error(run, ErrorCode::UnsupportedAssignor);
 
+    corrected_clock_goes_unnoticed: PollNoticesClockJump,
+        input("idle-member-clock"),
+        |run| has!(run, Fact::Group(GroupFact::MemberLeft { .. }));
+    producer_clock_prevents_skipping: SkipDespiteProducerClock,
+        input("producer-clock-back"),
+        |run| !has!(run, Fact::World(WorldFact::IdleTimeSkipped { .. }));
+    unsubscribed_topic_is_read: StopUnsubscribedTopics,
+        input("unsubscribed"),
+        |run| has!(run, Fact::Client(ClientFact::PollReturned { .. }), from 15);
+    restarted_broker_recognizes_retries: SnapshotKeepsOneBatch,
+        found("forgotten-batches"),
+        |run| run.verdict.duplicate_records == 0;
+    reelected_leader_waits_for_its_followers: KeepFollowerProgress,
+        found("stale-follower-progress"),
+        |run| run.verdict.lost_records == 0;
+    proposal_outlasts_earlier_metadata: MetadataDiscardsProposal,
+        found("discarded-isr-proposal"),
+        |run| run.verdict.lost_records == 0;
+    uncommitted_decision_has_no_markers: LoadUncommittedTransactions,
+        found("partial-commit"),
+        |run| !is_violated(run, "atomic-transactions");
+    commit_is_retried_unchanged: RetryWithLatestPositions,
+        found("early-auto-commit"),
+        |run| !is_violated(run, "processed-at-least-once");
+    member_waits_for_its_heartbeat: ReconcileDuringHeartbeat,
+        found("retried-heartbeat"),
+        |run| !is_violated(run, "one-owner-per-partition");
+    member_survives_an_unknown_error: UnknownErrorIsFatal,
+        found("join-during-first-rebalance"),
+        |run| has!(run, Fact::Client(ClientFact::PollReturned { .. }));
+    leader_returns_concurrent_transactions: RetryConcurrentTransactions,
+        input("base").replace("load =", "config = { 'transactional.id' = 'a' }, transactions = { records = 1 }, load =")
+            .replace("rate = 5, until = \"15s\"", "rate = 1000, from = '2s', until = '2.01s'"),
+        |run| has!(run, Fact::Client(ClientFact::SendRetried { .. }));
     stuck_share_consumer_stays: SharePollInterval,
         input("share-stuck"),
         |run| !has!(run, Fact::Share(ShareFact::ShareMemberLeft { .. }));
@@ -145,11 +179,19 @@ former_rules! {
 #[test]
 fn every_rule_has_one_test_of_its_former_behavior() {
     let scripts = files_below(Path::new("machines/golden"), "script");
+    let cases = files_below(Path::new("differential/cases"), "txt");
+    let workloads = std::fs::read_to_string("differential/clients.tsv").expect("the file exists");
     for rule in Rule::ALL {
         let script = former_script(*rule);
+        let case = script.replacen("without_", "", 1).replace('_', "-").replace(".script", ".txt");
         let tests = scripts.iter().filter(|path| path.ends_with(&script)).count()
+            + cases.iter().filter(|path| path.ends_with(&case)).count()
+            + workloads.matches(&format!("app.rule={rule:?}")).count()
             + usize::from(SIMULATED.contains(rule));
-        assert_eq!(tests, 1, "{rule:?} needs either the golden script {script} or a row above");
+        assert_eq!(
+            tests, 1,
+            "{rule:?} needs the golden script {script}, a differential case or a row above"
+        );
     }
 }
 
@@ -163,6 +205,14 @@ fn assert_only_without(rule: Rule, text: &str, is_former: fn(&Outcome) -> bool) 
 
 fn input(name: &str) -> String {
     std::fs::read_to_string(format!("data/differences/{name}.toml")).expect(name)
+}
+
+fn found(name: &str) -> String {
+    std::fs::read_to_string(format!("../scenarios/found/{name}.toml")).expect(name)
+}
+
+fn is_violated(run: &Outcome, check: &str) -> bool {
+    run.check(check).is_some_and(|check| check.status == tribunal::check::Status::Violated)
 }
 
 /// Returns the base scenario with additional broker settings.

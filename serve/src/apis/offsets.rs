@@ -87,7 +87,7 @@ pub(super) fn list_offsets(request: ListOffsetsRequest, call: &ClientCall<'_>) -
             }
         }
     }
-    CallPlan::forward(ListQuery { partitions }, move |sim_response: ListReply, _| {
+    CallPlan::forward(ListQuery { partitions }, move |sim_response: ListReply, cluster| {
         let (mut sim_response, mut ready) =
             (sim_response.partitions.into_iter(), ready.into_iter());
         let topics = request.topics.iter().map(|topic| {
@@ -95,7 +95,18 @@ pub(super) fn list_offsets(request: ListOffsetsRequest, call: &ClientCall<'_>) -
                 let next_result =
                     || sim_response.next().map(Some).ok_or(ErrorCode::UnknownServerError);
                 let listed = ready.next().flatten().unwrap_or_else(next_result);
-                listed_offset(item.partition_index, listed)
+                // The simulated lookup of the largest timestamp has no isolation level.
+                let is_hidden = |listed: &ListedOffset| {
+                    request.isolation_level == 1
+                        && item.timestamp == -3
+                        && cluster
+                            .last_stable_offset(listed.partition)
+                            .is_some_and(|stable| listed.offset >= Some(stable))
+                };
+                listed_offset(
+                    item.partition_index,
+                    listed.map(|listed| listed.filter(|it| !is_hidden(it))),
+                )
             });
             ListOffsetsTopicResponse {
                 name: topic.name.clone(),

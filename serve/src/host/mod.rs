@@ -23,6 +23,7 @@
 mod authentication;
 mod eviction;
 mod gateway;
+pub(crate) mod in_memory;
 pub(crate) mod input;
 mod instances;
 pub(crate) mod pending_outages;

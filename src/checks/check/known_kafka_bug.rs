@@ -4,8 +4,8 @@
 //!
 //! A violation that a known bug causes does not fail the run, unless the scenario's expectation
 //! names the check. The `excuse` module attributes a violation to a bug only if the events show the
-//! bug's preconditions for the same subject. If [`KnownKafkaBug::LateIsrChange`] loses a committed
-//! record, the run still fails.
+//! bug's preconditions for the same subject. If a bug in replication loses a committed record, the
+//! run still fails.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -70,6 +70,27 @@ pub enum KnownKafkaBug {
     /// A request timed out after the delivery timeout of its batch, so the producer started a new
     /// epoch and resent later batches that the leader had already received (KAFKA-14397).
     ResentInNewEpoch,
+    /// A restarted broker remembers only a producer's last batch. The producer resends the earlier
+    /// unacknowledged batches in a new epoch, so they are stored twice.
+    ForgottenBatches,
+    /// A leader discarded its pending ISR expansion when the metadata of its previous change
+    /// arrived, and stopped waiting for a replica that the controller then added to the ISR.
+    DiscardedIsrProposal,
+    /// A KIP-848 member retried the commit before a revocation with the positions of a later poll,
+    /// and crashed before it had processed that poll.
+    EarlyAutoCommit,
+    /// A KIP-848 member took a partition while a heartbeat that omitted it was in flight, so the
+    /// coordinator treated the partition as revoked.
+    RetriedHeartbeat,
+    /// A KIP-848 group has only classic members, whose heartbeats start no new assignment.
+    OnlyClassicMembers,
+    /// A leader missed another broker's epoch, and still counted records that a follower had
+    /// truncated in that epoch.
+    StaleFollowerProgress,
+    /// A reassignment removed every eligible leader replica, and the controller still waits for them.
+    RemovedEligibleReplica,
+    /// A new transaction coordinator wrote markers for a decision that the next coordinator lacked.
+    PartialCommit,
 }
 
 impl KnownKafkaBug {
@@ -93,6 +114,14 @@ impl KnownKafkaBug {
         Self::LateIsrChange,
         Self::StaleOffset,
         Self::ResentInNewEpoch,
+        Self::ForgottenBatches,
+        Self::DiscardedIsrProposal,
+        Self::EarlyAutoCommit,
+        Self::RetriedHeartbeat,
+        Self::OnlyClassicMembers,
+        Self::StaleFollowerProgress,
+        Self::RemovedEligibleReplica,
+        Self::PartialCommit,
     ];
 
     /// Returns the name of the scenario that demonstrates the bug, in the form that `tribunal run`
@@ -118,6 +147,14 @@ impl KnownKafkaBug {
             Self::LateIsrChange => "found/late-isr-change",
             Self::StaleOffset => "found/stale-offset",
             Self::ResentInNewEpoch => "found/resent-in-new-epoch",
+            Self::ForgottenBatches => "found/forgotten-batches",
+            Self::DiscardedIsrProposal => "found/discarded-isr-proposal",
+            Self::EarlyAutoCommit => "found/early-auto-commit",
+            Self::RetriedHeartbeat => "found/retried-heartbeat",
+            Self::OnlyClassicMembers => "found/only-classic-members",
+            Self::StaleFollowerProgress => "found/stale-follower-progress",
+            Self::RemovedEligibleReplica => "found/removed-eligible-replica",
+            Self::PartialCommit => "found/partial-commit",
         }
     }
 
@@ -130,6 +167,32 @@ impl KnownKafkaBug {
             Self::ResentInNewEpoch => {
                 "a batch timed out, so the producer resent later batches in a new epoch, in which \
                  the leader could not recognize them"
+            }
+            Self::ForgottenBatches => {
+                "a restarted broker recognized only a producer's last batch, so the earlier ones \
+                 were stored twice"
+            }
+            Self::DiscardedIsrProposal => {
+                "a leader discarded its pending request to add a replica to the ISR, and the \
+                 controller still applied it"
+            }
+            Self::EarlyAutoCommit => {
+                "a retried auto-commit included records that were never processed"
+            }
+            Self::RetriedHeartbeat => {
+                "a member took a partition during a heartbeat, and the partition got a second owner"
+            }
+            Self::OnlyClassicMembers => {
+                "a KIP-848 group with only classic members got no new assignment after a change"
+            }
+            Self::StaleFollowerProgress => {
+                "a reelected leader committed records that an in-sync follower had truncated"
+            }
+            Self::RemovedEligibleReplica => {
+                "a broker stayed eligible for election after its replica had been removed"
+            }
+            Self::PartialCommit => {
+                "a transaction coordinator acted on an uncommitted decision, which was then lost"
             }
             Self::RemovedLeader => {
                 "the quorum leader resigned while it was being removed from the voters, and no new \

@@ -17,6 +17,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::StorageError;
 use tribunal_model::event::RaftFact;
 use tribunal_model::ids::{Offset, ProcessId};
+use tribunal_model::internal::Rule;
 use tribunal_model::time::Instant;
 
 /// A source of committed metadata.
@@ -139,7 +140,12 @@ impl Broker {
             self.apply_registration(change);
         }
         self.reset_created_count();
-        for change in &changes {
+        // An existing log learns its topic's new settings after the partition changes in the batch.
+        let defers_configs = cx.follows(Rule::ApplyPartitionsBeforeConfigs);
+        let is_late =
+            |change: &&Change| defers_configs && matches!(change, Change::ConfigChanged(_));
+        for change in changes.iter().filter(|it| !is_late(it)).chain(changes.iter().filter(is_late))
+        {
             self.apply_change(change, cx);
         }
         if self.lifecycle.begin_following(self.core.metadata.is_up_to_date()) {

@@ -45,7 +45,9 @@ impl Transactions {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         let requests = super::earlier(self.markers.next_deadline(), self.peers.next_deadline());
-        super::earlier(self.coordinator.next_deadline(), requests)
+        let timers =
+            super::earlier(self.coordinator.next_deadline(), self.verifications.next_deadline());
+        super::earlier(timers, requests)
     }
 }
 
@@ -149,6 +151,7 @@ impl Broker {
         }
         self.handle_markers_deadline(cx);
         self.handle_peer_deadline(cx);
+        self.retry_verifications(cx);
     }
 
     /// Completes the transaction coordinator's pending writes after the high watermark of a

@@ -13,8 +13,8 @@
 //! stay in order. Kafka's socket server likewise does not read the next request from a connection
 //! until it has responded to the current request.
 //!
-//! Kafka differs: if the previous transaction is still completing, a Kafka leader retries every 20
-//! ms for up to 100 ms. This broker returns an error, and the producer resends the batch.
+//! If the previous transaction is still completing, the leader repeats its request for a short time
+//! before it returns CONCURRENT_TRANSACTIONS to a producer that uses version 2.
 //!
 //! Invariant: with either protocol version, a transaction never starts in a partition without the
 //! coordinator's knowledge.
@@ -23,6 +23,7 @@
 //! `ReplicaManager.maybeSendPartitionsToTransactionCoordinator`, `VerificationStateEntry`.
 
 use std::collections::VecDeque;
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedMap;
 
 use super::Broker;
@@ -38,7 +39,12 @@ use tribunal_model::protocol::{
     TxnOffsetCommitRequest,
 };
 use tribunal_model::record::BatchHeader;
-use tribunal_model::time::CausalContext;
+use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
+
+/// The default of `add.partitions.to.txn.retry.backoff.ms`.
+const RETRY_BACKOFF: Duration = Duration::from_millis(20);
+/// The default of `add.partitions.to.txn.retry.backoff.max.ms`, which limits the total time.
+const RETRY_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The queue of waiting requests for each connection. The first request in each queue is being
 /// verified.
@@ -46,9 +52,25 @@ use tribunal_model::time::CausalContext;
 pub struct Verifications {
     waiting: SortedMap<ConnectionNumber, VecDeque<WaitingRequest>>,
     /// The lowest sequence number seen from each producer that is trying to start a transaction in
-    /// a partition. The entry is removed once a batch passes verification
+    /// a partition. The entry is removed once a batch is appended
     /// (`VerificationStateEntry.lowestSequence`).
-    lowest_sequences: SortedMap<(TopicPartition, ProducerIdentity), Sequence>,
+    lowest_sequences: SortedMap<(TopicPartition, ProducerIdentity), LowestSequence>,
+    /// The connections whose first request is verified again, in the order of those times.
+    retries: VecDeque<(Instant, ConnectionNumber)>,
+}
+
+impl Verifications {
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        self.retries.front().map(|(at, _)| *at)
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+struct LowestSequence {
+    sequence: Sequence,
+    /// The offset of the producer's latest marker. The next marker ends the entry.
+    marker: Option<Offset>,
+    created_at: Timestamp,
 }
 
 #[derive(Clone, Debug)]
@@ -60,6 +82,7 @@ struct WaitingRequest {
     /// when verification began.
     partitions: Vec<(TopicPartition, Option<Offset>)>,
     producer: ProducerIdentity,
+    first_attempt: Option<Instant>,
 }
 
 /// Returns the transaction protocol to use for a request.
@@ -117,11 +140,22 @@ impl Broker {
             causal_context: cx.causal_context(),
             partitions: Vec::new(),
             producer: ProducerIdentity::default(),
+            first_attempt: None,
         };
         let queue = self.transactions.verifications.waiting.entry(reply_to.connection).or_default();
         queue.push_back(waiting);
         if queue.len() == 1 {
             self.serve_until_blocked(reply_to.connection, cx);
+        }
+    }
+
+    /// Repeats the verifications whose backoff has ended.
+    pub(super) fn retry_verifications(&mut self, cx: &mut Context<'_>) {
+        while let Some(&(at, connection)) = self.transactions.verifications.retries.front()
+            && at <= cx.mono()
+        {
+            self.transactions.verifications.retries.pop_front();
+            self.serve_until_blocked(connection, cx);
         }
     }
 
@@ -158,6 +192,15 @@ impl Broker {
         let Some((transaction, partitions)) = self.partitions_to_verify(&first.request) else {
             return Verification::Complete(Vec::new());
         };
+        let is_fenced = |partition: &TopicPartition| {
+            let log = self.core.partitions.get(*partition).map(Partition::log);
+            log.and_then(|log| log.epoch_of(transaction.producer.id))
+                > Some(transaction.producer.epoch)
+        };
+        if cx.follows(Rule::FenceBeforeVerification) && partitions.iter().all(is_fenced) {
+            let errors = partitions.iter().map(|it| (*it, ErrorCode::InvalidProducerEpoch));
+            return Verification::Complete(errors.collect());
+        }
         let Ok(coordinator) =
             self.find_coordinator(CoordinatorType::Transaction, &transaction.id, cx)
         else {
@@ -177,22 +220,29 @@ impl Broker {
         let queue = self.transactions.verifications.waiting.get_mut(&connection);
         if let Some(first) = queue.and_then(VecDeque::front_mut) {
             (first.partitions, first.producer) = (with_markers, producer);
+            first.first_attempt.get_or_insert(cx.mono());
         }
         let is_verification = rules == TransactionRules::Verification;
-        self.record_lowest_sequence(connection);
+        self.record_lowest_sequence(connection, cx);
         let request = AddPartitionsToTxnRequest { transaction, partitions, is_verification };
         self.send_to_peer(coordinator, request.into(), reply_to, cx);
         Verification::Pending
     }
 
-    fn record_lowest_sequence(&mut self, connection: ConnectionNumber) {
-        let Verifications { waiting, lowest_sequences } = &mut self.transactions.verifications;
+    fn record_lowest_sequence(&mut self, connection: ConnectionNumber, cx: &Context<'_>) {
+        let Verifications { waiting, lowest_sequences, .. } = &mut self.transactions.verifications;
         let Some(first) = waiting.get(&connection).and_then(VecDeque::front) else { return };
-        for (partition, _) in &first.partitions {
-            if let Some(sequence) = first.first_sequence(*partition) {
-                let lowest_sequence =
-                    lowest_sequences.entry((*partition, first.producer)).or_insert(sequence);
-                *lowest_sequence = (*lowest_sequence).min(sequence);
+        let oldest = cx.wall().minus(self.core.setup.config.producer_id_expiration);
+        for &(partition, marker) in &first.partitions {
+            if let Some(sequence) = first.first_sequence(partition) {
+                let new = LowestSequence { sequence, marker, created_at: cx.wall() };
+                let lowest = lowest_sequences.entry((partition, first.producer)).or_insert(new);
+                if cx.follows(Rule::KeepLowestSequence)
+                    && (lowest.marker != marker || lowest.created_at <= oldest)
+                {
+                    *lowest = new;
+                }
+                lowest.sequence = lowest.sequence.min(sequence);
             }
         }
     }
@@ -267,6 +317,17 @@ impl Broker {
         };
         let (producer, mut unverified) = (first.producer, Vec::new());
         let rules = transaction_rules(&first.request, self.core.setup.variants.transactions);
+        let mut errors = results.unwrap_or_default().iter().filter_map(|(_, error)| *error);
+        if errors.any(|code| code == ErrorCode::ConcurrentTransactions)
+            && rules == TransactionRules::Version2
+            && matches!(first.request, Request::Produce(_))
+            && first.first_attempt.is_some_and(|at| cx.mono().since(at) < RETRY_TIMEOUT)
+            && cx.follows(Rule::RetryConcurrentTransactions)
+        {
+            let retry = (cx.mono().plus(RETRY_BACKOFF), waiting.connection);
+            self.transactions.verifications.retries.push_back(retry);
+            return;
+        }
         for (partition, marker) in &first.partitions {
             let code = match results {
                 // NOT_ENOUGH_REPLICAS makes the producer retry after a backoff without looking for
@@ -284,7 +345,7 @@ impl Broker {
                 .has_ended(*partition, producer, *marker, rules)
                 .then_some(ErrorCode::InvalidTxnState));
             let code = code.or_else(|| {
-                self.is_out_of_sequence(*partition, first)
+                self.is_out_of_sequence(*partition, first, cx)
                     .then_some(ErrorCode::OutOfOrderSequenceNumber)
             });
             unverified.extend(code.map(|code| (*partition, code)));
@@ -334,24 +395,36 @@ impl Broker {
     /// previous transaction is still completing, and the second batch may then pass verification.
     /// If the log has no state for the producer, the leader would accept the second batch and then
     /// reject every retry of the first batch.
-    fn is_out_of_sequence(&self, partition: TopicPartition, waiting: &WaitingRequest) -> bool {
+    ///
+    /// Kafka applies the lowest sequence number to a known producer too. A late duplicate from its
+    /// previous transaction therefore blocks the next one, unless the epoch has changed.
+    fn is_out_of_sequence(
+        &self,
+        partition: TopicPartition,
+        waiting: &WaitingRequest,
+        cx: &Context<'_>,
+    ) -> bool {
         let Some(sequence) = waiting.first_sequence(partition) else { return false };
+        let entry =
+            self.transactions.verifications.lowest_sequences.get(&(partition, waiting.producer));
+        let lowest = entry.map(|lowest| lowest.sequence);
+        let log = self.core.partitions.get(partition).map(Partition::log);
+        if cx.follows(Rule::KeepLowestSequence)
+            && lowest.is_some_and(|lowest| sequence > lowest)
+            && log.is_some_and(|log| {
+                log.open_transaction(waiting.producer).is_none()
+                    && !log.has_batch(waiting.producer, sequence)
+            })
+        {
+            return true;
+        }
         let highest =
             match transaction_rules(&waiting.request, self.core.setup.variants.transactions) {
                 // Sequence numbers restart from 0 in each transaction.
                 TransactionRules::Version2 => Some(Sequence::FIRST),
-                _ => self
-                    .transactions
-                    .verifications
-                    .lowest_sequences
-                    .get(&(partition, waiting.producer))
-                    .copied(),
+                _ => lowest,
             };
-        let has_state = self
-            .core
-            .partitions
-            .get(partition)
-            .is_some_and(|replica| replica.log().has_sequence_of(waiting.producer.id));
+        let has_state = log.is_some_and(|log| log.has_sequence_of(waiting.producer.id));
         !has_state && highest.is_some_and(|highest| sequence > highest)
     }
 
@@ -367,15 +440,17 @@ impl Broker {
         else {
             return;
         };
-        for (partition, _) in partitions
-            .iter()
-            .filter(|(partition, _)| unverified.iter().all(|(rejected, _)| rejected != partition))
-        {
-            self.transactions.verifications.lowest_sequences.remove(&(*partition, producer));
-        }
         match request {
             Request::Produce(request) => self.append_batches(reply_to, &request, unverified, cx),
             request => self.commit_txn_offsets(reply_to, &request, unverified, cx),
+        }
+        for (partition, _) in partitions {
+            let is_verified = unverified.iter().all(|(rejected, _)| *rejected != partition);
+            let log = self.core.partitions.get(partition).map(Partition::log);
+            let has_begun = log.is_some_and(|log| log.open_transaction(producer).is_some());
+            if is_verified && (has_begun || !cx.follows(Rule::KeepLowestSequence)) {
+                self.transactions.verifications.lowest_sequences.remove(&(partition, producer));
+            }
         }
     }
 }

@@ -394,6 +394,11 @@ impl<W> Connections<W> {
         self.peers.get(usize::from(broker.0)).is_none_or(|peer| peer.retry_at.is_none())
     }
 
+    /// Returns whether a connection to the broker has failed since its last response.
+    pub(super) fn has_failed(&self, broker: BrokerId) -> bool {
+        self.peers.get(usize::from(broker.0)).is_some_and(|peer| peer.failures > 0)
+    }
+
     /// Returns the brokers that have requests in flight.
     pub(super) fn in_use(&self) -> Vec<BrokerId> {
         let ids = (0..).map(BrokerId).zip(&self.peers);

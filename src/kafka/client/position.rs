@@ -162,6 +162,8 @@ pub(super) struct AssignedPartition {
     /// Whether the partition will be revoked once a pending commit completes. Polls return no
     /// records from a partition that is pending revocation.
     pub(super) is_pending_revocation: bool,
+    /// Whether the application has since subscribed to other topics.
+    pub(super) is_unsubscribed: bool,
     /// The records that have been fetched but not yet returned by a poll.
     pub(super) buffer: Option<Buffer>,
     /// The offset that a user program has stored for its next commit. Applications declared in a
@@ -195,6 +197,7 @@ impl AssignedPartition {
             from,
             is_paused: false,
             is_pending_revocation: false,
+            is_unsubscribed: false,
             buffer: None,
             stored: None,
             failure: None,
@@ -210,10 +213,12 @@ impl AssignedPartition {
             && self.buffer.is_none()
     }
 
-    /// Returns whether the partition is paused, pending revocation or withheld, in which case polls
-    /// do not return its records.
+    /// Returns whether polls must not return the records of the partition.
     pub(super) fn is_suspended(&self) -> bool {
-        self.is_paused || self.is_pending_revocation || self.service.is_withheld
+        self.is_paused
+            || self.is_pending_revocation
+            || self.is_unsubscribed
+            || self.service.is_withheld
     }
 
     /// Returns whether the partition needs an OffsetFetch request.

@@ -45,7 +45,7 @@ use tribunal_model::ids::{
     TopicPartition,
 };
 use tribunal_model::protocol::{
-    LeaderIdAndEpoch, MetadataResponse, ProducePartition, ProduceRequest, Response,
+    LeaderIdAndEpoch, MetadataRequest, MetadataResponse, ProducePartition, ProduceRequest, Response,
 };
 use tribunal_model::time::{CausalContext, Instant, Timers, Timestamp};
 
@@ -68,6 +68,8 @@ pub(super) struct Completion {
 #[derive(Clone, Debug)]
 enum ProducerRequest {
     Metadata,
+    /// An empty Metadata request, which stands for the ApiVersions request on a new connection.
+    Handshake,
     ProducerId,
     Produce(Vec<SentBatch>),
     /// A FindCoordinator request made on behalf of the given transactional request.
@@ -300,7 +302,13 @@ impl Sender {
                 self.update_readiness(queue, cx);
             }
         }
-        while let Some(broker) = self.next_broker() {
+        while let Some(broker) = self.next_broker(cx) {
+            if self.needs_handshake(broker, cx) {
+                let request = MetadataRequest { topics: Vec::new(), all: false, may_create: false };
+                let tag = ProducerRequest::Handshake;
+                self.connections.send(broker, request.into(), tag, &mut self.timers, cx);
+                continue;
+            }
             self.record_drained(broker, cx);
             self.drain_to(broker, cx);
         }
@@ -354,7 +362,16 @@ impl Sender {
             ClientTimer::Partition(number) => {
                 self.update_readiness(QueueId::from_number(number), cx);
             }
-            ClientTimer::Delivery => self.expire(cx),
+            ClientTimer::Delivery => {
+                // After a pause or a clock jump, a record can both time out and be stored.
+                if cx.follows(Rule::DrainBeforeExpiry)
+                    && !self.is_librdkafka
+                    && !self.ready.is_empty()
+                {
+                    self.send_ready(cx);
+                }
+                self.expire(cx);
+            }
             ClientTimer::ProducerId => self.id_request = producer_id::ProducerIdRequest::Needed,
             ClientTimer::Call => self.time_out_call(cx),
             // The sender ignores the other timers. `send_ready` handles the metadata timer, the
@@ -380,6 +397,7 @@ impl Sender {
             (ProducerRequest::Metadata, Response::Metadata(response)) => {
                 self.apply_metadata(from, &response, cx);
             }
+            (ProducerRequest::Handshake, _) => {}
             (ProducerRequest::ProducerId, Response::InitProducerId(response)) => {
                 self.handle_init_producer_id_response(response, cx);
             }
@@ -458,6 +476,7 @@ impl Sender {
     ) {
         match sent_request {
             ProducerRequest::Metadata => self.metadata.handle_lost_request(cx),
+            ProducerRequest::Handshake => {}
             ProducerRequest::ProducerId => self.id_request = producer_id::ProducerIdRequest::Needed,
             ProducerRequest::FindCoordinator(_) | ProducerRequest::Transaction(_) => {
                 self.handle_lost_transaction(broker, cx);
@@ -510,9 +529,18 @@ impl Sender {
         }
     }
 
+    /// Returns whether a broker must respond before it receives a batch. Kafka's producer always
+    /// waits for that response, but the wait matters only if a lost request can cost a record.
+    fn needs_handshake(&self, broker: BrokerId, cx: &Context<'_>) -> bool {
+        let config = &self.setup.config;
+        (config.acks == Acks::None || config.retries < i32::MAX.cast_unsigned())
+            && self.connections.has_failed(broker)
+            && cx.follows(Rule::HandshakeBeforeProduce)
+    }
+
     /// Returns an available broker that leads a ready partition and is below its limit of in-flight
     /// requests.
-    fn next_broker(&mut self) -> Option<BrokerId> {
+    fn next_broker(&mut self, cx: &Context<'_>) -> Option<BrokerId> {
         let max_in_flight = usize::try_from(self.setup.config.max_in_flight).unwrap_or(usize::MAX);
         for queue in &self.ready {
             match self.metadata.leader(queue.topic(), queue.partition()) {
@@ -520,8 +548,9 @@ impl Sender {
                 None => self.metadata.request_update(),
                 Some(leader_and_epoch) => {
                     let broker = leader_and_epoch.leader;
+                    let limit = if self.needs_handshake(broker, cx) { 1 } else { max_in_flight };
                     if self.connections.is_available(broker)
-                        && self.connections.in_flight(broker) < max_in_flight
+                        && self.connections.in_flight(broker) < limit
                     {
                         return Some(broker);
                     }

@@ -17,13 +17,18 @@ use super::context::DecisionContext;
 use super::elections::{LeaderElector, TargetState};
 use super::records::MetadataRecord;
 use tribunal_model::ids::{BrokerId, TopicPartition};
+use tribunal_model::internal::Rule;
 
 /// Removes `broker` from every ISR and elects new leaders for the partitions that it leads.
 pub(super) fn decide_fenced_partitions(
     context: &DecisionContext<'_>,
     broker: BrokerId,
 ) -> Vec<MetadataRecord> {
-    let partitions = context.image.partitions_with_member(broker);
+    let is_affected = |partition: &TopicPartition| {
+        !context.rules.contains(Rule::RemovedReplicaStaysEligible)
+            || context.image.partition(*partition).is_some_and(|state| state.isr.contains(broker))
+    };
+    let partitions = context.image.partitions_with_member(broker).filter(is_affected);
     decide(context, LeaderElector::new(context).without(broker), partitions, Some(broker))
 }
 

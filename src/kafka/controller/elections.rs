@@ -23,7 +23,7 @@ use super::records::{NewLeader, PartitionChange};
 use tribunal_model::config::{IsrShrinkEpoch, ReassignmentEnd, TopicConfig, Variants};
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{BrokerId, BrokerSet, TopicId, TopicPartition};
-use tribunal_model::internal::Rules;
+use tribunal_model::internal::{Rule, Rules};
 
 /// The target state of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -147,7 +147,11 @@ impl<'a> LeaderElector<'a> {
         election: ElectionKind,
     ) -> Option<PartitionChange> {
         // Complete any reassignment first, because only the remaining replicas can be elected.
-        target.complete_reassignment(self.variants.reassignment_end);
+        // A replica that is being both added and removed never counts as in sync.
+        let is_blocked = target.adding.iter().any(|broker| target.removing.contains(broker));
+        if !(is_blocked && self.rules.contains(Rule::AwaitRemovedAddition)) {
+            target.complete_reassignment(self.variants.reassignment_end);
+        }
         let replicas: BrokerSet = target.replicas.iter().copied().collect();
         let min_isr = self.topic_settings(partition.topic).min_isr;
         let rule = ElrInputs {

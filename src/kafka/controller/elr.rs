@@ -14,10 +14,8 @@
 //! See Kafka's `PartitionChangeBuilder` (`maybePopulateTargetElr` and
 //! `maybeUpdateLastKnownLeader`).
 //!
-//! Kafka differs: in the simulator, a replica that is removed by a reassignment also leaves the
-//! ELR, so the ELR is always a subset of the replicas. The simulator does not model
-//! `unclean.recovery.strategy` (the second part of KIP-966) and falls back only to the last known
-//! leader.
+//! As in Kafka, a replica that a reassignment removes can stay in the ELR. The simulator does not
+//! model `unclean.recovery.strategy` (the second part of KIP-966).
 
 use super::image::MetadataImage;
 use super::records::{MetadataRecord, NewLeader, PartitionChange};
@@ -46,16 +44,18 @@ pub(super) fn compute_elr(
     replicas: BrokerSet,
     inputs: ElrInputs,
 ) -> BrokerSet {
+    let keeps_removed = inputs.rules.contains(Rule::RemovedReplicaStaysEligible);
     // Cap `min.insync.replicas` at the replication factor, as the high watermark calculation does
-    // (KAFKA-15583).
-    let min_isr = usize::try_from(inputs.min_isr).unwrap_or(usize::MAX).min(replicas.len());
+    // (KAFKA-15583). Kafka counts the replicas before the change.
+    let factor = if keeps_removed { partition_state.replicas.len() } else { replicas.len() };
+    let min_isr = usize::try_from(inputs.min_isr).unwrap_or(usize::MAX).min(factor);
     if !inputs.is_enabled || isr.len() >= min_isr {
         return BrokerSet::EMPTY;
     }
     // After an unclean shutdown, a replica may have lost committed records that it had not flushed.
     let is_retained = |broker: &BrokerId| {
         !isr.contains(*broker)
-            && replicas.contains(*broker)
+            && (keeps_removed || replicas.contains(*broker))
             && inputs.unclean_shutdown != Some(*broker)
     };
     partition_state.elr.union(partition_state.isr).iter().filter(is_retained).collect()

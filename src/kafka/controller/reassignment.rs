@@ -87,6 +87,12 @@ fn decide_reassignment(
         None => revert(elector, partition, partition_state)?,
     };
     let change = elector.partition_change(partition, partition_state, target, election);
+    // A removed replica that is still eligible would lead with an empty log. Kafka fails instead,
+    // because it finds no log directory for that replica (`PartitionRegistration.directory`).
+    let leader = change.as_ref().and_then(|change| change.applied_to(partition_state).leader);
+    if leader.is_some_and(|leader| !partition_state.replicas.contains(&leader)) {
+        return Err(ErrorCode::UnknownServerError);
+    }
     Ok(change.map(MetadataRecord::PartitionChange).into_iter().collect())
 }
 

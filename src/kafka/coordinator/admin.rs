@@ -176,6 +176,7 @@ impl GroupCoordinator {
         }
         let shard_id = self.shard_of(id, ctx)?;
         let shard = self.shard_mut(shard_id);
+
         let Some(group) = shard.groups.get(id) else {
             // A group that only stores offsets is described as an empty classic group.
             let is_simple = shard.is_simple(id) && kind == GroupKind::Classic;
@@ -207,10 +208,10 @@ impl GroupCoordinator {
         if shard.groups.get(id).is_some_and(|group| !group.is_empty()) {
             return Err(ErrorCode::NonEmptyGroup);
         }
-        let offsets =
-            shard.offsets.get(id).map(super::offsets::GroupOffsets::iter).into_iter().flatten();
-        let mut records: Vec<GroupRecord> = offsets
-            .map(|(partition, _)| GroupRecord::Offset(id.clone(), partition.clone(), None))
+        let mut records: Vec<GroupRecord> = shard
+            .partitions_with_offset(id)
+            .into_iter()
+            .map(|partition| GroupRecord::Offset(id.clone(), partition.clone(), None))
             .collect();
         match shard.groups.get(id) {
             None if !shard.is_simple(id) => return Err(ErrorCode::GroupIdNotFound),

@@ -59,7 +59,9 @@ impl TryHandler<OffsetFetchRequest> for GroupCoordinator {
             group.check_fetch(request.member.as_ref())?;
         }
         let no_offsets = GroupOffsets::default();
-        let offsets = shard.offsets.get(&request.group).unwrap_or(&no_offsets);
+        let is_visible = !shard.hidden.contains(&request.group);
+        let offsets =
+            shard.offsets.get(&request.group).filter(|_| is_visible).unwrap_or(&no_offsets);
         let mut partitions: Vec<FetchedOffset> = match &request.partitions {
             Some(partitions) => {
                 partitions.iter().map(|partition| offsets.fetch(partition)).collect()
@@ -102,8 +104,8 @@ impl TryHandler<OffsetDeleteRequest> for GroupCoordinator {
         {
             return Err(ErrorCode::GroupIdNotFound);
         }
-        let (group, offsets) =
-            (shard.groups.get(&request.group), shard.offsets.get(&request.group));
+        let group = shard.groups.get(&request.group);
+        let with_offset = shard.partitions_with_offset(&request.group);
         super::errors::validate_offset_deletion(group, ctx)?;
         let is_subscribed = |topic: &str| group.is_some_and(|group| group.is_subscribed_to(topic));
         let (mut deleted, mut results) = (Vec::new(), Vec::new());
@@ -116,7 +118,7 @@ impl TryHandler<OffsetDeleteRequest> for GroupCoordinator {
                 }
                 Some(_) | None => Some(ErrorCode::UnknownTopicOrPartition),
             };
-            if error.is_none() && offsets.is_some_and(|offsets| offsets.has(named)) {
+            if error.is_none() && with_offset.contains(&named) {
                 deleted.push(named.clone());
             }
             results.push((named.clone(), error));
@@ -155,7 +157,7 @@ impl GroupCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
         let shard_id = self.shard_of(&request.group, ctx)?;
-        self.check_committer(shard_id, request, ctx)?;
+        self.check_committer(shard_id, request, true, ctx)?;
         let (mut records, mut facts, mut results) = (Vec::new(), Vec::new(), Vec::new());
         for item in &request.partitions {
             // Each partition is validated separately, so a rejected partition does not prevent the
@@ -194,6 +196,7 @@ impl GroupCoordinator {
         &mut self,
         shard_id: TopicPartition,
         request: &OffsetCommitRequest,
+        is_heartbeat: bool,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
         let (rules, topics) = (ctx.classic_rules(), ctx.topics);
@@ -213,7 +216,7 @@ impl GroupCoordinator {
                 // JoinGroup or SyncGroup response. While the member waits, the rebalance's timeouts
                 // apply instead of the session timeout.
                 if let Some(member) = group.members().get(&request.member).filter(|member| {
-                    member.awaiting_join.is_none() && member.awaiting_sync.is_none()
+                    is_heartbeat && member.awaiting_join.is_none() && member.awaiting_sync.is_none()
                 }) {
                     let session = (
                         ClassicTimer::Session(request.member.clone()),

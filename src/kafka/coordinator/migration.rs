@@ -94,5 +94,7 @@ pub(super) fn classic_group_from(
         changed_at: ctx.wall(),
         members: handover.members.iter().map(member).collect(),
     };
-    ClassicGroup::from_value(id.clone(), &value)
+    let mut group = ClassicGroup::from_value(id.clone(), &value);
+    group.followed = ctx.rule_setup().rules;
+    group
 }

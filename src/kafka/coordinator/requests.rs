@@ -228,6 +228,9 @@ impl GroupCoordinator {
                 .collect();
             self.append(shard_id, &records, ctx)?;
             self.shard_mut(shard_id).groups.remove(&id);
+            if !request.member.is_empty() && ctx.follows(Rule::RejectedJoinHidesOffsets) {
+                self.shard_mut(shard_id).hidden.insert(id.clone());
+            }
         }
         if !self.shard_mut(shard_id).groups.contains_key(&id) {
             self.create_classic_group(shard_id, &request, ctx)?;
@@ -251,7 +254,6 @@ impl GroupCoordinator {
             }
             Group::Share(_) => Err(ErrorCode::InconsistentGroupProtocol),
             Group::Consumer(group) => {
-                group.rules = ctx.rule_setup().rules;
                 let (decision, response) =
                     group.join(&request, &new_member_id, ctx.environment(&id))?.split();
                 let reply = PendingReply { reply_to, response, request: request.into() };
@@ -272,7 +274,8 @@ impl GroupCoordinator {
         if !request.member.is_empty() {
             return Err(ErrorCode::UnknownMemberId);
         }
-        let group = ClassicGroup::new(request.group.clone(), ctx.wall());
+        let mut group = ClassicGroup::new(request.group.clone(), ctx.wall());
+        group.followed = ctx.rule_setup().rules;
         // As in Kafka, persist the empty group, so that the next coordinator loads it and can
         // delete it if it stays empty.
         self.append(
@@ -309,7 +312,6 @@ impl GroupCoordinator {
             }
             Group::Share(_) => Err(ErrorCode::UnknownMemberId),
             Group::Consumer(group) => {
-                group.rules = ctx.rule_setup().rules;
                 let environment = ctx.environment(id);
                 let (decision, response) = match request {
                     MemberRequest::Sync(request) => group.sync(request, environment)?.split(),
@@ -335,9 +337,7 @@ impl GroupCoordinator {
         let environment = ctx.environment(id);
         let is_joining = request.epoch == JOIN_GROUP_MEMBER_EPOCH;
         let rules = ctx.rule_setup().rules;
-        if let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get_mut(id) {
-            group.rules = rules;
-        }
+
         let decision = match self.shard_mut(shard_id).groups.get(id) {
             Some(Group::Consumer(group)) => group.heartbeat(request, environment)?,
             None if is_joining => ConsumerGroup::new(id.clone()).heartbeat(request, environment)?,
@@ -357,6 +357,13 @@ impl GroupCoordinator {
                 return Err(ErrorCode::GroupIdNotFound);
             }
         };
+        if ctx.follows(Rule::UpgradeNeedsAssignor)
+            && let Some(Group::Classic(group)) = self.shard_mut(shard_id).groups.get_mut(id)
+            && let Some(out) = group.fail_upgrade()
+        {
+            self.apply_classic_outcome(shard_id, id, out, ctx);
+            return Err(ErrorCode::UnknownServerError);
+        }
         let (decision, response) = decision.split();
         let reply = PendingReply { reply_to, response, request: request.clone().into() };
         self.apply_decision_and_reply(shard_id, id, decision, reply, ctx)?;
@@ -434,7 +441,10 @@ impl GroupCoordinator {
             if let Some(version) = decision.metadata_seen {
                 group.set_metadata_version(version);
             }
-            if decision.has_new_target() {
+            let is_computed =
+                decision.facts.iter().any(|it| matches!(it, GroupFact::AssignmentDecided { .. }));
+            if is_computed || decision.has_new_target() && !ctx.follows(Rule::PersistAssignmentTime)
+            {
                 group.set_assigned_at(ctx.mono());
             }
         }

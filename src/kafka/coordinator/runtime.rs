@@ -16,12 +16,12 @@
 //! replayed from the log, and the work that follows a committed write.
 //!
 //! Invariant: a partition is served only by its leader in the current leader epoch, and only after
-//! the whole log has been replayed and committed.
+//! the whole log has been replayed.
 //!
 //! Source: Kafka's `CoordinatorRuntime` and `CoordinatorLoaderImpl`.
 //!
-//! Kafka differs: Kafka's coordinator serves a partition as soon as the log has been replayed, even
-//! if some records are not committed yet.
+//! Kafka differs: until the replayed records are committed, Kafka's group and share coordinators
+//! delay their responses. Here they return COORDINATOR_LOAD_IN_PROGRESS, and the client retries.
 
 use std::fmt::Debug;
 use std::ops::{Deref, DerefMut};
@@ -50,6 +50,11 @@ pub(super) trait ShardState: Clone + Debug {
     /// Replays one batch from the log. Returns [`StorageError::Corrupt`] or
     /// [`StorageError::Truncated`] if a record cannot be decoded.
     fn replay(&mut self, batch: &RecordBatch) -> Result<(), StorageError>;
+
+    /// Returns whether the replayed records must be committed before the partition is served.
+    fn awaits_commit(_ctx: &CoordinatorContext<'_, '_>) -> bool {
+        true
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -309,7 +314,7 @@ impl<S: ShardState> Runtime<S> {
         }
         // The log is fully replayed but not fully committed, so loading resumes when the high
         // watermark advances.
-        if replica.high_watermark() < loading.end {
+        if replica.high_watermark() < loading.end && S::awaits_commit(ctx) {
             return LoadStatus::InProgress;
         }
         assert!(loading.next >= loading.end, "a coordinator must replay its whole log");

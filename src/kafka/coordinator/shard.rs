@@ -5,16 +5,18 @@
 //!
 //! Source: Kafka's `GroupCoordinatorShard`.
 
-use tribunal_model::sorted::{SortedMap, StableSort};
+use tribunal_model::internal::{Rule, Rules};
+use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
+use tribunal_model::time::Timestamp;
 
 use super::group::classic::ClassicGroup;
-use super::group::consumer::{ConsumerGroup, ConsumerRecord, CurrentAssignment};
+use super::group::consumer::{ConsumerGroup, ConsumerRecord, CurrentAssignment, Member};
 use super::group::share::{ShareGroup, ShareGroupRecord};
 use super::offsets::{ExpirationBase, GroupOffsets};
 use super::records::GroupRecord;
 use super::runtime::ShardState;
 use super::topics::TopicsView;
-use super::transactional::{PendingOffset, PendingOffsets};
+use super::transactional::PendingOffsets;
 use super::writes::{CoordinatorTimer, OnCommit};
 use tribunal_model::error::StorageError;
 use tribunal_model::event::{AssignmentFacts, GroupId, GroupKind, GroupState};
@@ -32,6 +34,12 @@ pub(super) struct CoordinatorShard {
     pub offsets: SortedMap<GroupId, GroupOffsets>,
     /// The offsets that will take effect when their transactions commit.
     pub pending_offsets: PendingOffsets,
+    /// The groups that a rejected JoinGroup request has deleted. Kafka returns no offsets for such a
+    /// group until a join or a commit recreates it.
+    pub hidden: SortedSet<GroupId>,
+    /// The time of the last target assignment of each group, while the log is being loaded.
+    pub assignment_times: SortedMap<GroupId, Timestamp>,
+    pub rules: Rules,
 }
 
 /// A group of any type. All types share one namespace of group IDs.
@@ -82,10 +90,14 @@ impl Group {
         self.status().1 == GroupState::Empty
     }
 
-    /// Returns whether the group is empty and has no pending members.
+    /// Returns whether the group may expire. A pending member then has to request another ID.
     pub(super) fn is_abandoned(&self) -> bool {
         match self {
-            Self::Classic(group) => self.is_empty() && group.pending_members().is_empty(),
+            Self::Classic(group) => {
+                self.is_empty()
+                    && (group.followed.contains(Rule::ExpireDespitePendingMember)
+                        || group.pending_members().is_empty())
+            }
             Self::Consumer(_) => self.is_empty(),
             // A share group never expires, because it has no committed offsets that would show
             // whether it is still in use.
@@ -137,29 +149,33 @@ impl ShardState for CoordinatorShard {
     fn replay(&mut self, batch: &RecordBatch) -> Result<(), StorageError> {
         let attributes = batch.header.attributes;
         let transaction = batch.header.producer_id.filter(|_| attributes.is_transactional());
+        let end = batch.header.last_offset().next();
+        let mut is_upgrade = false;
         for record in &batch.records {
             if attributes.is_control() {
                 let is_commit =
                     matches!(ControlRecord::decode(record)?, ControlRecord::Commit { .. });
-                let pending = transaction
-                    .and_then(|producer| self.pending_offsets.remove(&producer))
-                    .unwrap_or_default();
-                pending
-                    .iter()
-                    .filter(|_| is_commit)
-                    .for_each(|pending| self.apply_offset(&pending.record));
+                if let Some(producer) = transaction {
+                    self.end_transaction(producer, is_commit);
+                }
                 continue;
             }
             let key = record.key.as_ref().ok_or(StorageError::Truncated("group record"))?;
             let record = GroupRecord::decode(key, record.value.as_ref())?;
+            is_upgrade |= matches!(record, GroupRecord::Classic(_, None));
+            // An upgrade first stores the classic members' assignment, which no assignor has computed.
+            if let GroupRecord::Consumer(id, ConsumerRecord::TargetEpoch(Some(_))) = &record
+                && let Some(Group::Consumer(group)) = self.groups.get(id)
+                && !(is_upgrade && group.members().values().all(Member::is_classic))
+            {
+                self.assignment_times.insert(id.clone(), batch.header.max_timestamp);
+            }
             match transaction {
-                Some(producer) => {
-                    self.pending_offsets
-                        .entry(producer)
-                        .or_default()
-                        .push(PendingOffset { record, committer: None });
+                Some(producer) => self.add_pending(producer, record, None, end),
+                None => {
+                    self.override_pending(&record, end);
+                    self.apply(&record);
                 }
-                None => self.apply(&record),
             }
         }
         Ok(())
@@ -172,7 +188,7 @@ impl CoordinatorShard {
         match record {
             GroupRecord::Offset(..) => self.apply_offset(record),
             GroupRecord::Classic(id, Some(value)) => {
-                let group = ClassicGroup::from_value(id.clone(), value);
+                let group = ClassicGroup::load(id.clone(), value, self.rules);
                 self.groups.insert(id.clone(), Group::Classic(Box::new(group)));
             }
             GroupRecord::Classic(id, None) => {
@@ -235,9 +251,11 @@ impl CoordinatorShard {
             *group = Group::Consumer(Box::new(ConsumerGroup::new(id.clone())));
         }
         if let Group::Consumer(group) = group {
+            group.rules = self.rules;
             group.apply(consumer_record);
         }
         if is_deletion {
+            self.assignment_times.remove(id);
             self.groups.remove(id);
             self.remove_if_without_offsets(record);
         }

@@ -8,7 +8,9 @@
 use std::collections::VecDeque;
 use tribunal_model::config::{BrokerConfig, OffsetExpiry};
 use tribunal_model::context::{ClockJump, IdleSkip};
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedSet;
+use tribunal_model::time::Instant;
 
 use super::GroupCoordinator;
 use super::context::CoordinatorContext;
@@ -238,10 +240,18 @@ impl GroupCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) {
         let (mut classic, mut consumer, mut share) = (Vec::new(), Vec::new(), Vec::new());
+        let assignment_times = std::mem::take(&mut self.shard_mut(shard_id).assignment_times);
         for (id, group) in self.shard_mut(shard_id).groups.iter_mut() {
             match group {
                 Group::Classic(group) => classic.push((id.clone(), group.timers_after_load())),
                 Group::Consumer(group) => {
+                    if ctx.follows(Rule::PersistAssignmentTime)
+                        && let Some(assigned) = assignment_times.get(id)
+                    {
+                        // The previous coordinator's clock may have been ahead of this one.
+                        let shift = assigned.0.saturating_sub(ctx.wall().0).saturating_mul(1_000);
+                        group.assigned_at = ctx.mono().0.checked_add_signed(shift).map(Instant);
+                    }
                     consumer.push((id.clone(), group.timers_after_load(ctx.environment(id))));
                 }
                 Group::Share(group) => {
@@ -296,11 +306,12 @@ impl GroupCoordinator {
             let is_subscribed =
                 |topic: &str| group.is_some_and(|group| group.is_subscribed_to(topic));
             let base = group.map_or(ExpirationBase::SinceCommit, Group::expiration_base);
-            let expired = offsets.expired(rule, is_subscribed, base, now, retention);
-            // Do not delete a group that has a pending member, because that member is about to
-            // join.
-            let is_group_expired =
-                expired.len() == offsets.len() && group.is_none_or(Group::is_abandoned);
+            let mut expired = offsets.expired(rule, is_subscribed, base, now, retention);
+            let pending = shard.pending_partitions(id);
+            expired.retain(|(partition, _)| !pending.contains(&partition));
+            let is_group_expired = pending.is_empty()
+                && expired.len() == offsets.len()
+                && group.is_none_or(Group::is_abandoned);
             for (named, offset) in expired {
                 let partition = ctx.topics.partition(&named.topic, named.partition);
                 let fact = partition.map(|partition| GroupFact::OffsetExpired {
@@ -345,8 +356,10 @@ impl GroupCoordinator {
             // Remove the group before its tombstone is committed, so that a member that joins in
             // the meantime creates a new group.
             for fact in &facts {
-                if let GroupFact::GroupDeleted { group } = fact {
-                    self.shard_mut(shard_id).groups.remove(group);
+                if let GroupFact::GroupDeleted { group: id } = fact
+                    && let Some(group) = self.shard_mut(shard_id).groups.remove(id)
+                {
+                    self.cancel_timers(id, &group);
                 }
             }
             self.delay_until_committed(
@@ -368,9 +381,14 @@ impl GroupCoordinator {
     ) {
         for shard_id in self.loaded_shards(ctx) {
             let mut tombstones = Vec::new();
-            for (id, offsets) in &self.shard_mut(shard_id).offsets {
+            let shard = self.shard_mut(shard_id);
+            let ids: SortedSet<&GroupId> =
+                shard.groups.keys().chain(shard.offsets.keys()).collect();
+            for id in ids {
                 // Match by name, because offsets are keyed by topic name.
-                for (named, _) in offsets.iter().filter(|(named, _)| named.topic == topic) {
+                for named in
+                    shard.partitions_with_offset(id).into_iter().filter(|it| it.topic == topic)
+                {
                     let deleted =
                         partitions.iter().find(|partition| partition.partition == named.partition);
                     let fact = deleted.map(|partition| GroupFact::OffsetDeleted {

@@ -7,7 +7,9 @@
 //!
 //! Source: Kafka's `OffsetMetadataManager.commitTransactionalOffset` and `completeTransaction`.
 
-use tribunal_model::sorted::SortedMap;
+use super::shard::CoordinatorShard;
+use tribunal_model::internal::Rule;
+use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::GroupCoordinator;
 use super::commits::{check_offset_to_commit, commit_fact, commit_record};
@@ -31,10 +33,88 @@ pub(super) struct PendingOffset {
     /// The committing member, the member's epoch and the simulation step of the request, or `None`
     /// if the offset was loaded from the log.
     pub(super) committer: Option<(MemberId, i32, Step)>,
+    /// The offset after the record's batch in `__consumer_offsets`.
+    end: Offset,
+    /// Whether a later record for the same partition has taken effect.
+    is_overridden: bool,
 }
 
 /// The pending offsets of open transactions, keyed by producer ID.
 pub(super) type PendingOffsets = SortedMap<ProducerId, Vec<PendingOffset>>;
+
+impl CoordinatorShard {
+    pub(super) fn add_pending(
+        &mut self,
+        producer: ProducerId,
+        record: GroupRecord,
+        committer: Option<(MemberId, i32, Step)>,
+        end: Offset,
+    ) {
+        let id = record.group();
+        if self.rules.contains(Rule::PendingOffsetsBelongToGroup) && !self.groups.contains_key(id) {
+            self.offsets.entry(id.clone()).or_default();
+        }
+        let pending = PendingOffset { record, committer, end, is_overridden: false };
+        self.pending_offsets.entry(producer).or_default().push(pending);
+    }
+
+    /// Keeps the pending offsets that precede `record` in the log from taking effect. Compaction
+    /// retains only the later record, so every coordinator must prefer that one.
+    pub(super) fn override_pending(&mut self, record: &GroupRecord, end: Offset) {
+        let GroupRecord::Offset(group, partition, value) = record else { return };
+        if !self.rules.contains(Rule::NewestCommitWins) {
+            return;
+        }
+        for offsets in self.pending_offsets.values_mut() {
+            offsets.retain_mut(|pending| {
+                let is_earlier =
+                    pending.end < end && pending.partition_in(group) == Some(partition);
+                pending.is_overridden |= is_earlier;
+                // After a deletion, consumers no longer wait for the transaction.
+                !is_earlier || value.is_some()
+            });
+        }
+    }
+
+    /// Ends a transaction, and returns its offsets that have taken effect.
+    pub(super) fn end_transaction(
+        &mut self,
+        producer: ProducerId,
+        is_commit: bool,
+    ) -> Vec<PendingOffset> {
+        let mut offsets = self.pending_offsets.remove(&producer).unwrap_or_default();
+        offsets.retain(|pending| is_commit && !pending.is_overridden);
+        for pending in &offsets {
+            self.override_pending(&pending.record, pending.end);
+            self.apply_offset(&pending.record);
+        }
+        offsets
+    }
+
+    /// Returns the partitions of a group whose pending offsets a deletion or an expiry considers.
+    pub(super) fn pending_partitions(&self, group: &GroupId) -> SortedSet<&NamedPartition> {
+        if !self.rules.contains(Rule::PendingOffsetsBelongToGroup) {
+            return SortedSet::new();
+        }
+        self.pending_offsets.values().flatten().filter_map(|it| it.partition_in(group)).collect()
+    }
+
+    /// Returns the partitions for which a group has a committed or pending offset.
+    pub(super) fn partitions_with_offset(&self, group: &GroupId) -> SortedSet<&NamedPartition> {
+        let mut partitions = self.pending_partitions(group);
+        partitions.extend(self.offsets.get(group).into_iter().flat_map(|it| it.stored.keys()));
+        partitions
+    }
+}
+
+impl PendingOffset {
+    fn partition_in(&self, group: &GroupId) -> Option<&NamedPartition> {
+        match &self.record {
+            GroupRecord::Offset(id, partition, _) if id == group => Some(partition),
+            _ => None,
+        }
+    }
+}
 
 impl GroupCoordinator {
     /// Handles a TxnOffsetCommit request by writing the offsets as part of the producer's
@@ -64,8 +144,9 @@ impl GroupCoordinator {
                 }
                 code => code,
             };
+            let is_heartbeat = !ctx.follows(Rule::TransactionalCommitIsNoHeartbeat);
             match self
-                .check_committer(shard_id, &as_plain_commit(request), ctx)
+                .check_committer(shard_id, &as_plain_commit(request), is_heartbeat, ctx)
                 .map_err(to_producer_error)
             {
                 // An unfinished rebalance does not block a transactional commit
@@ -78,11 +159,7 @@ impl GroupCoordinator {
         for item in &request.partitions {
             let checked = check_offset_to_commit(item, ctx);
             if checked.is_ok() {
-                let record = commit_record(&request.group, item, ctx.wall());
-                pending.push(PendingOffset {
-                    record,
-                    committer: Some((request.member.clone(), request.epoch, ctx.latest())),
-                });
+                pending.push(commit_record(&request.group, item, ctx.wall()));
             }
             results.push((item.partition.clone(), checked.err()));
         }
@@ -91,9 +168,10 @@ impl GroupCoordinator {
             ctx.reply(reply_to, response);
             return Ok(());
         }
+        let committer = (request.member.clone(), request.epoch, ctx.latest());
         let now = ctx.wall();
         let mut batch = BatchBuilder::new(now);
-        for (key, value) in pending.iter().map(|pending| pending.record.encode()) {
+        for (key, value) in pending.iter().map(GroupRecord::encode) {
             batch.append(now, Some(&key), value.as_deref(), &[]);
         }
         let end = ctx
@@ -101,11 +179,10 @@ impl GroupCoordinator {
         // Mark the offsets as pending before the batch is committed, so that a consumer that takes
         // over the partition waits for the transaction's outcome instead of fetching a stale
         // offset.
-        self.shard_mut(shard_id)
-            .pending_offsets
-            .entry(request.transaction.producer.id)
-            .or_default()
-            .extend(pending);
+        let producer = request.transaction.producer.id;
+        for record in pending {
+            self.shard_mut(shard_id).add_pending(producer, record, Some(committer.clone()), end);
+        }
         let reply = PendingReply { reply_to, response, request: request.clone().into() };
         self.delay_until_committed(
             shard_id,
@@ -142,10 +219,8 @@ impl GroupCoordinator {
         is_commit: bool,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) {
-        let pending =
-            self.shard_mut(shard_id).pending_offsets.remove(&producer).unwrap_or_default();
-        for PendingOffset { record, committer } in pending.into_iter().filter(|_| is_commit) {
-            self.shard_mut(shard_id).apply_offset(&record);
+        let applied = self.shard_mut(shard_id).end_transaction(producer, is_commit);
+        for PendingOffset { record, committer, .. } in applied {
             let GroupRecord::Offset(_, NamedPartition { topic, partition }, _) = &record else {
                 continue;
             };
@@ -164,12 +239,7 @@ pub(super) fn is_pending(
     group: &GroupId,
     partition: &NamedPartition,
 ) -> bool {
-    let is_match = |record: &GroupRecord| {
-        matches!(
-            record, GroupRecord::Offset(of, at, _) if of == group && at == partition
-        )
-    };
-    pending.values().flatten().any(|pending| is_match(&pending.record))
+    pending.values().flatten().any(|pending| pending.partition_in(group) == Some(partition))
 }
 
 /// Converts a transactional commit to a plain commit, so that both kinds can share the same

@@ -105,7 +105,8 @@ impl GroupCoordinator {
         // Reload even if this broker was the leader in an earlier epoch, because another leader may
         // have written to the log in between.
         self.resign(partition, ctx);
-        if !self.runtime.begin_load(partition, epoch, CoordinatorShard::default(), ctx) {
+        let shard = CoordinatorShard { rules: ctx.rule_setup().rules, ..Default::default() };
+        if !self.runtime.begin_load(partition, epoch, shard, ctx) {
             return;
         }
         ctx.emit(GroupFact::CoordinatorLoading { partition, epoch });
@@ -182,6 +183,14 @@ impl GroupCoordinator {
         records: &[GroupRecord],
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<Offset, ErrorCode> {
+        for record in records {
+            if let GroupRecord::Offset(id, _, Some(_))
+            | GroupRecord::Classic(id, _)
+            | GroupRecord::Consumer(id, _) = record
+            {
+                self.shard_mut(shard_id).hidden.remove(id);
+            }
+        }
         runtime::append(shard_id, records.iter().map(GroupRecord::encode), ctx)
     }
 
@@ -324,6 +333,7 @@ impl GroupCoordinator {
                 // own commit.
                 for record in &records {
                     let shard = self.shard_mut(write.partition);
+                    shard.override_pending(record, write.end);
                     shard.apply_offset(record);
                     shard.remove_if_without_offsets(record);
                 }

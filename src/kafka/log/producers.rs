@@ -21,10 +21,8 @@
 //!
 //! Source: Kafka's `ProducerStateManager`, `ProducerStateEntry`, `ProducerAppendInfo`.
 //!
-//! Kafka differs: Kafka rebuilds the state from a snapshot, which holds one batch per producer, and
-//! from the batches after the snapshot. This implementation keeps the producer metadata of every
-//! batch in memory, so it still knows each producer's last five batches after a restart or a
-//! truncation.
+//! Kafka differs: after a truncation, Kafka knows only one batch per producer from before the latest
+//! snapshot. This implementation forgets the other batches only at a restart.
 
 mod comparison;
 
@@ -159,6 +157,8 @@ pub(super) struct ProducerStates {
     completed: Vec<CompletedTransaction>,
     /// Whether any producer has expired since this state was built.
     has_expired: bool,
+    /// The log end offset at the last restart, below which only one batch per producer is known.
+    loaded_at: Offset,
 }
 
 impl ProducerStates {
@@ -208,7 +208,9 @@ impl ProducerStates {
                 Err(ErrorCode::OutOfOrderSequenceNumber)
             };
         }
-        let duplicate = state.batches.iter().find(|retained| {
+        // Of the batches from before a restart, the broker knows only the last one.
+        let loaded = state.batches.iter().filter(|batch| batch.last < self.loaded_at).count();
+        let duplicate = state.batches.iter().skip(loaded.saturating_sub(1)).find(|retained| {
             (retained.first, retained.next_sequence()) == (new.first, new.next_sequence())
         });
         if duplicate.is_some() {
@@ -276,6 +278,12 @@ impl ProducerStates {
                 self.states.entry(*id).or_insert(state);
             }
         }
+    }
+
+    /// Stops recognizing the batches below `end`, except each producer's last one. Kafka takes a
+    /// snapshot when it closes or recovers a log, and loads the state from that snapshot.
+    pub(super) fn limit_to_snapshot(&mut self, end: Offset) {
+        self.loaded_at = end;
     }
 
     /// Removes the producers that have not written anything since `oldest` (KIP-360), unless they

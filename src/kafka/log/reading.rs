@@ -109,6 +109,13 @@ impl PartitionLog {
         Ok(records)
     }
 
+    /// Returns the base offset of the batch that contains `offset`, or else `offset` itself.
+    pub(crate) fn batch_start(&self, offset: Offset) -> Offset {
+        let batch =
+            self.segments_from(offset).find_map(|segment| segment.batches_from(offset).first());
+        batch.map_or(offset, |batch| batch.base.min(offset))
+    }
+
     /// Returns the largest record timestamp, or `None` if the log is empty.
     #[must_use]
     pub fn largest_timestamp(&self) -> Option<Timestamp> {
@@ -127,13 +134,23 @@ impl PartitionLog {
         timestamp: Timestamp,
         cx: &mut Context<'_>,
     ) -> Result<Option<(Offset, Timestamp, LeaderEpoch)>, StorageError> {
+        self.find_timestamp(timestamp, self.start, cx)
+    }
+
+    /// Like [`Self::offset_for_timestamp`], but searches from `start`, which may be below the log
+    /// start offset.
+    pub(crate) fn find_timestamp(
+        &self,
+        timestamp: Timestamp,
+        start: Offset,
+        cx: &mut Context<'_>,
+    ) -> Result<Option<(Offset, Timestamp, LeaderEpoch)>, StorageError> {
         let may_contain = |segment: &&Segment| {
             segment.largest_timestamp().is_some_and(|largest| largest >= timestamp)
         };
         for segment in self.segments().filter(may_contain) {
-            let is_match = |batch: &&StoredBatch| {
-                batch.max_timestamp >= timestamp && batch.last() >= self.start
-            };
+            let is_match =
+                |batch: &&StoredBatch| batch.max_timestamp >= timestamp && batch.last() >= start;
             for stored in segment.batches_since(timestamp).iter().filter(is_match) {
                 let bytes = segment.read(stored, cx)?;
                 if is_different_batch(stored, &bytes) {
@@ -150,7 +167,7 @@ impl PartitionLog {
                 // The batch header only gives the largest timestamp, so scan the records to find
                 // the first match.
                 let is_match =
-                    |record: &&Record| record.timestamp >= timestamp && record.offset >= self.start;
+                    |record: &&Record| record.timestamp >= timestamp && record.offset >= start;
                 if let Some(record) = batch.records.iter().find(is_match) {
                     return Ok(Some((record.offset, record.timestamp, epoch)));
                 }

@@ -26,6 +26,7 @@ use tribunal_model::error::StorageError;
 use tribunal_model::event::{BatchFacts, LogFact, RecoveryFacts};
 use tribunal_model::files::FileName;
 use tribunal_model::ids::Offset;
+use tribunal_model::internal::Rule;
 
 impl PartitionLog {
     /// Loads the log at `location`, or creates it if it does not exist. Verifies every batch unless
@@ -125,6 +126,10 @@ impl PartitionLog {
             cx,
         )?;
         log.rebuild_producers(&snapshot);
+        if cx.follows(Rule::SnapshotKeepsOneBatch) {
+            let end = log.end_offset();
+            Arc::make_mut(&mut log.producers).limit_to_snapshot(end);
+        }
         log.assert_invariants();
         log.active.assert_invariants();
         assert!(log.start >= load_state.log_start, "recovery must not restore deleted records");

@@ -64,6 +64,12 @@ impl PartitionLog {
         self.producers.state(producer).is_some_and(|state| !state.batches.is_empty())
     }
 
+    /// Returns whether one of the producer's retained batches starts at `sequence`.
+    pub(crate) fn has_batch(&self, producer: ProducerIdentity, sequence: Sequence) -> bool {
+        let state = self.producers.state(producer.id).filter(|state| state.epoch == producer.epoch);
+        state.is_some_and(|state| state.batches.iter().any(|batch| batch.first == Some(sequence)))
+    }
+
     /// Returns the offset of the producer's latest marker. If this offset changes between two
     /// calls, one of the producer's transactions has ended in the meantime.
     #[must_use]

@@ -24,6 +24,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::StorageError;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{ProcessId, TopicPartition};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     FetchResponse, FetchSnapshotResponse, FetchedPartition, ReplicaState, Request,
 };
@@ -77,12 +78,8 @@ impl QuorumMember {
         candidates.get(start_index.checked_rem(candidates.len())?).copied()
     }
 
-    /// Handles the expiry of the fetch timeout. A voter starts an election. An observer does not
-    /// start an election but begins to grant votes. The observer's vote may be needed, because the
-    /// observer may have been added to the voter set by a record that it has not fetched yet.
-    ///
-    /// Kafka differs: Kafka's `FollowerState` never resets `hasFetchedFromLeader` after the leader
-    /// has responded, and only a voter leaves that state on a timeout.
+    /// Handles the expiry of the fetch timeout. A voter starts an election. An observer keeps
+    /// rejecting pre-votes, even if a record that it has not fetched has made it a voter.
     pub(super) fn handle_fetch_timeout(
         &mut self,
         cx: &mut Context<'_>,
@@ -90,7 +87,7 @@ impl QuorumMember {
         let is_voter = self.is_voter();
         let RoleState::Follower(follower) = &mut self.role else { return Ok(()) };
         if !is_voter {
-            follower.has_fetched = false;
+            follower.has_fetched &= cx.follows(Rule::ObserverKeepsLeader);
             return Ok(());
         }
         // Close the connection. Otherwise, if the leader comes back, a new request would be stuck

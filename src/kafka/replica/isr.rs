@@ -171,6 +171,11 @@ impl Partition {
         if !self.is_in_flight(proposal) {
             return ProposalOutcome::default();
         }
+        if let Role::Leader(leader) = &mut self.role
+            && leader.discarded.take().is_some()
+        {
+            return ProposalOutcome::default();
+        }
         match response {
             Ok(state) => self.apply_isr_update(state, members, cx),
             Err(code) => self.handle_rejection(code, cx),
@@ -181,7 +186,7 @@ impl Partition {
     #[must_use]
     pub fn is_in_flight(&self, proposal: &Proposal) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
-        leader.isr.proposed == Some(proposal.isr)
+        leader.isr.proposed.or(leader.discarded) == Some(proposal.isr)
             && self.epoch == Some(proposal.leader_epoch)
             && self.partition_epoch == proposal.partition_epoch
     }
@@ -196,6 +201,9 @@ impl Partition {
             (self.partition(), self.partition_epoch, self.setup.me);
         let leader_epoch = self.epoch?;
         let Role::Leader(leader) = &mut self.role else { return None };
+        if leader.discarded.is_some() {
+            return None;
+        }
         assert!(isr.contains(local_id), "a proposed ISR must include the leader");
         assert!(leader.isr.proposed.is_none(), "only one ISR proposal may be in flight");
         let committed = leader.isr.committed;

@@ -35,6 +35,9 @@ pub struct Leader {
     /// The progress of every other replica, in assignment order.
     pub(super) followers: Vec<FollowerProgress>,
     pub(super) isr: Isr,
+    /// A proposed ISR that the leader has discarded. Its request still blocks further proposals
+    /// (`DefaultAlterPartitionManager.submit`).
+    pub(super) discarded: Option<BrokerSet>,
 }
 
 /// The leader's view of a follower's progress, based on the follower's fetches.
@@ -303,13 +306,7 @@ impl Partition {
 
 impl Leader {
     /// Creates the leader state for a new epoch. Followers in the ISR initially count as caught up.
-    /// A leader that also led the previous epoch keeps the progress of its followers.
-    ///
-    /// Kafka differs: a Kafka broker may learn of several leader epochs at once, and may be the
-    /// leader in both the first and the last of those epochs. The broker then keeps its followers'
-    /// progress, even if another broker was the leader in between (`Replica.resetReplicaState`). If
-    /// a follower truncated its log to match the intermediate leader, Kafka then assumes that the
-    /// follower still has the truncated records.
+    /// A broker that was already the leader keeps the progress of its followers.
     pub(super) fn new(
         local_id: BrokerId,
         state: &PartitionFacts,
@@ -335,7 +332,12 @@ impl Leader {
                 }
             }
         });
-        Self { epoch_start: end, followers: followers.collect(), isr: Isr::committed(state.isr) }
+        Self {
+            epoch_start: end,
+            followers: followers.collect(),
+            isr: Isr::committed(state.isr),
+            discarded: None,
+        }
     }
 
     #[must_use]

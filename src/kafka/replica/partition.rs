@@ -30,6 +30,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::{PartitionFacts, ReplicaFact, TruncationReason};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, PartitionEpoch, Step, TopicPartition};
+use tribunal_model::internal::Rule;
 
 /// One broker's replica of a partition.
 #[derive(Clone, Debug)]
@@ -122,8 +123,9 @@ impl Partition {
         }
         self.log.assert_producer_state();
         // If epochs were skipped, other brokers may have led in between, and the followers may have
-        // truncated their logs to match those leaders.
-        let led_before = self.epoch.is_some_and(|before| before.next() == state.epoch);
+        // truncated their logs to match those leaders. Kafka still keeps the followers' progress.
+        let led_before = cx.follows(Rule::KeepFollowerProgress)
+            || self.epoch.is_some_and(|before| before.next() == state.epoch);
         let before = match &self.role {
             Role::Leader(leader) => Some(leader).filter(|_| led_before),
             Role::Idle | Role::Follower(_) | Role::Offline => None,
@@ -369,18 +371,17 @@ impl Partition {
     }
 
     /// Applies metadata that changes the ISR or the replicas without changing the leader epoch.
-    ///
-    /// Kafka differs: Kafka applies a metadata record even if the AlterPartition response for the
-    /// same change arrived first. Applying the record discards any newer in-flight ISR proposal and
-    /// its maximal ISR. In the simulator, the leader ignores a metadata record whose partition
-    /// epoch it has already seen.
     fn update_leader_state(
         &mut self,
         state: &PartitionFacts,
         members: &Membership,
         cx: &mut Context<'_>,
     ) -> RoleChange {
-        if state.partition_epoch == self.partition_epoch {
+        // The AlterPartition response for this change can arrive first. Kafka applies the record
+        // anyway, which discards a newer proposal that the controller can still accept.
+        let is_known = state.partition_epoch == self.partition_epoch;
+        let proposed = self.leader_state(None).ok().and_then(|leader| leader.isr.proposed);
+        if is_known && (proposed.is_none() || !cx.follows(Rule::MetadataDiscardsProposal)) {
             return RoleChange::default();
         }
         self.apply_state(state);
@@ -388,6 +389,7 @@ impl Partition {
             panic!("the leader cannot change within a leader epoch");
         };
         leader.update_followers(self.setup.me, &state.replicas);
+        leader.discarded = proposed.filter(|_| is_known);
         // A newer partition epoch resolves any in-flight proposal. Either the new state includes
         // the proposal, or the controller will reject the proposal as stale (KIP-497).
         leader.isr = Isr::committed(state.isr);

@@ -21,6 +21,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ReplicaFact;
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, ProducerId};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{DivergingEpoch, FetchPartition, OffsetSpec};
 use tribunal_model::record::BatchHeader;
 use tribunal_model::time::Timestamp;
@@ -268,11 +269,15 @@ impl Partition {
             OffsetSpec::Latest | OffsetSpec::LastStable if is_lagging => {
                 Err(ErrorCode::OffsetNotAvailable)
             }
-            OffsetSpec::LastStable => Ok(OffsetLookup {
-                offset: Some(self.last_stable_offset()),
-                timestamp: None,
-                epoch: self.epoch,
-            }),
+            OffsetSpec::LastStable => {
+                let mut stable = self.last_stable_offset();
+                // If a deletion ends inside a batch of an open transaction, Kafka reports the start of
+                // that batch, although it is out of range.
+                if cx.follows(Rule::StableOffsetAtBatchStart) && stable < self.high_watermark {
+                    stable = self.log.batch_start(stable);
+                }
+                Ok(OffsetLookup { offset: Some(stable), timestamp: None, epoch: self.epoch })
+            }
             OffsetSpec::Latest => Ok(OffsetLookup {
                 offset: Some(self.high_watermark),
                 timestamp: None,
@@ -290,9 +295,12 @@ impl Partition {
                 };
                 let is_stable = matches!(spec, OffsetSpec::StableTimestamp(_));
                 let end = if is_stable { self.last_stable_offset() } else { self.high_watermark };
+                let includes_deleted =
+                    spec == OffsetSpec::MaxTimestamp && cx.follows(Rule::MaxTimestampBelowLogStart);
+                let start = if includes_deleted { Offset::ZERO } else { self.log.start_offset() };
                 let found = self
                     .log
-                    .offset_for_timestamp(at, cx)
+                    .find_timestamp(at, start, cx)
                     .map_err(|_| ErrorCode::KafkaStorageError)?;
                 // Do not reveal an offset that the consumer is not yet allowed to read.
                 match found.filter(|(offset, ..)| *offset < end) {

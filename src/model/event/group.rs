@@ -138,14 +138,16 @@ impl GroupFact {
     }
 }
 
+/// Returns Java's `String.hashCode`, which operates on UTF-16 code units.
+pub(crate) fn java_hash(text: &str) -> i32 {
+    text.encode_utf16().fold(0, |hash: i32, unit| hash.wrapping_mul(31).wrapping_add(unit.into()))
+}
+
 /// Returns the `__consumer_offsets` partition that stores a group, given the topic's partition
 /// count. Source: Kafka's `partitionFor`.
 #[must_use]
 pub fn offsets_partition(group: &str, partitions: u32) -> PartitionIndex {
-    // This is Java's `String.hashCode`, which operates on UTF-16 code units.
-    let hash = group
-        .encode_utf16()
-        .fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
+    let hash = java_hash(group);
     // Like Kafka's `Utils.abs`, map `i32::MIN` to 0, because its absolute value does not fit in an
     // `i32`.
     let positive = hash.checked_abs().map_or(0, i32::unsigned_abs);

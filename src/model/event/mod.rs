@@ -46,6 +46,7 @@ pub use client::{
 };
 pub use controller::{ConfigFacts, ControllerFact, PartitionFacts, TopicFacts};
 pub use fault::{FaultFact, FaultIndex};
+pub(crate) use group::java_hash;
 pub use group::{
     AssignmentFacts, GroupFact, GroupId, GroupKind, GroupState, InstanceId, LeaveReason,
     MemberFacts, MemberId, offsets_partition,

@@ -29,11 +29,19 @@ pub struct RuleInfo {
     pub profile: Option<Profile>,
     /// The code in Kafka that has the behavior, or `None` if the rule concerns only the simulator.
     pub source: Option<&'static str>,
+    /// The key in `[variants]` that restores the former behavior, if that behavior avoids a failure
+    /// of Kafka.
+    pub repair: Option<&'static str>,
     /// A clause in Markdown that describes the behavior without the rule.
     pub former: &'static str,
 }
 
 impl Rule {
+    /// Returns the rules that a variant can turn off, each with the name of that variant.
+    pub fn repairs() -> impl Iterator<Item = (Self, &'static str)> {
+        Self::ALL.iter().filter_map(|rule| Some((*rule, rule.info().repair?)))
+    }
+
     /// Returns a clause in plain text that describes the behavior without the rule.
     #[must_use]
     pub fn former_behavior(self) -> String {

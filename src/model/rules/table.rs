@@ -12,6 +12,7 @@ macro_rules! rules {
     ($($name:ident {
         edition: $edition:literal, revision: $revision:literal, $(profile: $profile:ident,)?
         $(source: $source:literal,)?
+        $(repair: $repair:literal,)?
         former: $former:literal,
     })*) => {
         /// A correction of the simulator.
@@ -32,13 +33,14 @@ macro_rules! rules {
             }
 
             #[must_use]
-            pub fn info(self) -> RuleInfo {
+            pub const fn info(self) -> RuleInfo {
                 match self {
                     $(Self::$name => RuleInfo {
                         edition: $edition,
                         revision: $revision,
                         profile: rules!(@optional $(Profile::$profile)?),
                         source: rules!(@optional $($source)?),
+                        repair: rules!(@optional $($repair)?),
                         former: $former,
                     },)*
                 }
@@ -57,6 +59,16 @@ rules! {
         edition: 3, revision: 3,
         source: "Timer.update",
         former: "a clock jump affects no session or request timeout",
+    }
+    PollNoticesClockJump {
+        edition: 3, revision: 7,
+        source: "Timer.update",
+        former: "a consumer whose clock has jumped backward does not notice that the clock is \
+                 corrected",
+    }
+    SkipDespiteProducerClock {
+        edition: 3, revision: 7,
+        former: "no idle time is skipped while a producer's clock is behind its highest reading",
     }
 
     // Servers and their settings
@@ -90,6 +102,12 @@ rules! {
         source: "KafkaConfig.extractLogConfigMap",
         former: "an upgrade to Kafka 4 does not limit timestamps in the future",
     }
+    ApplyPartitionsBeforeConfigs {
+        edition: 3, revision: 7,
+        source: "BrokerMetadataPublisher.onMetadataUpdate",
+        former: "lowering `min.insync.replicas` advances the high watermark without waiting for \
+                 the next write",
+    }
 
     // Logs
     TruncateProducerSnapshots {
@@ -111,6 +129,44 @@ rules! {
     TransactionEventWithBatch {
         edition: 3, revision: 4,
         former: "a failed index write omits a transaction's event from the trace",
+    }
+    RetainLastDataBatch {
+        edition: 3, revision: 7,
+        source: "Cleaner.cleanInto",
+        former: "the cleaner keeps a producer's last marker instead of its last data batch, even \
+                 after the producer has expired",
+    }
+    MaxTimestampBelowLogStart {
+        edition: 3, revision: 7,
+        source: "UnifiedLog.fetchOffsetByTimestamp",
+        former: "the lookup of the largest timestamp finds nothing if that record is below the \
+                 log start offset",
+    }
+    StableOffsetAtBatchStart {
+        edition: 3, revision: 7,
+        source: "UnifiedLog.maybeIncrementFirstUnstableOffset",
+        former: "the latest offset for `read_committed` is never below the log start offset",
+    }
+    SnapshotKeepsOneBatch {
+        edition: 3, revision: 7,
+        source: "ProducerStateManager.takeSnapshot",
+        repair: "remember-five-batches",
+        former: "a restarted broker recognizes the retries of five batches of a producer, not \
+                 only of the last one",
+    }
+    KeepFollowerProgress {
+        edition: 3, revision: 7,
+        source: "Replica.resetReplicaState",
+        repair: "reset-follower-progress",
+        former: "a leader forgets its followers' offsets if another broker may have been the \
+                 leader in between",
+    }
+    MetadataDiscardsProposal {
+        edition: 3, revision: 7,
+        source: "Partition.makeLeader",
+        repair: "keep-isr-proposal",
+        former: "a leader keeps its pending ISR change when the metadata of its previous change \
+                 arrives",
     }
 
     // The controller
@@ -149,6 +205,19 @@ rules! {
         source: "PartitionChangeBuilder.maybeUpdateLastKnownLeader",
         former: "a leaderless partition has a last known leader only if its ISR is empty",
     }
+    RemovedReplicaStaysEligible {
+        edition: 3, revision: 7,
+        source: "PartitionChangeBuilder.maybePopulateTargetElr",
+        repair: "prune-elr",
+        former: "a reassignment removes a replica from the eligible leader replicas",
+    }
+    AwaitRemovedAddition {
+        edition: 3, revision: 7,
+        source: "PartitionReassignmentReplicas.maybeCompleteReassignment",
+        repair: "complete-overlapping-reassignment",
+        former: "a reassignment can complete although it removes a replica that an earlier one is \
+                 still adding",
+    }
 
     // The metadata quorum
     FixedQuorumFetchWait {
@@ -176,6 +245,13 @@ rules! {
         edition: 3, revision: 4,
         source: "KafkaRaftClient.handleUpdateVoterRequest",
         former: "UpdateRaftVoter accepts a voter without a directory ID",
+    }
+    ObserverKeepsLeader {
+        edition: 3, revision: 7,
+        source: "KafkaRaftClient.pollFollowerAsObserver",
+        repair: "observer-grants-pre-votes",
+        former: "a new voter that does not know its role yet grants pre-votes after its fetch \
+                 timeout",
     }
 
     // Producers and transactions
@@ -223,6 +299,53 @@ rules! {
         former: "a transactional producer never refreshes its metadata again if the application \
                  recreates it during a Metadata request",
     }
+    FenceBeforeVerification {
+        edition: 3, revision: 7,
+        source: "UnifiedLog.maybeStartTransactionVerification",
+        former: "a leader asks the coordinator about a batch whose epoch it knows to be fenced",
+    }
+    KeepLowestSequence {
+        edition: 3, revision: 7,
+        source: "ProducerAppendInfo.checkSequence",
+        repair: "ignore-late-duplicate",
+        former: "a late duplicate from a finished transaction does not block the next transaction",
+    }
+    ForgetPreviousEpoch {
+        edition: 3, revision: 7,
+        source: "TransactionLog.read",
+        repair: "store-previous-epoch",
+        former: "a new transaction coordinator recognizes the retry of a request that bumped the \
+                 epoch",
+    }
+    LoadUncommittedTransactions {
+        edition: 3, revision: 7,
+        source: "TransactionStateManager.loadTransactionMetadata",
+        repair: "await-transaction-log",
+        former: "a new transaction coordinator waits until its whole log is committed",
+    }
+    RetryConcurrentTransactions {
+        edition: 3, revision: 7,
+        source: "ReplicaManager.handleProduceAppend",
+        former: "a leader returns CONCURRENT_TRANSACTIONS without retrying for 100 ms, which uses \
+                 up `retries`",
+    }
+    HandshakeBeforeProduce {
+        edition: 3, revision: 7,
+        source: "NetworkClient.isReady",
+        former: "a producer sends to a broker that is down or starting, which uses up `retries` \
+                 and loses records with `acks=0`",
+    }
+    DrainBeforeExpiry {
+        edition: 3, revision: 7,
+        source: "Sender.sendProducerData",
+        former: "a batch that becomes ready and expires at the same time is not sent",
+    }
+    WrapRetriableError {
+        edition: 3, revision: 7,
+        source: "TransactionManager.maybeTransitionToErrorState",
+        former: "the unsent records of a failed transaction get the retriable error of the failed \
+                 batch",
+    }
 
     // Consumer groups
     GroupErrors {
@@ -267,6 +390,167 @@ rules! {
         source: "ConsumerHeartbeatRequestManager.HeartbeatState",
         former: "a KIP-848 member does not acknowledge a target assignment that changes back \
                  between two polls",
+    }
+    LoadOnlySelectedAssignor {
+        edition: 3, revision: 7,
+        source: "GroupMetadataManager.replay",
+        repair: "store-all-assignors",
+        former: "a new coordinator knows every assignor of a classic group's members, not only \
+                 the selected one",
+    }
+    HashOrderBreaksTiedVote {
+        edition: 3, revision: 7,
+        source: "ClassicGroup.selectProtocol",
+        former: "the first member decides a tied vote for an assignor",
+    }
+    ReplaceLeaderAtOnce {
+        edition: 3, revision: 7,
+        source: "ClassicGroup.remove",
+        former: "a new member becomes the leader of a classic group whose leader has left",
+    }
+    DropSyncOfLeavingMember {
+        edition: 3, revision: 7,
+        source: "GroupMetadataManager.removeCurrentMemberFromClassicGroup",
+        former: "a removed member receives a response to its pending SyncGroup request",
+    }
+    ExpireDespitePendingMember {
+        edition: 3, revision: 7,
+        source: "GroupMetadataManager.maybeDeleteGroup",
+        former: "an empty group does not expire while a member is about to join",
+    }
+    NewestCommitWins {
+        edition: 3, revision: 7,
+        source: "OffsetMetadataManager.replayEndTransactionMarker",
+        former: "a transaction's offset replaces an offset that was committed or deleted later",
+    }
+    PendingOffsetsBelongToGroup {
+        edition: 3, revision: 7,
+        source: "OffsetMetadataManager.deleteAllOffsets",
+        former: "the deletion and expiry of offsets ignore the offsets of open transactions",
+    }
+    SendAssignmentOnce {
+        edition: 3, revision: 7,
+        source: "GroupMetadataManager.consumerGroupHeartbeat",
+        repair: "repeat-assignment",
+        former: "the coordinator repeats a KIP-848 assignment until the member acknowledges it",
+    }
+    RejectStaticRejoin {
+        edition: 3, revision: 7,
+        source: "GroupMetadataManager.throwIfInstanceIdIsUnreleased",
+        repair: "accept-static-rejoin",
+        former: "a static KIP-848 member can join again after it has missed a response or has \
+                 been fenced",
+    }
+    RevokeUnsubscribedTopics {
+        edition: 3, revision: 7,
+        source: "CurrentAssignmentBuilder.updateCurrentAssignment",
+        former: "a KIP-848 member keeps the partitions of a topic until the next assignment after \
+                 it unsubscribes",
+    }
+    ReturnRevokedPartition {
+        edition: 3, revision: 7,
+        source: "CurrentAssignmentBuilder.computeNextAssignment",
+        former: "a KIP-848 member waits one more heartbeat for a partition that it has just \
+                 revoked",
+    }
+    PersistAssignmentTime {
+        edition: 3, revision: 7,
+        source: "GroupMetadataManager.canComputeNextTargetAssignment",
+        former: "a coordinator failover ends the assignment interval",
+    }
+    BalanceBySingleMoves {
+        edition: 3, revision: 7,
+        source: "UniformHeterogeneousAssignmentBuilder",
+        former: "the `uniform` assignor balances different subscriptions better than Kafka does",
+    }
+    CheckGroupSizeFirst {
+        edition: 3, revision: 7,
+        source: "GroupMetadataManager.throwIfConsumerGroupIsFull",
+        former: "a removed member of a full KIP-848 group gets UNKNOWN_MEMBER_ID",
+    }
+    WaitForTargetEpoch {
+        edition: 3, revision: 7,
+        source: "GroupMetadataManager.classicGroupHeartbeatToConsumerGroup",
+        repair: "rejoin-at-group-epoch",
+        former: "a KIP-848 group that has only classic members rebalances after one of them \
+                 leaves",
+    }
+    DowngradeWithoutAssigning {
+        edition: 3, revision: 7,
+        source: "GroupMetadataManager.classicGroupJoinToConsumerGroup",
+        former: "a static member that downgrades its group first triggers a new assignment",
+    }
+    DescribeUnrevokedPartitions {
+        edition: 3, revision: 7,
+        source: "ConsumerGroupMember.asConsumerGroupDescribeMember",
+        former: "the description of a KIP-848 member omits the partitions that it still has to \
+                 revoke",
+    }
+    UpgradeNeedsAssignor {
+        edition: 3, revision: 7,
+        source: "ConsumerGroup.fromClassicGroup",
+        repair: "upgrade-while-forming",
+        former: "a KIP-848 member can join a classic group during that group's first rebalance",
+    }
+    TransactionalCommitIsNoHeartbeat {
+        edition: 3, revision: 7,
+        source: "OffsetMetadataManager.commitTransactionalOffset",
+        former: "a transactional offset commit extends the session of a classic member",
+    }
+    LoadWithGroupSessionTimeout {
+        edition: 3, revision: 7,
+        source: "GroupMetadataManager.onLoaded",
+        former: "a new coordinator applies a classic member's own session timeout in a KIP-848 \
+                 group",
+    }
+    RejectedJoinHidesOffsets {
+        edition: 3, revision: 7,
+        source: "GroupMetadataManager.maybeDeleteEmptyConsumerGroup",
+        repair: "keep-offsets-visible",
+        former: "an empty KIP-848 group keeps its offsets visible after it has rejected a \
+                 JoinGroup request",
+    }
+    StopUnsubscribedTopics {
+        edition: 3, revision: 7,
+        source: "SubscriptionState.isFetchableAndSubscribed",
+        former: "a consumer reads a topic until its partitions are revoked, even after it has \
+                 subscribed to other topics",
+    }
+    AwaitRecentRecord {
+        edition: 3, revision: 7,
+        source: "OffsetFetcherUtils.handleListOffsetResponse",
+        repair: "reset-to-log-end",
+        former: "`auto.offset.reset=by_duration` starts at the log end if no record is recent \
+                 enough",
+    }
+    AssignCommitsWhenDue {
+        edition: 3, revision: 7,
+        source: "ClassicKafkaConsumer.assign",
+        former: "`assign` auto-commits before `auto.commit.interval.ms` has elapsed",
+    }
+    RetryWithLatestPositions {
+        edition: 3, revision: 7,
+        source: "CommitRequestManager.autoCommitSyncBeforeRebalanceWithRetries",
+        repair: "retry-same-positions",
+        former: "a KIP-848 member retries the commit before a revocation with its original \
+                 positions",
+    }
+    ReconcileDuringHeartbeat {
+        edition: 3, revision: 7,
+        source: "AbstractMembershipManager.maybeReconcile",
+        repair: "await-heartbeat-response",
+        former: "a KIP-848 member takes no partition while a heartbeat that omits the partition \
+                 is in flight",
+    }
+    UnknownErrorIsFatal {
+        edition: 3, revision: 7,
+        source: "AbstractHeartbeatRequestManager.onErrorResponse",
+        former: "a KIP-848 member retries a heartbeat after UNKNOWN_SERVER_ERROR",
+    }
+    CommitTimesOutInFlight {
+        edition: 3, revision: 7,
+        source: "ConsumerCoordinator.commitOffsetsSync",
+        former: "`commitSync` waits beyond `default.api.timeout.ms` for a request in flight",
     }
 
     // Share groups

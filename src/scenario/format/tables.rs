@@ -13,6 +13,7 @@ use crate::parser::guide::GUIDE;
 use crate::parser::lesson::LESSON;
 use tribunal_model::config::{Owner, Variants};
 use tribunal_model::ids::{BrokerId, BrokerSet};
+use tribunal_model::internal::Rule;
 
 /// The maximum number of partitions in a topic.
 pub(crate) const PARTITIONS_MAX: i64 = 10_000;
@@ -131,7 +132,7 @@ pub(crate) const SCENARIO: TableSpec = TableSpec {
         optional(
             "variants",
             Shape::Table(&VARIANTS),
-            "Switches that select the behavior of older Kafka releases.",
+            "Switches that select the behavior of older Kafka releases, or repair a failure.",
         ),
         optional("network", Shape::Table(&NETWORK), "The network latency."),
         optional(
@@ -303,7 +304,7 @@ pub(crate) const SERVER: TableSpec = TableSpec {
 
 pub(crate) const VARIANTS: TableSpec = TableSpec {
     title: "[variants]",
-    doc: "Switches that select the behavior of older Kafka releases.",
+    doc: "Switches that select the behavior of older Kafka releases, or repair a failure.",
     keys: &VARIANT_KEYS,
 };
 
@@ -311,15 +312,34 @@ pub(crate) const VARIANTS: TableSpec = TableSpec {
     clippy::indexing_slicing,
     reason = "this is evaluated at compile time, where an out-of-bounds index is a compile error"
 )]
-const VARIANT_KEYS: [KeySpec; Variants::ALL.len()] = {
-    let mut keys = [optional("", Shape::Text, ""); Variants::ALL.len()];
+const VARIANT_KEYS: [KeySpec; VARIANT_COUNT] = {
+    let mut keys = [optional("", Shape::Text, ""); VARIANT_COUNT];
     let mut index = 0;
-    while index < keys.len() {
+    while index < Variants::ALL.len() {
         let variant = Variants::ALL[index];
         keys[index] = optional(variant.name, Shape::Keywords(variant.words), variant.doc);
         index += 1;
     }
+    let mut rules = Rule::ALL;
+    while let [rule, rest @ ..] = rules {
+        if let Some(name) = rule.info().repair {
+            let doc = "Avoids a failure of Kafka, as the manual's table of repairs describes.";
+            keys[index] = optional(name, Shape::Keywords(&["off", "on"]), doc);
+            index += 1;
+        }
+        rules = rest;
+    }
     keys
+};
+
+const VARIANT_COUNT: usize = {
+    let mut count = Variants::ALL.len();
+    let mut rules = Rule::ALL;
+    while let [rule, rest @ ..] = rules {
+        count += rule.info().repair.is_some() as usize;
+        rules = rest;
+    }
+    count
 };
 
 pub(crate) const NETWORK: TableSpec = TableSpec {

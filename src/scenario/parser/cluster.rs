@@ -14,6 +14,7 @@ use tribunal_model::config::{
 };
 use tribunal_model::event::counted;
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId};
+use tribunal_model::internal::{Rule, Rules};
 use tribunal_model::time::Instant;
 
 const DEFAULTS_ARE_VALID: &str = "a test verifies that every release default is valid";
@@ -354,7 +355,6 @@ pub(crate) fn variants(
                 variants.set(variant.name, item.text()?).map_err(|reason| item.error(reason))?;
             }
         }
-        table.assert_all_read();
     }
     for variant in Variants::ALL {
         if let Some(setting) = settings.variant(variant.name) {
@@ -368,4 +368,25 @@ pub(crate) fn variants(
         }
     }
     Ok(variants)
+}
+
+/// Returns the rules that a variant turns off, in `[variants]` or in a `--set` option.
+pub(crate) fn repairs(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<Rules> {
+    let item = root.get("variants");
+    let table = item.as_ref().map(|item| item.table(&VARIANTS)).transpose()?;
+    let mut repaired = Rules::default();
+    for (rule, name) in Rule::repairs() {
+        let is_on = |word: &str| match word {
+            "on" | "off" => Ok(word == "on"),
+            _ => Err(format!("`{name}` cannot be `{word}`: expected `off` or `on`")),
+        };
+        if let Some(item) = table.as_ref().and_then(|table| table.get(name)) {
+            repaired = repaired.with(rule, is_on(item.text()?).map_err(|why| item.error(why))?);
+        }
+        if let Some(setting) = settings.variant(name) {
+            let value = is_on(&setting.value).map_err(|why| setting.value_error(why))?;
+            repaired = repaired.with(rule, value);
+        }
+    }
+    Ok(repaired)
 }

@@ -360,6 +360,7 @@ fn assemble(
     let mut options = Options {
         tokens: scope.tokens.clone(),
         required: super::require::requirements(root)?,
+        repaired: super::cluster::repairs(root, settings)?,
         ..Options::default()
     };
     let mut client_parser = ClientParser {

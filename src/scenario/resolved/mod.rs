@@ -51,6 +51,8 @@ pub(crate) struct Options {
     pub invalid_setting: Option<String>,
     pub tokens: Vec<TokenSpec>,
     pub required: Vec<RequiredGuarantee>,
+    /// The rules that a variant turns off.
+    pub repaired: tribunal_model::internal::Rules,
     /// Whether idle time is simulated although the edition would skip it (`skip-idle = false`).
     pub simulates_idle_time: bool,
 }

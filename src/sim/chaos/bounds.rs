@@ -263,7 +263,7 @@ impl Bounds<'_> {
             |(partition, metadata)| {
                 let affected =
                     metadata.replicas.iter().filter(|replica| suspects.contains(**replica)).count();
-                let mut holders = metadata.isr.iter().chain(metadata.elr.iter());
+                let mut holders = metadata.isr.iter().chain(eligible(metadata).iter());
                 let is_safe =
                     holders.any(|other| healthy.contains(other) && !suspects.contains(other));
                 is_safe && affected < self.min_isr(partition, metadata)
@@ -357,22 +357,23 @@ impl Bounds<'_> {
             let reliable = metadata
                 .isr
                 .iter()
-                .chain(metadata.elr.iter())
+                .chain(eligible(metadata).iter())
                 .any(|other| !unreliable.contains(other));
             // Without this replica, the partition could get a leader only through an unclean
             // election.
-            let is_last =
-                metadata.isr.contains(broker) && metadata.isr.len() == 1 && metadata.elr.is_empty();
+            let is_last = metadata.isr.contains(broker)
+                && metadata.isr.len() == 1
+                && eligible(metadata).is_empty();
             let is_last_resort =
                 metadata.isr.is_empty() && metadata.last_known_elr.contains(broker);
             if is_last
                 || is_last_resort
-                || (metadata.elr.contains(broker) && metadata.isr.is_empty() && !reliable)
+                || (eligible(metadata).contains(broker) && metadata.isr.is_empty() && !reliable)
             {
                 return RestartDecision::WithoutLoss;
             }
-            must_wait |=
-                metadata.isr.contains(broker) || (may_be_unfenced && metadata.elr.contains(broker));
+            must_wait |= metadata.isr.contains(broker)
+                || (may_be_unfenced && eligible(metadata).contains(broker));
         }
         if !must_wait {
             return RestartDecision::Now;
@@ -416,4 +417,9 @@ fn targets_consumers(kind: ChaosKind) -> bool {
 
 fn targets_clocks(kind: ChaosKind) -> bool {
     matches!(kind, ChaosKind::ClockJump | ChaosKind::ClockDrift)
+}
+
+/// Returns the eligible leader replicas, without those that a reassignment has removed.
+fn eligible(metadata: &PartitionFacts) -> BrokerSet {
+    metadata.elr.iter().filter(|broker| metadata.replicas.contains(broker)).collect()
 }

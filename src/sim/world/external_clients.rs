@@ -71,6 +71,10 @@ impl World {
         }
     }
 
+    pub(crate) fn omit_rule(&mut self, rule: Rule) {
+        self.rules = self.rules.with(rule, false);
+    }
+
     /// Returns the additional configuration of a server, or `None` before edition 3.
     #[doc(hidden)]
     pub fn extra_config(

@@ -67,7 +67,7 @@ impl World {
         let caught_up = self
             .slots
             .iter()
-            .filter(|slot| slot.is_up)
+            .filter(|slot| slot.is_up && self.env.setup.has_stoppable_timers(slot.index))
             .map(|slot| slot.clock.true_time(slot.clock_jumps.caught_up_at()));
         if !activity.settle(first_step, caught_up.max().unwrap_or_default()) {
             return;

@@ -397,6 +397,11 @@ fn isr_mismatch_is_known_kafka_bug_only_if_rejected_proposal_took_effect() {
                 ControllerFact::AlterPartitionRefused { partition: ORDERS, leader, code },
             );
         }
+        let code = ErrorCode::IneligibleReplica;
+        cluster.push(
+            ProcessId::Broker(BrokerId(1)),
+            tribunal::event::ReplicaFact::IsrProposalRefused { partition: ORDERS, code },
+        );
         cluster.adopt_isr();
         if is_outdated {
             cluster.change_isr();

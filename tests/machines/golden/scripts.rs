@@ -26,6 +26,7 @@ pub fn run_all<R: goldenscript::Runner>(directory: &str, runner: impl Fn() -> R)
     let mut failed = Vec::new();
     for path in own.iter().chain(&drawn).filter(|path| path.contains(&filter)) {
         let rule = Rule::ALL.iter().copied().find(|rule| path.ends_with(&former_script(*rule)));
+        let rule = rule.or_else(|| repaired_rule(path));
         // A script panics if its output differs, so catch the panic and run the remaining scripts.
         let run = AssertUnwindSafe(|| goldenscript::run(&mut runner(), path));
         match without_rule(rule, || catch_unwind(run)) {
@@ -50,6 +51,13 @@ pub fn former_script(rule: Rule) -> String {
         name.push(letter.to_ascii_lowercase());
     }
     name + ".script"
+}
+
+/// Returns the rule that a script turns off with the comment `# Repair: VARIANT`.
+fn repaired_rule(path: &str) -> Option<Rule> {
+    let script = std::fs::read_to_string(path).expect("the script is readable");
+    let variant = script.lines().find_map(|line| line.strip_prefix("# Repair: "))?;
+    Some(Rule::repairs().find(|(_, name)| *name == variant).expect("the repair exists").0)
 }
 
 fn has_expected_output(runner: &mut impl goldenscript::Runner, path: &str) -> bool {

@@ -43,7 +43,9 @@ fn unclean_election_needs_a_running_replica() {
 
 #[test]
 fn minimum_is_lowered_only_for_a_lasting_outage() {
-    let config = ["", "'min.insync.replicas' = 2", "", ""];
+    // The high watermark advances only with the next write, so the producer must keep retrying.
+    let config =
+        ["", "'min.insync.replicas' = 2", "config = { 'delivery.timeout.ms' = 120000 }", ""];
     assert_runs(outage(config, "{ at = '3s', crash = 'b2' }"), "min.insync.replicas=1");
     assert!(outage(config, "{ at = '3s', crash = 'b2', restart-after = '1.2s' }").is_none());
 }

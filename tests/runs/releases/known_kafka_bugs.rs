@@ -25,9 +25,14 @@ fn without_expectations_omitting(
 #[test]
 fn known_bugs_are_reported_without_failing() {
     for &fault in KnownKafkaBug::ALL {
-        // A late ISR change is excused only if it loses no record, so its scenario runs without the
-        // sends that would be lost.
-        let is_lost = |line: &str| fault == KnownKafkaBug::LateIsrChange && line.contains("Alice");
+        // A bug in replication is excused only if it loses no record.
+        let is_lost = |line: &str| match fault {
+            KnownKafkaBug::LateIsrChange | KnownKafkaBug::DiscardedIsrProposal => {
+                line.contains("Alice")
+            }
+            KnownKafkaBug::StaleFollowerProgress => line.contains("crash ="),
+            _ => false,
+        };
         let scenario = without_expectations_omitting(fault.scenario_name(), is_lost);
         let outcome = Trial::new(&scenario).keep_trace(false).run(scenario.seed);
         let violated =

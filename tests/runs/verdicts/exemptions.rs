@@ -13,13 +13,13 @@ use tribunal::event::{
 use tribunal::ids::{BrokerId, Offset, ProcessId};
 use tribunal_tests::parse_valid;
 
-use super::{run, text_of, unexpecting, violations_after};
+use super::{run, unexpecting, violations_after};
 
 const B1: ProcessId = ProcessId::Broker(BrokerId(1));
 const B2: ProcessId = ProcessId::Broker(BrokerId(2));
 
 fn seeded(name: &str, seed: u64) -> Scenario {
-    let mut scenario = parse_valid(&text_of(name));
+    let mut scenario = super::as_found(name);
     scenario.seed = seed;
     scenario
 }

@@ -229,10 +229,7 @@ fn aborted_offset_commit_that_a_follower_never_fetches_leaves_no_stale_key() {
 
 #[track_caller]
 fn assert_seed_passes(name: &str, seed: u64) {
-    // The seeds were found with the texts of this revision.
-    let (_, text) =
-        tribunal_scenario::internal::shipped_text(name, Some(5)).expect("the scenario is built in");
-    let verdict = tribunal::run(&tribunal_tests::parse_valid(text), seed).verdict;
+    let verdict = tribunal::run(&super::as_found(name), seed).verdict;
     assert!(verdict.failures.is_empty(), "{verdict}");
 }
 
@@ -360,4 +357,20 @@ fn share_group_may_be_idle_if_the_seed_omits_its_producer() {
     assert_eq!(scenario.omissions(9_000_009).clients, ["p3"]);
     let verdict = tribunal::run(&scenario, 9_000_009).verdict;
     assert!(verdict.failures.is_empty() && verdict.doubts.is_empty(), "{verdict}");
+}
+
+#[test]
+fn failures_that_kafka_has_too_are_known_bugs() {
+    use tribunal::check::KnownKafkaBug::{RemovedEligibleReplica, StaleFollowerProgress};
+    for (name, seed, bug) in [
+        ("operators", 0x01e8_487c, StaleFollowerProgress),
+        ("quorum", 0x7f, RemovedEligibleReplica),
+        ("configurations", 0x18, RemovedEligibleReplica),
+    ] {
+        let scenario = tribunal_scenario::internal::with_revision(&super::as_found(name), 7);
+        let verdict = tribunal::run(&scenario, seed).verdict;
+        // A partition without a leader still fails the run, as a problem rather than as a check.
+        assert!(verdict.failures.iter().all(|it| it.check == "leaderless"), "{verdict}");
+        assert!(verdict.excused().into_iter().any(|(reason, _)| reason == bug.into()), "{verdict}");
+    }
 }

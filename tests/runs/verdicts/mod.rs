@@ -37,6 +37,11 @@ fn text_of(name: &str) -> String {
         .map_or_else(file, |(_, text)| text.to_owned())
 }
 
+/// Returns a scenario with the rules under which the seeds in these tests were found.
+fn as_found(name: &str) -> Scenario {
+    tribunal_scenario::internal::with_revision(&parse_valid(&text_of(name)), 6)
+}
+
 fn unexpecting(name: &str) -> Scenario {
     parse_valid(&without_expectations(&text_of(name)).to_string())
 }

@@ -113,6 +113,40 @@ fn remove_precondition(bug: KnownKafkaBug, event: &mut Event) -> bool {
             Bug::LateShareInitialization,
             Fact::Share(ShareFact::ShareStateInitialized { group, .. }),
         ) => *group = other(),
+        // The broker that rejected the retry had loaded none of the batches.
+        (Bug::ForgottenBatches, Fact::Log(LogFact::LogRecovered { .. })) => return false,
+        // The leader never waited for the replica.
+        (Bug::DiscardedIsrProposal, Fact::Replica(ReplicaFact::IsrProposed { isr, .. })) => {
+            return isr.len() < 3;
+        }
+        // The follower never had the record.
+        (Bug::StaleFollowerProgress, Fact::Log(LogFact::LogTruncated { from, to, .. })) => {
+            *from = *to;
+        }
+        // The removed replicas are not eligible.
+        (
+            Bug::RemovedEligibleReplica,
+            Fact::Controller(ControllerFact::PartitionChanged { now, .. }),
+        ) => {
+            Arc::make_mut(now).elr =
+                now.elr.iter().filter(|it| now.replicas.contains(it)).collect();
+        }
+        // No coordinator loaded the decision.
+        (Bug::PartialCommit, Fact::Transaction(TransactionFact::TransactionLoaded { now, .. })) => {
+            return !now.state.is_prepared();
+        }
+        // The commit is not a retry.
+        (Bug::EarlyAutoCommit, Fact::Client(ClientFact::CommitAnswered { code, .. })) => {
+            *code = None;
+        }
+        // The member already had the partition when it sent the heartbeat.
+        (Bug::RetriedHeartbeat, Fact::Group(GroupFact::MemberReconciled { .. })) => {
+            event.trail.origin = event.step;
+        }
+        // The remaining member uses the consumer protocol.
+        (Bug::OnlyClassicMembers, Fact::Network(NetworkFact::MessageSent { message, .. })) => {
+            return message.api != ApiKey::JoinGroup;
+        }
         // The leader had no reason to stop waiting for the replica.
         (
             Bug::LateIsrChange,

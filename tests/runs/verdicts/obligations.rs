@@ -377,7 +377,11 @@ fn deleted_records_need_no_flush() {
 
 #[test]
 fn transactional_commit_may_renew_session() {
-    Recording::new(&text_of("stale-offset")).assert_without(LateSessionExpiry, |fact| {
+    // Such a commit renews the session only before revision 7.
+    let outcome = run(&super::as_found("stale-offset"));
+    let recording = Recording { text: text_of("stale-offset"), outcome };
+    assert_eq!(recording.edited(|_| true), BTreeSet::new());
+    recording.assert_without(LateSessionExpiry, |fact| {
         matches!(fact, Fact::Network(NetworkFact::MessageSent { message, .. })
             if message.api == ApiKey::TxnOffsetCommit)
     });

@@ -288,7 +288,7 @@ fn recreated_topic_has_its_own_settings_and_unread_records() {
 
 /// Asserts that a stall has an excuse, but not after `edit` has changed the events.
 fn assert_stall_needs(name: &str, seed: u64, reason: &str, edit: fn(&mut Event)) {
-    let scenario = parse_valid(&text_of(name));
+    let scenario = super::as_found(name);
     let sampled = scenario.for_seed(seed);
     let mut checks = sampled.checks();
     let mut events = Vec::new();

@@ -3,6 +3,7 @@
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::Shared;
+use crate::check::shared::electable::clean_candidates;
 use crate::check::{LogPosition, ViolationKind};
 use tribunal_model::event::{
     Acks, ControllerFact, Event, Fact, PartitionFacts, TruncationReason, WorldFact,
@@ -139,7 +140,7 @@ impl UncleanElections {
     ) {
         let ledger = shared.ledger.expect_partition(partition);
         let Some(now) = &ledger.facts else { return };
-        let candidates = before.isr.union(before.elr);
+        let candidates = clean_candidates(before);
         // A completed reassignment adds a replica to the ISR and elects it in the same change.
         if now.leader.is_none_or(|leader| candidates.contains(leader))
             || now.replicas != before.replicas

@@ -41,8 +41,10 @@ pub(in crate::check) struct ClientSends {
     /// The step at which a former leader rejected a batch as out of order, by the step of the
     /// request.
     stale_rejections: SortedMap<(Step, TopicPartition), Step>,
-    /// The requests in which any leader rejected a batch as out of order.
-    rejected_requests: SortedSet<(Step, TopicPartition)>,
+    /// The requests in which any leader rejected a batch as out of order, with that leader.
+    rejected_requests: SortedMap<(Step, TopicPartition), ProcessId>,
+    /// The step at which each replica last loaded its log, and the end of that log.
+    pub(in crate::check) loaded_logs: SortedMap<(ProcessId, TopicPartition), (Step, Offset)>,
     /// The sends that were pending when such a rejection started a new epoch, with its step.
     after_stale_rejection: SortedMap<(ProcessId, SendId), Step>,
     /// The first send of each idempotent batch that was retried after an error other than
@@ -326,7 +328,7 @@ impl ClientSends {
         event: &Event,
         ledger: &PartitionLedger,
     ) {
-        self.rejected_requests.insert((event.trail.origin, ledger.partition));
+        self.rejected_requests.insert((event.trail.origin, ledger.partition), event.process);
         let epoch = ledger.replica(event.process).and_then(|replica| replica.leader_epoch);
         if epoch.zip(ledger.facts.as_ref()).is_some_and(|(epoch, facts)| {
             epoch < facts.epoch && facts.leader.map(ProcessId::Broker) != Some(event.process)
@@ -356,6 +358,27 @@ impl ClientSends {
             let cause = (ResendCause::AfterStaleRejection, rejected);
             self.resend_batch(index, event, partition, (first, records), cause);
         }
+    }
+
+    /// Returns the step at which `leader` loaded a log that had the record of `send` and a later
+    /// record of the same producer. A producer snapshot describes only the last batch.
+    pub(in crate::check) fn forgotten_at(
+        &self,
+        index: &Sends,
+        send: &TrackedSend,
+        ledger: &PartitionLedger,
+        leader: ProcessId,
+    ) -> Option<Step> {
+        let (loaded, end) = *self.loaded_logs.get(&(leader, ledger.partition))?;
+        let replica = ledger.replica(leader)?;
+        let entries =
+            (replica.start.0..end.0).rev().filter_map(|it| ledger.entry(replica, Offset(it)));
+        let own = entries.filter(|entry| {
+            index
+                .with_content(ledger.partition, entry.digest)
+                .any(|it| it.producer == send.producer)
+        });
+        own.skip(1).any(|entry| entry.digest == send.digest).then_some(loaded)
     }
 
     /// Notes that a producer abandoned a record without knowing whether it was stored.
@@ -412,12 +435,17 @@ impl ClientSends {
                 self.resend_pending(index, key, ResendCause::AfterTimeout, event.step);
             } else if is_rejected {
                 self.resend_pending(index, key, ResendCause::AfterExpiry, event.step);
+            } else if let Some(leader) = self.rejected_requests.get(&(event.trail.origin, key.1))
+                && let Some(log) = ledger.partition(key.1)
+                && let Some(restart) = self.forgotten_at(index, oldest, log, *leader)
+            {
+                self.resend_pending(index, key, ResendCause::AfterRestart, restart);
             } else if let Some(rejected) = self.stale_rejections.get(&(event.trail.origin, key.1)) {
                 for send in index.pending(key.0, key.1) {
                     self.after_stale_rejection.insert((key.0, send.id), *rejected);
                 }
             } else if self.abandoned.contains_key(&key)
-                && self.rejected_requests.contains(&(event.trail.origin, key.1))
+                && self.rejected_requests.contains_key(&(event.trail.origin, key.1))
             {
                 // The first rejection starts the new epoch before any retry reports it.
                 self.resend_pending(index, key, ResendCause::AfterExpiry, event.step);

@@ -104,7 +104,9 @@ impl CommittedKept {
         }
         // Like an ISR member, an eligible leader replica must be safe to elect without data loss
         // (KIP-966).
-        for broker in now.elr.iter().filter(|broker| !old_elr.contains(*broker)) {
+        for broker in
+            now.elr.iter().filter(|it| !old_elr.contains(*it) && now.replicas.contains(it))
+        {
             self.require_committed(
                 ctx,
                 ledger,

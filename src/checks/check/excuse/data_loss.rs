@@ -10,10 +10,13 @@ use super::{Case, Excuse, ExcuseReason};
 use crate::check::CheckId;
 use crate::check::KnownKafkaBug;
 use crate::check::list::Shared;
+use crate::check::shared::electable::clean_candidates;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::{ControllerFact, Event, Fact, OFFSETS_TOPIC, PartitionFacts};
+use tribunal_model::event::{
+    ControllerFact, Event, Fact, OFFSETS_TOPIC, PartitionFacts, ReplicaFact,
+};
 use tribunal_model::ids::{
     BrokerId, LeaderEpoch, Offset, PartitionEpoch, ProcessId, Step, TopicPartition,
 };
@@ -78,9 +81,11 @@ pub(super) struct DataLossEvidence {
     disks: DiskLosses,
     /// The brokers that have registered after an unclean shutdown and are still fenced.
     unclean_shutdowns: SortedMap<BrokerId, Step>,
-    /// The partition epoch and the step at which the controller last rejected a proposal to add
+    /// The partition epoch, the step and the way in which a leader last abandoned a proposal to add
     /// each replica to the ISR.
-    rejected: SortedMap<(TopicPartition, ProcessId), (PartitionEpoch, Step)>,
+    abandoned: SortedMap<(TopicPartition, ProcessId), (PartitionEpoch, Step, KnownKafkaBug)>,
+    /// The step at which any leader last received the rejection of a proposal.
+    last_rejection: Option<Step>,
 }
 
 impl DataLossEvidence {
@@ -111,9 +116,30 @@ impl DataLossEvidence {
                     .and_then(|replica| replica.isr_state.proposed);
                 let (Some(facts), Some((proposed, _))) = (&ledger.facts, proposal) else { return };
                 for broker in proposed.iter().filter(|broker| !facts.isr.contains(*broker)) {
-                    self.rejected.insert(
+                    self.abandoned.insert(
                         (*partition, ProcessId::Broker(broker)),
-                        (facts.partition_epoch, event.step),
+                        (facts.partition_epoch, event.step, KnownKafkaBug::LateIsrChange),
+                    );
+                }
+            }
+            Fact::Replica(ReplicaFact::IsrProposalRefused { .. }) => {
+                self.last_rejection = Some(event.step);
+            }
+            // Without a rejection, only a metadata record repeats a leader's partition epoch.
+            Fact::Replica(ReplicaFact::IsrAdopted {
+                partition, maximal, partition_epoch, ..
+            }) if self.last_rejection.is_none_or(|step| step.0 + 1 != event.step.0) => {
+                let leader =
+                    state.ledger.partition(*partition).and_then(|it| it.replica(event.process));
+                let before = leader.map(|leader| &leader.isr_state);
+                let Some(before) = before.filter(|it| it.partition_epoch == Some(*partition_epoch))
+                else {
+                    return;
+                };
+                for broker in before.maximal.iter().filter(|broker| !maximal.contains(*broker)) {
+                    self.abandoned.insert(
+                        (*partition, ProcessId::Broker(broker)),
+                        (*partition_epoch, event.step, KnownKafkaBug::DiscardedIsrProposal),
                     );
                 }
             }
@@ -131,7 +157,7 @@ impl DataLossEvidence {
         let Some(before) = &ledger.facts else { return };
         self.disks.observe_isr(state, ledger, now);
         let candidates = ledger.candidates();
-        if candidates.iter().any(|broker| now.isr.union(now.elr).contains(broker)) {
+        if candidates.iter().any(|broker| clean_candidates(now).contains(broker)) {
             return;
         }
         let shutdowns: Option<Vec<Step>> =
@@ -303,16 +329,16 @@ impl DataLossEvidence {
         )
     }
 
-    /// Excuses a replica that a delayed request added to the ISR, until the leader learns of that
+    /// Excuses a replica that an abandoned request added to the ISR, until the leader learns of that
     /// change. Any records that are lost as a result are not excused.
     pub(super) fn late_isr_change(&self, case: Case<'_>) -> Option<Excuse> {
         let ledger = case.state.ledger.partition(case.subject.partition?)?;
-        let (rejected_epoch, step) =
-            *self.rejected.get(&(ledger.partition, case.subject.process?))?;
+        let (rejected_epoch, step, bug) =
+            *self.abandoned.get(&(ledger.partition, case.subject.process?))?;
         let epoch = ledger.facts.as_ref()?.epoch;
         let leader =
             ledger.replicas().iter().find(|replica| replica.leader_epoch == Some(epoch))?;
-        Excuse::citing(KnownKafkaBug::LateIsrChange, &[step])
+        Excuse::citing(bug, &[step])
             .filter(|_| leader.isr_state.partition_epoch == Some(rejected_epoch))
     }
 }

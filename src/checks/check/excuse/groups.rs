@@ -75,6 +75,8 @@ pub(super) struct GroupEvidence {
     /// The partitions that a late heartbeat took from each consumer, with the steps of the
     /// heartbeat and of the release.
     late_releases: SortedMap<(ProcessId, TopicPartition), [Step; 2]>,
+    /// The partitions that a heartbeat released although its sender had taken them in the meantime.
+    overlapping_releases: SortedMap<(ProcessId, TopicPartition), [Step; 2]>,
     /// The partitions that each consumer still had to revoke when its group was converted to the
     /// classic protocol and back, with the steps of both conversions.
     unrevoked: SortedMap<(ProcessId, TopicPartition), [Step; 2]>,
@@ -289,6 +291,15 @@ impl GroupEvidence {
                 continue;
             }
             self.late_releases.retain(|(owner, it), _| *owner != process || !kept.contains(it));
+            self.overlapping_releases.retain(|(owner, it), _| {
+                *owner != process || consumer.owned.contains(it) && !kept.contains(it)
+            });
+            for partition in consumer.owned.iter().filter(|it| !kept.contains(it)) {
+                let period = state.ownership.periods(id, *partition).last();
+                if period.is_some_and(|it| it.consumer == process && it.assigned > sent) {
+                    self.overlapping_releases.insert((process, *partition), [sent, event.step]);
+                }
+            }
             if self.abandoned_requests.get(&process).is_none_or(|abandoned| *abandoned < sent) {
                 continue;
             }
@@ -329,6 +340,12 @@ impl GroupEvidence {
         let [sent, released] = *self.late_releases.get(&(owner, partition))?;
         Excuse::citing(ExcuseReason::LateHeartbeat, &[sent, assigned, released])
             .filter(|_| sent < assigned)
+    }
+
+    /// Excuses a second owner or a commit of a partition that `owner` took during a heartbeat.
+    pub(super) fn retried_heartbeat(&self, case: Case<'_>, owner: ProcessId) -> Option<Excuse> {
+        let steps = self.overlapping_releases.get(&(owner, case.subject.partition?))?;
+        Excuse::citing(KnownKafkaBug::RetriedHeartbeat, steps)
     }
 
     fn observe_deletion(&mut self, event: &Event, topic: TopicId, state: Shared<'_>) {
@@ -407,6 +424,9 @@ impl GroupEvidence {
         let sent = case.event?.trail.origin;
         let mut periods = case.state.ownership.periods(group, *partition).iter();
         let period = periods.rfind(|period| period.member == *member && period.assigned < sent)?;
+        if let Some(excuse) = self.retried_heartbeat(case, period.consumer) {
+            return Some(excuse);
+        }
         let revoked = period.ended.filter(|revoked| *revoked > sent)?;
         let abandoned =
             self.abandoned_requests.get(&period.consumer).filter(|abandoned| **abandoned > sent)?;

@@ -12,16 +12,22 @@
 //! | module | violations |
 //! |---|---|
 //! | `data_loss` | records that are missing from a log, and state that was lost with those records |
+//! | `follower_progress` | in-sync followers that lack records which their leader has counted |
 //! | `producers` | duplicated and reordered records, and fenced producers |
+//! | `decisions` | transactions that are both committed and aborted |
 //! | `groups` | conflicting owners, stale commits, and skipped or reprocessed records |
+//! | `consumer_protocol` | records that a retried commit skipped, and KIP-848 groups without an assignment |
 //! | `positions` | records that an offset reset skipped |
 //! | `final_read` | deleted, corrupt or wrongly committed records in the final read |
 //! | `progress` | stalled partitions, groups and transactions |
 
 mod applicability;
+mod consumer_protocol;
 mod data_loss;
+mod decisions;
 mod disks;
 mod final_read;
+mod follower_progress;
 mod groups;
 mod positions;
 mod producers;
@@ -39,8 +45,11 @@ use tribunal_model::ids::{LeaderEpoch, ProcessId, TopicPartition};
 /// The events that can justify an excuse.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Evidence {
+    consumer_protocol: consumer_protocol::ConsumerProtocolEvidence,
     data_loss: data_loss::DataLossEvidence,
+    decisions: decisions::DecisionEvidence,
     final_read: final_read::FinalReadEvidence,
+    followers: follower_progress::FollowerEvidence,
     groups: groups::GroupEvidence,
     pub(super) positions: positions::PositionEvidence,
     producers: producers::ProducerEvidence,
@@ -54,24 +63,33 @@ impl Evidence {
         match fact {
             Fact::Replica(fact) => matches!(
                 fact,
-                ReplicaFact::RequestRefused { .. } | ReplicaFact::MarkersUnanswered { .. }
+                ReplicaFact::RequestRefused { .. }
+                    | ReplicaFact::MarkersUnanswered { .. }
+                    | ReplicaFact::BecameLeader { .. }
+                    | ReplicaFact::IsrAdopted { .. }
+                    | ReplicaFact::IsrProposalRefused { .. }
             ),
             Fact::Client(fact) => {
                 matches!(
                     fact,
                     ClientFact::GroupJoined { .. }
+                        | ClientFact::CommitInvoked { .. }
+                        | ClientFact::CommitAnswered { code: Some(_), .. }
                         | ClientFact::PositionSet { .. }
                         | ClientFact::PollReturned { .. }
                 )
             }
             Fact::Network(fact) => !matches!(fact, NetworkFact::ConnectionOpened { .. }),
-            Fact::Log(fact) => matches!(fact, LogFact::RecordsAppended { .. }),
+            Fact::Log(fact) => {
+                matches!(fact, LogFact::RecordsAppended { .. } | LogFact::LogTruncated { .. })
+            }
             Fact::Raft(_) | Fact::Share(_) | Fact::Fault(_) => false,
             Fact::Controller(_) | Fact::Group(_) | Fact::Transaction(_) | Fact::World(_) => true,
         }
     }
 
     pub(super) fn observe(&mut self, event: &Event, state: Shared<'_>) {
+        self.followers.observe(event, state);
         if let Fact::Log(_) = event.fact {
             return self.producers.observe(event, state);
         }
@@ -82,6 +100,8 @@ impl Evidence {
         if let Fact::Client(ClientFact::PollReturned { .. }) = event.fact {
             return;
         }
+        self.consumer_protocol.observe(event, state);
+        self.decisions.observe(event, state);
         self.final_read.observe(event);
         self.data_loss.observe(event, state);
         self.groups.observe(event, state);
@@ -128,6 +148,8 @@ pub(super) enum ExcuseRule {
     LowerEndOffset,
     LostOffsets,
     LateIsrChange,
+    StaleProgress,
+    LostDecision,
     MissedMarker,
     MissedTombstone,
     MissedDeletion,
@@ -158,8 +180,17 @@ pub(super) fn classify(
     state: Shared<'_>,
 ) -> Option<Excuse> {
     use ExcuseRule as Rule;
-    let Evidence { data_loss, final_read, groups, positions, producers, progress } =
-        state.evidence.as_deref()?;
+    let Evidence {
+        consumer_protocol,
+        data_loss,
+        decisions,
+        final_read,
+        followers,
+        groups,
+        positions,
+        producers,
+        progress,
+    } = state.evidence.as_deref()?;
     let case = Case { check, detection, subject: &detection.subject, event, state };
     // The first rule that applies decides, even if it finds no evidence.
     for rule in check.excuses() {
@@ -191,6 +222,13 @@ pub(super) fn classify(
             (Rule::LostOffsets, "stale-offset", _) => {
                 data_loss.lost_offsets(case).filter(|_| !groups.ignores_surviving_commit(case))
             }
+            (Rule::StaleProgress, "logs-differ" | "below-min-isr", _) => {
+                let excuse =
+                    followers.stale_progress(case).or_else(|| progress.readded_replica(case));
+                let Some(excuse) = excuse else { continue };
+                Some(excuse)
+            }
+            (Rule::LostDecision, "partly-committed", _) => decisions.lost_decision(case),
             (Rule::LateIsrChange, ..) => data_loss.late_isr_change(case),
             (Rule::ReusedSequence, _, Particulars::NeverStored) => producers::reused_sequence(case),
             (Rule::MissedMarker, "removed-as-aborted", Particulars::MissedCommit(skipped)) => {
@@ -212,10 +250,14 @@ pub(super) fn classify(
             (Rule::TwoOwners, _, Particulars::OtherOwner(other)) => groups
                 .two_owners(case, *other)
                 .or_else(|| groups.late_heartbeat(case, *other))
+                .or_else(|| groups.retried_heartbeat(case, *other))
                 .or_else(|| groups.reconverted(case, *other)),
             (Rule::FormerOwner, "not-the-owner", _) => groups.commit_by_former_owner(case),
             (Rule::InheritedPosition, _, Particulars::InheritedPosition) => {
                 groups::inherited_position(case)
+            }
+            (Rule::OffsetReset, "read-past", _) => {
+                positions.offset_reset(case).or_else(|| consumer_protocol.early_commit(case))
             }
             (Rule::OffsetReset, ..) => positions.offset_reset(case),
             (Rule::Rewind, _, Particulars::Repetition(number)) => groups.rewind(case, *number),
@@ -231,6 +273,7 @@ pub(super) fn classify(
             (Rule::Stall, _, Particulars::Stalled(dependencies)) => groups
                 .unassigned(case)
                 .or_else(|| groups.restarted_leader(case))
+                .or_else(|| consumer_protocol.only_classic_members(case))
                 .or_else(|| positions.inherited_epoch(case))
                 .or_else(|| producers.forgotten_batch(case))
                 .or_else(|| progress.stall(case, dependencies)),

@@ -124,6 +124,11 @@ impl ProducerEvidence {
         let sends = &case.state.index.sends;
         let oldest = sends.pending(producer, partition).next()?;
         let ledger = case.state.ledger.partition(partition)?;
+        if let Some(restart) =
+            case.state.sends.forgotten_at(sends, oldest, ledger, ledger.newest_leader?.0)
+        {
+            return Excuse::citing(ExcuseReason::ForgottenBatch, &[restart, rejection]);
+        }
         let mut batches = SortedSet::new();
         for offset in (0..ledger.committed_end().0).rev().map(Offset) {
             let digest = ledger.committed(offset)?.digest;
@@ -211,6 +216,7 @@ impl ProducerEvidence {
             ResendCause::AfterOutOfOrder => true,
             ResendCause::AfterExpiry
             | ResendCause::AfterStaleRejection
+            | ResendCause::AfterRestart
             | ResendCause::AfterTimeout
             | ResendCause::FirstCopyRemoved
             | ResendCause::Renumbered => false,
@@ -307,6 +313,7 @@ fn resent(resend: Resend) -> Option<Excuse> {
         ResendCause::AfterTimeout => KnownKafkaBug::ResentInNewEpoch.into(),
         ResendCause::AfterExpiry => ExcuseReason::NewProducerEpoch,
         ResendCause::AfterStaleRejection => ExcuseReason::StaleRejection,
+        ResendCause::AfterRestart => KnownKafkaBug::ForgottenBatches.into(),
         ResendCause::FirstCopyRemoved => ExcuseReason::RemovedProducerState,
         ResendCause::AfterOutOfOrder => KnownKafkaBug::StoredTwice.into(),
         ResendCause::Renumbered => KnownKafkaBug::ReusedSequence.into(),

@@ -8,7 +8,7 @@ use crate::check::list::Shared;
 use crate::check::shared::convergence::NO_QUORUM_LEADER;
 use crate::check::shared::disruptions::Dependencies;
 use tribunal_model::event::{ControllerFact, Event, Fact, NetworkFact, Purpose, ReplicaFact};
-use tribunal_model::ids::{ProcessId, Step, TopicPartition};
+use tribunal_model::ids::{BrokerId, ProcessId, Step, TopicPartition};
 use tribunal_model::security::ResourceKind;
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant};
@@ -44,6 +44,8 @@ pub(super) struct ProgressEvidence {
     min_isr_changes: SortedMap<(Instant, String), Step>,
     /// The change that last left each partition without an electable replica.
     cleared: SortedMap<TopicPartition, (Instant, Step)>,
+    /// The brokers that have stayed eligible since a change removed their replica, with that change.
+    removals: SortedMap<(TopicPartition, BrokerId), Step>,
 }
 
 impl ProgressEvidence {
@@ -108,6 +110,11 @@ impl ProgressEvidence {
                 else {
                     return;
                 };
+                self.removals
+                    .retain(|(it, broker), _| it != partition || now.elr.contains(*broker));
+                for broker in now.elr.iter().filter(|broker| !now.replicas.contains(broker)) {
+                    self.removals.entry((*partition, broker)).or_insert(event.step);
+                }
                 if !ledger.electable().is_empty()
                     && now.isr.union(now.elr).union(now.last_known_elr).is_empty()
                 {
@@ -125,6 +132,10 @@ impl ProgressEvidence {
                 KnownKafkaBug::RemovedLeader,
                 state.liveness.uncommitted_self_removal().as_slice(),
             ),
+            CheckId::Converges if case.detection.kind.0 == "no-partition-leader" => case
+                .subject
+                .partition
+                .and_then(|partition| self.no_eligible_leader(case, partition)),
             CheckId::Converges => None,
             _ => {
                 let ledgers = || {
@@ -168,22 +179,38 @@ impl ProgressEvidence {
     }
 
     /// Excuses a partition whose last electable replica was removed together with a change of its
-    /// `min.insync.replicas`.
+    /// `min.insync.replicas`, or whose eligible leader replicas are no longer replicas.
     pub(super) fn no_eligible_leader(
         &self,
         case: Case<'_>,
         partition: TopicPartition,
     ) -> Option<Excuse> {
-        case.state
-            .ledger
-            .partition(partition)
-            .filter(|ledger| !ledger.is_deleted && ledger.electable().is_empty())?;
+        let ledger = case.state.ledger.partition(partition)?;
+        if let Some(eligible) = ledger.facts.as_ref()?.elr.iter().next()
+            && ledger.candidates().is_empty()
+        {
+            return Excuse::citing(
+                KnownKafkaBug::RemovedEligibleReplica,
+                &[*self.removals.get(&(partition, eligible))?],
+            );
+        }
+        if !ledger.electable().is_empty() {
+            return None;
+        }
         let (at, cleared) = *self.cleared.get(&partition)?;
         let resources =
             [case.state.names.topic(partition.topic).into_owned(), "cluster".to_owned()];
         let changed =
             resources.into_iter().find_map(|resource| self.min_isr_changes.get(&(at, resource)))?;
         Excuse::citing(KnownKafkaBug::NoEligibleLeader, &[*changed, cleared])
+    }
+
+    /// Excuses the empty log of a broker that stayed eligible while its replica was removed and added
+    /// again. Its election is not excused.
+    pub(super) fn readded_replica(&self, case: Case<'_>) -> Option<Excuse> {
+        let ProcessId::Broker(broker) = case.subject.process? else { return None };
+        let removal = self.removals.get(&(case.subject.partition?, broker))?;
+        Excuse::citing(KnownKafkaBug::RemovedEligibleReplica, &[*removal])
     }
 
     fn denied_access(&self, case: Case<'_>, dependencies: &Dependencies) -> Option<Excuse> {

@@ -82,7 +82,7 @@ reasons! {
     MissedDeletion "missed-deletion" "a later leader was fenced during DeleteRecords, or restarted without a checkpoint of the new log start offset (KIP-107)",
     CorruptSegment "corrupt-segment" "the leader's disk corrupted a segment, and a broker does not verify the batches that it serves",
     InheritedEpoch "inherited-leader-epoch" "the consumer has a higher leader epoch from a deleted topic with the same name, so it ignores the new topic's leader (KIP-320)",
-    ForgottenBatch "forgotten-batch" "a leader remembers only five batches of a producer, so it rejects the retry of an earlier batch until delivery.timeout.ms expires",
+    ForgottenBatch "forgotten-batch" "a leader remembers only five batches of a producer, or one after a restart, so it rejects the retry of an earlier batch until delivery.timeout.ms expires",
 }
 
 impl ExcuseReason {

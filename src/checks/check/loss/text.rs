@@ -111,7 +111,7 @@ impl Loss {
             ),
             LossCause::IgnoredProposedReplica => format!(
                 "The leader committed the record without {leader}, which it had already proposed \
-                 for the ISR. No Kafka release does that. {leader} then became the leader."
+                 for the ISR. {leader} then became the leader."
             ),
             LossCause::LateIsrChange => "A late AlterPartition request added a replica without \
                                          the record to the ISR, and that replica became the \

@@ -73,6 +73,8 @@ struct MemberTimers {
     profile: MemberProfile,
     joined: Instant,
     session: Renewal,
+    /// Whether the coordinator loaded the member as part of a KIP-848 group.
+    is_loaded: bool,
     /// The delivery of the last JoinGroup or SyncGroup request that may be the member's.
     requested: Instant,
     /// The JoinGroup or SyncGroup request with which the member is known to be waiting.
@@ -93,6 +95,7 @@ impl MemberTimers {
         Self {
             profile,
             joined: now,
+            is_loaded: false,
             session: Renewal::at(now),
             requested: now,
             waiting: None,
@@ -103,6 +106,18 @@ impl MemberTimers {
             may_rebalance_since: Some(now),
             rebalances_since: None,
         }
+    }
+
+    /// Returns the session timeout. After a load, the group's timeout can apply even to a classic
+    /// member, until that member renews its session (`GroupMetadataManager.onLoaded`).
+    fn session_timeout(&self, scope: &Scope<'_>, group: &str) -> Bounds {
+        let own = self.profile.session(scope, group);
+        if !self.is_loaded || self.session.earliest > self.joined {
+            return own;
+        }
+        let shared =
+            MemberProfile { session: None, ..MemberProfile::UNKNOWN }.session(scope, group);
+        Bounds { min: own.min.min(shared.min), max: own.max.max(shared.max) }
     }
 
     /// Returns the time of the target assignment, if it lacks a partition that the member holds.
@@ -193,6 +208,7 @@ impl CoordinatedGroup {
         for (id, owned) in &assignment.members {
             let mut member =
                 MemberTimers::new(profile(id).unwrap_or(MemberProfile::UNKNOWN), scope.now);
+            member.is_loaded = kind == GroupKind::Consumer;
             member.owned.clone_from(owned);
             self.longest_timeout = self.longest_timeout.max(member.profile.rebalance.max);
             self.members.insert(id.clone(), member);
@@ -464,7 +480,7 @@ impl CoordinatedGroup {
                 );
             }
             LeaveReason::SessionExpired => {
-                let mut timeout = member.profile.session(scope, &self.id).min;
+                let mut timeout = member.session_timeout(scope, &self.id).min;
                 if self.state == GroupState::PreparingRebalance {
                     timeout = timeout.min(NEW_MEMBER_TIMEOUT);
                 }
@@ -506,7 +522,7 @@ impl CoordinatedGroup {
             let may_be_waiting = self.is_rebalancing() && Some(member.requested) >= self.changed;
             let renewed = member.session.latest;
             if !may_be_waiting
-                && scope.has_expired(renewed, member.profile.session(scope, &self.id).max)
+                && scope.has_expired(renewed, member.session_timeout(scope, &self.id).max)
             {
                 self.owe_removal(scope, Obligation::LateSessionExpiry, id, renewed);
             }

@@ -8,7 +8,7 @@ use super::monitor::{Duty, Scope, Target};
 use super::table::Obligation;
 use crate::check::shared::replica_log::ReplicaLog;
 use tribunal_model::event::ReplicaFact;
-use tribunal_model::ids::{BrokerId, BrokerSet, Offset, ProcessId, TopicPartition};
+use tribunal_model::ids::{BrokerId, BrokerSet, Offset, PartitionEpoch, ProcessId, TopicPartition};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant};
 
@@ -24,6 +24,8 @@ struct Leadership {
     isr: BrokerSet,
     /// The time since which no proposal has been in flight.
     free_since: Option<Instant>,
+    /// The partition epoch of the last proposal, unless the controller has rejected it.
+    proposed_in: Option<PartitionEpoch>,
     followers: SortedMap<BrokerId, FollowerLag>,
 }
 
@@ -70,13 +72,22 @@ impl IsrTimeouts {
             | ReplicaFact::ReplicaOffline { partition, .. } => {
                 _ = self.leaders.remove(&(partition, process));
             }
-            ReplicaFact::IsrAdopted { partition, isr, .. } => {
-                if let Some(leader) = self.leaders.get_mut(&(partition, process)) {
+            // A leader that discards its proposal cannot replace it while the request is in flight.
+            ReplicaFact::IsrAdopted { partition, isr, partition_epoch, .. } => {
+                if let Some(leader) = self.leaders.get_mut(&(partition, process))
+                    && leader.proposed_in != Some(partition_epoch)
+                {
                     leader.adopt(scope, isr);
                 }
             }
-            ReplicaFact::IsrProposed { partition, isr, .. } => {
+            ReplicaFact::IsrProposalRefused { partition, .. } => {
                 if let Some(leader) = self.leaders.get_mut(&(partition, process)) {
+                    leader.proposed_in = None;
+                }
+            }
+            ReplicaFact::IsrProposed { partition, isr, partition_epoch, .. } => {
+                if let Some(leader) = self.leaders.get_mut(&(partition, process)) {
+                    leader.proposed_in = Some(partition_epoch);
                     leader.propose(scope, partition, isr);
                 }
             }

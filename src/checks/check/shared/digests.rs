@@ -36,6 +36,8 @@ pub(in crate::check) enum ResendCause {
     FirstCopyRemoved,
     /// The producer started a new epoch because a former leader rejected a batch as out of order.
     AfterStaleRejection,
+    /// The producer started a new epoch because a restarted leader did not recognize a batch.
+    AfterRestart,
     /// The producer started a new epoch after an earlier batch had expired (KIP-360).
     AfterExpiry,
     /// The producer started a new epoch as soon as the request of an earlier batch had failed.

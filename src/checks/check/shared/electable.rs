@@ -3,13 +3,21 @@
 
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
+use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{BrokerSet, LeaderEpoch, ProcessId};
+
+/// Returns the ISR and the eligible leader replicas. Kafka can list a broker as eligible after a
+/// reassignment has removed its replica, but it elects only replicas.
+pub(in crate::check) fn clean_candidates(facts: &PartitionFacts) -> BrokerSet {
+    let eligible = facts.elr.iter().filter(|broker| facts.replicas.contains(broker));
+    eligible.fold(facts.isr, BrokerSet::with)
+}
 
 impl PartitionLedger {
     /// Returns the replicas that can be elected cleanly, which are the committed ISR and the
     /// eligible leader replicas (KIP-966).
     pub(in crate::check) fn candidates(&self) -> BrokerSet {
-        self.facts.as_ref().map_or(BrokerSet::EMPTY, |facts| facts.isr.union(facts.elr))
+        self.facts.as_ref().map_or(BrokerSet::EMPTY, |facts| clean_candidates(facts))
     }
 
     /// Returns the replicas that the controller elects without an unclean election. If there is no

@@ -14,10 +14,13 @@ use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckInfo, LogPosition, ViolationKind};
 use super::applications::{ApplicationTransactions, KnownOutcome};
+use tribunal_model::sorted::SortedSet;
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct AtomicTransactions {
     finding: Finding,
+    /// The transactions that have been reported as both committed and aborted.
+    split: SortedSet<usize>,
 }
 
 impl AtomicTransactions {
@@ -34,6 +37,9 @@ impl AtomicTransactions {
         let (kind, problem) =
             match (transaction.outcome, transaction.is_committed, transaction.is_aborted) {
                 (_, true, true) => {
+                    if !self.split.insert(index) {
+                        return;
+                    }
                     (ViolationKind("partly-committed"), "was both committed and aborted")
                 }
                 (KnownOutcome::Committed, _, true) => (

@@ -87,7 +87,7 @@ catalog! {
                     partition.assignment.strategy");
     COOPERATIVE: Consumer "partition.assignment.strategy" Exactly "cooperative-sticky",
         "Moving a partition then takes two rebalances, and the change needs two rolling \
-         restarts.";
+         restarts, the first with cooperative-sticky,range.";
     ROUND_ROBIN: Consumer "partition.assignment.strategy" Exactly "roundrobin",
         "The partitions with the same number in different topics then go to different members.";
     COMMON_ASSIGNOR: Consumer "partition.assignment.strategy" Exactly "cooperative-sticky,range",

@@ -44,7 +44,9 @@ pub(super) fn keys_for_seed(scenario: &Scenario, seed: u64, kept: &[&str]) -> Op
 /// Adds a setting. A switch for an older Kafka behavior goes into `[variants]`, and any other
 /// setting becomes a `[[vary]]` entry with a single value.
 fn add_setting(keys: &mut Document, key: &str, value: &str) {
-    if Variants::ALL.iter().any(|variant| variant.name == key) {
+    if Variants::ALL.iter().any(|variant| variant.name == key)
+        || tribunal_model::internal::Rule::repairs().any(|(_, name)| name == key)
+    {
         keys.edit_table("variants", |variants| variants.set(key, value));
     } else {
         keys.append("vary", [Document::from_entry("setting", key).with("values", vec![value])]);

@@ -14,6 +14,7 @@ use tribunal_model::context::{ConsumerCommand, Context, SeekTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ClientFact;
 use tribunal_model::ids::{Offset, TopicPartition};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::NamedPartition;
 
 impl KafkaConsumer {
@@ -43,11 +44,10 @@ impl KafkaConsumer {
     fn assign(&mut self, partitions: &[NamedPartition], cx: &mut Context<'_>) {
         if self.is_subscribed() {
             self.unsubscribe(cx);
+        } else if cx.follows(Rule::AssignCommitsWhenDue) {
+            // Unless a commit is due, the positions of the removed partitions are never committed.
+            self.auto_commit(cx);
         } else if self.is_auto_commit_enabled() {
-            // Commit now, because no rebalance will commit the positions of the removed partitions
-            // (`ClassicKafkaConsumer.assign`).
-            // Kafka differs: Kafka's consumer commits during `assign` only if
-            // `auto.commit.interval.ms` has elapsed.
             self.commit_positions(CommitWaiter::AutoCommit, cx);
         }
         let is_removed = |named_partition: Option<NamedPartition>| {

@@ -12,13 +12,9 @@
 //!
 //! Source: Kafka's `ConsumerCoordinator` (`commitOffsetsSync`, `OffsetCommitResponseHandler`) and
 //! `CommitRequestManager`; KIP-211, KIP-320, KIP-848.
-//!
-//! Kafka differs: when Kafka's consumer retries a pre-revocation commit, it sends the latest
-//! positions of all partitions. For the partitions that the member still owns, the simulator
-//! resends the positions from the first attempt, because the application may still be processing
-//! newer records.
 
 use std::sync::Arc;
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedMap;
 
 use super::{ConsumerNotification, KafkaConsumer};
@@ -66,6 +62,8 @@ struct PendingCommit {
     partitions: Vec<OffsetToCommit>,
     waiter: CommitWaiter,
     deadline: Instant,
+    /// Whether the deadline applies even while the request is in flight.
+    is_blocking: bool,
     is_in_flight: bool,
     is_backing_off: bool,
     failures: u32,
@@ -122,6 +120,35 @@ impl Commits {
 }
 
 impl PendingCommit {
+    fn can_time_out(&self) -> bool {
+        self.is_blocking || !self.is_in_flight
+    }
+
+    /// Replaces the offsets of a failed attempt with the current positions. Those include the
+    /// records that the application is still processing, so a crash can skip them.
+    fn take_latest_positions(
+        &mut self,
+        assigned: &SortedMap<u32, AssignedPartition>,
+        code: ErrorCode,
+        cx: &mut Context<'_>,
+    ) {
+        let failed = Arc::clone(&self.details);
+        let reported = &mut Arc::make_mut(&mut self.details).offsets;
+        let entries = self.partitions.iter_mut().zip(reported);
+        for (local_id, (entry, (_, offset))) in self.local_ids.iter().zip(entries) {
+            if let Some(FetchState::Fetching(position)) = assigned.get(local_id).map(|it| it.state)
+            {
+                entry.offset = position.offset;
+                entry.leader_epoch = position.offset_epoch;
+                *offset = position.offset;
+            }
+        }
+        if self.details != failed {
+            cx.emit(ClientFact::CommitAnswered { commit: failed, code: Some(code) });
+            cx.emit(ClientFact::CommitInvoked { commit: Arc::clone(&self.details) });
+        }
+    }
+
     /// Removes the partitions that are no longer assigned to the consumer.
     fn retain_partitions(&mut self, is_assigned: impl Fn(u32) -> bool) {
         let retain_mask: Vec<bool> =
@@ -372,6 +399,9 @@ impl KafkaConsumer {
             partitions,
             waiter,
             deadline,
+            is_blocking: waiter == CommitWaiter::Application
+                && self.notifications.is_none()
+                && cx.follows(Rule::CommitTimesOutInFlight),
             is_in_flight: false,
             is_backing_off: false,
             failures: 0,
@@ -572,6 +602,13 @@ impl KafkaConsumer {
             self.complete_commit(id, Some(code), cx);
             return;
         }
+        if commit.waiter == CommitWaiter::Member
+            && uses_consumer_protocol
+            && self.notifications.is_none()
+            && cx.follows(Rule::RetryWithLatestPositions)
+        {
+            commit.take_latest_positions(&self.assigned, code, cx);
+        }
         commit.is_in_flight = false;
         commit.is_backing_off = true;
         commit.failures = commit.failures.saturating_add(1);
@@ -596,8 +633,7 @@ impl KafkaConsumer {
     /// offsets.
     pub(super) fn time_out_commits(&mut self, code: ErrorCode, cx: &mut Context<'_>) {
         let now = cx.mono();
-        // An in-flight commit completes only when its response arrives or its connection closes.
-        let is_expired = |commit: &PendingCommit| !commit.is_in_flight && commit.deadline <= now;
+        let is_expired = |commit: &PendingCommit| commit.can_time_out() && commit.deadline <= now;
         let expired: Vec<CommitId> = self
             .commits
             .pending
@@ -672,7 +708,7 @@ impl KafkaConsumer {
     }
 
     fn update_commit_timer(&mut self, cx: &Context<'_>) {
-        let waiting = self.commits.pending.values().filter(|commit| !commit.is_in_flight);
+        let waiting = self.commits.pending.values().filter(|commit| commit.can_time_out());
         let timer = ClientTimer::Group(GroupTimer::CommitTimeout);
         match waiting.map(|commit| commit.deadline).min() {
             None => self.timers.cancel(timer),

@@ -56,10 +56,10 @@ impl KafkaConsumer {
                 self.begin_joining(cx);
             }
             MembershipState::Failed => self.release_all(RemovalReason::Lost, cx),
-            // The last heartbeat did not report the newly assigned partitions as owned, so the
-            // coordinator may have reassigned them. Wait for the next heartbeat response before
-            // taking ownership of the new partitions.
-            MembershipState::Reconciling if member.awaits_target => {}
+            // If the heartbeat in flight omits the new partitions, the coordinator may take them as
+            // revoked and give them to another member. Kafka's consumer does not wait to find out.
+            MembershipState::Reconciling
+                if member.awaits_target && !cx.follows(Rule::ReconcileDuringHeartbeat) => {}
             MembershipState::Reconciling => self.reconcile(cx),
             MembershipState::Unsubscribed
             | MembershipState::Joining
@@ -250,6 +250,11 @@ impl KafkaConsumer {
             // Send the next heartbeat as soon as the new coordinator is known, without a backoff.
             ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => {
                 self.handle_not_coordinator(from, cx);
+            }
+            ErrorCode::UnknownServerError
+                if self.notifications.is_none() && cx.follows(Rule::UnknownErrorIsFatal) =>
+            {
+                self.fail_membership(code, cx);
             }
             code if code.is_retriable() || code == ErrorCode::UnknownServerError => {
                 self.back_off_membership(failures, cx);

@@ -15,7 +15,10 @@ use crate::client::sender::is_stale_metadata;
 use tribunal_model::config::Switch;
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
+use tribunal_model::event::PositionReason;
 use tribunal_model::ids::BrokerId;
+use tribunal_model::internal::Rule;
+use tribunal_model::protocol::OffsetSpec;
 use tribunal_model::protocol::{
     EndOffset, FetchResponse, FetchedPartition, LeaderIdAndEpoch, ListedOffset,
 };
@@ -269,6 +272,21 @@ impl KafkaConsumer {
         }
         if let Some(epoch) = listed.leader_epoch {
             self.metadata.update_last_seen_epoch(item.partition, epoch);
+        }
+        // With `by_duration`, Kafka's consumer has no position until a record is recent enough, and
+        // it repeats the lookup only after `request.timeout.ms`.
+        if let (None, OffsetSpec::Timestamp(time)) = (listed.offset, spec)
+            && matches!(reason, PositionReason::Reset | PositionReason::NoCommit)
+            && assigned.state == (FetchState::Resetting { spec, reason })
+            && cx.follows(Rule::AwaitRecentRecord)
+        {
+            let wait = self.setup.config.request_timeout;
+            let retry_at = cx.mono().plus(wait);
+            let spec = OffsetSpec::Timestamp(time.plus(wait));
+            assigned.state = FetchState::Resetting { spec, reason };
+            assigned.retry_at = Some(retry_at);
+            self.timers.set(ClientTimer::Partition(item.number), retry_at, cx.causal_context());
+            return;
         }
         let leader = self.metadata.leader(assigned.topic, assigned.index);
         if lookup::apply_list_offsets(assigned, spec, reason, listed, leader, cx) {

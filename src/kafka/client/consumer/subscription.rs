@@ -16,6 +16,7 @@ use crate::client::membership::{GroupRequest, ProtocolMember};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, GroupId, MemberId, is_internal};
+use tribunal_model::internal::Rule;
 use tribunal_model::pattern::Pattern;
 use tribunal_model::protocol::Request;
 use tribunal_model::sorted::StableSort;
@@ -121,6 +122,19 @@ impl KafkaConsumer {
         }
     }
 
+    /// Stops reading the topics that a subscription by name omits, although the group has yet to
+    /// revoke their partitions. A service's consumer follows librdkafka instead.
+    pub(super) fn suspend_unsubscribed(&mut self, cx: &Context<'_>) {
+        if self.notifications.is_some() || !cx.follows(Rule::StopUnsubscribedTopics) {
+            return;
+        }
+        for assigned in self.assigned.values_mut() {
+            let name = self.metadata.name(assigned.topic);
+            assigned.is_unsubscribed = matches!(&self.subscription,
+                SubscriptionState::Topics(topics) if !topics.iter().any(|it| Some(&**it) == name));
+        }
+    }
+
     fn set_subscription(
         &mut self,
         subscription: SubscriptionState,
@@ -138,6 +152,7 @@ impl KafkaConsumer {
             self.remove(&local_ids);
         }
         self.subscription = subscription;
+        self.suspend_unsubscribed(cx);
         cx.emit(ClientFact::Subscribed { group: id, topics: Arc::new(names) });
         match self.group.as_mut().map(|group| &mut group.member) {
             // If the previous join failed, try again, because the coordinator may accept the new

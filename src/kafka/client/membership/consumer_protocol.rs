@@ -14,15 +14,9 @@
 //! ```
 //!
 //! Invariant: a member reports exactly the partitions that it owns, so a heartbeat reflects an
-//! assignment or revocation only after the change has been applied. After reporting its owned
-//! partitions in a heartbeat, the member adds no partitions while that heartbeat is in flight.
+//! assignment or revocation only after the change has been applied.
 //!
 //! Source: Kafka's `ConsumerMembershipManager` and `ConsumerHeartbeatRequestManager`; KIP-848.
-//!
-//! Kafka differs: in Kafka, a member can add partitions from an earlier response while a heartbeat
-//! is in flight. Because the heartbeat does not list those partitions, the coordinator may treat
-//! them as revoked and assign them to another member. Both members then own the partitions until
-//! the first member is fenced on its next heartbeat.
 //!
 //! Kafka differs: Kafka's `MemberState` also has PREPARE_LEAVING and LEAVING states. The simulated
 //! member revokes its partitions, reports the revocation and leaves the group in a single step.
@@ -84,9 +78,7 @@ pub(in crate::client) struct ConsumerMember {
     pub(in crate::client) epoch: i32,
     pub(in crate::client) target: Vec<TopicPartition>,
     pub(in crate::client) is_heartbeat_in_flight: bool,
-    /// Whether the member sent a heartbeat while it owned only part of its target assignment. Such
-    /// a member must wait for the next heartbeat response to learn which of the remaining
-    /// partitions are still assigned to it.
+    /// Whether the member sent a heartbeat while it owned only part of its target assignment.
     pub(in crate::client) awaits_target: bool,
     /// The commit that must complete before partitions are revoked.
     pub(in crate::client) last_commit: Option<CommitId>,
@@ -203,9 +195,7 @@ impl ConsumerMember {
         }
         if let Some(owned) = &request.owned {
             self.sent_fields.owned = Some(owned.clone());
-            // The coordinator may reassign any partition that this heartbeat does not list as
-            // owned, so the member must wait for a new response before it takes ownership of more
-            // partitions.
+
             self.awaits_target = !owns_target;
         }
         self.is_heartbeat_in_flight = true;

@@ -178,6 +178,9 @@ impl Sender {
         if unsendable.is_empty() {
             return;
         }
+        let is_wrapped =
+            code.is_retriable() && !self.is_librdkafka && cx.follows(Rule::WrapRetriableError);
+        let code = if is_wrapped { ErrorCode::TransactionAbortable } else { code };
         for key in unsendable {
             self.fail_batch(key, code, BatchFailure::Exhausted, cx);
         }

@@ -36,7 +36,7 @@ impl PartitionChange {
 pub(super) fn assert_invariants(partition_state: &PartitionFacts) {
     let replicas = partition_state.replica_set();
     assert!(replicas.is_superset(partition_state.isr), "the ISR must be a subset of the replicas");
-    assert!(replicas.is_superset(partition_state.elr), "the ELR must be a subset of the replicas");
+
     assert!(
         partition_state.isr.iter().all(|broker| !partition_state.elr.contains(broker)),
         "the ISR and the ELR must not overlap"

@@ -18,6 +18,7 @@
 //! property tests in `tests/machines/properties/assignor.rs`.
 
 mod balance;
+pub(super) mod heterogeneous;
 mod range;
 pub(super) mod simple;
 mod uniform;
@@ -127,7 +128,7 @@ impl AssignmentSpec {
     }
 
     /// Returns whether all members subscribe to the same topics.
-    fn is_homogeneous(&self) -> bool {
+    pub(super) fn is_homogeneous(&self) -> bool {
         self.members.windows(2).all(|pair| match pair {
             [left, right] => left.topics == right.topics,
             _ => true,

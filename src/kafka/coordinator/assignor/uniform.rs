@@ -8,9 +8,8 @@
 //!
 //! Source: Kafka's `UniformAssignor`; KIP-848.
 //!
-//! Kafka differs: for members with different subscriptions, Kafka's assignor moves one partition at
-//! a time until the balance stops improving. The simulator also considers chains of moves, so its
-//! result is never less balanced than Kafka's.
+//! With `Rule::BalanceBySingleMoves`, the coordinator uses `heterogeneous` for different
+//! subscriptions.
 
 use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
 

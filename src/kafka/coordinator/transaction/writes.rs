@@ -13,6 +13,7 @@
 //! Source: Kafka's `TransactionStateManager`.
 
 use std::sync::Arc;
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedMap;
 
 use super::TransactionCoordinator;
@@ -79,6 +80,11 @@ pub(super) struct TransactionChange {
 impl ShardState for TransactionShard {
     type Write = TransactionChange;
     type Timer = TransactionTimer;
+
+    /// Kafka's transaction coordinator acts on records that the next leader may truncate.
+    fn awaits_commit(ctx: &CoordinatorContext<'_, '_>) -> bool {
+        !ctx.cx.follows(Rule::LoadUncommittedTransactions)
+    }
 
     fn replay(&mut self, batch: &RecordBatch) -> Result<(), StorageError> {
         for record in &batch.records {
@@ -299,7 +305,16 @@ impl TransactionCoordinator {
             LoadStatus::Unreadable => return self.resign(shard_id, ctx),
             LoadStatus::Complete => {}
         }
-        let Some(shard) = self.runtime.shards.get(&shard_id.partition) else { return };
+        let Some(shard) = self.runtime.shards.get_mut(&shard_id.partition) else { return };
+        // Kafka's record lacks the previous epoch. A producer that missed the response to its epoch bump
+        // is therefore fenced when it retries after a failover.
+        if ctx.follows(Rule::ForgetPreviousEpoch) {
+            for current in
+                shard.transactions.values_mut().filter_map(|entry| entry.current.as_mut())
+            {
+                current.previous_epoch = None;
+            }
+        }
         let transactions = u32::try_from(shard.transactions.len()).unwrap_or(u32::MAX);
         let is_prepared = |entry: &TransactionEntry| {
             entry.current.as_ref().is_some_and(|current| current.facts.state.is_prepared())

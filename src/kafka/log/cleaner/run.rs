@@ -22,9 +22,6 @@
 //! this cleaner stops. Kafka does not retain a header at the end of a segment group, so a Kafka
 //! segment may end before the next segment starts. In this implementation, the last batch of a
 //! segment always marks the segment's end.
-//!
-//! Not modeled: producer expiration after `producer.id.expiration.ms`, which would allow the
-//! cleaner to remove a producer's last batch.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -73,6 +73,15 @@ fn editions_page_lists_every_rule() {
 }
 
 #[test]
+fn comparison_page_lists_every_repair() {
+    let mut table = String::from("| variant | with `on` |\n|---|---|\n");
+    for (rule, name) in Rule::repairs() {
+        table += &format!("| `{name}` | {} |\n", rule.info().former);
+    }
+    compare_table("kafka-comparison.md", &table);
+}
+
+#[test]
 fn commands_page_lists_every_command_and_option() {
     let table =
         format!("| command | description | options |\n|---|---|---|\n{}", subcommand_rows(&[]));

@@ -60,8 +60,8 @@ fn count_at(test: Test<'_>, topic: &str, records: usize, until: Instant, found: 
         found.cases += records;
     } else {
         found.missing.push(format!(
-            "the run ends before the period of {topic} does; shorten the period (a run without \
-             services can skip up to {})",
+            "the run ends before the period of {topic} does; shorten the period (a run can skip \
+             up to {}, unless a service, a lasting fault or a clock that was set back prevents it)",
             period_text(EVIDENCE_WAIT_MAX)
         ));
     }

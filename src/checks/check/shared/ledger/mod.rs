@@ -22,6 +22,7 @@ use recent_ends::RecentLogEnds;
 
 use crate::check::LogPosition;
 use crate::check::replicas::epoch_model::EpochModel;
+use crate::check::shared::electable::clean_candidates;
 use crate::check::shared::ranges::Ranges;
 use crate::check::shared::replica_log::{
     ComparedRecord, DiskState, LeaderIsrState, ReplicaLog, end_offset, entry_at,
@@ -498,7 +499,7 @@ impl PartitionLedger {
 
     /// Applies a change to the partition's committed metadata.
     pub(in crate::check) fn update_metadata(&mut self, facts: Arc<PartitionFacts>) {
-        let (before, after) = (self.candidates(), facts.isr.union(facts.elr));
+        let (before, after) = (self.candidates(), clean_candidates(&facts));
         for replica in &mut self.replicas {
             let ProcessId::Broker(broker) = replica.process else { continue };
             // A replica loses its exemption once it has left the ISR and the eligible leader

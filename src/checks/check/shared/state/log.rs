@@ -134,6 +134,8 @@ impl SharedState {
 
     fn recover(&mut self, checks: &mut Listeners<'_>, recovery: &RecoveryFacts) {
         self.ledger.partition_mut(recovery.partition);
+        let replica = (checks.event.process, recovery.partition);
+        self.sends.loaded_logs.insert(replica, (checks.event.step, recovery.end));
         checks.notify(self, ObservedChange::Recovering { recovery });
         let removed =
             self.ledger.partition_mut(recovery.partition).recover(checks.event.process, recovery);

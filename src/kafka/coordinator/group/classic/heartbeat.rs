@@ -9,6 +9,7 @@
 use super::{ClassicGroup, ClassicMember, ClassicOutcome, ClassicRules, ClassicTimer};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupState, InstanceId, LeaveReason, MemberId};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{HeartbeatRequest, LeaveGroupRequest, LeaveGroupResponse};
 
 impl ClassicGroup {
@@ -154,6 +155,23 @@ impl ClassicGroup {
         }
     }
 
+    /// Returns the effects of a failed upgrade to the consumer protocol, or `None` if the group can be
+    /// upgraded. Kafka first rejects the pending requests, and then throws an exception if a member has
+    /// no subscription for the selected assignor. During the first rebalance, none is selected yet.
+    pub(crate) fn fail_upgrade(&mut self) -> Option<ClassicOutcome> {
+        if self.members.values().all(|it| self.protocol().is_some_and(|name| it.supports(name))) {
+            return None;
+        }
+        let mut out = ClassicOutcome::default();
+        let mut members = std::mem::take(&mut self.members);
+        for (id, member) in members.iter_mut().filter(|(_, it)| it.awaiting_join.is_some()) {
+            self.reject_waiting(id, member, ErrorCode::RebalanceInProgress, &mut out);
+            out.timers.push((ClassicTimer::Session(id.clone()), Some(member.session_timeout)));
+        }
+        self.members = members;
+        Some(out)
+    }
+
     /// Starts a rebalance after a member was removed. If a rebalance is already in progress, checks
     /// whether the join phase can now complete.
     pub fn rebalance(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
@@ -173,6 +191,12 @@ impl ClassicGroup {
     /// Removes a member from the group, rejects its pending requests and emits a MemberLeft event.
     pub(super) fn remove(&mut self, id: &MemberId, reason: LeaveReason, out: &mut ClassicOutcome) {
         let Some(mut member) = self.members.remove(id) else { return };
+        // Kafka completes only a pending JoinGroup request, so a SyncGroup request times out.
+        if self.followed.contains(Rule::DropSyncOfLeavingMember)
+            && matches!(reason, LeaveReason::Left | LeaveReason::Removed)
+        {
+            member.awaiting_sync = None;
+        }
         self.reject_waiting(id, &mut member, ErrorCode::UnknownMemberId, out);
         // Keep the instance ID mapping if another process has already taken over the instance ID.
         if let Some(instance) = &member.instance
@@ -180,10 +204,10 @@ impl ClassicGroup {
         {
             self.static_members.remove(instance);
         }
-        // At the end of the join phase, one of the members that have joined becomes the new group
-        // leader.
+        // The successor remains the leader if it rejoins before the join phase ends.
         if self.leader.as_ref() == Some(id) {
-            self.leader = None;
+            let successor = self.members.keys().next().cloned();
+            self.leader = successor.filter(|_| self.followed.contains(Rule::ReplaceLeaderAtOnce));
         }
         out.timers.push((ClassicTimer::Session(id.clone()), None));
         out.facts.push(GroupFact::MemberLeft {

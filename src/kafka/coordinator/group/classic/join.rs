@@ -17,7 +17,9 @@ use super::{ClassicGroup, ClassicOutcome, ClassicRules, ClassicTimer};
 use tribunal_model::context::ReplyTo;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupState, LeaveReason, MemberFacts, MemberId};
+use tribunal_model::internal::{Rule, hash_map_order};
 use tribunal_model::protocol::{JoinGroupRequest, JoinGroupResponse, Subscription};
+use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Duration;
 
 /// The maximum time that a new member may wait for its first generation. Kafka also hardcodes this
@@ -385,7 +387,7 @@ impl ClassicGroup {
     }
 
     fn complete_join(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
-        self.is_in_initial_delay = false;
+        let is_first_rebalance = std::mem::take(&mut self.is_in_initial_delay);
         out.timers.push((ClassicTimer::Join, None));
         // A static member may be restarting, so it stays in the group until its session expires
         // (KIP-345).
@@ -402,6 +404,9 @@ impl ClassicGroup {
             // Only static members remain, and none has rejoined. A generation needs a leader, so
             // wait until a member returns or all sessions expire.
             out.timers.push((ClassicTimer::Join, Some(self.max_rebalance_timeout())));
+            // Only a timer ends the first rebalance, even after a failed upgrade.
+            self.is_in_initial_delay = is_first_rebalance;
+            self.remaining_delay = Duration::ZERO;
             return;
         }
         assert!(
@@ -450,14 +455,17 @@ impl ClassicGroup {
     }
 
     /// Selects the group's assignor by vote. Each member votes for its preferred assignor among
-    /// those that all members support. In a tie, the assignor that received the earliest vote (in
-    /// member order) wins.
+    /// those that all members support. In a tie, the order of Kafka's hash map decides, in which
+    /// `range` precedes `cooperative-sticky`.
     fn select_protocol(&self) -> Option<String> {
         let is_common = |name: &str| self.members.values().all(|member| member.supports(name));
         let vote = |member: &ClassicMember| {
             member.protocols.iter().map(|(name, _)| name.clone()).find(|name| is_common(name))
         };
-        let votes: Vec<String> = self.members.values().filter_map(vote).collect();
+        let mut votes: Vec<String> = self.members.values().filter_map(vote).collect();
+        if self.followed.contains(Rule::HashOrderBreaksTiedVote) {
+            votes.stable_sort_by_key(|name| hash_map_order(name));
+        }
         let count = |name: &String| votes.iter().filter(|vote| *vote == name).count();
         let max_votes = votes.iter().map(count).max()?;
         votes.iter().find(|name| count(name) == max_votes).cloned()

@@ -105,9 +105,7 @@ impl ClassicMember {
     }
 
     pub(super) fn to_value(&self, id: &MemberId, protocol: Option<&str>) -> GroupMetadataMember {
-        // Store the selected assignor first. Kafka differs: Kafka's coordinator stores only the
-        // selected assignor. After a failover, the new coordinator does not know the members' other
-        // assignors until they rejoin.
+        // Store the selected assignor first, because `ClassicGroup::load` keeps only that one.
         let mut protocols = self.protocols.clone();
         protocols.stable_sort_by_key(|(name, _)| Some(name.as_str()) != protocol);
         GroupMetadataMember {

@@ -40,6 +40,7 @@ mod join;
 mod member;
 mod sync;
 
+use tribunal_model::internal::{Rule, Rules};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use crate::coordinator::offsets::ExpirationBase;
@@ -88,6 +89,8 @@ pub struct ClassicGroup {
     pub(super) remaining_delay: Duration,
     /// The time at which the group entered its current state.
     pub(super) changed_at: Timestamp,
+    /// The rules of the run, which are not persisted.
+    pub(crate) followed: Rules,
 }
 
 /// The persistent form of a classic group in `__consumer_offsets` (Kafka's `GroupMetadataValue`).
@@ -149,6 +152,7 @@ impl ClassicGroup {
             has_uncommitted_assignment: false,
             remaining_delay: Duration::ZERO,
             changed_at: at,
+            followed: Rules::default(),
         }
     }
 
@@ -173,6 +177,17 @@ impl ClassicGroup {
             members,
             ..Self::new(id, value.changed_at)
         }
+    }
+
+    /// Like [`Self::from_value`], for a new coordinator that reads the group from the log.
+    pub(crate) fn load(id: GroupId, value: &GroupMetadataValue, followed: Rules) -> Self {
+        let mut group = Self { followed, ..Self::from_value(id, value) };
+        // Kafka's record has only the selected assignor. Until the members rejoin, the group rejects
+        // a consumer that supports only another one of their assignors.
+        if followed.contains(Rule::LoadOnlySelectedAssignor) {
+            group.members.values_mut().for_each(|member| member.protocols.truncate(1));
+        }
+        group
     }
 
     /// Converts the group to its persistent form.

@@ -11,18 +11,14 @@
 //! Invariant: a classic member's generation equals its member epoch.
 //!
 //! Source: Kafka's `classicGroupJoinToConsumerGroup` and related methods; KIP-848.
-//!
-//! Kafka differs: in Kafka, a classic-protocol consumer that replaces a static member advances to
-//! the target epoch immediately, even if reconciliation is not complete. The simulator reconciles
-//! such a member like any other member.
 
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::{Rule, hash_map_order};
 use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
 
 use super::Environment;
 use super::member::{ClassicMemberMetadata, Member, MemberMetadata, MemberState};
 use super::member_update::{MemberUpdate, update_member};
-use super::migration::{DowngradeCause, maybe_downgrade};
+use super::migration::{DowngradeCause, allows_downgrade, maybe_downgrade};
 use super::record::{Decision, TimerUpdate};
 use super::state::ConsumerGroup;
 use tribunal_model::error::ErrorCode;
@@ -72,12 +68,19 @@ impl ConsumerGroup {
         let is_new =
             replaces.is_some() || !self.members.contains_key(id) || metadata != *before.metadata;
         let replaces_member = replaces.is_some();
+        let is_downgrade = self.rules.contains(Rule::DowngradeWithoutAssigning)
+            && replaces.as_ref().is_some_and(|old| {
+                allows_downgrade(environment)
+                    && self.members.len() <= environment.config.group_max_size as usize
+                    && self.members.iter().all(|(id, member)| id == old || member.is_classic())
+            });
         let update = MemberUpdate {
             id: id.clone(),
             before,
             replaces,
             metadata: is_new.then_some(metadata),
             owned: Some(owned),
+            is_downgrade,
         };
         let mut decision = update_member(self, update, environment)?;
         decision.timers.push(TimerUpdate::CancelJoin(id.clone()));
@@ -218,11 +221,12 @@ impl ConsumerGroup {
     /// Returns the epoch that classic members must reach by rejoining. This is the target epoch,
     /// so that no member rejoins while the next assignment is delayed.
     ///
-    /// Kafka differs: Kafka always uses the target epoch. The simulator uses the group epoch if all
-    /// members are classic, because only a rejoin can then trigger the next assignment.
+    /// If all members are classic, only a rejoin can trigger the next assignment. The partitions of
+    /// a member that has left then stay unassigned, as in Kafka.
     fn rejoin_epoch(&self) -> i32 {
         if self.rules.contains(Rule::RejoinAtTargetEpoch)
-            && !self.members.values().all(Member::is_classic)
+            && (self.rules.contains(Rule::WaitForTargetEpoch)
+                || !self.members.values().all(Member::is_classic))
         {
             self.target_epoch
         } else {
@@ -323,9 +327,11 @@ impl ConsumerGroup {
                 *votes.entry(name).or_default() += 1;
             }
         }
-        // `max_by_key` returns the last of several equal elements, so iterate in reverse to break
-        // ties alphabetically.
-        votes.iter().rev().max_by_key(|(_, votes)| *votes).map(|(name, _)| (*name).to_owned())
+        let is_hashed = self.rules.contains(Rule::HashOrderBreaksTiedVote);
+        let winner = votes.iter().min_by_key(|(name, votes)| {
+            (std::cmp::Reverse(**votes), is_hashed.then(|| hash_map_order(name)))
+        });
+        winner.map(|(name, _)| (*name).to_owned())
     }
 }
 

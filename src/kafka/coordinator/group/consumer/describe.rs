@@ -1,11 +1,14 @@
 //! Builds the group description for ConsumerGroupDescribe (API 69, KIP-848).
 
 use super::Environment;
+use super::member::Member;
 use super::state::ConsumerGroup;
 use crate::coordinator::assignor::Assignor;
 use tribunal_model::event::GroupKind;
 use tribunal_model::ids::TopicPartition;
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{DescribedGroup, DescribedMember, NamedPartition};
+use tribunal_model::sorted::StableSort;
 
 impl ConsumerGroup {
     /// Describes the group and its members. Partitions of deleted topics are omitted, because their
@@ -14,6 +17,14 @@ impl ConsumerGroup {
     pub fn describe(&self, environment: Environment<'_>) -> DescribedGroup {
         let to_named = |partitions: &[TopicPartition]| -> Vec<NamedPartition> {
             partitions.iter().filter_map(|partition| environment.topics.named(*partition)).collect()
+        };
+        let current = |member: &Member| {
+            let mut partitions = member.current.assigned.clone();
+            if self.rules.contains(Rule::DescribeUnrevokedPartitions) {
+                partitions.extend(&member.current.revoking);
+                partitions.stable_sort();
+            }
+            to_named(&partitions)
         };
         let members = self.members.iter().map(|(id, member)| DescribedMember {
             member: id.clone(),
@@ -28,7 +39,7 @@ impl ConsumerGroup {
                 .cloned()
                 .collect(),
             subscription: None,
-            assignment: to_named(&member.current.assigned),
+            assignment: current(member),
             target: to_named(self.target(id)),
         });
         DescribedGroup {

@@ -10,16 +10,6 @@
 //! session expires.
 //!
 //! Source: Kafka's `GroupMetadataManager.consumerGroupHeartbeat`; KIP-848.
-//!
-//! Kafka differs: if a static member misses its join response and retries with the same member ID,
-//! Kafka returns UNRELEASED_INSTANCE_ID until the session expires. The simulator recognizes the
-//! retry and accepts it.
-//!
-//! Kafka differs: Kafka's coordinator sends a new assignment only once. After a late or duplicate
-//! heartbeat, the coordinator may send the assignment on a connection that the member no longer
-//! uses. The member then never learns of its new partitions, so nothing consumes those partitions
-//! even though the group appears stable. The simulator repeats the assignment in every response
-//! until the member reports owning exactly those partitions.
 
 use std::sync::Arc;
 
@@ -35,6 +25,7 @@ use crate::coordinator::assignor::Assignor;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{InstanceId, MemberId};
 use tribunal_model::ids::TopicPartition;
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use tribunal_model::sorted::StableSort;
 
@@ -73,12 +64,15 @@ impl ConsumerGroup {
         // Every accepted heartbeat restarts the session timer.
         decision.timers.push(TimerUpdate::Session(request.member.clone(), session));
         let current = Arc::clone(&decision.answer);
-        let is_assignment_reported = self.is_assignment_reported(request, &current);
+        // Kafka sends a new assignment only once. If that response goes to a late heartbeat on an
+        // abandoned connection, nothing consumes the new partitions although the group is stable.
+        let must_repeat = !self.rules.contains(Rule::SendAssignmentOnce)
+            && !self.is_assignment_reported(request, &current);
         Ok(decision.with_response(build_response(
             request,
             &before,
             &current,
-            is_assignment_reported,
+            must_repeat,
             environment,
         )))
     }
@@ -112,8 +106,9 @@ impl ConsumerGroup {
         let is_full = u32::try_from(self.members.len())
             .is_ok_and(|size| size >= environment.config.group_consumer_max_size);
         // Existing members stay in the group even if the size limit is lowered.
-        let is_new =
-            request.epoch == JOIN_GROUP_MEMBER_EPOCH && !self.members.contains_key(&request.member);
+        let is_new = !self.members.contains_key(&request.member)
+            && (request.epoch == JOIN_GROUP_MEMBER_EPOCH
+                || self.rules.contains(Rule::CheckGroupSizeFirst));
         if is_full && is_new { Err(ErrorCode::GroupMaxSizeReached) } else { Ok(()) }
     }
 
@@ -132,7 +127,7 @@ impl ConsumerGroup {
         let metadata = updated_metadata(&before, request);
         let id = request.member.clone();
         let replaces = replaces.filter(|old| *old != id);
-        Ok(MemberUpdate { id, before, replaces, metadata, owned })
+        Ok(MemberUpdate { id, before, replaces, metadata, owned, is_downgrade: false })
     }
 
     /// Returns a dynamic member's state before the request, or fails with UNKNOWN_MEMBER_ID or
@@ -182,8 +177,12 @@ impl ConsumerGroup {
             check_epoch(&member.current, request.epoch, owned)?;
             return Ok((member.clone(), None));
         }
-        // The existing member is rejoining because it missed its join response or was fenced.
-        if *id == request.member && !member.has_left_temporarily() {
+        // Kafka does not recognize a member that rejoins because it missed its join response or was
+        // fenced. That member gets the fatal error below.
+        if !self.rules.contains(Rule::RejectStaticRejoin)
+            && *id == request.member
+            && !member.has_left_temporarily()
+        {
             return Ok((member.clone(), None));
         }
         // The old process still appears to be alive, so the new process must wait for it to leave
@@ -303,12 +302,12 @@ fn updated_metadata(
 }
 
 /// Builds a heartbeat response. The response includes the assignment if the member is joining, sent
-/// a full request, or may not know its current assignment.
+/// a full request, or has a new assignment.
 fn build_response(
     request: &ConsumerGroupHeartbeatRequest,
     before: &CurrentAssignment,
     current: &CurrentAssignment,
-    is_assignment_reported: bool,
+    must_repeat: bool,
     environment: Environment<'_>,
 ) -> ConsumerGroupHeartbeatResponse {
     let is_full_request = request.rebalance_timeout.is_some()
@@ -317,7 +316,7 @@ fn build_response(
     let includes_assignment = request.epoch == JOIN_GROUP_MEMBER_EPOCH
         || is_full_request
         || before.assigned != current.assigned
-        || !is_assignment_reported;
+        || must_repeat;
     ConsumerGroupHeartbeatResponse {
         error: None,
         member: request.member.clone(),

@@ -7,6 +7,7 @@
 //! from any member triggers a new target assignment.
 
 use std::sync::Arc;
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedSet;
 
 use super::member::{CurrentAssignment, LEAVE_GROUP_STATIC_MEMBER_EPOCH, MemberState};
@@ -70,10 +71,10 @@ impl ConsumerGroup {
         for (id, member) in &self.members {
             let timeout = member.metadata.rebalance_timeout;
             match &member.metadata.classic {
-                Some(classic) => {
+                Some(classic) if !self.rules.contains(Rule::LoadWithGroupSessionTimeout) => {
                     updates.push(TimerUpdate::Session(id.clone(), classic.session_timeout));
                 }
-                None => updates
+                _ => updates
                     .push(TimerUpdate::Session(id.clone(), environment.timings.session_timeout)),
             }
             // A classic member's join timer starts only when a heartbeat response asks the member

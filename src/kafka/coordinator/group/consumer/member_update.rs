@@ -24,7 +24,7 @@ use super::record::{ConsumerRecord, Decision, GroupEpoch, TimerUpdate};
 use super::state::ConsumerGroup;
 use super::subscribed_topics::{SubscribedTopics, compute_metadata_hash, members_without};
 use super::{Environment, facts};
-use crate::coordinator::assignor::{AssignmentSpec, Assignor, MemberSpec};
+use crate::coordinator::assignor::{AssignmentSpec, Assignor, MemberSpec, heterogeneous};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, LeaveReason, MemberId};
 use tribunal_model::ids::{TopicId, TopicPartition};
@@ -41,6 +41,8 @@ pub(super) struct MemberUpdate {
     pub(super) metadata: Option<MemberMetadata>,
     /// The partitions that the member reports owning, in sorted order.
     pub(super) owned: Option<Vec<TopicPartition>>,
+    /// Whether the group returns to the classic protocol with this request.
+    pub(super) is_downgrade: bool,
 }
 
 /// Computes the group changes for a member's request, and returns them as a `Decision` whose result
@@ -51,10 +53,15 @@ pub(super) fn update_member(
     update: MemberUpdate,
     environment: Environment<'_>,
 ) -> Result<Decision<Arc<CurrentAssignment>>, ErrorCode> {
+    let is_downgrade = update.is_downgrade;
     let mut draft = UpdateDraft::new(group, update, environment)?;
     draft.replace();
     draft.write_metadata();
     draft.maybe_bump_epoch();
+    // The classic group rebalances instead. The member keeps the epoch 0, so it must join again.
+    if is_downgrade && draft.epoch.epoch > group.target_epoch {
+        return Ok(draft.decision.with_response(draft.before.current));
+    }
     let target = draft.target();
     Ok(draft.reconcile(&target))
 }
@@ -83,7 +90,7 @@ impl<'a> UpdateDraft<'a> {
         update: MemberUpdate,
         environment: Environment<'a>,
     ) -> Result<Self, ErrorCode> {
-        let MemberUpdate { id, before, replaces, metadata, owned } = update;
+        let MemberUpdate { id, before, replaces, metadata, owned, .. } = update;
         let old = &before.metadata;
         let has_new_subscription = match &metadata {
             Some(metadata) => metadata.topics != old.topics || metadata.pattern != old.pattern,
@@ -198,12 +205,19 @@ impl<'a> UpdateDraft<'a> {
         let preferred = members.values().map(|metadata| metadata.assignor.as_deref());
         let assignor =
             Assignor::most_preferred(&self.environment.config.group_consumer_assignors, preferred);
-        let assignment =
-            if self.group.rules.contains(Rule::ConsecutiveRanges) && assignor == Assignor::Range {
+        let rules = self.group.rules;
+        let assignment = match assignor {
+            Assignor::Range if rules.contains(Rule::ConsecutiveRanges) => {
                 assign_consecutive_ranges(&assignment_spec, &members)
-            } else {
-                assignor.assign(&assignment_spec)
-            };
+            }
+            Assignor::Uniform
+                if rules.contains(Rule::BalanceBySingleMoves)
+                    && !assignment_spec.is_homogeneous() =>
+            {
+                heterogeneous::assign(&assignment_spec)
+            }
+            _ => assignor.assign(&assignment_spec),
+        };
         assignment_spec.assert_satisfied_by(&assignment);
         let mut member_target = Arc::default();
         let mut assigned = Vec::with_capacity(assignment.len());
@@ -270,8 +284,21 @@ impl<'a> UpdateDraft<'a> {
     fn reconcile(self, target: &[TopicPartition]) -> Decision<Arc<CurrentAssignment>> {
         let target_epoch =
             if self.computes_target() { self.epoch.epoch } else { self.group.target_epoch };
-        let inputs = ReconcileInputs { epoch: target_epoch, target, owned: self.owned.as_deref() };
-        let current = reconcile::step(&self.before, inputs, |partition| self.is_held(partition));
+        let mut inputs =
+            ReconcileInputs { epoch: target_epoch, target, owned: self.owned.as_deref() };
+        // The target can be older than the member's subscription.
+        let may_change = self.has_new_subscription || !self.before.is_reconciled_to(target_epoch);
+        let topics = (may_change && self.group.rules.contains(Rule::RevokeUnsubscribedTopics))
+            .then(|| self.subscribed().for_member(&self.metadata));
+        let subscribed_target: Vec<TopicPartition>;
+        if let Some(topics) = &topics {
+            subscribed_target =
+                target.iter().copied().filter(|it| topics.contains(&it.topic)).collect();
+            inputs.target = &subscribed_target;
+        }
+        let new_topics = topics.as_deref().filter(|_| self.has_new_subscription);
+        let current =
+            reconcile::step(&self.before, inputs, new_topics, |partition| self.is_held(partition));
         let mut decision = self.decision;
         if current != self.before.current {
             assert!(
@@ -293,10 +320,12 @@ impl<'a> UpdateDraft<'a> {
         decision.with_response(current)
     }
 
-    /// Returns whether any member holds the partition. A replaced member's partitions are already
-    /// part of its replacement's assignment.
+    /// Returns whether another member holds the partition. A replaced member's partitions are
+    /// already part of its replacement's assignment.
     fn is_held(&self, partition: TopicPartition) -> bool {
-        self.group.holder(partition).is_some()
+        let is_own = self.group.rules.contains(Rule::ReturnRevokedPartition)
+            && self.before.current.revoking.contains(&partition);
+        self.group.holder(partition).is_some() && !is_own
     }
 }
 

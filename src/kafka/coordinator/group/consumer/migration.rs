@@ -186,6 +186,13 @@ fn member_metadata(member: &HandoverMember) -> MemberMetadata {
     }
 }
 
+pub(super) fn allows_downgrade(environment: Environment<'_>) -> bool {
+    match environment.config.group_consumer_migration {
+        MigrationPolicy::Downgrade | MigrationPolicy::Bidirectional => true,
+        MigrationPolicy::Disabled | MigrationPolicy::Upgrade => false,
+    }
+}
+
 /// Adds a downgrade to the `Decision` if applying its records would leave only classic members in
 /// the group.
 pub(super) fn maybe_downgrade<A>(
@@ -194,10 +201,7 @@ pub(super) fn maybe_downgrade<A>(
     cause: DowngradeCause,
     environment: Environment<'_>,
 ) {
-    let is_allowed = match environment.config.group_consumer_migration {
-        MigrationPolicy::Downgrade | MigrationPolicy::Bidirectional => true,
-        MigrationPolicy::Disabled | MigrationPolicy::Upgrade => false,
-    };
+    let is_allowed = allows_downgrade(environment);
     let had_classic = group.members.values().any(Member::is_classic);
     if !is_allowed || (cause == DowngradeCause::MemberLeft && !had_classic) {
         return;
@@ -216,6 +220,9 @@ pub(super) fn maybe_downgrade<A>(
         .facts
         .push(GroupFact::GroupProtocolChanged { group: group.id.clone(), to: GroupKind::Classic });
     let mut classic = handover(&left, cause);
+    if group.rules.contains(Rule::DowngradeWithoutAssigning) {
+        classic.generation = group.epoch();
+    }
     // The members' assignments are outdated if the group epoch is ahead of the target that existed
     // before this request (`classicGroupJoinToConsumerGroup`).
     classic.rebalances |=

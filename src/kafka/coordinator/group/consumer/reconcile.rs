@@ -21,7 +21,7 @@
 use std::sync::Arc;
 
 use super::member::{CurrentAssignment, Member, MemberState};
-use tribunal_model::ids::TopicPartition;
+use tribunal_model::ids::{TopicId, TopicPartition};
 use tribunal_model::sorted::StableSort;
 
 /// The inputs to a member's next reconciliation step.
@@ -37,10 +37,12 @@ pub(super) struct ReconcileInputs<'a> {
 }
 
 /// Returns the member's assignment after one reconciliation step. The assignment is unchanged if
-/// the member must wait. `is_held` reports whether any member holds a given partition.
+/// the member must wait. `new_topics` is the subscription if it has just changed, and `is_held`
+/// reports whether another member holds a given partition.
 pub(super) fn step(
     member: &Member,
     inputs: ReconcileInputs<'_>,
+    new_topics: Option<&[TopicId]>,
     is_held: impl Fn(TopicPartition) -> bool,
 ) -> Arc<CurrentAssignment> {
     let current = &member.current;
@@ -54,7 +56,8 @@ pub(super) fn step(
         MemberState::Unreleased => false,
     };
     if must_wait {
-        return Arc::clone(current);
+        let revoked = new_topics.and_then(|topics| revoke_unsubscribed(current, topics, inputs));
+        return revoked.map_or_else(|| Arc::clone(current), Arc::new);
     }
     let next = next(current, inputs, &is_held);
     if next == **current {
@@ -62,6 +65,28 @@ pub(super) fn step(
     }
     assert_step(current, &next, inputs, is_held);
     Arc::new(next)
+}
+
+/// Takes the partitions of all other topics from a member without waiting for the next target.
+/// Returns `None` if the member has no such partition.
+fn revoke_unsubscribed(
+    current: &CurrentAssignment,
+    topics: &[TopicId],
+    inputs: ReconcileInputs<'_>,
+) -> Option<CurrentAssignment> {
+    let (assigned, mut revoking): (Vec<TopicPartition>, Vec<_>) =
+        current.assigned.iter().partition(|partition| topics.contains(&partition.topic));
+    if revoking.is_empty() {
+        return None;
+    }
+    revoking.extend(&current.revoking);
+    revoking.stable_sort();
+    let mut next = CurrentAssignment { previous_epoch: current.epoch, assigned, ..current.clone() };
+    if inputs.still_owns(&revoking) {
+        next.state = MemberState::Unrevoked;
+        next.revoking = revoking;
+    }
+    Some(next.with_assignment_epochs(current))
 }
 
 // ANCHOR: reconcile
@@ -88,8 +113,7 @@ fn next(
         }
         .with_assignment_epochs(current);
     }
-    // A partition that this heartbeat reports as revoked remains unavailable until the coordinator
-    // has stored the revocation.
+    // The member receives each new partition as soon as its previous owner has released it.
     let (free, unreleased): (Vec<_>, Vec<_>) = (inputs.target.iter().copied())
         .filter(|partition| assigned.binary_search(partition).is_err())
         .partition(|partition| !is_held(*partition));

@@ -9,7 +9,7 @@
 //! At most one member holds each partition.
 
 use std::sync::Arc;
-use tribunal_model::internal::Rules;
+use tribunal_model::internal::{Rule, Rules};
 use tribunal_model::sorted::{SortedMap, StableSort};
 
 use super::Environment;
@@ -18,7 +18,7 @@ use super::record::{ConsumerRecord, GroupEpoch};
 use tribunal_model::event::{GroupId, GroupState, InstanceId, MemberId};
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::pattern::Pattern;
-use tribunal_model::time::Instant;
+use tribunal_model::time::{Duration, Instant};
 
 /// A group that uses the consumer protocol. During an upgrade, some of the group's members may
 /// still use the classic protocol.
@@ -40,8 +40,7 @@ pub struct ConsumerGroup {
     pub(in crate::coordinator) assigned_at: Option<Instant>,
     /// The partitions that each member most recently reported to this coordinator, in sorted order.
     reported: SortedMap<MemberId, Vec<TopicPartition>>,
-    /// The rules of the run. They are not persisted, so the coordinator sets them before each
-    /// request from a member.
+    /// The rules of the run, which are not persisted.
     pub(crate) rules: Rules,
 }
 
@@ -154,10 +153,7 @@ impl ConsumerGroup {
     }
 
     /// Stores the time at which a target assignment was computed.
-    ///
-    /// Kafka differs: Kafka's coordinator persists the time of the last assignment, so the
-    /// assignment interval survives a coordinator failover. In the simulator, a failover resets the
-    /// interval.
+    /// A new coordinator takes it from the timestamp of the record.
     pub fn set_assigned_at(&mut self, at: Instant) {
         self.assigned_at = Some(at);
     }
@@ -168,6 +164,7 @@ impl ConsumerGroup {
     pub(super) fn may_assign(&self, environment: Environment<'_>) -> bool {
         let interval = environment.timings.assignment_interval;
         self.target_epoch == 0
+            || interval == Duration::ZERO && self.rules.contains(Rule::PersistAssignmentTime)
             || self.assigned_at.is_none_or(|at| environment.now >= at.plus(interval))
     }
 

@@ -1,0 +1,142 @@
+package tribunal.differential;
+
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.Set;
+import org.apache.kafka.common.Uuid;
+import org.apache.kafka.coordinator.group.api.assignor.*;
+import org.apache.kafka.coordinator.group.assignor.RangeAssignor;
+import org.apache.kafka.coordinator.group.assignor.UniformAssignor;
+import org.apache.kafka.coordinator.group.modern.MemberAssignmentImpl;
+
+/**
+ * Runs Kafka's assignor, and adopts Tribunal's result if hash order explains the difference.
+ *
+ * <p>Hash order decides which member receives which partition. Two results are therefore equivalent if they assign the same
+ * partitions to subscribers, and every member has and keeps the same number of partitions. The range assignor sorts the members,
+ * so its result must be identical for some order of the IDs that the coordinator has generated.
+ */
+public abstract class GuidedAssignor implements ConsumerGroupPartitionAssignor {
+    /** The key of the member that is joining, whose ID the client does not know yet. */
+    private static final String NEW_MEMBER = "?";
+    private static final int ORDERS_TRIED = 200;
+    private static final int GENERATED_ID_LENGTH = 22;
+    /** Tribunal's next target assignment, by member ID. */
+    static final Map<String, Map<Uuid, Set<Integer>>> PREFERRED = new HashMap<>();
+
+    public static final class Uniform extends GuidedAssignor {
+        public Uniform() {
+            super(new UniformAssignor());
+        }
+    }
+
+    public static final class Range extends GuidedAssignor {
+        public Range() {
+            super(new RangeAssignor());
+        }
+    }
+
+    private record Partition(Uuid topic, int index) {}
+
+    private record Share(int assigned, long kept, boolean isSubscribed) {}
+
+    private record Summary(Map<String, Share> shares, Set<Partition> partitions) {}
+
+    private final ConsumerGroupPartitionAssignor kafka;
+
+    private GuidedAssignor(ConsumerGroupPartitionAssignor kafka) {
+        this.kafka = kafka;
+    }
+
+    @Override
+    public String name() {
+        return kafka.name();
+    }
+
+    @Override
+    public GroupAssignment assign(GroupSpec group, SubscribedTopicDescriber topics) {
+        Map<String, MemberAssignment> members = new HashMap<>();
+        for (String id : group.memberIds()) {
+            members.put(id, new MemberAssignmentImpl(PREFERRED.getOrDefault(id, PREFERRED.getOrDefault(NEW_MEMBER, Map.of()))));
+        }
+        GroupAssignment preferred = new GroupAssignment(members);
+        Summary expected = summarize(group, preferred);
+        List<String> order = new ArrayList<>(group.memberIds());
+        Random random = new Random(0);
+        for (int attempt = 0; attempt < ORDERS_TRIED; attempt++) {
+            GroupAssignment result = assignInOrder(group, topics, order);
+            boolean isEquivalent = this instanceof Uniform
+                ? summarize(group, result).equals(expected)
+                : order.stream().allMatch(id -> partitions(result.members().get(id)).equals(partitions(members.get(id))));
+            if (isEquivalent) return preferred;
+            Collections.shuffle(order, random);
+        }
+        return kafka.assign(group, topics);
+    }
+
+    private GroupAssignment assignInOrder(GroupSpec group, SubscribedTopicDescriber topics, List<String> order) {
+        Map<String, String> aliases = new LinkedHashMap<>();
+        for (String id : order) aliases.put(id.length() < GENERATED_ID_LENGTH ? id : "generated-" + aliases.size(), id);
+        GroupAssignment result = kafka.assign(new Reordered(group, aliases), topics);
+        Map<String, MemberAssignment> members = new HashMap<>();
+        aliases.forEach((alias, id) -> members.put(id, result.members().getOrDefault(alias, Map::of)));
+        return new GroupAssignment(members);
+    }
+
+    private static Summary summarize(GroupSpec group, GroupAssignment result) {
+        Summary summary = new Summary(new HashMap<>(), new HashSet<>());
+        for (String id : group.memberIds()) {
+            Set<Partition> before = partitions(group.memberAssignment(id));
+            Set<Partition> after = partitions(result.members().get(id));
+            Set<Uuid> subscription = group.memberSubscription(id).subscribedTopicIds();
+            summary.shares.put(id, new Share(after.size(), after.stream().filter(before::contains).count(),
+                after.stream().allMatch(partition -> subscription.contains(partition.topic))));
+            summary.partitions.addAll(after);
+        }
+        return summary;
+    }
+
+    private static Set<Partition> partitions(MemberAssignment assignment) {
+        Set<Partition> partitions = new HashSet<>();
+        assignment.partitions().forEach((topic, indexes) -> indexes.forEach(index -> partitions.add(new Partition(topic, index))));
+        return partitions;
+    }
+
+    private record Reordered(GroupSpec group, Map<String, String> aliases) implements GroupSpec {
+        @Override
+        public Set<String> memberIds() {
+            return aliases.keySet();
+        }
+
+        @Override
+        public SubscriptionType subscriptionType() {
+            return group.subscriptionType();
+        }
+
+        @Override
+        public boolean isPartitionAssigned(Uuid topic, int index) {
+            return group.isPartitionAssigned(topic, index);
+        }
+
+        @Override
+        public boolean isPartitionAssignable(Uuid topic, int index) {
+            return group.isPartitionAssignable(topic, index);
+        }
+
+        @Override
+        public MemberSubscription memberSubscription(String id) {
+            return group.memberSubscription(aliases.get(id));
+        }
+
+        @Override
+        public MemberAssignment memberAssignment(String id) {
+            return group.memberAssignment(aliases.get(id));
+        }
+    }
+}

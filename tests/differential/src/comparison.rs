@@ -1,0 +1,96 @@
+//! Runs a sequence on Tribunal and on Kafka's classes, and shrinks it if they differ.
+
+use tribunal_core::internal::Rule;
+
+use crate::cluster::{MockedKafka, Simulated};
+use crate::difference::Difference;
+use crate::script::Script;
+use crate::session::{Choices, Observations, Transcript, play};
+use crate::subjects::Subject;
+
+/// The number of times that Kafka may draw member IDs without reaching a later step.
+const DRAWS: u64 = 24;
+
+pub struct Comparison {
+    /// Kafka's observations, up to the first difference.
+    pub kafka: Vec<Observations>,
+    pub difference: Option<Difference>,
+}
+
+pub fn simulate(script: &Script, omitted: Option<Rule>) -> Transcript {
+    play(script, &mut Simulated::start(script, omitted), &Choices::default(), &|_| true)
+}
+
+/// Compares a sequence. The random IDs of classic members decide which of them becomes the leader,
+/// so Kafka draws other IDs if that choice differs.
+pub fn compare(script: &Script, kafka: &mut MockedKafka) -> Comparison {
+    let ours = simulate(script, None);
+    let mut run = |seed| {
+        kafka.reset(script, seed);
+        let agrees =
+            |steps: &[Observations]| Difference::at(steps.len() - 1, steps, &ours.steps).is_none();
+        let steps = play(script, kafka, &ours.choices, &agrees).steps;
+        Comparison { difference: Difference::first(&steps, &ours.steps), kafka: steps }
+    };
+    let has_classic_member = script.steps.iter().any(|step| step.has("classic"));
+    let mut best = run(0);
+    let mut last_seed = DRAWS;
+    for seed in 1.. {
+        let Some(difference) = &best.difference else { break };
+        let fields = ["is leader", "listed members", "skips assignment", "JoinGroup"];
+        let may_be_random = fields.iter().any(|field| difference.has_field(field));
+        if !(has_classic_member && may_be_random) || seed > last_seed {
+            break;
+        }
+        let next = run(seed);
+        if next.difference.as_ref().is_none_or(|later| later.step > difference.step) {
+            best = next;
+            last_seed = seed + DRAWS;
+        }
+    }
+    best
+}
+
+/// Removes steps and settings for as long as the same kind of difference remains.
+pub fn shrink(
+    script: &mut Script,
+    difference: &mut Difference,
+    mut differs: impl FnMut(&Script) -> Option<Difference>,
+) {
+    script.steps.truncate(difference.step + 1);
+    let mut attempt = |script: &mut Script, edit: &dyn Fn(&mut Script)| {
+        let mut candidate = script.clone();
+        edit(&mut candidate);
+        let found = differs(&candidate);
+        if let Some(found) = found.filter(|found| found.kind() == difference.kind()) {
+            candidate.steps.truncate(found.step + 1);
+            *script = candidate;
+            *difference = found;
+        }
+    };
+    for size in [4, 1] {
+        for start in (0..script.steps.len()).step_by(size).rev() {
+            if start + size < script.steps.len() {
+                attempt(script, &|script| {
+                    script.steps.drain(start..start + size);
+                });
+            }
+        }
+    }
+    for setting in script.settings.clone() {
+        attempt(script, &|script| script.settings.retain(|other| *other != setting));
+    }
+}
+
+/// Searches for a short sequence whose observations depend on a rule.
+pub fn isolate(rule: Rule, subject: &'static Subject, seeds: u64) -> Option<Script> {
+    let differs = |script: &Script| {
+        Difference::first(&simulate(script, None).steps, &simulate(script, Some(rule)).steps)
+    };
+    (0..seeds).find_map(|seed| {
+        let mut script = subject.generate(seed);
+        let mut difference = differs(&script)?;
+        shrink(&mut script, &mut difference, differs);
+        Some(script)
+    })
+}
