@@ -189,7 +189,7 @@ impl ClusterDefinition {
             until,
         });
         root.remove("chaos");
-        let edition = scenario.map_or(2, |scenario| scenario.edition.max(2));
+        let edition = scenario.map_or(3, |scenario| scenario.edition.max(2));
         if edition >= 3 {
             // External clients run in real time.
             root.set("skip-idle", false);
@@ -338,6 +338,13 @@ fn server_clocks(scenario: Option<&Scenario>) -> Vec<(String, i64, i32)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn default_cluster_has_the_corrected_brokers() {
+        let (cluster, _) = ClusterDefinition::served(None, Timestamp::RUN_START)
+            .expect("the cluster can be served");
+        assert_eq!(cluster.edition, 3);
+    }
 
     #[test]
     fn fault_delay_applies_only_to_faults_triggered_by_events() {
