@@ -181,7 +181,7 @@ impl Group {
                 producer.commit_offset(session, broker, &member.identity, &topic, partition);
             }
             "close" => member.close(broker, session),
-            // A member that gives up on a response may send its next request.
+            // A member that abandons a request may send its next one.
             "give-up" => {
                 for pending in self.pending.iter_mut().filter(|pending| pending.member == index) {
                     pending.is_lost = true;
@@ -195,7 +195,7 @@ impl Group {
                 }
                 // A busy member sends a heartbeat before it has reacted to a rebalance.
                 let (request, call) = member.send(operation == "busy", &self.shared, session);
-                // A late request is one that the member had given up on before its previous one.
+                // A late request is one that the member had abandoned before its previous one.
                 let is_lost = matches!(operation, "lose" | "late");
                 self.pending.push(Pending { member: index, request, call, is_lost });
                 if operation == "lose" {
