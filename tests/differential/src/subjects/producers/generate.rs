@@ -22,7 +22,8 @@ pub fn idempotent(generator: &mut Generator) {
     generator.set(6, "topic:message.timestamp.{before|after}.max.ms=500");
     generator.set(8, "topic:max.message.bytes=95");
     let steps = [
-        (50, "send X R"),
+        (42, "send X R"),
+        (8, "send X R codec={gzip|snappy|lz4|zstd}"),
         (3, "send N R"),
         (4, "drop X R"),
         (15, "resend X {1|1|2|3|5|6}"),
@@ -77,6 +78,7 @@ pub fn transactions(generator: &mut Generator) {
         (4, "bump X {||lost}"),
         (8, "offset X {||||late}"),
         (3, "plain-offset"),
+        (2, "list-transactions {|Ongoing|Empty|CompleteCommit|CompleteAbort} {|older=950}"),
         (3, "delete {0|1|2|4}"),
         (4, LIST),
         (6, "failover {|groups|transactions}"),

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use tribunal_core::event::ProducerFacts;
 use tribunal_core::ids::{ProducerEpoch, ProducerId, Sequence};
-use tribunal_core::record::{BatchBuilder, stamp_producer};
+use tribunal_core::record::{BatchBuilder, Compression, RecordBatch, encode, stamp_producer};
 use tribunal_core::time::Timestamp;
 
 use super::{Generator, Subject};
@@ -76,6 +76,9 @@ impl Player for Producers {
             ("failover", "transactions") => self.transactions.fail_over(session),
             ("failover", _) => self.data.fail_over(session),
             ("delete", _) => self.leader().delete_records(session, step.number(0)),
+            ("list-transactions", _) => {
+                state::list_transactions(self.transactions.leader, step, session)
+            }
             ("list", _) => state::list_offset(self.leader(), step, session),
             ("set", setting) => {
                 let error = admin::configure(session, &self.data.name, setting);
@@ -179,8 +182,8 @@ impl Producers {
     }
 }
 
-/// Builds the batch of `send NAME RECORD… [skew=MS]`. A record is its key, or `_` for none. The
-/// suffix `-` makes it a tombstone.
+/// Builds the batch of `send NAME RECORD… [skew=MS] [codec=NAME]`. A record is its key, or `_` for
+/// none. The suffix `-` makes it a tombstone.
 fn next_batch(producer: &mut Producer, step: &Step, session: &Session<'_>) -> Bytes {
     let skew: i64 = step.option("skew").map_or(0, |ms| ms.parse().expect("the skew is a number"));
     // The shift keeps the timestamps of records apart from those of markers.
@@ -192,14 +195,30 @@ fn next_batch(producer: &mut Producer, step: &Step, session: &Session<'_>) -> By
         let value = (!record.ends_with('-')).then_some(b"value".as_slice());
         builder.append(Timestamp(timestamp), key, value, &[]);
     }
+    let count = builder.count();
+    let batch = compress(builder.build(), step.option("codec"));
     if producer.id < 0 {
-        return builder.build();
+        return batch;
     }
     let facts = ProducerFacts {
         id: ProducerId(producer.id.cast_unsigned()),
         epoch: ProducerEpoch(producer.epoch.cast_unsigned()),
         base_sequence: Sequence(producer.sequence),
     };
-    producer.sequence += builder.count();
-    stamp_producer(&builder.build(), facts, producer.transactional_id.is_some())
+    producer.sequence += count;
+    stamp_producer(&batch, facts, producer.transactional_id.is_some())
+}
+
+fn compress(batch: Bytes, codec: Option<&str>) -> Bytes {
+    let compression = match codec {
+        None => return batch,
+        Some("gzip") => Compression::Gzip,
+        Some("snappy") => Compression::Snappy,
+        Some("lz4") => Compression::Lz4,
+        Some("zstd") => Compression::Zstd,
+        Some(other) => panic!("unknown codec `{other}`"),
+    };
+    let mut batch = RecordBatch::decode(batch).expect("the batch is valid");
+    batch.header.attributes = batch.header.attributes.with_compression(compression);
+    encode(&batch.header, &batch.records)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_wire::messages::{describe_producers, describe_transactions};
+use tribunal_wire::messages::{describe_producers, describe_transactions, list_transactions};
 
 use crate::replica::{EARLIEST, LATEST, Replica};
 use crate::script::Step;
@@ -78,5 +78,22 @@ pub fn describe_transactions(coordinator: i32, names: &[&str], session: &mut Ses
             code => error_name(code),
         };
         session.observe(&format!("{name}/transaction"), description);
+    }
+}
+
+/// Plays `list-transactions [STATE] [older=MS]`.
+pub fn list_transactions(coordinator: i32, step: &Step, session: &mut Session<'_>) {
+    let request = message!(list_transactions::ListTransactionsRequest {
+        state_filters: step.arguments.iter().filter(|it| !it.contains('=')).cloned().collect(),
+        duration_filter: step.option("older").map_or(-1, |ms| ms.parse().expect("it is a number")),
+    });
+    let response: list_transactions::ListTransactionsResponse =
+        session.call(coordinator, "ListTransactions", 1, &request);
+    let prefix = session.name("");
+    let listed = response.transaction_states.iter().filter_map(|it| {
+        Some(format!("{}:{}", it.transactional_id.strip_prefix(&prefix)?, it.transaction_state))
+    });
+    if session.observe_error("ListTransactions", response.error_code) {
+        session.observe("listed transactions", sorted(listed));
     }
 }
