@@ -181,6 +181,36 @@ fn commit_that_is_sent_after_the_handover_fails() {
     });
 }
 
+#[test]
+fn stale_commit_fails_unless_its_partition_was_taken_during_the_heartbeat() {
+    let bug = KnownKafkaBug::RetriedHeartbeat;
+    let scenario = unexpecting(bug.scenario_name());
+    let outcome = run(&scenario);
+    assert!(failed_checks(&outcome).is_empty(), "{}", outcome.verdict);
+    let after =
+        violations_after(scenario.checks(), &outcome, |event| remove_precondition(bug, event));
+    assert!(after.iter().any(|it| it.check == "no-stale-commit" && it.excuse.is_none()));
+}
+
+#[test]
+fn eligible_broker_may_lack_records_only_if_its_replica_was_removed() {
+    let scenario = unexpecting("excused/readded-replica");
+    assert_near_miss_fails(&scenario, KnownKafkaBug::RemovedEligibleReplica.into(), |event| {
+        if let Fact::Controller(ControllerFact::PartitionChanged { now, .. }) = &mut event.fact {
+            Arc::make_mut(now).replicas = (1..=3).map(tribunal::ids::BrokerId).collect();
+        }
+        true
+    });
+}
+
+#[test]
+fn election_of_a_readded_replica_fails() {
+    let scenario = unexpecting("excused/readded-replica")
+        .with_fault("at = '14s', shutdown = 'b1', restart-after = '9s'")
+        .expect("the fault is valid");
+    assert!(failed_checks(&run(&scenario)).contains(&"leader-completeness"));
+}
+
 /// Returns a scenario with a topic on b1 and b2, a producer and the given faults.
 fn two_replicas(topic_config: &str, producer_config: &str, faults: &str) -> Scenario {
     parse_valid(&format!(

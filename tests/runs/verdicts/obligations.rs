@@ -23,6 +23,7 @@ use tribunal_tests::parse_valid;
 const REPLICATION: &str = include_str!("../../data/obligations/replication.toml");
 const ELECTIONS: &str = include_str!("../../data/obligations/elections.toml");
 const SESSIONS: &str = include_str!("../../data/obligations/sessions.toml");
+const LOADED_MEMBER: &str = include_str!("../../data/obligations/loaded-member.toml");
 const REBALANCES: &str = include_str!("../../data/obligations/rebalances.toml");
 const PRODUCERS: &str = include_str!("../../data/obligations/producers.toml");
 const RETENTION: &str = include_str!("../../data/obligations/retention.toml");
@@ -192,6 +193,16 @@ fn caught_up_replica_joins_isr_and_completes_reassignment() {
 }
 
 #[test]
+fn discarded_proposal_delays_expansion_only_in_its_own_partition_epoch() {
+    let text = text_of("found/discarded-isr-proposal").replace(r#"at = "17s""#, r#"at = "9.5s""#);
+    Recording::new(&text).assert_after(LateIsrExpansion, |fact| {
+        if let Fact::Replica(ReplicaFact::IsrProposed { partition_epoch, .. }) = fact {
+            partition_epoch.0 = 0;
+        }
+    });
+}
+
+#[test]
 fn sessions_and_offsets_expire_on_time() {
     Recording::new(SESSIONS).assert_settings(&[
         ("session.timeout.ms", "3000", "3400", EarlySessionExpiry),
@@ -204,6 +215,22 @@ fn sessions_and_offsets_expire_on_time() {
         ("offsets.retention.minutes", "2", "3", EarlyOffsetExpiry),
         ("offsets.retention.minutes", "2", "1", LateOffsetExpiry),
     ]);
+}
+
+#[test]
+fn loaded_classic_member_has_timeout_of_its_group_until_its_first_heartbeat() {
+    Recording::new(LOADED_MEMBER).assert_settings(&[(
+        "group.consumer.session.timeout.ms",
+        "9000",
+        "7000",
+        LateSessionExpiry,
+    )]);
+    Recording::new(&LOADED_MEMBER.replace("9.9s", "14s")).assert_settings(&[(
+        "session.timeout.ms",
+        "4000",
+        "2500",
+        LateSessionExpiry,
+    )]);
 }
 
 #[test]

@@ -287,12 +287,11 @@ fn recreated_topic_has_its_own_settings_and_unread_records() {
 }
 
 /// Asserts that a stall has an excuse, but not after `edit` has changed the events.
-fn assert_stall_needs(name: &str, seed: u64, reason: &str, edit: fn(&mut Event)) {
-    let scenario = super::as_found(name);
+fn assert_stall_needs(scenario: &Scenario, seed: u64, reason: &str, edit: fn(&mut Event)) {
     let sampled = scenario.for_seed(seed);
     let mut checks = sampled.checks();
     let mut events = Vec::new();
-    let mut session = Session::new(&scenario, &RunOptions::from_seed(seed));
+    let mut session = Session::new(scenario, &RunOptions::from_seed(seed));
     session.run_to_end(&mut |event, source| {
         checks.observe(event);
         events.push((event.clone(), source));
@@ -313,20 +312,38 @@ fn assert_stall_needs(name: &str, seed: u64, reason: &str, edit: fn(&mut Event))
 
 #[test]
 fn recreated_topic_excuses_a_stall_only_if_it_had_a_higher_leader_epoch() {
-    assert_stall_needs("admin-actions", 9_000_114, "inherited-leader-epoch", |event| {
-        if let Fact::Controller(tribunal::ControllerFact::LeaderElected { epoch, .. }) =
-            &mut event.fact
-        {
-            epoch.0 = 0;
+    assert_stall_needs(
+        &super::as_found("admin-actions"),
+        9_000_114,
+        "inherited-leader-epoch",
+        |event| {
+            if let Fact::Controller(tribunal::ControllerFact::LeaderElected { epoch, .. }) =
+                &mut event.fact
+            {
+                epoch.0 = 0;
+            }
+        },
+    );
+}
+
+#[test]
+fn stuck_send_is_excused_only_by_a_rejected_sequence() {
+    assert_stall_needs(&super::as_found("safe-settings"), 9_000_158, "forgotten-batch", |event| {
+        if let Fact::Replica(tribunal::ReplicaFact::RequestRefused { code, .. }) = &mut event.fact {
+            *code = tribunal::error::ErrorCode::NotEnoughReplicas;
         }
     });
 }
 
 #[test]
-fn stuck_send_is_excused_only_by_a_rejected_sequence() {
-    assert_stall_needs("safe-settings", 9_000_158, "forgotten-batch", |event| {
-        if let Fact::Replica(tribunal::ReplicaFact::RequestRefused { code, .. }) = &mut event.fact {
-            *code = tribunal::error::ErrorCode::NotEnoughReplicas;
+fn restart_excuses_a_stuck_send_only_if_the_leader_loaded_a_later_batch() {
+    let scenario = super::unexpecting("excused/forgotten-batch");
+    // The later batch has the record of another producer.
+    assert_stall_needs(&scenario, 1, "forgotten-batch", |event| {
+        if let Fact::Client(tribunal::ClientFact::SendInvoked { record, .. }) = &mut event.fact
+            && event.at.0 > 20_000_000
+        {
+            std::sync::Arc::make_mut(record).digest.0 += 1;
         }
     });
 }
