@@ -47,9 +47,9 @@ mod waits;
 
 #[doc(inline)]
 pub use super::remedies::Remedy;
-use super::verdict::{Finding, Standing, Verdict};
+use super::verdict::{Finding, Recovery, Standing, Verdict};
 use super::{Outcome, Trial};
-use crate::check::Subject;
+use crate::check::{RecordAccount, Subject};
 use crate::event::{Event, Fact, Names, WorldFact};
 use crate::ids::Step;
 use crate::scenario::Scenario;
@@ -79,6 +79,9 @@ pub struct Diagnosis {
     pub findings: Vec<Finding>,
     /// The result line of the verdict.
     pub conclusion: String,
+    /// What became of the records and of the recovery, unless the run has no recovery phase.
+    #[doc(hidden)]
+    pub ending: Option<(RecordAccount, Recovery)>,
     seed: u64,
     event_count: u64,
     /// Whether the events include the recovery phase, which a rerun then needs too.
@@ -193,6 +196,7 @@ impl Diagnosis {
             has_applications,
             findings: run.findings.clone(),
             conclusion: run.verdict.conclusion(),
+            ending: run.verdict.records.map(|it| (it, run.verdict.recovery.clone())),
             seed,
             has_recovery: run
                 .events

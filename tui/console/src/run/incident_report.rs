@@ -15,6 +15,7 @@ use crate::output;
 use crate::problem::Problem;
 use crate::progress::ProgressBar;
 use crate::stopwatch::Stopwatch;
+use crate::verdict::add_outcome_lines;
 
 /// The number of incidents that `explain` prints without `--all`.
 const EXPLAINED_MAX: usize = 5;
@@ -71,21 +72,29 @@ pub struct IncidentReport<'a> {
 }
 
 impl IncidentReport<'_> {
-    /// Prints the incidents with their steps and experiments. If the run did not pass, the report
-    /// begins with the deciding finding and ends with the verdict, as that of `run` does.
+    /// Prints the incidents with their steps and experiments, and the lines for the records and the
+    /// recovery. If the run did not pass, the report begins with the deciding finding and ends with
+    /// the verdict, as that of `run` does.
     pub fn print_details(&self, lists_all: bool) -> Result<(), Problem> {
-        let Some(deciding) =
-            self.diagnosis.findings.first().filter(|it| it.standing < Standing::Expected)
-        else {
-            return self.print_incidents(lists_all);
-        };
         let printer = Printer::stdout();
-        if deciding.standing == Standing::Fails && self.diagnosis.leading().is_none() {
-            printer.row(Color::Bad, "Problem: ", &output::escape_line(&deciding.detail))?;
+        let deciding =
+            self.diagnosis.findings.first().filter(|it| it.standing < Standing::Expected);
+        let failure = deciding.filter(|it| it.standing == Standing::Fails);
+        if let Some(failure) = failure.filter(|_| self.diagnosis.leading().is_none()) {
+            printer.row(Color::Bad, "Problem: ", &output::escape_line(&failure.detail))?;
             output::line("")?;
         }
         self.print_incidents(lists_all)?;
-        let color = if deciding.standing == Standing::Fails { Color::Bad } else { Color::Warning };
+        if let Some((records, recovery)) = &self.diagnosis.ending {
+            let mut page = Page::default();
+            page.blank();
+            add_outcome_lines(&mut page, records, &recovery.to_string());
+            page.print(&printer, false)?;
+        }
+        if deciding.is_none() {
+            return Ok(());
+        }
+        let color = if failure.is_some() { Color::Bad } else { Color::Warning };
         printer.row(color, "", &format!("{}.", self.diagnosis.conclusion))
     }
 

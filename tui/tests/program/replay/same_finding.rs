@@ -238,6 +238,17 @@ fn fix_is_compared_with_the_failing_run_without_a_fingerprint() {
 }
 
 #[test]
+fn explanation_has_the_records_and_the_recovery_of_its_run() {
+    let directory = Directory::empty();
+    let [report, explanation] =
+        ["run", "explain"].map(|verb| directory.run(&format!("{verb} 06-lost-ack --budget 0")).1);
+    let ending =
+        "Records   2 acknowledged: 1 read, 1 lost\nRecovery  complete by the end of the run\n";
+    assert!(report.contains(ending), "{report}");
+    assert!(explanation.ends_with(ending), "{explanation}");
+}
+
+#[test]
 fn failure_of_the_readme_search_has_a_trigger_and_a_fix_that_passes() {
     let directory = Directory::empty();
     let (_, report) = directory.run("run safe-settings --seed 7 --set producer.shop.acks=1");
