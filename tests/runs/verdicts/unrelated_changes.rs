@@ -11,7 +11,7 @@ use toml::{Table, Value};
 use tribunal::scenario::{FOUND, MUSEUM};
 use tribunal::trace::narration::line::line;
 use tribunal::trial::Outcome;
-use tribunal::{Scenario, Trial};
+use tribunal::{Duration, Scenario, Trial};
 use tribunal_tests::generated::bugs::{BUGS, Bug, Cause};
 use tribunal_tests::generated::{Random, TOPIC_SETTINGS, add, cases, list};
 use tribunal_tests::{parse_valid, sample};
@@ -358,11 +358,17 @@ fn no_fault_or_setting_turns_the_same_damage_into_a_pass() {
             .expect("a change is valid");
         let outcome = run(&changed, original.bug, original.seed);
         *statuses.entry(outcome.verdict.status().label()).or_default() += 1;
-        // `heal-time` is the deadline of `converges`, so a late recovery can meet a longer one.
+        // `heal-time` is the deadline of `converges`, so a late recovery can meet a longer one. A
+        // backward clock jump prolongs a fetcher's backoff, and postpones the deadline as much.
+        let recovery = &outcome.verdict.recovery;
+        let jump = Duration::from_secs(300);
+        let follows_clock = changed.text.contains("-5min")
+            && recovery
+                .after_last_fault
+                .is_some_and(|time| (jump..jump.plus(changed.heal_time)).contains(&time));
         let is_in_time = original.checks == ["converges"]
-            && changed.heal_time > original.scenario.heal_time
-            && outcome.verdict.recovery.status
-                == tribunal::trial::verdict::RecoveryStatus::Complete;
+            && (changed.heal_time > original.scenario.heal_time || follows_clock)
+            && recovery.status == tribunal::trial::verdict::RecoveryStatus::Complete;
         if outcome.verdict.is_passed() && !is_in_time && outcomes(&outcome) == original.outcomes {
             println!("# case {case}\n{}", changed.text);
             hidden.push(format!("case {case} hides {:?}: {}", original.checks, outcome.verdict));
