@@ -14,6 +14,7 @@ pub use crate::check::records::required::{
     Parameter, RequiredGuarantee, Stress, evidence_wait, guarantee_results, period_text, require,
 };
 pub use crate::check::recovery::{
-    ConsumerPlan, Debtor, Explanation, OUTAGE_FAULT, ProducerPlan, RecoveryPlan, RecoveryState,
-    RunResults, StuckWork, deadline_length, recovery_state, scripted_results,
+    ConsumerPlan, Debtor, Explanation, HARMLESS_DELAY_DIVISOR, OUTAGE_FAULT, ProducerPlan,
+    RecoveryPlan, RecoveryState, RunResults, StuckWork, deadline_length, recovery_state,
+    scripted_results,
 };

@@ -2,8 +2,10 @@
 
 use super::guarantees::prevents_convergence;
 use super::tolerances::{consumer_recovery, default_heal_time, election, server_recovery};
-use crate::{ConsumerSpec, ProducerSpec, Scenario, Target};
-use tribunal_checks::internal::{ConsumerPlan, ProducerPlan, RecoveryPlan, deadline_length};
+use crate::{ConsumerSpec, FaultAction, ProducerSpec, Scenario, Target};
+use tribunal_checks::internal::{
+    ConsumerPlan, HARMLESS_DELAY_DIVISOR, ProducerPlan, RecoveryPlan, deadline_length,
+};
 use tribunal_kafka::client::application::{ApplicationSetup, CommitMode};
 use tribunal_model::context::{Command, ConsumerCommand};
 use tribunal_model::ids::ProcessId;
@@ -31,11 +33,12 @@ pub(super) fn plan(scenario: &Scenario) -> RecoveryPlan {
         cleaner_patience: Duration(scenario.cluster.config.cleaner_backoff.0.saturating_mul(4)),
         producers: producers.map(|it| (it.setup.process, producer_plan(it))).collect(),
         consumers: consumers.map(|it| (it.setup.process, consumer_plan(it))).collect(),
-        impaired_clients: impaired_clients(scenario).unwrap_or_default(),
+        impaired_clients: impaired_clients(scenario),
     }
 }
 
-/// Returns the clients that the permanent faults affect, or `None` if a fault affects a server.
+/// Returns the clients that the permanent faults can block. Returns `None` if a fault can block a
+/// server, or if there is no permanent fault.
 fn impaired_clients(scenario: &Scenario) -> Option<Vec<ProcessId>> {
     let clients = |targets: &[Target]| {
         let all = targets.iter().map(|target| match target {
@@ -45,12 +48,21 @@ fn impaired_clients(scenario: &Scenario) -> Option<Vec<ProcessId>> {
         all.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())
     };
     let permanent = scenario.faults.iter().filter(|fault| fault.lasts.is_none());
+    let mut permanent = permanent.filter(|fault| prevents_convergence(&fault.action)).peekable();
+    permanent.peek()?;
     let mut impaired = Vec::new();
-    for fault in permanent.filter(|fault| prevents_convergence(&fault.action)) {
+    for fault in permanent.filter(|fault| !is_harmless_delay(&fault.action, scenario)) {
         let (from, to) = fault.action.sides().unwrap_or((fault.action.victims(), &[]));
         impaired.extend(clients(from).or_else(|| clients(to))?);
     }
     Some(impaired)
+}
+
+/// Returns whether a delay is too short for any timeout. A longer `heal-time` changes no timeout.
+fn is_harmless_delay(action: &FaultAction, scenario: &Scenario) -> bool {
+    let limit =
+        scenario.heal_time.min(default_heal_time(scenario.profile)).0 / HARMLESS_DELAY_DIVISOR;
+    matches!(action, FaultAction::Delay { by, .. } | FaultAction::Jitter { most: by, .. } if by.0 <= limit)
 }
 
 fn producer_plan(ProducerSpec { setup, .. }: &ProducerSpec) -> ProducerPlan {

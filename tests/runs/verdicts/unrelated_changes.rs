@@ -295,6 +295,24 @@ fn permanent_fault_explains_only_the_stalls_of_its_own_client() {
     }
 }
 
+#[test]
+fn permanent_delay_explains_a_stall_only_if_it_can_reach_a_timeout() {
+    for (delay, expected) in [
+        ("by = '1ms'", "FAILED"),
+        ("by = '1ms', up-to = '5ms'", "FAILED"),
+        ("by = '1s'", "NO VERDICT"),
+    ] {
+        let mut tables = without_expectations(&text_of("found/own-instance-id"));
+        let link = "from = 'b1', to = 'controllers'";
+        add(
+            &mut tables,
+            &format!("faults = [{{ at = '40s', delay = {{ {link}, {delay} }}, heal = 'never' }}]"),
+        );
+        let verdict = run(&parse_valid(&tables.to_string()), None, 1).verdict;
+        assert_eq!(verdict.status().label(), expected, "{delay}: {verdict}");
+    }
+}
+
 /// Adds a fault or a setting that affects the original processes.
 fn interfere(random: &mut Random, original: &FailingRun) -> String {
     let (mut tables, scenario) = (original.tables.clone(), &original.scenario);

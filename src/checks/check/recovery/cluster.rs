@@ -50,7 +50,8 @@ impl ClusterWork {
             || shared.disruptions.has_failed_link()
     }
 
-    /// Returns whether a permanent fault can block the work. The fault of another client cannot.
+    /// Returns whether a permanent fault can block the work. The fault of another client cannot,
+    /// and neither can a harmless delay.
     pub(super) fn is_obstructed(&self, shared: Shared<'_>, work: &Owed) -> bool {
         let impaired = &shared.tolerances.plan.impaired_clients;
         let Stall { detection, dependencies, .. } = &work.stall;
@@ -60,10 +61,9 @@ impl ClusterWork {
                 || group.is_some_and(|group| shared.groups.is_member(*client, group))
         };
         self.has_permanent_fault(shared)
-            && (impaired.is_empty()
-                || !self.stopped.is_empty()
+            && (!self.stopped.is_empty()
                 || dependencies.is_blocked(shared)
-                || impaired.iter().any(is_needed))
+                || impaired.as_ref().is_none_or(|clients| clients.iter().any(is_needed)))
     }
 
     /// Returns a time before which no permanent fault can have affected the clients.

@@ -28,6 +28,7 @@ mod plan;
 mod producers;
 mod results;
 
+pub use super::shared::disruptions::HARMLESS_DELAY_DIVISOR;
 pub use phase::{OUTAGE_FAULT, RecoveryState, recovery_state};
 pub use plan::{ConsumerPlan, ProducerPlan, RecoveryPlan, deadline_length};
 pub(super) use producers::probe_targets;

@@ -16,9 +16,9 @@ pub struct RecoveryPlan {
     pub producers: BTreeMap<ProcessId, ProducerPlan>,
     /// The simulated consumers, except the members of share groups.
     pub consumers: BTreeMap<ProcessId, ConsumerPlan>,
-    /// The clients that a permanent fault affects, if there are such faults and they affect no
-    /// other process.
-    pub impaired_clients: Vec<ProcessId>,
+    /// The clients that a permanent fault can block, if the scenario has permanent faults and they
+    /// can block no other process.
+    pub impaired_clients: Option<Vec<ProcessId>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

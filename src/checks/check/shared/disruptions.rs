@@ -15,7 +15,7 @@ use tribunal_model::time::{Duration, Instant};
 
 /// A delay of at most `heal-time` divided by this number is no disruption. With the default
 /// timeouts, such a delay is a quarter of the shortest request timeout.
-const HARMLESS_DELAY_DIVISOR: u64 = 300;
+pub const HARMLESS_DELAY_DIVISOR: u64 = 300;
 
 /// A pause or a delay of at most `heal-time` divided by this number is a disruption only if it
 /// breaks a connection.
