@@ -77,7 +77,7 @@ impl Player for Producers {
             ("failover", _) => self.data.fail_over(session),
             ("delete", _) => self.leader().delete_records(session, step.number(0)),
             ("list-transactions", _) => {
-                state::list_transactions(self.transactions.leader, step, session)
+                state::list_transactions(self.transactions.leader, step, session);
             }
             ("list", _) => state::list_offset(self.leader(), step, session),
             ("set", setting) => {
