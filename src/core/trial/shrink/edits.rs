@@ -247,6 +247,22 @@ fn remove_late_ending(fault: &mut Document, end: Duration) {
     }
 }
 
+/// Ends every permanent outage when the run ends, so that the recovery phase can complete.
+pub(super) fn with_ended_faults(keys: &Document) -> Document {
+    let end = time_of(keys, "duration").unwrap_or_default();
+    let mut ended = keys.clone();
+    ended.edit_tables("faults", |fault| {
+        let ending = FaultKind::from_document(fault).map(|kind| kind.ending);
+        let key = ending.filter(|ending| *ending != Ending::Undo).and_then(Ending::key);
+        if let Some(key) = key.filter(|key| !fault.has(key)) {
+            let start = time_of(fault, "at").unwrap_or_default();
+            fault.remove("heal");
+            fault.set(key, Duration(end.0.saturating_sub(start.0)));
+        }
+    });
+    ended
+}
+
 /// Removes the parts of a client's table that would start at or after `end`.
 fn end_client_at(client: &mut Document, end: Duration) {
     let is_late = |table: &Document, key| time_of(table, key).is_some_and(|at| at >= end);

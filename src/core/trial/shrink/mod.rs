@@ -287,6 +287,10 @@ pub fn shrink_until(
     runner.is_canceled = is_canceled;
     let mut search = Search::new(scenario, (keys, measurement), &evaluate, runner, progress);
     search.run();
+    if followed_check(scenario).is_some() || is_unrecovered(&search.best, scenario) {
+        search.end_faults();
+    }
+
     let was_canceled = is_canceled();
     let size = search.size();
     let scenario = describe(search.best, scenario, seed, goal, &symptom);
@@ -331,6 +335,11 @@ pub fn script_random_faults(scenario: &Scenario, seed: u64) -> Result<Scenario, 
         resolve(&scripted, scenario, &scenario.for_seed(seed).topics).ok()
     };
     script().ok_or(ShrinkError::NotInText)
+}
+
+fn is_unrecovered(keys: &Document, original: &Scenario) -> bool {
+    resolve(keys, original, &[])
+        .is_ok_and(|it| Trial::new(&it).keep_trace(false).run(it.seed).verdict.is_unrecovered)
 }
 
 /// Removes the requirements that are not the goal, because a smaller run may not test them.

@@ -177,6 +177,18 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Ends the permanent faults if the failure does not need them to last. Shortening a run makes
+    /// faults permanent, and neither that run nor its fix could then show that it recovers.
+    pub(super) fn end_faults(&mut self) {
+        let ended = edits::with_ended_faults(&self.best);
+        let Ok(candidate) = resolve(&ended, self.original, &[]) else { return };
+        let (measurement, _) = (self.evaluate)(&candidate, u64::MAX);
+        let unused = self.measurement.unused_count();
+        if let Some(measurement) = measurement.filter(|it| it.unused_count() <= unused) {
+            (self.best, self.measurement) = (ended, measurement);
+        }
+    }
+
     fn remove(&mut self) {
         // Shorten the run first, because that makes every later candidate cheaper to test.
         self.accept_first(&edits::with_shorter_duration(&self.best));

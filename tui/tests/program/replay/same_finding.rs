@@ -155,7 +155,10 @@ fn assert_small_version_fails(directory: &Directory, mut model: Model, check: &s
         assert!(status == 1 && printed.contains(&result), "{result}\n{printed}");
         assert!(!printed.contains("original run"), "{printed}");
     }
-    try_fix(model);
+    if let Some(fixed) = try_fix(model) {
+        let conclusion = verdict(&fixed).conclusion();
+        assert!(!conclusion.contains("never ends"), "{conclusion}");
+    }
 }
 
 fn follow(directory: &Directory, failure: &Value) {
@@ -223,6 +226,20 @@ fn failures_of_shipped_searches_keep_their_verdict_and_finding() {
     ] {
         follow(&directory, &json(&directory, &format!("explore {search}"))["failures"][0]);
     }
+}
+
+#[test]
+fn small_version_recovers_if_its_run_does() {
+    let directory = Directory::empty();
+    directory.write("plain.toml", SHOP);
+    directory.run(
+        "shrink plain.toml --seed 0x3ec5cd64 --set truncation=high-watermark --set \
+         producer.shop.compression.type=lz4 --fingerprint f679-7-19c005-weak-isr -o small.toml",
+    );
+    let (status, printed) = directory.run("run small.toml --quiet");
+    assert!(status == 1 && printed.contains("Recovery  complete"), "{printed}");
+    let (status, printed) = directory.run("run small.toml --quiet --set truncation=kip-101");
+    assert_eq!(status, 0, "{printed}");
 }
 
 #[test]
