@@ -107,6 +107,8 @@ final class Broker {
         apis = new KafkaApis(requests, channel, replicas, groups.service, transactions, null, null, config.nodeId(), config, metadata,
             metadata, metrics, Option.empty(), quotas, fetches, null, STATS, InlineController.CLUSTER_ID, cluster.loop, null, VERSIONS, null,
             groups.configs);
+        // The unused handler for ACLs starts a thread, which takes up to 200 ms to stop.
+        new Thread(apis.aclApis()::close).start();
         publisher = createPublisher();
         tasks.schedule("heartbeat", this::heartbeat, 0, config.brokerHeartbeatIntervalMs());
     }
