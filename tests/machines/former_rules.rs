@@ -138,6 +138,11 @@ former_rules! {
     producer_clock_prevents_skipping: SkipDespiteProducerClock,
         input("producer-clock-back"),
         |run| !has!(run, Fact::World(WorldFact::IdleTimeSkipped { .. }));
+    producer_survives_a_gap_during_its_abort: GapDuringAbortIsFatal,
+        input("gap-during-abort"),
+        |run| !has!(run, Fact::Client(ClientFact::TransactionReturned {
+            call: tribunal::event::TransactionCall::Init, ..
+        }), from 5);
     unsubscribed_topic_is_read: StopUnsubscribedTopics,
         input("unsubscribed"),
         |run| has!(run, Fact::Client(ClientFact::PollReturned { .. }), from 15);

@@ -91,6 +91,8 @@ pub enum KnownKafkaBug {
     RemovedEligibleReplica,
     /// A new transaction coordinator wrote markers for a decision that the next coordinator lacked.
     PartialCommit,
+    /// A transaction coordinator skipped the marker of a partition that had no leader (KAFKA-20734).
+    SkippedMarker,
 }
 
 impl KnownKafkaBug {
@@ -122,6 +124,7 @@ impl KnownKafkaBug {
         Self::StaleFollowerProgress,
         Self::RemovedEligibleReplica,
         Self::PartialCommit,
+        Self::SkippedMarker,
     ];
 
     /// Returns the name of the scenario that demonstrates the bug, in the form that `tribunal run`
@@ -155,6 +158,7 @@ impl KnownKafkaBug {
             Self::StaleFollowerProgress => "found/stale-follower-progress",
             Self::RemovedEligibleReplica => "found/removed-eligible-replica",
             Self::PartialCommit => "found/partial-commit",
+            Self::SkippedMarker => "found/skipped-marker",
         }
     }
 
@@ -190,6 +194,9 @@ impl KnownKafkaBug {
             }
             Self::RemovedEligibleReplica => {
                 "a broker stayed eligible for election after its replica had been removed"
+            }
+            Self::SkippedMarker => {
+                "a transaction completed without the marker of a partition that had no leader"
             }
             Self::PartialCommit => {
                 "a transaction coordinator acted on an uncommitted decision, which was then lost"

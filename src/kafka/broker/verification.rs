@@ -237,8 +237,10 @@ impl Broker {
             if let Some(sequence) = first.first_sequence(partition) {
                 let new = LowestSequence { sequence, marker, created_at: cx.wall() };
                 let lowest = lowest_sequences.entry((partition, first.producer)).or_insert(new);
+                let has_ended = lowest.marker != marker
+                    && (marker.is_some() || !cx.follows(Rule::LowestSequenceOutlivesProducer));
                 if cx.follows(Rule::KeepLowestSequence)
-                    && (lowest.marker != marker || lowest.created_at <= oldest)
+                    && (has_ended || lowest.created_at <= oldest)
                 {
                     *lowest = new;
                 }

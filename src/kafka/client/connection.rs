@@ -83,6 +83,8 @@ pub(super) enum GroupTimer {
     Commit,
     /// Fires when the commit with the earliest deadline times out.
     CommitTimeout,
+    /// Fires when `close` stops waiting for the coordinator.
+    Close,
 }
 
 /// Identifies a timer for a consumer's application.

@@ -31,6 +31,7 @@ use tribunal_model::context::{
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, SentRecord};
 use tribunal_model::ids::{PartitionIndex, SendId, TopicPartition};
+use tribunal_model::internal::Rule;
 use tribunal_model::record::digest;
 use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
 
@@ -407,6 +408,15 @@ impl Producer {
 
 impl Machine for Producer {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
+        let input = match input {
+            Input::Command(Command::Send(record))
+                if self.sender.is_call_awaited()
+                    && cx.follows(Rule::BlockedApplicationWakesNothing) =>
+            {
+                return self.queue_send(record, cx);
+            }
+            input => input,
+        };
         self.follow_wall_clock(cx);
         match input {
             Input::Started => {}

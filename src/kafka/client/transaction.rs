@@ -87,6 +87,8 @@ pub(super) struct TransactionManager {
     offsets: Option<ConsumedOffsets>,
     are_offsets_added: bool,
     needs_new_epoch: bool,
+    /// Whether the producer becomes unusable when its abort completes.
+    has_missed_epoch: bool,
     pub(super) coordinator: Option<BrokerId>,
     pub(super) group_coordinator: Option<BrokerId>,
 }
@@ -106,6 +108,7 @@ impl TransactionManager {
             offsets: None,
             are_offsets_added: false,
             needs_new_epoch: false,
+            has_missed_epoch: false,
             coordinator: None,
             group_coordinator: None,
         }
@@ -250,6 +253,10 @@ impl TransactionManager {
             (self.is_started, self.needs_new_epoch) = (false, false);
             self.added.clear();
         }
+        if self.has_missed_epoch {
+            self.state = ProducerState::FatalError;
+            self.error = Some(ErrorCode::InvalidTxnState);
+        }
         self.offsets = None;
         self.operation.take()
     }
@@ -347,11 +354,14 @@ impl TransactionManager {
     /// transaction version 2, the producer needs a new epoch even if the transaction is already
     /// ending (`TransactionManager.maybeResolveSequences`).
     ///
-    /// Kafka differs: if the abort has already begun, Kafka's producer never requests that epoch.
-    /// Its next `beginTransaction` throws an IllegalStateException, and the application gets the
-    /// new epoch by replacing the producer.
-    pub(super) fn on_sequence_gap(&mut self) {
-        self.needs_new_epoch |= !self.is_version_2();
+    /// If the abort has already begun, the Java producer never requests that epoch, and the
+    /// application must replace it. `can_miss_epoch` selects that behavior.
+    pub(super) fn on_sequence_gap(&mut self, can_miss_epoch: bool) {
+        if self.is_version_2() || self.needs_new_epoch {
+            return;
+        }
+        self.has_missed_epoch = can_miss_epoch && self.state == ProducerState::Aborting;
+        self.needs_new_epoch = !self.has_missed_epoch;
     }
 
     /// Returns the new producer ID and epoch from an EndTxn response under transaction version 2. A

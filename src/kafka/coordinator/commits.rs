@@ -21,6 +21,7 @@ use tribunal_model::context::ReplyTo;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupId, MemberId};
 use tribunal_model::ids::{Step, TopicPartition};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     FetchedOffset, NamedPartition, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest,
     OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse, OffsetToCommit,
@@ -59,7 +60,7 @@ impl TryHandler<OffsetFetchRequest> for GroupCoordinator {
             group.check_fetch(request.member.as_ref())?;
         }
         let no_offsets = GroupOffsets::default();
-        let is_visible = !shard.hidden.contains(&request.group);
+        let is_visible = !shard.hidden.contains_key(&request.group);
         let offsets =
             shard.offsets.get(&request.group).filter(|_| is_visible).unwrap_or(&no_offsets);
         let mut partitions: Vec<FetchedOffset> = match &request.partitions {
@@ -156,6 +157,14 @@ impl GroupCoordinator {
         reply_to: ReplyTo,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
+        let unknown = ErrorCode::UnknownTopicOrPartition;
+        let is_unknown = |item| check_offset_to_commit(item, ctx) == Err(unknown);
+        // Such a request never reaches Kafka's coordinator, so it is no heartbeat either.
+        if ctx.follows(Rule::CheckTopicBeforeMember) && request.partitions.iter().all(is_unknown) {
+            let results = request.partitions.iter().map(|it| (it.partition.clone(), Some(unknown)));
+            ctx.reply(reply_to, OffsetCommitResponse { partitions: results.collect() }.into());
+            return Ok(());
+        }
         let shard_id = self.shard_of(&request.group, ctx)?;
         self.check_committer(shard_id, request, true, ctx)?;
         let (mut records, mut facts, mut results) = (Vec::new(), Vec::new(), Vec::new());

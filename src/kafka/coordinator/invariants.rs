@@ -39,7 +39,7 @@ impl GroupCoordinator {
                 | (None, Some(_), GroupState::CompletingRebalance) => {}
                 (None, None, _) => assert!(
                     due(ClassicTimer::Session(id.clone()))
-                        .is_some_and(|at| at <= now.plus(member.session_timeout)),
+                        .is_some_and(|at| at <= now.plus(group.idle_timeout(member))),
                     "the session of a member must end within its session timeout"
                 ),
                 _ => panic!("a request must get its response when its phase of the rebalance ends"),

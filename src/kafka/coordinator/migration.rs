@@ -10,11 +10,37 @@ use super::group::classic::{
 };
 use super::group::consumer::{ClassicHandover, HandoverMember};
 use super::shard::Group;
+use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupId, GroupKind, MemberId};
 use tribunal_model::ids::TopicPartition;
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::NamedPartition;
 
 impl GroupCoordinator {
+    /// Returns the error for a KIP-848 member that cannot join a classic group. Kafka checks whether
+    /// the member fits only after it has begun the upgrade.
+    pub(super) fn reject_upgrade(
+        &mut self,
+        shard_id: TopicPartition,
+        id: &GroupId,
+        code: ErrorCode,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) -> ErrorCode {
+        if code != ErrorCode::GroupMaxSizeReached || !ctx.follows(Rule::RejectedUpgradeEndsRequests)
+        {
+            return code;
+        }
+        let Some(Group::Classic(group)) = self.shard_mut(shard_id).groups.get_mut(id) else {
+            return code;
+        };
+        let failure =
+            ctx.follows(Rule::UpgradeNeedsAssignor).then(|| group.fail_upgrade()).flatten();
+        let code = if failure.is_some() { ErrorCode::UnknownServerError } else { code };
+        let out = failure.unwrap_or_else(|| group.reject_pending_requests());
+        self.apply_classic_outcome(shard_id, id, out, ctx);
+        code
+    }
+
     /// Installs the classic group that replaces a downgraded consumer-protocol group.
     pub(super) fn install_classic_group(
         &mut self,

@@ -226,10 +226,16 @@ impl GroupCoordinator {
                 .into_iter()
                 .map(|record| GroupRecord::Consumer(id.clone(), record))
                 .collect();
-            self.append(shard_id, &records, ctx)?;
+            let hides = !request.member.is_empty() && ctx.follows(Rule::RejectedJoinHidesOffsets);
+            let unwritten = if hides && ctx.follows(Rule::RejectedJoinWritesNothing) {
+                records
+            } else {
+                self.append(shard_id, &records, ctx)?;
+                Vec::new()
+            };
             self.shard_mut(shard_id).groups.remove(&id);
-            if !request.member.is_empty() && ctx.follows(Rule::RejectedJoinHidesOffsets) {
-                self.shard_mut(shard_id).hidden.insert(id.clone());
+            if hides {
+                self.shard_mut(shard_id).hidden.insert(id.clone(), unwritten);
             }
         }
         if !self.shard_mut(shard_id).groups.contains_key(&id) {
@@ -346,13 +352,11 @@ impl GroupCoordinator {
             Some(Group::Classic(group)) if is_joining && group.state() == GroupState::Empty => {
                 ConsumerGroup::new(id.clone()).heartbeat(request, environment)?
             }
-            Some(Group::Classic(group)) if is_joining => ConsumerGroup::upgrade_with(
-                id,
-                &snapshot_classic_group(group, ctx),
-                request,
-                environment,
-                rules,
-            )?,
+            Some(Group::Classic(group)) if is_joining => {
+                let classic = snapshot_classic_group(group, ctx);
+                ConsumerGroup::upgrade_with(id, &classic, request, environment, rules)
+                    .map_err(|code| self.reject_upgrade(shard_id, id, code, ctx))?
+            }
             None | Some(Group::Classic(_) | Group::Share(_)) => {
                 return Err(ErrorCode::GroupIdNotFound);
             }

@@ -6,7 +6,7 @@
 //! Source: Kafka's `GroupCoordinatorShard`.
 
 use tribunal_model::internal::{Rule, Rules};
-use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
+use tribunal_model::sorted::{SortedMap, StableSort};
 use tribunal_model::time::Timestamp;
 
 use super::group::classic::ClassicGroup;
@@ -35,8 +35,8 @@ pub(super) struct CoordinatorShard {
     /// The offsets that will take effect when their transactions commit.
     pub pending_offsets: PendingOffsets,
     /// The groups that a rejected JoinGroup request has deleted. Kafka returns no offsets for such a
-    /// group until a join or a commit recreates it.
-    pub hidden: SortedSet<GroupId>,
+    /// group until a join or a commit recreates it. The tombstones are written only then.
+    pub hidden: SortedMap<GroupId, Vec<GroupRecord>>,
     /// The time of the last target assignment of each group, while the log is being loaded.
     pub assignment_times: SortedMap<GroupId, Timestamp>,
     pub rules: Rules,

@@ -183,15 +183,16 @@ impl GroupCoordinator {
         records: &[GroupRecord],
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<Offset, ErrorCode> {
+        let mut tombstones = Vec::new();
         for record in records {
             if let GroupRecord::Offset(id, _, Some(_))
             | GroupRecord::Classic(id, _)
             | GroupRecord::Consumer(id, _) = record
             {
-                self.shard_mut(shard_id).hidden.remove(id);
+                tombstones.extend(self.shard_mut(shard_id).hidden.remove(id).unwrap_or_default());
             }
         }
-        runtime::append(shard_id, records.iter().map(GroupRecord::encode), ctx)
+        runtime::append(shard_id, tombstones.iter().chain(records).map(GroupRecord::encode), ctx)
     }
 
     /// Returns how many of the records fit in one batch of at most `max.message.bytes`. The result

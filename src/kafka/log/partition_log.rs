@@ -221,9 +221,16 @@ impl PartitionLog {
             if partition == TopicPartition::METADATA { Origin::RaftLeader } else { Origin::Client };
         let validated = validate(batch, &self.config, origin, cx)?;
         let producer_batch = BatchMetadata::from_batch(&validated.header, batch);
-        if let Some(duplicate) = producer_batch
-            .map_or(Ok(None), |producer_batch| self.producers.check_sequence(&producer_batch))?
-        {
+        let checked = producer_batch.map_or(Ok(None), |it| self.producers.check_sequence(&it));
+        if !matches!(checked, Ok(None)) && cx.follows(Rule::RollBeforeSequenceCheck) {
+            let header = BatchHeader {
+                base_offset: self.end_offset(),
+                max_timestamp: validated.max_timestamp,
+                ..validated.header
+            };
+            self.roll_if_due(&header, cx).map_err(storage_error)?;
+        }
+        if let Some(duplicate) = checked? {
             return Ok(self.duplicate_result(&duplicate, cx));
         }
         let base = self.end_offset();
@@ -430,6 +437,19 @@ impl PartitionLog {
             cx.emit(fact);
         }
         Ok(())
+    }
+
+    /// Rolls the segment for a batch that is not appended, because Kafka decides that first.
+    fn roll_if_due(
+        &mut self,
+        next: &BatchHeader,
+        cx: &mut Context<'_>,
+    ) -> Result<(), StorageError> {
+        if self.is_fenced() || !self.active.should_roll(next, &self.config, cx.wall()) {
+            return Ok(());
+        }
+        let rolled = self.roll(cx);
+        self.fence_on_error(rolled, cx)
     }
 
     /// Closes the active segment and creates a new one at the log end offset.

@@ -20,9 +20,6 @@
 //! previous leader appended.
 //!
 //! Source: Kafka's `ProducerStateManager`, `ProducerStateEntry`, `ProducerAppendInfo`.
-//!
-//! Kafka differs: after a truncation, Kafka knows only one batch per producer from before the latest
-//! snapshot. This implementation forgets the other batches only at a restart.
 
 mod comparison;
 
@@ -157,8 +154,8 @@ pub(super) struct ProducerStates {
     completed: Vec<CompletedTransaction>,
     /// Whether any producer has expired since this state was built.
     has_expired: bool,
-    /// The log end offset at the last restart, below which only one batch per producer is known.
-    loaded_at: Offset,
+    /// The offset of the last loaded snapshot, below which only one batch per producer is known.
+    pub(super) loaded_at: Offset,
 }
 
 impl ProducerStates {
@@ -208,7 +205,7 @@ impl ProducerStates {
                 Err(ErrorCode::OutOfOrderSequenceNumber)
             };
         }
-        // Of the batches from before a restart, the broker knows only the last one.
+        // Of the batches from before a loaded snapshot, the broker knows only the last one.
         let loaded = state.batches.iter().filter(|batch| batch.last < self.loaded_at).count();
         let duplicate = state.batches.iter().skip(loaded.saturating_sub(1)).find(|retained| {
             (retained.first, retained.next_sequence()) == (new.first, new.next_sequence())

@@ -25,6 +25,7 @@ use super::segment::{Segment, StoredBatch};
 use tribunal_model::context::{Context, DiskView};
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::ids::{LeaderEpoch, Offset};
+use tribunal_model::internal::Rule;
 use tribunal_model::record::{BatchHeader, Record, RecordBatch};
 use tribunal_model::time::Timestamp;
 
@@ -148,7 +149,10 @@ impl PartitionLog {
         let may_contain = |segment: &&Segment| {
             segment.largest_timestamp().is_some_and(|largest| largest >= timestamp)
         };
-        for segment in self.segments().filter(may_contain) {
+        // A segment keeps its largest timestamp after that record has been deleted. Kafka then finds
+        // no offset, although a later segment may have one.
+        let count = if cx.follows(Rule::SearchOneSegment) { 1 } else { usize::MAX };
+        for segment in self.segments().filter(may_contain).take(count) {
             let is_match =
                 |batch: &&StoredBatch| batch.max_timestamp >= timestamp && batch.last() >= start;
             for stored in segment.batches_since(timestamp).iter().filter(is_match) {

@@ -99,6 +99,13 @@ impl PartitionLog {
         if !self.producers.is_empty() || self.producers.first_unstable(end).is_some() {
             let before = Arc::clone(&self.producers);
             self.rebuild_producers(&before);
+            if cx.follows(Rule::SnapshotKeepsOneBatch)
+                && cx.follows(Rule::TruncationReloadsSnapshot)
+            {
+                let loaded = Some(before.loaded_at).filter(|offset| *offset <= end);
+                let snapshot = self.active.base().max(loaded.unwrap_or_default());
+                Arc::make_mut(&mut self.producers).limit_to_snapshot(snapshot);
+            }
         }
         // Any new records at the truncated offsets will need to be flushed.
         self.flushed = self.flushed.min(end);

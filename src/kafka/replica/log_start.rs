@@ -59,6 +59,13 @@ impl Partition {
         Ok(alive.fold(self.log.start_offset(), |lowest, follower| lowest.min(follower.log_start)))
     }
 
+    /// Returns whether a live follower has not reported its log start offset to this leader yet.
+    pub(crate) fn has_unknown_log_start(&self, members: &Membership) -> bool {
+        self.leader_state(None).is_ok_and(|leader| {
+            leader.followers.iter().any(|it| it.end.is_none() && members.is_alive(it.broker))
+        })
+    }
+
     /// Advances the log start offset, either to serve a DeleteRecords request or to match the
     /// leader. If the disk fails, the replica goes offline.
     pub(super) fn advance_log_start(

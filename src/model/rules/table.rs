@@ -142,6 +142,19 @@ rules! {
         former: "the lookup of the largest timestamp finds nothing if that record is below the \
                  log start offset",
     }
+    RollBeforeSequenceCheck {
+        edition: 3, revision: 8,
+        source: "UnifiedLog.append",
+        former: "a duplicate batch or a batch with a wrong sequence number rolls no segment, so \
+                 retention and compaction can start later",
+    }
+    SearchOneSegment {
+        edition: 3, revision: 8,
+        source: "UnifiedLog.searchOffsetInLocalLog",
+        repair: "search-all-segments",
+        former: "the lookup of a timestamp continues in the next segment if the matching records \
+                 of a segment have been deleted or compacted",
+    }
     StableOffsetAtBatchStart {
         edition: 3, revision: 7,
         source: "UnifiedLog.maybeIncrementFirstUnstableOffset",
@@ -154,12 +167,24 @@ rules! {
         former: "a restarted broker recognizes the retries of five batches of a producer, not \
                  only of the last one",
     }
+    TruncationReloadsSnapshot {
+        edition: 3, revision: 8,
+        source: "ProducerStateManager.truncateAndReload",
+        former: "after a truncation, a broker recognizes the retries of five batches of a \
+                 producer, even if they precede the latest producer snapshot",
+    }
     KeepFollowerProgress {
         edition: 3, revision: 7,
         source: "Replica.resetReplicaState",
         repair: "reset-follower-progress",
         former: "a leader forgets its followers' offsets if another broker may have been the \
                  leader in between",
+    }
+    DeletionAwaitsFirstFetch {
+        edition: 3, revision: 8,
+        source: "Partition.lowWatermarkIfLeader",
+        former: "a DeleteRecords request for offset 0 does not wait for a follower that has never \
+                 fetched from the leader",
     }
     MetadataDiscardsProposal {
         edition: 3, revision: 7,
@@ -310,12 +335,25 @@ rules! {
         repair: "ignore-late-duplicate",
         former: "a late duplicate from a finished transaction does not block the next transaction",
     }
+    LowestSequenceOutlivesProducer {
+        edition: 3, revision: 8,
+        source: "ProducerStateManager.removeExpiredProducers",
+        former: "when a producer's state expires, a leader also forgets the lowest sequence \
+                 number with which that producer has tried to begin a transaction",
+    }
     ForgetPreviousEpoch {
         edition: 3, revision: 7,
         source: "TransactionLog.read",
         repair: "store-previous-epoch",
         former: "a new transaction coordinator recognizes the retry of a request that bumped the \
                  epoch",
+    }
+    SkipLeaderlessMarker {
+        edition: 3, revision: 8,
+        source: "KRaftMetadataCache.getPartitionLeaderEndpoint",
+        repair: "await-marker-leader",
+        former: "a transaction completes only when a partition that had no leader has received \
+                 its marker",
     }
     LoadUncommittedTransactions {
         edition: 3, revision: 7,
@@ -339,6 +377,19 @@ rules! {
         edition: 3, revision: 7,
         source: "Sender.sendProducerData",
         former: "a batch that becomes ready and expires at the same time is not sent",
+    }
+    BlockedApplicationWakesNothing {
+        edition: 3, revision: 8,
+        source: "KafkaProducer.commitTransaction",
+        former: "a producer notices a clock jump when its next record is due, although the \
+                 application is blocked in a transactional call",
+    }
+    GapDuringAbortIsFatal {
+        edition: 3, revision: 8,
+        source: "TransactionManager.resetTransactionState",
+        repair: "bump-epoch-during-abort",
+        former: "with `transaction.version` below 2, a producer remains usable if a batch expires \
+                 during an abort",
     }
     WrapRetriableError {
         edition: 3, revision: 7,
@@ -403,6 +454,32 @@ rules! {
         source: "ClassicGroup.selectProtocol",
         former: "the first member decides a tied vote for an assignor",
     }
+    SubscriptionOfGeneration {
+        edition: 3, revision: 8,
+        source: "ClassicGroup.isSubscribedToTopic",
+        former: "a classic group protects the offsets of the topics to which its members \
+                 subscribe now, instead of those of its latest generation",
+    }
+    AwaitSyncOfReplacedMember {
+        edition: 3, revision: 8,
+        source: "GroupMetadataManager.expirePendingSync",
+        repair: "inherit-pending-sync",
+        former: "a static member that restarts before its SyncGroup request causes no rebalance \
+                 when the rebalance timeout expires",
+    }
+    ReplacementIsNotNew {
+        edition: 3, revision: 8,
+        source: "ClassicGroup.replaceStaticMember",
+        former: "if a static member restarts before its first generation, its session can expire \
+                 while it waits for its JoinGroup response",
+    }
+    StoreEveryAssignment {
+        edition: 3, revision: 8,
+        source: "GroupMetadataManager.classicGroupSyncToClassicGroup",
+        repair: "store-first-assignment",
+        former: "if a group leader sends two assignments in one generation, the next coordinator \
+                 loads the one that the members have received",
+    }
     ReplaceLeaderAtOnce {
         edition: 3, revision: 7,
         source: "ClassicGroup.remove",
@@ -422,6 +499,12 @@ rules! {
         edition: 3, revision: 7,
         source: "OffsetMetadataManager.replayEndTransactionMarker",
         former: "a transaction's offset replaces an offset that was committed or deleted later",
+    }
+    CheckTopicBeforeMember {
+        edition: 3, revision: 8,
+        source: "KafkaApis.handleOffsetCommitRequest",
+        former: "a commit for unknown partitions returns an error of the group instead of \
+                 UNKNOWN_TOPIC_OR_PARTITION",
     }
     PendingOffsetsBelongToGroup {
         edition: 3, revision: 7,
@@ -463,6 +546,12 @@ rules! {
         source: "UniformHeterogeneousAssignmentBuilder",
         former: "the `uniform` assignor balances different subscriptions better than Kafka does",
     }
+    MissingTopicCountsInSubscription {
+        edition: 3, revision: 8,
+        source: "ConsumerGroup.subscriptionType",
+        former: "the uniform assignor treats two subscriptions as equal if they differ only in \
+                 topics that do not exist",
+    }
     CheckGroupSizeFirst {
         edition: 3, revision: 7,
         source: "GroupMetadataManager.throwIfConsumerGroupIsFull",
@@ -492,6 +581,24 @@ rules! {
         repair: "upgrade-while-forming",
         former: "a KIP-848 member can join a classic group during that group's first rebalance",
     }
+    FailedUpgradeKeepsNewMember {
+        edition: 3, revision: 8,
+        source: "GroupMetadataManager.convertToConsumerGroup",
+        former: "after a failed upgrade, a new classic member expires after its session timeout \
+                 instead of five minutes",
+    }
+    RejectedUpgradeEndsRequests {
+        edition: 3, revision: 8,
+        source: "GroupMetadataManager.convertToConsumerGroup",
+        former: "if a classic group has no room for a KIP-848 member, its pending JoinGroup and \
+                 SyncGroup requests are not rejected",
+    }
+    ClassicMemberInheritsAssignor {
+        edition: 3, revision: 8,
+        source: "GroupMetadataManager.classicGroupJoinToConsumerGroup",
+        former: "a static classic member does not inherit the `group.remote.assignor` of the \
+                 KIP-848 member that it replaces",
+    }
     TransactionalCommitIsNoHeartbeat {
         edition: 3, revision: 7,
         source: "OffsetMetadataManager.commitTransactionalOffset",
@@ -509,6 +616,12 @@ rules! {
         repair: "keep-offsets-visible",
         former: "an empty KIP-848 group keeps its offsets visible after it has rejected a \
                  JoinGroup request",
+    }
+    RejectedJoinWritesNothing {
+        edition: 3, revision: 8,
+        source: "GroupMetadataManager.classicGroupJoinToClassicGroup",
+        former: "an empty KIP-848 group that a rejected JoinGroup request has deleted does not \
+                 return after a failover",
     }
     StopUnsubscribedTopics {
         edition: 3, revision: 7,
@@ -551,6 +664,29 @@ rules! {
         edition: 3, revision: 7,
         source: "ConsumerCoordinator.commitOffsetsSync",
         former: "`commitSync` waits beyond `default.api.timeout.ms` for a request in flight",
+    }
+    CloseAwaitsJoin {
+        edition: 3, revision: 8,
+        source: "AbstractCoordinator.close",
+        former: "a classic consumer that sends no LeaveGroup request exits without waiting for \
+                 its JoinGroup request",
+    }
+    PollTimeoutNeedsCoordinator {
+        edition: 3, revision: 8,
+        source: "AbstractCoordinator.HeartbeatThread",
+        former: "a classic consumer gives up its membership after `max.poll.interval.ms` even \
+                 while it has no coordinator to which it could send LeaveGroup",
+    }
+    LookupBackoffOnWallClock {
+        edition: 3, revision: 8,
+        source: "RequestState.canSendRequest",
+        former: "a KIP-848 member can find a new coordinator while its clock is set back",
+    }
+    ConsumerThreadsRace {
+        edition: 3, revision: 8,
+        source: "AsyncKafkaConsumer.poll",
+        former: "after a clock jump or a pause, a consumer's background thread always runs before \
+                 the application",
     }
 
     // Share groups

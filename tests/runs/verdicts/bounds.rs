@@ -411,7 +411,11 @@ fn pattern_may_rebalance_only_when_its_metadata_changes() {
 
 #[test]
 fn restarted_leader_misses_only_partitions_from_before_its_sync() {
-    let mut scenario = parse_valid(&super::text_of("groups-aimed"));
+    // The seed has this case only with the rules under which it was found.
+    let mut scenario = tribunal_scenario::internal::with_revision(
+        &parse_valid(&super::text_of("groups-aimed")),
+        7,
+    );
     scenario.seed = 8_100_193;
     scenario.duration = tribunal::Duration::from_secs(60);
     let run =

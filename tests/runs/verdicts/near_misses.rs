@@ -135,6 +135,10 @@ fn remove_precondition(bug: KnownKafkaBug, event: &mut Event) -> bool {
         (Bug::PartialCommit, Fact::Transaction(TransactionFact::TransactionLoaded { now, .. })) => {
             return !now.state.is_prepared();
         }
+        // The coordinator skipped the marker of another partition.
+        (Bug::SkippedMarker, Fact::Replica(ReplicaFact::RequestRefused { partition, .. })) => {
+            partition.partition.0 = 0;
+        }
         // The commit is not a retry.
         (Bug::EarlyAutoCommit, Fact::Client(ClientFact::CommitAnswered { code, .. })) => {
             *code = None;
@@ -165,6 +169,9 @@ fn every_known_bug_has_a_near_miss_that_fails() {
         let mut scenario = unexpecting(bug.scenario_name());
         if bug == KnownKafkaBug::UnansweredMarkers {
             scenario.duration = scenario.duration.plus(scenario.heal_time);
+        }
+        if bug == KnownKafkaBug::SkippedMarker {
+            scenario.duration = Duration::from_secs(900);
         }
         assert_near_miss_fails(&scenario, bug.into(), |event| remove_precondition(bug, event));
     }

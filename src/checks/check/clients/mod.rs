@@ -10,4 +10,5 @@ pub(super) mod offset_order;
 pub(super) mod poll_order;
 pub(super) mod producer_sequences;
 pub(super) mod sends;
+mod snapshots;
 pub(super) mod stall;

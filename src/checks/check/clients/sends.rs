@@ -4,6 +4,7 @@
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::Instant;
 
+use super::snapshots::ProducerSnapshots;
 use crate::check::shared::digests::{DigestTable, ResendCause, SendCounts};
 use crate::check::shared::ledger::{CommitAdvance, Ledger, PartitionLedger};
 use crate::check::shared::replica_log::{ComparedRecord, ReplicaLog};
@@ -43,8 +44,7 @@ pub(in crate::check) struct ClientSends {
     stale_rejections: SortedMap<(Step, TopicPartition), Step>,
     /// The requests in which any leader rejected a batch as out of order, with that leader.
     rejected_requests: SortedMap<(Step, TopicPartition), ProcessId>,
-    /// The step at which each replica last loaded its log, and the end of that log.
-    pub(in crate::check) loaded_logs: SortedMap<(ProcessId, TopicPartition), (Step, Offset)>,
+    pub(in crate::check) snapshots: ProducerSnapshots,
     /// The sends that were pending when such a rejection started a new epoch, with its step.
     after_stale_rejection: SortedMap<(ProcessId, SendId), Step>,
     /// The first send of each idempotent batch that was retried after an error other than
@@ -360,7 +360,7 @@ impl ClientSends {
         }
     }
 
-    /// Returns the step at which `leader` loaded a log that had the record of `send` and a later
+    /// Returns the step at which `leader` loaded a snapshot from after the record of `send` and a later
     /// record of the same producer. A producer snapshot describes only the last batch.
     pub(in crate::check) fn forgotten_at(
         &self,
@@ -369,7 +369,7 @@ impl ClientSends {
         ledger: &PartitionLedger,
         leader: ProcessId,
     ) -> Option<Step> {
-        let (loaded, end) = *self.loaded_logs.get(&(leader, ledger.partition))?;
+        let (loaded, end) = self.snapshots.loaded((leader, ledger.partition))?;
         let replica = ledger.replica(leader)?;
         let entries =
             (replica.start.0..end.0).rev().filter_map(|it| ledger.entry(replica, Offset(it)));

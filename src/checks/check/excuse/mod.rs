@@ -15,6 +15,7 @@
 //! | `follower_progress` | in-sync followers that lack records which their leader has counted |
 //! | `producers` | duplicated and reordered records, and fenced producers |
 //! | `decisions` | transactions that are both committed and aborted |
+//! | `skipped_markers` | transactions that stay open or get the wrong outcome in one partition |
 //! | `groups` | conflicting owners, stale commits, and skipped or reprocessed records |
 //! | `consumer_protocol` | records that a retried commit skipped, and KIP-848 groups without an assignment |
 //! | `positions` | records that an offset reset skipped |
@@ -33,6 +34,7 @@ mod positions;
 mod producers;
 mod progress;
 mod reason;
+mod skipped_markers;
 
 pub(super) use applicability::missing_guarantee;
 pub use reason::{Excuse, ExcuseReason};
@@ -51,6 +53,7 @@ pub(super) struct Evidence {
     final_read: final_read::FinalReadEvidence,
     followers: follower_progress::FollowerEvidence,
     groups: groups::GroupEvidence,
+    markers: skipped_markers::MarkerEvidence,
     pub(super) positions: positions::PositionEvidence,
     producers: producers::ProducerEvidence,
     progress: progress::ProgressEvidence,
@@ -102,6 +105,7 @@ impl Evidence {
         }
         self.consumer_protocol.observe(event, state);
         self.decisions.observe(event, state);
+        self.markers.observe(event, state);
         self.final_read.observe(event);
         self.data_loss.observe(event, state);
         self.groups.observe(event, state);
@@ -150,6 +154,7 @@ pub(super) enum ExcuseRule {
     LateIsrChange,
     StaleProgress,
     LostDecision,
+    SkippedMarker,
     MissedMarker,
     MissedTombstone,
     MissedDeletion,
@@ -187,6 +192,7 @@ pub(super) fn classify(
         final_read,
         followers,
         groups,
+        markers,
         positions,
         producers,
         progress,
@@ -195,6 +201,9 @@ pub(super) fn classify(
     // The first rule that applies decides, even if it finds no evidence.
     for rule in check.excuses() {
         return match (rule, detection.kind.0, &detection.particulars) {
+            (Rule::SkippedMarker, ..) if markers.skipped_marker(case).is_some() => {
+                markers.skipped_marker(case)
+            }
             (Rule::LostVoterDisks, ..) => data_loss.lost_voter_disks(case),
             (Rule::MissingCommitted, ..)
                 if case.subject.partition == Some(TopicPartition::METADATA) =>

@@ -29,6 +29,8 @@ struct PollLoop {
     is_timed: bool,
     is_member: bool,
     has_consumer_protocol: bool,
+    /// Whether a classic consumer is looking for its coordinator, and ignores its poll timer.
+    is_discovering: bool,
     unprocessed: usize,
     /// The time at which the application last worked on a record.
     processed: Instant,
@@ -39,6 +41,19 @@ struct PollLoop {
 }
 
 impl PollLoop {
+    fn note_request(&mut self, api: ApiKey) {
+        match api {
+            ApiKey::FindCoordinator if !self.has_consumer_protocol => {
+                self.is_discovering = true;
+                self.is_timed = false;
+            }
+            ApiKey::Heartbeat | ApiKey::OffsetCommit | ApiKey::OffsetFetch => {
+                self.is_discovering = false
+            }
+            _ => {}
+        }
+    }
+
     fn suspend_commits(&mut self) {
         self.can_commit = false;
         self.uncommitted = None;
@@ -65,6 +80,9 @@ impl ClientTimeouts {
                 false
             }
             NetworkFact::MessageSent { message, .. } => {
+                if let Some(consumer) = self.consumers.get_mut(&scope.process) {
+                    consumer.note_request(message.api);
+                }
                 !matches!(message.api, ApiKey::Heartbeat | ApiKey::OffsetFetch)
             }
             NetworkFact::ConnectionClosed { .. } => true,
@@ -119,7 +137,7 @@ impl ClientTimeouts {
         match fact {
             ClientFact::PollReturned { poll } => {
                 consumer.polled = Some(scope.now);
-                consumer.is_timed = consumer.is_member;
+                consumer.is_timed = consumer.is_member && !consumer.is_discovering;
                 consumer.unprocessed += poll.records.len();
                 if consumer.can_commit
                     && consumer.is_member

@@ -498,7 +498,14 @@ impl CoordinatedGroup {
                 let obligation = Obligation::EarlyRebalanceTimeout;
                 match self.phase.filter(|_| !is_waiting && !member.has_synced && !is_exempt) {
                     Some(phase) => {
-                        scope.require_elapsed(obligation, target, phase.since, phase.timeout.min);
+                        // The first join phase ends with the initial delay, without the members whose requests
+                        // a failed upgrade has rejected.
+                        let timeout = if phase.is_initial {
+                            scope.config().group_initial_rebalance_delay
+                        } else {
+                            phase.timeout.min
+                        };
+                        scope.require_elapsed(obligation, target, phase.since, timeout);
                     }
                     None => scope.require(obligation, target, false),
                 }

@@ -181,6 +181,17 @@ impl PartitionTransactions {
             .map(|transaction| transaction.status)
     }
 
+    /// Returns the first offset of the record's transaction.
+    pub(in super::super) fn start_of(&self, offset: Offset) -> Option<Offset> {
+        let (_, (last, index)) = self.batches.range(..=offset).next_back()?;
+        Some(self.transactions.get(*index).filter(|_| offset <= *last)?.first)
+    }
+
+    /// Returns the first offset of a producer's latest transaction.
+    pub(in super::super) fn latest_start(&self, producer: ProducerId) -> Option<Offset> {
+        Some(self.transactions.iter().rfind(|it| it.producer == producer)?.first)
+    }
+
     /// Returns whether `offset` lies between the first record and the marker of an aborted
     /// transaction.
     pub(in super::super) fn is_within_aborted(&self, offset: Offset) -> bool {

@@ -10,12 +10,18 @@ use std::sync::Arc;
 
 use super::commits::CommitWaiter;
 use super::{KafkaConsumer, StartFrom};
+use crate::client::connection::{ClientTimer, GroupTimer};
+use crate::client::membership::classic::JoinState;
 use tribunal_model::context::{ConsumerCommand, Context, SeekTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ClientFact;
 use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::internal::Rule;
 use tribunal_model::protocol::NamedPartition;
+use tribunal_model::time::Duration;
+
+/// The default timeout of `close`.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl KafkaConsumer {
     /// Executes a call from the application. The commit and close commands are handled by the
@@ -140,9 +146,21 @@ impl KafkaConsumer {
     pub(in crate::client) fn leave_and_exit(&mut self, cx: &mut Context<'_>) {
         self.exits_after_leave = true;
         self.abandon_commits(cx);
-        if !self.unsubscribe(cx) {
+        let is_joining = self.deferred_response.is_none()
+            && self.classic().is_some_and(|member| member.state == JoinState::Joining);
+        if self.unsubscribe(cx) {
+            return;
+        }
+        if is_joining && cx.follows(Rule::CloseAwaitsJoin) {
+            let deadline = cx.mono().plus(self.setup.config.request_timeout.min(CLOSE_TIMEOUT));
+            self.timers.set(ClientTimer::Group(GroupTimer::Close), deadline, cx.causal_context());
+        } else {
             cx.exit();
         }
+    }
+
+    pub(super) fn awaits_join_to_exit(&self) -> bool {
+        self.timers.due(&ClientTimer::Group(GroupTimer::Close)).is_some()
     }
 
     /// Called when the request to leave the group has completed or been lost.

@@ -13,10 +13,11 @@ use super::KafkaConsumer;
 use super::dispatch::ConsumerRequest;
 use crate::client::backoff::RetryKind;
 use crate::client::connection::{ClientTimer, GroupTimer, QueuedRequest};
-use crate::client::membership::{Coordinator, GroupRequest};
+use crate::client::membership::{Coordinator, GroupRequest, ProtocolMember};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::{BrokerId, ProcessId};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     CoordinatorType, FindCoordinatorRequest, FindCoordinatorResponse, Request,
 };
@@ -65,6 +66,11 @@ impl KafkaConsumer {
             Ok(broker) => {
                 group.coordinator = Coordinator::Known(broker);
                 group.failures = 0;
+                group.found_at = cx.mono();
+                if std::mem::take(&mut group.is_poll_overdue) {
+                    let timer = ClientTimer::Group(GroupTimer::PollInterval);
+                    self.timers.set(timer, cx.mono().plus(Duration(1)), cx.causal_context());
+                }
                 // Restart the session timer, so that the time spent without a coordinator does not
                 // count toward the session timeout.
                 self.restart_session_timer(cx);
@@ -112,7 +118,14 @@ impl KafkaConsumer {
         };
         group.coordinator = Coordinator::Unknown;
         // Back off before the lookup, because other brokers may still report the old coordinator.
-        let delay = self.backoff.delay_after(1, RetryKind::FindCoordinator, cx);
+        let mut delay = self.backoff.delay_after(1, RetryKind::FindCoordinator, cx);
+        // With the consumer protocol, the backoff counts from the last response, which lies in the
+        // future if the clock has been set back.
+        if matches!(group.member, ProtocolMember::Consumer(_))
+            && cx.follows(Rule::LookupBackoffOnWallClock)
+        {
+            delay = delay.plus(group.found_at.since(cx.mono()));
+        }
         self.timers.set(
             ClientTimer::Group(GroupTimer::FindCoordinator),
             cx.mono().plus(delay),
@@ -129,6 +142,7 @@ impl KafkaConsumer {
         self.mark_coordinator_unknown(broker, cx);
         for sent in lost {
             match sent {
+                GroupRequest::Join if self.awaits_join_to_exit() => cx.exit(),
                 GroupRequest::Join | GroupRequest::Sync(_) | GroupRequest::Heartbeat(..) => {
                     self.handle_lost_classic_request(&sent, cx);
                 }

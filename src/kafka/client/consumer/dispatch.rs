@@ -6,10 +6,15 @@ use crate::client::fetcher::RequestedPartition;
 use crate::client::lookup::PartitionLookup;
 use crate::client::membership::GroupRequest;
 use crate::client::timers;
+use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::context::{ClockJump, Context, IdleSkip, Message};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::{BrokerId, CorrelationId, ProcessId};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::Response;
+
+/// The stream of random choices for the order of two threads, which no `RetryKind` uses.
+const THREAD_ORDER: u64 = 100;
 
 /// An in-flight consumer request that is not addressed to the group coordinator.
 #[derive(Clone, Debug)]
@@ -99,6 +104,7 @@ impl KafkaConsumer {
             return;
         };
         match (sent, response) {
+            (GroupRequest::Join, _) if self.awaits_join_to_exit() => cx.exit(),
             // As in Kafka, a rebalance only makes progress during a poll. If the application is
             // busy, the response is deferred until the next poll.
             (sent @ (GroupRequest::Join | GroupRequest::Sync(_)), response)
@@ -207,7 +213,13 @@ impl KafkaConsumer {
                     group.connections.reconnect(broker);
                 }
             }
-            GroupTimer::Session => self.handle_session_timeout(cx),
+            GroupTimer::Session => {
+                if self.commits.is_waiting() && self.is_application_first(cx) {
+                    self.send_commits(cx);
+                }
+                self.handle_session_timeout(cx);
+            }
+            GroupTimer::Close => cx.exit(),
             GroupTimer::PollInterval => self.handle_poll_timeout(cx),
             GroupTimer::Commit => self.commits.end_backoff(),
             GroupTimer::CommitTimeout => self.time_out_commits(ErrorCode::RequestTimedOut, cx),
@@ -226,6 +238,7 @@ impl KafkaConsumer {
         self.commits.apply_jump(jump);
         if let Some(group) = &mut self.group {
             group.connections.apply_jump(jump);
+            jump.apply(&mut group.found_at);
         }
         for assigned in self.assigned.values_mut() {
             assigned
@@ -234,14 +247,25 @@ impl KafkaConsumer {
                 .chain(assigned.preferred.iter_mut().map(|(_, at)| at))
                 .for_each(|at| jump.apply(at));
         }
-        // Under the consumer protocol, the background thread checks the poll timer before even an
-        // idle application can reset it.
+        // Under the consumer protocol, the background thread can check the poll timer before even an
+        // idle application resets it.
         if jump.expires(self.setup.config.max_poll_interval)
             && self.consumer_member().is_some_and(|member| member.should_heartbeat())
+            && (self.timers.due(&ClientTimer::Group(GroupTimer::PollInterval)).is_some()
+                || !self.is_application_first(cx))
         {
             self.end_poll_interval();
             self.handle_poll_timeout(cx);
         }
+    }
+
+    /// Decides the race between the application and the background thread when both are overdue.
+    fn is_application_first(&self, cx: &mut Context<'_>) -> bool {
+        let subject = Subject::for_process(cx.process()).with_detail(THREAD_ORDER);
+        let distribution = Distribution::Range { low: 0, high: 1, quiet: 0 };
+        self.notifications.is_none()
+            && cx.follows(Rule::ConsumerThreadsRace)
+            && cx.choose(ChoiceKind::Backoff, subject, distribution) == 1
     }
 
     pub(crate) fn skip_idle(&mut self, skip: &mut IdleSkip) {

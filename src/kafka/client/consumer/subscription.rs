@@ -10,6 +10,7 @@ use std::sync::Arc;
 use super::rebalance::RemovalReason;
 use super::{ConsumerNotification, KafkaConsumer};
 use crate::client::connection::{ClientTimer, GroupTimer};
+use crate::client::membership::Coordinator;
 use crate::client::membership::classic::JoinState;
 use crate::client::membership::consumer_protocol::MembershipState;
 use crate::client::membership::{GroupRequest, ProtocolMember};
@@ -263,6 +264,9 @@ impl KafkaConsumer {
 
     /// Stops the `max.poll.interval.ms` timer when the application polls.
     pub(in crate::client) fn end_poll_interval(&mut self) {
+        if let Some(group) = &mut self.group {
+            group.is_poll_overdue = false;
+        }
         self.timers.cancel(ClientTimer::Group(GroupTimer::PollInterval));
     }
 
@@ -272,6 +276,9 @@ impl KafkaConsumer {
     /// partitions are lost. A static member of a classic group stops sending heartbeats instead of
     /// leaving.
     pub(super) fn handle_poll_timeout(&mut self, cx: &mut Context<'_>) {
+        if self.defer_poll_timeout(cx) {
+            return;
+        }
         let Some(group) = self.group.as_ref().filter(|_| self.is_subscribed()) else { return };
         // Under the consumer protocol, the background thread sleeps between heartbeats, so it
         // detects the timeout only at the next heartbeat. Under the classic protocol, the heartbeat
@@ -300,6 +307,17 @@ impl KafkaConsumer {
         }
     }
     // ANCHOR_END: poll-overdue
+
+    /// Returns whether the poll timeout must wait, because the heartbeat thread of a classic consumer
+    /// checks it only while the coordinator is known.
+    fn defer_poll_timeout(&mut self, cx: &Context<'_>) -> bool {
+        let applies = self.notifications.is_none()
+            && cx.follows(Rule::PollTimeoutNeedsCoordinator)
+            && self.classic().is_some_and(|member| member.should_heartbeat());
+        let Some(group) = self.group.as_mut().filter(|_| applies) else { return false };
+        group.is_poll_overdue = !matches!(group.coordinator, Coordinator::Known(_));
+        group.is_poll_overdue
+    }
 
     /// Sends a request to leave the group if the consumer is a member and its protocol requires
     /// such a request. Returns whether a response is expected.

@@ -30,6 +30,7 @@ use tribunal_model::event::{GroupId, InstanceId, MemberId};
 use tribunal_model::ids::{BrokerId, Incarnation};
 use tribunal_model::protocol::MemberEpoch;
 use tribunal_model::time::Duration;
+use tribunal_model::time::Instant;
 
 /// The consumer's view of which broker is its group coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,6 +95,10 @@ pub(super) struct JoinedGroup {
     pub(super) joined: Option<MemberEpoch>,
     /// The number of consecutive OffsetFetch failures.
     pub(super) fetch_failures: u32,
+    /// The time of the last FindCoordinator response, which a clock jump moves.
+    pub(super) found_at: Instant,
+    /// Whether the poll interval has expired while the coordinator was unknown.
+    pub(super) is_poll_overdue: bool,
 }
 
 impl JoinedGroup {
@@ -120,6 +125,8 @@ impl JoinedGroup {
             member,
             joined: None,
             fetch_failures: 0,
+            found_at: Instant::ZERO,
+            is_poll_overdue: false,
         })
     }
 

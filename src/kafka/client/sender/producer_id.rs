@@ -12,6 +12,7 @@ use super::outcome::BatchFailure;
 use super::{ProducerRequest, Sender, SentBatch};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{InitProducerIdRequest, InitProducerIdResponse};
 
 /// The state of the InitProducerId request.
@@ -47,7 +48,10 @@ impl Sender {
         let Some(sequences) = &mut self.sequences else { return };
         if let Some(transactions) = &mut self.transactions {
             if sequences.has_gap() {
-                transactions.manager.on_sequence_gap();
+                let is_java = self.connections.purpose().service_client().is_none();
+                transactions
+                    .manager
+                    .on_sequence_gap(is_java && cx.follows(Rule::GapDuringAbortIsFatal));
                 self.fail_transaction(ErrorCode::OutOfOrderSequenceNumber, true, cx);
             }
             return;

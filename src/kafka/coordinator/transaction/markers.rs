@@ -3,7 +3,7 @@
 //! all markers are written, the coordinator records the transaction as complete, and the producer's
 //! next transaction can begin.
 //!
-//! Invariant: a transaction is complete only when every partition that still exists has its marker.
+//! Invariant: a transaction is complete only when every partition that has a leader has its marker.
 //!
 //! Source: Kafka's `TransactionMarkerChannelManager` and
 //! `TransactionMarkerRequestCompletionHandler`.
@@ -15,7 +15,7 @@ use super::writes::TransactionTimer;
 use super::{MarkerToSend, TransactionCoordinator};
 use crate::coordinator::context::CoordinatorContext;
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::TransactionalId;
+use tribunal_model::event::{ApiKey, ReplicaFact, TransactionalId};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, TopicPartition};
 use tribunal_model::protocol::TransactionMarker;
 use tribunal_model::time::Duration;
@@ -101,6 +101,12 @@ impl TransactionCoordinator {
                 }
                 Some(partition_state) => match partition_state.leader {
                     Some(leader) => by_leader.entry(leader).or_default().push(partition),
+                    // Kafka mistakes a partition without a leader for a deleted one (KAFKA-20734).
+                    None if ctx.follows(Rule::SkipLeaderlessMarker) => {
+                        pending_markers.missing.remove(&partition);
+                        let (api, code) = (ApiKey::WriteTxnMarkers, ErrorCode::LeaderNotAvailable);
+                        ctx.emit(ReplicaFact::RequestRefused { api, partition, code });
+                    }
                     None => {
                         pending_markers.unsent.insert(partition);
                     }

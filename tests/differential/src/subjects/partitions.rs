@@ -118,12 +118,12 @@ impl Player for Partition {
         self.describe_reassignment(session);
         let Some(leader) = self.leader.map(|broker| self.replica(broker)) else { return };
         let start = leader.list_offset(session, EARLIEST, false).offset;
-        let latest = leader.list_offset(session, LATEST, false);
+
         session.observe("log start", start);
-        session.observe(
-            "latest offset",
-            format!("{} {}", latest.offset, error_name(latest.error_code)),
-        );
+        for (key, is_committed) in [("latest offset", false), ("last stable offset", true)] {
+            let latest = leader.list_offset(session, LATEST, is_committed);
+            session.observe(key, format!("{} {}", latest.offset, error_name(latest.error_code)));
+        }
         let ends = (0..=state.leader_epoch).map(|epoch| end_of_epoch(leader, epoch, session));
         let ends = ends.collect::<Vec<_>>().join(" ");
         session.observe("epoch ends", ends);

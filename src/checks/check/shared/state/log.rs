@@ -41,6 +41,9 @@ impl SharedState {
                     ObservedChange::StartAdvanced { partition: *partition, start: *new, is_reset },
                 );
             }
+            LogFact::SegmentRolled { partition, base } => {
+                self.sends.snapshots.take((event.process, *partition), *base);
+            }
             LogFact::LogRecovered { recovery } => self.recover(checks, recovery),
             LogFact::EpochStarted { partition, epoch, start } => {
                 self.detect_recreated_log(checks, *partition, *start);
@@ -128,6 +131,7 @@ impl SharedState {
         self.ledger.partition_mut(partition);
         checks.notify(self, ObservedChange::Truncating { partition, to, reason });
         self.ledger.partition_mut(partition).truncate(checks.event.process, to);
+        self.sends.snapshots.load((checks.event.process, partition), to, checks.event.step);
         checks.notify(self, ObservedChange::Truncated { partition, to });
         self.compare_isr(checks, partition);
     }
@@ -135,7 +139,8 @@ impl SharedState {
     fn recover(&mut self, checks: &mut Listeners<'_>, recovery: &RecoveryFacts) {
         self.ledger.partition_mut(recovery.partition);
         let replica = (checks.event.process, recovery.partition);
-        self.sends.loaded_logs.insert(replica, (checks.event.step, recovery.end));
+        self.sends.snapshots.take(replica, recovery.end);
+        self.sends.snapshots.load(replica, recovery.end, checks.event.step);
         checks.notify(self, ObservedChange::Recovering { recovery });
         let removed =
             self.ledger.partition_mut(recovery.partition).recover(checks.event.process, recovery);

@@ -6,11 +6,13 @@
 //! Source: Kafka's `classicGroupHeartbeat`, `classicGroupLeave` and
 //! `expireClassicGroupMemberHeartbeat`.
 
+use super::join::NEW_MEMBER_JOIN_TIMEOUT;
 use super::{ClassicGroup, ClassicMember, ClassicOutcome, ClassicRules, ClassicTimer};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupState, InstanceId, LeaveReason, MemberId};
 use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{HeartbeatRequest, LeaveGroupRequest, LeaveGroupResponse};
+use tribunal_model::time::Duration;
 
 impl ClassicGroup {
     /// Handles a Heartbeat request and restarts the member's session timer. The caller sends the
@@ -162,14 +164,32 @@ impl ClassicGroup {
         if self.members.values().all(|it| self.protocol().is_some_and(|name| it.supports(name))) {
             return None;
         }
+        Some(self.reject_pending_requests())
+    }
+
+    /// Rejects the pending requests, which is the first step of an upgrade.
+    pub(crate) fn reject_pending_requests(&mut self) -> ClassicOutcome {
         let mut out = ClassicOutcome::default();
         let mut members = std::mem::take(&mut self.members);
-        for (id, member) in members.iter_mut().filter(|(_, it)| it.awaiting_join.is_some()) {
+        let rejects_syncs = self.followed.contains(Rule::RejectedUpgradeEndsRequests);
+        for (id, member) in &mut members {
+            if member.awaiting_join.is_none() && !(rejects_syncs && member.awaiting_sync.is_some())
+            {
+                continue;
+            }
             self.reject_waiting(id, member, ErrorCode::RebalanceInProgress, &mut out);
-            out.timers.push((ClassicTimer::Session(id.clone()), Some(member.session_timeout)));
+            out.timers.push((ClassicTimer::Session(id.clone()), Some(self.idle_timeout(member))));
         }
         self.members = members;
-        Some(out)
+        out
+    }
+
+    /// Returns the time after which a member without a pending request expires.
+    pub(crate) fn idle_timeout(&self, member: &ClassicMember) -> Duration {
+        if member.is_new && self.followed.contains(Rule::FailedUpgradeKeepsNewMember) {
+            return NEW_MEMBER_JOIN_TIMEOUT.max(member.session_timeout);
+        }
+        member.session_timeout
     }
 
     /// Starts a rebalance after a member was removed. If a rebalance is already in progress, checks

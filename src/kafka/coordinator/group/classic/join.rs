@@ -24,7 +24,7 @@ use tribunal_model::time::Duration;
 
 /// The maximum time that a new member may wait for its first generation. Kafka also hardcodes this
 /// timeout.
-const NEW_MEMBER_JOIN_TIMEOUT: Duration = Duration::from_secs(300);
+pub(super) const NEW_MEMBER_JOIN_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A JoinGroup request, together with the member ID that the coordinator uses for the sender.
 #[derive(Clone, Copy)]
@@ -266,6 +266,10 @@ impl ClassicGroup {
             member: old.clone(),
             why: LeaveReason::Replaced,
         });
+        member.is_new &= !self.followed.contains(Rule::ReplacementIsNotNew);
+        if self.followed.contains(Rule::AwaitSyncOfReplacedMember) {
+            self.awaits_replaced_member |= !std::mem::replace(&mut member.has_synced, true);
+        }
         member.update(request);
         out.facts.push(self.member_joined(id, &member));
         if let Some(instance) = &request.instance {
@@ -414,6 +418,9 @@ impl ClassicGroup {
             "only the end of a join phase starts a generation"
         );
         self.generation += 1;
+        self.generation_topics = super::subscribed_topics(&self.members);
+        self.awaits_replaced_member = false;
+        self.second_assignment = None;
         // Persist the empty group, so that the retention period of its offsets starts now and does
         // not restart after a coordinator failover (KIP-211).
         if self.members.is_empty() {

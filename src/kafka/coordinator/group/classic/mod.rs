@@ -21,7 +21,7 @@
 //! coordinator failover therefore starts over.
 //!
 //! Invariant: each member has at most one pending JoinGroup request and one pending SyncGroup
-//! request, and both receive a response. Each generation has exactly one assignment.
+//! request, and both receive a response. The members of a generation receive one assignment.
 //!
 //! Source: Kafka's `GroupMetadataManager` and `ClassicGroup`; KIP-345 (static members), KIP-394
 //! (member IDs), KIP-814 (the return of a static leader).
@@ -91,6 +91,12 @@ pub struct ClassicGroup {
     pub(super) changed_at: Timestamp,
     /// The rules of the run, which are not persisted.
     pub(crate) followed: Rules,
+    /// The topics to which the members subscribed when the generation began or was loaded.
+    generation_topics: SortedSet<String>,
+    /// Whether the group expects a SyncGroup request from a member ID that has been replaced.
+    awaits_replaced_member: bool,
+    /// The leader's second assignment in this generation, which is stored but never sent.
+    second_assignment: Option<SortedMap<MemberId, Vec<NamedPartition>>>,
 }
 
 /// The persistent form of a classic group in `__consumer_offsets` (Kafka's `GroupMetadataValue`).
@@ -135,6 +141,11 @@ pub enum ClassicTimer {
     Sync,
 }
 
+fn subscribed_topics(members: &SortedMap<MemberId, ClassicMember>) -> SortedSet<String> {
+    let protocols = members.values().flat_map(|member| &member.protocols);
+    protocols.flat_map(|(_, subscription)| subscription.topics.iter().cloned()).collect()
+}
+
 impl ClassicGroup {
     #[must_use]
     pub fn new(id: GroupId, at: Timestamp) -> Self {
@@ -153,6 +164,9 @@ impl ClassicGroup {
             remaining_delay: Duration::ZERO,
             changed_at: at,
             followed: Rules::default(),
+            generation_topics: SortedSet::new(),
+            awaits_replaced_member: false,
+            second_assignment: None,
         }
     }
 
@@ -173,6 +187,7 @@ impl ClassicGroup {
             protocol: value.protocol.clone(),
             leader: value.leader.clone(),
             static_members: static_members.collect(),
+            generation_topics: subscribed_topics(&members),
             changed_at: value.changed_at,
             members,
             ..Self::new(id, value.changed_at)
@@ -193,16 +208,20 @@ impl ClassicGroup {
     /// Converts the group to its persistent form.
     #[must_use]
     pub fn to_value(&self) -> GroupMetadataValue {
+        let second = self.second_assignment.as_ref().filter(|_| self.has_uncommitted_assignment);
+        let stored = |(id, member): (&MemberId, &ClassicMember)| {
+            let mut value = member.to_value(id, self.protocol.as_deref());
+            if let Some(second) = second {
+                value.assignment = second.get(id).cloned().unwrap_or_default();
+            }
+            value
+        };
         GroupMetadataValue {
             generation: self.generation,
             protocol: self.protocol.clone(),
             leader: self.leader.clone(),
             changed_at: self.changed_at,
-            members: self
-                .members
-                .iter()
-                .map(|(id, member)| member.to_value(id, self.protocol.as_deref()))
-                .collect(),
+            members: self.members.iter().map(stored).collect(),
         }
     }
 
@@ -255,6 +274,11 @@ impl ClassicGroup {
     /// expire.
     #[must_use]
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
+        if self.followed.contains(Rule::SubscriptionOfGeneration) {
+            // Before its first generation, Kafka assumes that a group needs every topic.
+            return self.generation == 0 && self.state != GroupState::Empty
+                || self.generation_topics.iter().any(|name| name == topic);
+        }
         self.members.values().any(|member| member.is_subscribed_to(topic))
     }
 

@@ -4,6 +4,7 @@
 //!
 //! Source: Kafka's `classicGroupSync`; KAFKA-12890 (the sync phase timeout).
 
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedMap;
 
 use super::join::join_error_response;
@@ -69,15 +70,24 @@ impl ClassicGroup {
             member.has_synced = true;
             out.timers.push((ClassicTimer::Session(request.member.clone()), None));
         }
-        // Only the first assignment in a generation counts. If the leader retries SyncGroup, the
-        // retry cannot replace the assignment that is being written. Kafka differs: Kafka's
-        // coordinator writes every assignment, so the next coordinator may load a different
-        // assignment from the one that the members received.
-        if self.leader.as_ref() != Some(&request.member) || self.has_uncommitted_assignment {
+        if self.leader.as_ref() != Some(&request.member) {
             return;
         }
         let mut assignment: SortedMap<MemberId, Vec<NamedPartition>> =
             request.assignments.iter().cloned().collect();
+        // The members receive the first assignment of a generation. If the leader retries with another
+        // one, Kafka stores that too, and the next coordinator loads it.
+        if self.has_uncommitted_assignment {
+            let differs = self.second_assignment.is_some()
+                || self.members.iter().any(|(id, member)| {
+                    assignment.get(id).map_or(&[][..], Vec::as_slice) != member.assignment
+                });
+            if differs && self.followed.contains(Rule::StoreEveryAssignment) {
+                self.second_assignment = Some(assignment);
+                out.writes = true;
+            }
+            return;
+        }
         for (id, member) in &mut self.members {
             // If the leader's assignment omits a member, that member receives no partitions.
             member.assignment = assignment.remove(id).unwrap_or_default();
@@ -155,7 +165,7 @@ impl ClassicGroup {
     }
 
     fn cancel_sync_timer_if_all_synced(&self, out: &mut ClassicOutcome) {
-        if self.members.values().all(|member| member.has_synced) {
+        if !self.awaits_replaced_member && self.members.values().all(|member| member.has_synced) {
             out.timers.push((ClassicTimer::Sync, None));
         }
     }
@@ -169,7 +179,7 @@ impl ClassicGroup {
         let late =
             self.members.iter().filter(|(_, member)| !member.has_synced).map(|(id, _)| id.clone());
         let late: Vec<MemberId> = late.filter(|_| expects_sync).collect();
-        if late.is_empty() {
+        if late.is_empty() && !(expects_sync && self.awaits_replaced_member) {
             return;
         }
         for id in &late {

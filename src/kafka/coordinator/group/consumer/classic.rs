@@ -64,7 +64,10 @@ impl ConsumerGroup {
             None => (self.members.get(id).cloned().unwrap_or_default(), None),
         };
         let owned = owned_partitions(&before, subscription, environment);
-        let metadata = member_metadata(request, subscription);
+        let mut metadata = member_metadata(request, subscription);
+        if self.rules.contains(Rule::ClassicMemberInheritsAssignor) {
+            metadata.assignor.clone_from(&before.metadata.assignor);
+        }
         let is_new =
             replaces.is_some() || !self.members.contains_key(id) || metadata != *before.metadata;
         let replaces_member = replaces.is_some();

@@ -206,13 +206,16 @@ impl<'a> UpdateDraft<'a> {
         let assignor =
             Assignor::most_preferred(&self.environment.config.group_consumer_assignors, preferred);
         let rules = self.group.rules;
+        let names = || members.values().map(|metadata| &metadata.topics);
+        let has_different_names = rules.contains(Rule::MissingTopicCountsInSubscription)
+            && names().zip(names().skip(1)).any(|(left, right)| left != right);
         let assignment = match assignor {
             Assignor::Range if rules.contains(Rule::ConsecutiveRanges) => {
                 assign_consecutive_ranges(&assignment_spec, &members)
             }
             Assignor::Uniform
                 if rules.contains(Rule::BalanceBySingleMoves)
-                    && !assignment_spec.is_homogeneous() =>
+                    && (!assignment_spec.is_homogeneous() || has_different_names) =>
             {
                 heterogeneous::assign(&assignment_spec)
             }

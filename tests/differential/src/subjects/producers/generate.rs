@@ -32,6 +32,7 @@ pub fn idempotent(generator: &mut Generator) {
         (6, "delete {0|1|2|4|-1}"),
         (10, LIST),
         (4, "failover"),
+        (2, "reboot"),
         (3, "wait {800|2000}"),
     ];
     add_steps(generator, "{P|P|Q}", &steps);
@@ -44,7 +45,8 @@ pub fn cleanup(generator: &mut Generator) {
     generator.set(1, "topic:delete.retention.ms=700");
     generator.set(2, "topic:min.cleanable.dirty.ratio=0.01");
     generator.set(5, "topic:retention.bytes=500");
-    generator.set(5, "topic:min.compaction.lag.ms=660");
+    // The lag ends in another check interval than the other timeouts, whose order is undefined.
+    generator.set(5, "topic:min.compaction.lag.ms=730");
     generator.set(5, "topic:max.compaction.lag.ms=1060");
     let steps = [
         (30, "send {N|P} R"),
@@ -73,6 +75,7 @@ pub fn transactions(generator: &mut Generator) {
         (2, "drop X R"),
         (7, "resend X {1|1|2|3}"),
         (20, "{commit|commit|abort} X {|||||lost}"),
+        (1, "{commit|abort} X offline"),
         (4, "end-again X"),
         (4, restart),
         (4, "bump X {||lost}"),

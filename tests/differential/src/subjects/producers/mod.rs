@@ -8,6 +8,7 @@ pub(super) mod generate;
 mod state;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tribunal_core::event::ProducerFacts;
@@ -17,6 +18,7 @@ use tribunal_core::time::Timestamp;
 
 use super::{Generator, Subject};
 use crate::admin::{self, MovableTopic, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use crate::cluster::Fault;
 use crate::offsets::{self, Identity};
 use crate::replica::{Replica, observe_produce};
 use crate::script::{Script, Step};
@@ -25,6 +27,8 @@ use crate::transaction::Producer;
 
 const TOPIC: &str = "t";
 const TRANSACTION_TIMEOUT_MS: i32 = 4_030;
+/// The time within which a broker has stopped, or has started and joined the ISRs.
+const RESTART_TIME: Duration = Duration::from_secs(7);
 
 pub(super) const fn subject(name: &'static str, generate: fn(&mut Generator)) -> Subject {
     let settings = &[
@@ -75,6 +79,7 @@ impl Player for Producers {
             ("failover", "groups") => self.groups.fail_over(session),
             ("failover", "transactions") => self.transactions.fail_over(session),
             ("failover", _) => self.data.fail_over(session),
+            ("reboot", _) => self.restart_follower(session),
             ("delete", _) => self.leader().delete_records(session, step.number(0)),
             ("list-transactions", _) => {
                 state::list_transactions(self.transactions.leader, step, session);
@@ -95,7 +100,13 @@ impl Player for Producers {
                 let Some(mut process) = process.or_else(|| self.launch(name, session)) else {
                     return;
                 };
+                if step.has("offline") {
+                    self.take_offline(session);
+                }
                 self.act_as(&mut process, step, session);
+                if step.has("offline") {
+                    self.bring_online(session);
+                }
                 let label = format!("{name}{}", self.labels.len() + 1);
                 self.labels.entry(process.producer.id).or_insert(label);
                 self.processes.insert(name.to_owned(), process);
@@ -118,6 +129,40 @@ impl Player for Producers {
 impl Producers {
     fn leader(&self) -> Replica<'_> {
         Replica { topic: &self.data.name, broker: self.data.leader }
+    }
+
+    /// Restarts the follower, which loads its producer state and then becomes the leader.
+    fn restart_follower(&mut self, session: &mut Session<'_>) {
+        let follower = 3 - self.data.leader;
+        for fault in [Fault::Shutdown, Fault::Restart] {
+            session.cluster.inject(fault, follower);
+            session.cluster.wait(RESTART_TIME);
+        }
+        Producer::new(None, false, 0).init(session, follower);
+        self.data.fail_over(session);
+    }
+
+    /// Leaves the partition without a leader, while both coordinators run on broker 2.
+    fn take_offline(&mut self, session: &mut Session<'_>) {
+        for topic in [&mut self.groups, &mut self.transactions] {
+            if topic.leader == 1 {
+                topic.fail_over(session);
+            }
+        }
+        assert_eq!(admin::reassign(session, &self.data.name, Some(vec![1])), 0);
+        self.data.leader = 1;
+        session.cluster.wait(Duration::from_millis(200));
+        session.cluster.inject(Fault::Shutdown, 1);
+        session.cluster.wait(Duration::from_millis(200));
+    }
+
+    fn bring_online(&self, session: &mut Session<'_>) {
+        session.cluster.wait(RESTART_TIME);
+        session.cluster.inject(Fault::Restart, 1);
+        session.cluster.wait(RESTART_TIME);
+        assert_eq!(admin::reassign(session, &self.data.name, Some(vec![1, 2])), 0);
+        Producer::new(None, false, 0).init(session, 1);
+        session.cluster.wait(RESTART_TIME);
     }
 
     fn launch(&self, name: &str, session: &mut Session<'_>) -> Option<Process> {

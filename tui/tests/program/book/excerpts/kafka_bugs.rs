@@ -56,8 +56,8 @@ pub const KAFKA_BUGS: &[Excerpt] = &[
         &[
             line("c-1  ≠ is paused"),
             line("adds c-3-b1.1.6 to group g1"),
-            line("c-2  · shuts down cleanly"),
             line("c-1  ↺ resumes"),
+            line("c-2  · shuts down cleanly"),
             line("assignment 4 of group g1"),
             line("c-2  ↺ restarts"),
             line("c-2  · is assigned"),
