@@ -101,7 +101,11 @@ impl TryHandler<OffsetDeleteRequest> for GroupCoordinator {
     ) -> Result<(), ErrorCode> {
         let shard_id = self.shard_of(&request.group, ctx)?;
         let shard = self.shard_mut(shard_id);
-        if !shard.groups.contains_key(&request.group) && !shard.offsets.contains_key(&request.group)
+        let is_hidden = shard.hidden.contains_key(&request.group)
+            && ctx.follows(Rule::RejectedJoinWritesNothing);
+        if is_hidden
+            || !shard.groups.contains_key(&request.group)
+                && !shard.offsets.contains_key(&request.group)
         {
             return Err(ErrorCode::GroupIdNotFound);
         }

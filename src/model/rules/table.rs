@@ -674,7 +674,7 @@ rules! {
     PollTimeoutNeedsCoordinator {
         edition: 3, revision: 8,
         source: "AbstractCoordinator.HeartbeatThread",
-        former: "a classic consumer gives up its membership after `max.poll.interval.ms` even \
+        former: "a classic consumer abandons its membership after `max.poll.interval.ms` even \
                  while it has no coordinator to which it could send LeaveGroup",
     }
     LookupBackoffOnWallClock {

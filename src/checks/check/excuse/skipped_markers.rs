@@ -88,7 +88,7 @@ impl SkippedMarker {
                     && (has_offsets || is_in_partition)
                     && detection.earlier_step.is_some_and(|written| written < self.step)
             }
-            // The transaction blocks the readers of its partition, and its own producer.
+            // The transaction blocks the consumers of its partition, and its own producer.
             (CheckId::RecoveryCompletes | CheckId::Converges, _) if is_open => {
                 let is_needed = is_in_partition
                     || matches!(&detection.particulars, Particulars::Stalled(needs) if needs.partitions.contains(&self.partition));

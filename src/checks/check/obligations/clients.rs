@@ -48,7 +48,7 @@ impl PollLoop {
                 self.is_timed = false;
             }
             ApiKey::Heartbeat | ApiKey::OffsetCommit | ApiKey::OffsetFetch => {
-                self.is_discovering = false
+                self.is_discovering = false;
             }
             _ => {}
         }

@@ -79,7 +79,7 @@ pub struct Diagnosis {
     pub findings: Vec<Finding>,
     /// The result line of the verdict.
     pub conclusion: String,
-    /// What became of the records and of the recovery, unless the run has no recovery phase.
+    /// The outcome of the records and of the recovery, unless the run has no recovery phase.
     #[doc(hidden)]
     pub ending: Option<(RecordAccount, Recovery)>,
     seed: u64,

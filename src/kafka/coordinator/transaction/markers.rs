@@ -101,7 +101,7 @@ impl TransactionCoordinator {
                 }
                 Some(partition_state) => match partition_state.leader {
                     Some(leader) => by_leader.entry(leader).or_default().push(partition),
-                    // Kafka mistakes a partition without a leader for a deleted one (KAFKA-20734).
+                    // Kafka treats a partition without a leader as a deleted one (KAFKA-20734).
                     None if ctx.follows(Rule::SkipLeaderlessMarker) => {
                         pending_markers.missing.remove(&partition);
                         let (api, code) = (ApiKey::WriteTxnMarkers, ErrorCode::LeaderNotAvailable);
