@@ -11,6 +11,8 @@ use crate::scenario::internal::{resolve, same_values};
 use crate::scenario::{Document, Scenario};
 use crate::sim::host::RunSummary;
 use crate::sim::world::World;
+use crate::trial::Trial;
+use crate::trial::verdict::RecoveryStatus;
 
 /// The maximum number of passes over all edits. One successful edit can make another edit possible.
 const ROUNDS: usize = 5;
@@ -182,6 +184,11 @@ impl<'a> Search<'a> {
     pub(super) fn end_faults(&mut self) {
         let ended = edits::with_ended_faults(&self.best);
         let Ok(candidate) = resolve(&ended, self.original, &[]) else { return };
+        // A process that returns can reveal further damage, which would replace the finding.
+        let verdict = Trial::new(&candidate).keep_trace(false).run(candidate.seed).verdict;
+        if verdict.recovery.status == RecoveryStatus::Stuck {
+            return;
+        }
         let (measurement, _) = (self.evaluate)(&candidate, u64::MAX);
         let unused = self.measurement.unused_count();
         if let Some(measurement) = measurement.filter(|it| it.unused_count() <= unused) {

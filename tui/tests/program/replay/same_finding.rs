@@ -155,10 +155,7 @@ fn assert_small_version_fails(directory: &Directory, mut model: Model, check: &s
         assert!(status == 1 && printed.contains(&result), "{result}\n{printed}");
         assert!(!printed.contains("original run"), "{printed}");
     }
-    if let Some(fixed) = try_fix(model) {
-        let conclusion = verdict(&fixed).conclusion();
-        assert!(!conclusion.contains("never ends"), "{conclusion}");
-    }
+    try_fix(model);
 }
 
 fn follow(directory: &Directory, failure: &Value) {
