@@ -185,8 +185,12 @@ impl<'a> Search<'a> {
         let ended = edits::with_ended_faults(&self.best);
         let Ok(candidate) = resolve(&ended, self.original, &[]) else { return };
         // A process that returns can reveal further damage, which would replace the finding.
-        let verdict = Trial::new(&candidate).keep_trace(false).run(candidate.seed).verdict;
-        if verdict.recovery.status == RecoveryStatus::Stuck {
+        let is_stuck = |scenario: &Scenario| {
+            let verdict = Trial::new(scenario).keep_trace(false).run(scenario.seed).verdict;
+            verdict.recovery.status == RecoveryStatus::Stuck
+        };
+        let current = resolve(&self.best, self.original, &[]);
+        if is_stuck(&candidate) && current.is_ok_and(|current| !is_stuck(&current)) {
             return;
         }
         let (measurement, _) = (self.evaluate)(&candidate, u64::MAX);
