@@ -186,6 +186,9 @@ former_rules! {
         input("second-log"),
         |run| has!(run, Fact::Log(LogFact::LogRefused { .. }))
             && !has!(run, Fact::World(WorldFact::ProcessHalted { .. }));
+    failed_deletion_halts_a_broker: FailedDeletionIsNotFatal,
+        input("failed-deletion"),
+        |run| has!(run, Fact::World(WorldFact::ProcessHalted { .. }));
     unregistered_follower_stays_out_of_the_isr: FetchWithoutEpochIsEligible,
         input("unregistered-follower"),
         |run| !run.events().iter().any(|event| event.fact.name() == "IsrProposed"

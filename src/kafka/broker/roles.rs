@@ -11,6 +11,7 @@
 //! Source: KIP-631; Kafka's `BrokerMetadataPublisher`, `ReplicaManager.applyDelta`.
 
 use std::sync::Arc;
+use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedSet;
 
 use super::Broker;
@@ -251,7 +252,10 @@ impl Broker {
         self.replicator.remove_partition(partition, cx);
         replica.resign(image.partition(partition).map(|partition_state| &**partition_state), cx);
         let waiting = std::mem::take(&mut replica.waiting);
-        if let Err(fault) = replica.delete_log(cx) {
+        // A failed operation takes its log directory offline at the end of the step.
+        if let Err(fault) = replica.delete_log(cx)
+            && !cx.follows(Rule::FailedDeletionIsNotFatal)
+        {
             cx.halt(format!("a log could not be deleted: {fault}"));
             return;
         }

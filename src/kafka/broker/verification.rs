@@ -35,8 +35,8 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ConnectionNumber, OFFSETS_TOPIC};
 use tribunal_model::ids::{Offset, ProducerIdentity, Sequence, TopicPartition};
 use tribunal_model::protocol::{
-    AddPartitionsToTxnRequest, CoordinatorType, Request, TransactionalProducer,
-    TxnOffsetCommitRequest,
+    AddPartitionsToTxnRequest, CoordinatorType, NamedPartition, OffsetToCommit, Request,
+    TransactionalProducer, TxnOffsetCommitRequest,
 };
 use tribunal_model::record::BatchHeader;
 use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
@@ -126,6 +126,17 @@ enum Verification {
 
 impl Handler<TxnOffsetCommitRequest> for Broker {
     fn handle(&mut self, request: TxnOffsetCommitRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
+        let is_unknown = |item: &OffsetToCommit| {
+            let NamedPartition { topic, partition } = &item.partition;
+            self.groups.topics.topic(topic).is_none_or(|(_, count)| partition.0 >= count)
+        };
+        // Such a request reaches neither coordinator, so it does not start a transaction.
+        if cx.follows(Rule::CheckTopicBeforeTransaction)
+            && request.partitions.iter().all(is_unknown)
+        {
+            let refusal = Request::from(request).refused(ErrorCode::UnknownTopicOrPartition);
+            return cx.reply(reply_to, refusal);
+        }
         self.verify(reply_to, request.into(), cx);
     }
 }

@@ -88,7 +88,8 @@ pub(super) fn last_known(
         .filter(|_| isr.is_empty() || inputs.rules.contains(Rule::LastKnownLeaderInIsr))
         .map(|leader| BrokerSet::EMPTY.with(leader));
     let candidates = previous_leader.unwrap_or(partition_state.last_known_elr);
-    candidates.iter().filter(|broker| replicas.contains(*broker)).collect()
+    let keeps_removed = inputs.rules.contains(Rule::LastKnownLeaderMayBeRemoved);
+    candidates.iter().filter(|broker| keeps_removed || replicas.contains(*broker)).collect()
 }
 
 /// Returns the last known leader if both the ISR and the ELR are empty.

@@ -38,8 +38,9 @@ impl GroupCoordinator {
                 (Some(_), None, GroupState::PreparingRebalance)
                 | (None, Some(_), GroupState::CompletingRebalance) => {}
                 (None, None, _) => assert!(
-                    due(ClassicTimer::Session(id.clone()))
-                        .is_some_and(|at| at <= now.plus(group.idle_timeout(member))),
+                    due(ClassicTimer::Session(id.clone())).map_or(group.has_failed_upgrade, |at| {
+                        at <= now.plus(group.idle_timeout(member))
+                    }),
                     "the session of a member must end within its session timeout"
                 ),
                 _ => panic!("a request must get its response when its phase of the rebalance ends"),

@@ -283,12 +283,11 @@ impl GroupCoordinator {
         let mut group = ClassicGroup::new(request.group.clone(), ctx.wall());
         group.followed = ctx.rule_setup().rules;
         // As in Kafka, persist the empty group, so that the next coordinator loads it and can
-        // delete it if it stays empty.
-        self.append(
-            shard_id,
-            &[GroupRecord::Classic(request.group.clone(), Some(Arc::new(group.to_value())))],
-            ctx,
-        )?;
+        // delete it if it stays empty. A group that a commit has recreated is not new to Kafka.
+        if !self.shard_mut(shard_id).unwritten.contains_key(&request.group) {
+            let value = Some(Arc::new(group.to_value()));
+            self.append(shard_id, &[GroupRecord::Classic(request.group.clone(), value)], ctx)?;
+        }
         self.shard_mut(shard_id)
             .groups
             .insert(request.group.clone(), Group::Classic(Box::new(group)));
@@ -344,14 +343,30 @@ impl GroupCoordinator {
         let is_joining = request.epoch == JOIN_GROUP_MEMBER_EPOCH;
         let rules = ctx.rule_setup().rules;
         self.resolve_patterns(shard_id, id, ctx);
+        let is_deferred = ctx.follows(Rule::ResolvePatternsAfterHeartbeat);
+        let resolves = is_deferred
+            && request.epoch >= JOIN_GROUP_MEMBER_EPOCH
+            && match self.shard_mut(shard_id).groups.get_mut(id) {
+                Some(Group::Consumer(group)) => {
+                    group.is_resolution_due(request, ctx.topics, ctx.mono())
+                }
+                _ => request.pattern.as_ref().is_some_and(|pattern| !pattern.is_empty()),
+            };
+        let new_group = || {
+            let mut group = ConsumerGroup::new(id.clone());
+            if is_deferred {
+                group.rules = rules;
+            }
+            group
+        };
 
         let decision = match self.shard_mut(shard_id).groups.get(id) {
             Some(Group::Consumer(group)) => group.heartbeat(request, environment)?,
-            None if is_joining => ConsumerGroup::new(id.clone()).heartbeat(request, environment)?,
+            None if is_joining => new_group().heartbeat(request, environment)?,
             // An empty classic group is replaced regardless of the migration policy, whereas a
             // group with members is upgraded (KIP-848).
             Some(Group::Classic(group)) if is_joining && group.state() == GroupState::Empty => {
-                ConsumerGroup::new(id.clone()).heartbeat(request, environment)?
+                new_group().heartbeat(request, environment)?
             }
             Some(Group::Classic(group)) if is_joining => {
                 let classic = snapshot_classic_group(group, ctx);
@@ -381,6 +396,13 @@ impl GroupCoordinator {
         }
         // The group's first pattern has just been resolved against all topics.
         self.resolve_patterns(shard_id, id, ctx);
+        if resolves
+            && let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get_mut(id)
+        {
+            let decision = group.refresh_matches(ctx.topics, ctx.mono());
+            // If this write fails, the next heartbeat finds that the hash of the topics has changed.
+            let _ = self.apply_decision(shard_id, id, decision, ctx);
+        }
         Ok(())
     }
 
@@ -391,6 +413,7 @@ impl GroupCoordinator {
         ctx: &CoordinatorContext<'_, '_>,
     ) {
         if ctx.follows(Rule::ThrottlePatternResolution)
+            && !ctx.follows(Rule::ResolvePatternsAfterHeartbeat)
             && let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get_mut(id)
         {
             group.resolve_patterns(ctx.topics, ctx.mono());

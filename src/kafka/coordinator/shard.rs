@@ -35,8 +35,10 @@ pub(super) struct CoordinatorShard {
     /// The offsets that will take effect when their transactions commit.
     pub pending_offsets: PendingOffsets,
     /// The groups that a rejected JoinGroup request has deleted. Kafka returns no offsets for such a
-    /// group until a join or a commit recreates it. The tombstones are written only then.
+    /// group until a join or a commit recreates it. Only a join writes the tombstones.
     pub hidden: SortedMap<GroupId, Vec<GroupRecord>>,
+    /// The unwritten tombstones of the groups that a commit has made visible again.
+    pub unwritten: SortedMap<GroupId, Vec<GroupRecord>>,
     /// The time of the last target assignment of each group, while the log is being loaded.
     pub assignment_times: SortedMap<GroupId, Timestamp>,
     pub rules: Rules,

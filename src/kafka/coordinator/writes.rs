@@ -185,11 +185,20 @@ impl GroupCoordinator {
     ) -> Result<Offset, ErrorCode> {
         let mut tombstones = Vec::new();
         for record in records {
-            if let GroupRecord::Offset(id, _, Some(_))
-            | GroupRecord::Classic(id, _)
-            | GroupRecord::Consumer(id, _) = record
-            {
-                tombstones.extend(self.shard_mut(shard_id).hidden.remove(id).unwrap_or_default());
+            let CoordinatorShard { hidden, unwritten, .. } = self.shard_mut(shard_id);
+            match record {
+                GroupRecord::Offset(id, _, Some(_))
+                    if ctx.follows(Rule::CommitKeepsDeletedGroup) =>
+                {
+                    unwritten.extend(hidden.remove(id).map(|records| (id.clone(), records)));
+                }
+                GroupRecord::Offset(id, _, Some(_))
+                | GroupRecord::Classic(id, _)
+                | GroupRecord::Consumer(id, _) => {
+                    tombstones.extend(unwritten.remove(id).unwrap_or_default());
+                    tombstones.extend(hidden.remove(id).unwrap_or_default());
+                }
+                GroupRecord::Offset(_, _, None) | GroupRecord::Share(..) => {}
             }
         }
         runtime::append(shard_id, tombstones.iter().chain(records).map(GroupRecord::encode), ctx)

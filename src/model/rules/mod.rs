@@ -9,6 +9,8 @@
 //!
 //! Tests: `tests/machines/former_rules.rs`.
 
+mod declaration;
+mod group_table;
 mod table;
 
 use std::fmt;

@@ -1,55 +1,15 @@
-//! The table of rules, from which the list in `book/src/editions.md` is generated.
+//! The table of rules, from which the list in `book/src/editions.md` is generated. The rules for
+//! groups are in `group_table`.
 //!
 //! Invariant: the edition, the revision, the profile and both behaviors of a released rule never
 //! change, because saved runs depend on them. A further correction is a new row.
 
 use super::RuleInfo;
+use super::declaration::rules;
+use super::group_table::with_group_rules;
 use crate::config::Profile;
 
-macro_rules! rules {
-    (@optional) => { None };
-    (@optional $value:expr) => { Some($value) };
-    ($($name:ident {
-        edition: $edition:literal, revision: $revision:literal, $(profile: $profile:ident,)?
-        $(source: $source:literal,)?
-        $(repair: $repair:literal,)?
-        former: $former:literal,
-    })*) => {
-        /// A correction of the simulator.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        #[non_exhaustive]
-        pub enum Rule {
-            $(#[doc = concat!("Without this rule, ", $former, ".")] $name,)*
-        }
-
-        impl Rule {
-            pub const ALL: &[Self] = &[$(Self::$name),*];
-
-            #[must_use]
-            pub fn name(self) -> &'static str {
-                match self {
-                    $(Self::$name => stringify!($name),)*
-                }
-            }
-
-            #[must_use]
-            pub const fn info(self) -> RuleInfo {
-                match self {
-                    $(Self::$name => RuleInfo {
-                        edition: $edition,
-                        revision: $revision,
-                        profile: rules!(@optional $(Profile::$profile)?),
-                        source: rules!(@optional $($source)?),
-                        repair: rules!(@optional $($repair)?),
-                        former: $former,
-                    },)*
-                }
-            }
-        }
-    };
-}
-
-rules! {
+with_group_rules! {
     // Time
     SkipIdleTime {
         edition: 3, revision: 3,
@@ -125,6 +85,12 @@ rules! {
         edition: 3, revision: 4,
         source: "LogManager.asyncDelete",
         former: "a deleted log stays in the cleaner checkpoint",
+    }
+    FailedDeletionIsNotFatal {
+        edition: 3, revision: 10,
+        source: "LogManager.asyncDelete",
+        former: "a broker halts if it cannot delete a log, instead of taking that log directory \
+                 offline",
     }
     TransactionEventWithBatch {
         edition: 3, revision: 4,
@@ -267,6 +233,11 @@ rules! {
         edition: 3, revision: 5,
         source: "PartitionChangeBuilder.maybeUpdateLastKnownLeader",
         former: "a leaderless partition has a last known leader only if its ISR is empty",
+    }
+    LastKnownLeaderMayBeRemoved {
+        edition: 3, revision: 10,
+        source: "PartitionChangeBuilder.maybeUpdateLastKnownLeader",
+        former: "a replica that a reassignment removes is not recorded as the last known leader",
     }
     RemovedReplicaStaysEligible {
         edition: 3, revision: 7,
@@ -468,331 +439,5 @@ rules! {
         source: "TransactionManager.maybeTransitionToErrorState",
         former: "the unsent records of a failed transaction get the retriable error of the failed \
                  batch",
-    }
-
-    // Consumer groups
-    GroupErrors {
-        edition: 3, revision: 3,
-        source: "GroupCoordinatorService",
-        former: "a loading coordinator rejects heartbeats, and invalid group requests get other \
-                 errors than in Kafka",
-    }
-    RackAwareAssignment {
-        edition: 3, revision: 3,
-        source: "RangeAssignor.assignWithRackMatching",
-        former: "partition assignors ignore `client.rack`",
-    }
-    AssignorClassNames {
-        edition: 3, revision: 3,
-        source: "GroupCoordinatorConfig.consumerGroupAssignors",
-        former: "`group.consumer.assignors` ignores the class names of Kafka's assignors",
-    }
-    ConsecutiveRanges {
-        edition: 3, revision: 4,
-        source: "group.assignor.RangeAssignor",
-        former: "the coordinator's `range` assignor keeps the previous owners",
-    }
-    RejectPendingStaticMember {
-        edition: 3, revision: 4,
-        source: "GroupMetadataManager.classicGroupJoinExistingMember",
-        former: "a static member can join with the ID of a pending member",
-    }
-    RejoinAtTargetEpoch {
-        edition: 3, revision: 4,
-        source: "GroupMetadataManager.classicGroupHeartbeatToConsumerGroup",
-        former: "the classic members of a KIP-848 group rejoin while the next assignment is \
-                 delayed",
-    }
-    RebalanceAfterDowngrade {
-        edition: 3, revision: 4,
-        source: "GroupMetadataManager.classicGroupJoinToConsumerGroup",
-        former: "a group can keep an outdated assignment when it returns to the classic protocol",
-    }
-    AcknowledgeRestoredTarget {
-        edition: 3, revision: 6,
-        source: "ConsumerHeartbeatRequestManager.HeartbeatState",
-        former: "a KIP-848 member does not acknowledge a target assignment that changes back \
-                 between two polls",
-    }
-    LoadOnlySelectedAssignor {
-        edition: 3, revision: 7,
-        source: "GroupMetadataManager.replay",
-        repair: "store-all-assignors",
-        former: "a new coordinator knows every assignor of a classic group's members, not only \
-                 the selected one",
-    }
-    HashOrderBreaksTiedVote {
-        edition: 3, revision: 7,
-        source: "ClassicGroup.selectProtocol",
-        former: "the first member decides a tied vote for an assignor",
-    }
-    SubscriptionOfGeneration {
-        edition: 3, revision: 8,
-        source: "ClassicGroup.isSubscribedToTopic",
-        former: "a classic group protects the offsets of the topics to which its members \
-                 subscribe now, instead of those of its latest generation",
-    }
-    AwaitSyncOfReplacedMember {
-        edition: 3, revision: 8,
-        source: "GroupMetadataManager.expirePendingSync",
-        repair: "inherit-pending-sync",
-        former: "a static member that restarts before its SyncGroup request causes no rebalance \
-                 when the rebalance timeout expires",
-    }
-    ReplacementIsNotNew {
-        edition: 3, revision: 8,
-        source: "ClassicGroup.replaceStaticMember",
-        former: "if a static member restarts before its first generation, its session can expire \
-                 while it waits for its JoinGroup response",
-    }
-    StoreEveryAssignment {
-        edition: 3, revision: 8,
-        source: "GroupMetadataManager.classicGroupSyncToClassicGroup",
-        repair: "store-first-assignment",
-        former: "if a group leader sends two assignments in one generation, the next coordinator \
-                 loads the one that the members have received",
-    }
-    ReplaceLeaderAtOnce {
-        edition: 3, revision: 7,
-        source: "ClassicGroup.remove",
-        former: "a new member becomes the leader of a classic group whose leader has left",
-    }
-    DropSyncOfLeavingMember {
-        edition: 3, revision: 7,
-        source: "GroupMetadataManager.removeCurrentMemberFromClassicGroup",
-        former: "a removed member receives a response to its pending SyncGroup request",
-    }
-    ExpireDespitePendingMember {
-        edition: 3, revision: 7,
-        source: "GroupMetadataManager.maybeDeleteGroup",
-        former: "an empty group does not expire while a member is about to join",
-    }
-    NewestCommitWins {
-        edition: 3, revision: 7,
-        source: "OffsetMetadataManager.replayEndTransactionMarker",
-        former: "a transaction's offset replaces an offset that was committed or deleted later",
-    }
-    CheckTopicBeforeMember {
-        edition: 3, revision: 8,
-        source: "KafkaApis.handleOffsetCommitRequest",
-        former: "a commit for unknown partitions returns an error of the group instead of \
-                 UNKNOWN_TOPIC_OR_PARTITION",
-    }
-    PendingOffsetsBelongToGroup {
-        edition: 3, revision: 7,
-        source: "OffsetMetadataManager.deleteAllOffsets",
-        former: "the deletion and expiry of offsets ignore the offsets of open transactions",
-    }
-    SendAssignmentOnce {
-        edition: 3, revision: 7,
-        source: "GroupMetadataManager.consumerGroupHeartbeat",
-        repair: "repeat-assignment",
-        former: "the coordinator repeats a KIP-848 assignment until the member acknowledges it",
-    }
-    RejectStaticRejoin {
-        edition: 3, revision: 7,
-        source: "GroupMetadataManager.throwIfInstanceIdIsUnreleased",
-        repair: "accept-static-rejoin",
-        former: "a static KIP-848 member can join again after it has missed a response or has \
-                 been fenced",
-    }
-    RevokeUnsubscribedTopics {
-        edition: 3, revision: 7,
-        source: "CurrentAssignmentBuilder.updateCurrentAssignment",
-        former: "a KIP-848 member keeps the partitions of a topic until the next assignment after \
-                 it unsubscribes",
-    }
-    ReturnRevokedPartition {
-        edition: 3, revision: 7,
-        source: "CurrentAssignmentBuilder.computeNextAssignment",
-        former: "a KIP-848 member waits one more heartbeat for a partition that it has just \
-                 revoked",
-    }
-    PersistAssignmentTime {
-        edition: 3, revision: 7,
-        source: "GroupMetadataManager.canComputeNextTargetAssignment",
-        former: "a coordinator failover ends the assignment interval",
-    }
-    BalanceBySingleMoves {
-        edition: 3, revision: 7,
-        source: "UniformHeterogeneousAssignmentBuilder",
-        former: "the `uniform` assignor balances different subscriptions better than Kafka does",
-    }
-    MissingTopicCountsInSubscription {
-        edition: 3, revision: 8,
-        source: "ConsumerGroup.subscriptionType",
-        former: "the uniform assignor treats two subscriptions as equal if they differ only in \
-                 topics that do not exist",
-    }
-    CheckGroupSizeFirst {
-        edition: 3, revision: 7,
-        source: "GroupMetadataManager.throwIfConsumerGroupIsFull",
-        former: "a removed member of a full KIP-848 group gets UNKNOWN_MEMBER_ID",
-    }
-    WaitForTargetEpoch {
-        edition: 3, revision: 7,
-        source: "GroupMetadataManager.classicGroupHeartbeatToConsumerGroup",
-        repair: "rejoin-at-group-epoch",
-        former: "a KIP-848 group that has only classic members rebalances after one of them \
-                 leaves",
-    }
-    DowngradeWithoutAssigning {
-        edition: 3, revision: 7,
-        source: "GroupMetadataManager.classicGroupJoinToConsumerGroup",
-        former: "a static member that downgrades its group first triggers a new assignment",
-    }
-    ReplacementJoinsLast {
-        edition: 3, revision: 9,
-        source: "ClassicGroup.fromConsumerGroup",
-        former: "the static member that causes a downgrade can become the group leader, although \
-                 the group has other members",
-    }
-    DescribeUnrevokedPartitions {
-        edition: 3, revision: 7,
-        source: "ConsumerGroupMember.asConsumerGroupDescribeMember",
-        former: "the description of a KIP-848 member omits the partitions that it still has to \
-                 revoke",
-    }
-    UpgradeNeedsAssignor {
-        edition: 3, revision: 7,
-        source: "ConsumerGroup.fromClassicGroup",
-        repair: "upgrade-while-forming",
-        former: "a KIP-848 member can join a classic group during that group's first rebalance",
-    }
-    FailedUpgradeKeepsNewMember {
-        edition: 3, revision: 8,
-        source: "GroupMetadataManager.convertToConsumerGroup",
-        former: "after a failed upgrade, a new classic member expires after its session timeout \
-                 instead of five minutes",
-    }
-    RejectedUpgradeEndsRequests {
-        edition: 3, revision: 8,
-        source: "GroupMetadataManager.convertToConsumerGroup",
-        former: "if a classic group has no room for a KIP-848 member, its pending JoinGroup and \
-                 SyncGroup requests are not rejected",
-    }
-    ClassicMemberInheritsAssignor {
-        edition: 3, revision: 8,
-        source: "GroupMetadataManager.classicGroupJoinToConsumerGroup",
-        former: "a static classic member does not inherit the `group.remote.assignor` of the \
-                 KIP-848 member that it replaces",
-    }
-    TransactionalCommitIsNoHeartbeat {
-        edition: 3, revision: 7,
-        source: "OffsetMetadataManager.commitTransactionalOffset",
-        former: "a transactional offset commit extends the session of a classic member",
-    }
-    LoadWithGroupSessionTimeout {
-        edition: 3, revision: 7,
-        source: "GroupMetadataManager.onLoaded",
-        former: "a new coordinator applies a classic member's own session timeout in a KIP-848 \
-                 group",
-    }
-    RejectedJoinHidesOffsets {
-        edition: 3, revision: 7,
-        source: "GroupMetadataManager.maybeDeleteEmptyConsumerGroup",
-        repair: "keep-offsets-visible",
-        former: "an empty KIP-848 group keeps its offsets visible after it has rejected a \
-                 JoinGroup request",
-    }
-    RejectedJoinWritesNothing {
-        edition: 3, revision: 8,
-        source: "GroupMetadataManager.classicGroupJoinToClassicGroup",
-        former: "an empty KIP-848 group that a rejected JoinGroup request has deleted does not \
-                 return after a failover",
-    }
-    StopUnsubscribedTopics {
-        edition: 3, revision: 7,
-        source: "SubscriptionState.isFetchableAndSubscribed",
-        former: "a consumer reads a topic until its partitions are revoked, even after it has \
-                 subscribed to other topics",
-    }
-    FetchErrorIsNotFinal {
-        edition: 3, revision: 9,
-        source: "FetchCollector.handleInitializeErrors",
-        former: "a consumer stops reading a partition after a non-retriable Fetch error",
-    }
-    StickyMovesOnePartition {
-        edition: 3, revision: 9,
-        source: "AbstractStickyAssignor.GeneralAssignmentBuilder",
-        former: "the clients' sticky assignors balance different subscriptions better than \
-                 Kafka's do",
-    }
-    ThrottlePatternResolution {
-        edition: 3, revision: 9,
-        source: "GroupMetadataManager.maybeUpdateRegularExpressions",
-        former: "a coordinator matches new topics against the patterns of a KIP-848 group at \
-                 once, instead of at most every ten seconds",
-    }
-    AwaitRecentRecord {
-        edition: 3, revision: 7,
-        source: "OffsetFetcherUtils.handleListOffsetResponse",
-        repair: "reset-to-log-end",
-        former: "`auto.offset.reset=by_duration` starts at the log end if no record is recent \
-                 enough",
-    }
-    AssignCommitsWhenDue {
-        edition: 3, revision: 7,
-        source: "ClassicKafkaConsumer.assign",
-        former: "`assign` auto-commits before `auto.commit.interval.ms` has elapsed",
-    }
-    RetryWithLatestPositions {
-        edition: 3, revision: 7,
-        source: "CommitRequestManager.autoCommitSyncBeforeRebalanceWithRetries",
-        repair: "retry-same-positions",
-        former: "a KIP-848 member retries the commit before a revocation with its original \
-                 positions",
-    }
-    ReconcileDuringHeartbeat {
-        edition: 3, revision: 7,
-        source: "AbstractMembershipManager.maybeReconcile",
-        repair: "await-heartbeat-response",
-        former: "a KIP-848 member takes no partition while a heartbeat that omits the partition \
-                 is in flight",
-    }
-    UnknownErrorIsFatal {
-        edition: 3, revision: 7,
-        source: "AbstractHeartbeatRequestManager.onErrorResponse",
-        former: "a KIP-848 member retries a heartbeat after UNKNOWN_SERVER_ERROR",
-    }
-    CommitTimesOutInFlight {
-        edition: 3, revision: 7,
-        source: "ConsumerCoordinator.commitOffsetsSync",
-        former: "`commitSync` waits beyond `default.api.timeout.ms` for a request in flight",
-    }
-    CloseAwaitsJoin {
-        edition: 3, revision: 8,
-        source: "AbstractCoordinator.close",
-        former: "a classic consumer that sends no LeaveGroup request exits without waiting for \
-                 its JoinGroup request",
-    }
-    PollTimeoutNeedsCoordinator {
-        edition: 3, revision: 8,
-        source: "AbstractCoordinator.HeartbeatThread",
-        former: "a classic consumer abandons its membership after `max.poll.interval.ms` even \
-                 while it has no coordinator to which it could send LeaveGroup",
-    }
-    LookupBackoffOnWallClock {
-        edition: 3, revision: 8,
-        source: "RequestState.canSendRequest",
-        former: "a KIP-848 member can find a new coordinator while its clock is set back",
-    }
-    ConsumerThreadsRace {
-        edition: 3, revision: 8,
-        source: "AsyncKafkaConsumer.poll",
-        former: "after a clock jump or a pause, a consumer's background thread always runs before \
-                 the application",
-    }
-
-    // Share groups
-    SharePollInterval {
-        edition: 3, revision: 3,
-        source: "AbstractHeartbeatRequestManager.poll",
-        former: "share consumers ignore `max.poll.interval.ms`",
-    }
-    ShareFetchQuota {
-        edition: 3, revision: 3,
-        source: "KafkaApis.handleShareFetchRequest",
-        former: "`consumer_byte_rate` does not limit share consumers",
     }
 }

@@ -23,8 +23,8 @@ pub fn simulate(script: &Script, omitted: Option<Rule>) -> Transcript {
 
 /// Compares a sequence. The random IDs of classic members decide which of them becomes the leader,
 /// their targets and the order in which loaded sessions expire, so Kafka draws other IDs if those
-/// differ. Likewise, the first follower to catch up decides how a reassignment ends, so Kafka draws
-/// another order of fetches.
+/// differ. Likewise, the first follower to catch up decides how a reassignment ends, and the moment
+/// of a cleaning pass decides its range, so Kafka draws other times for those.
 pub fn compare(script: &Script, kafka: &mut MockedKafka) -> Comparison {
     let ours = simulate(script, None);
     let mut run = |seed| {
@@ -44,8 +44,7 @@ pub fn compare(script: &Script, kafka: &mut MockedKafka) -> Comparison {
         let fields =
             ["is leader", "listed members", "skips assignment", "JoinGroup", "members", "target"];
         let may_be_random = fields.iter().any(|field| difference.has_field(field));
-        let may_be_race = script.subject.name == "partitions" && difference.has_field("leader")
-            || difference.has_field("adding");
+        let may_be_race = ["partitions", "cleanup"].contains(&script.subject.name);
         if !(has_classic_member && may_be_random || may_be_race) || seed > last_seed {
             break;
         }

@@ -98,7 +98,7 @@ final class Broker {
         metadata = new KRaftMetadataCache(config.nodeId(), () -> KRaftVersion.KRAFT_VERSION_0);
         LogDirFailureChannel failures = new LogDirFailureChannel(1);
         ControllerChannel channel = new ControllerChannel(cluster.controller, tasks);
-        logs = Logs.create(config, metadata, tasks, cluster.loop, STATS, failures);
+        logs = Logs.create(config, metadata, tasks, cluster.loop, STATS, failures, cluster::drawPause);
         replicas = createReplicaManager(failures, channel);
         groups = new InlineGroups(config, replicas, cluster.loop, tasks, cluster::settle);
         transactions = createTransactionCoordinator();

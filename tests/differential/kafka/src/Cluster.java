@@ -46,6 +46,8 @@ final class Cluster {
     final Set<Integer> isolated = new HashSet<>();
     /** Decides which follower fetches first. With null, the followers fetch in the order of their IDs. */
     Random fetchOrder;
+    /** Shifts the cleaners' passes if it is not null. */
+    Random cleanerPhase;
     private final Map<Integer, Broker> brokers = new TreeMap<>();
     private final List<ApiMessageAndVersion> metadataLog = new ArrayList<>();
     private final Map<String, String> settings;
@@ -159,5 +161,10 @@ final class Cluster {
         List<Broker> followers = new ArrayList<>(brokers.values());
         if (fetchOrder != null) Collections.shuffle(followers, fetchOrder);
         followers.forEach(Broker::fetch);
+    }
+
+    /** Returns the pause of an idle cleaner. The phase of a real cleaner is arbitrary, so a seed shortens some pauses. */
+    long drawPause(long backoffMs) {
+        return cleanerPhase == null || cleanerPhase.nextInt(4) > 0 ? backoffMs : 1 + cleanerPhase.nextLong(backoffMs);
     }
 }

@@ -13,7 +13,9 @@ import org.apache.kafka.common.Uuid;
 import org.apache.kafka.coordinator.group.api.assignor.*;
 import org.apache.kafka.coordinator.group.assignor.RangeAssignor;
 import org.apache.kafka.coordinator.group.assignor.UniformAssignor;
+import org.apache.kafka.coordinator.group.modern.Assignment;
 import org.apache.kafka.coordinator.group.modern.MemberAssignmentImpl;
+import org.apache.kafka.coordinator.group.modern.MemberSubscriptionAndAssignmentImpl;
 
 /**
  * Runs Kafka's assignor, and adopts Tribunal's result if hash order explains the difference.
@@ -70,7 +72,7 @@ public abstract class GuidedAssignor implements ConsumerGroupPartitionAssignor {
         List<String> order = new ArrayList<>(group.memberIds());
         Random random = new Random(0);
         for (int attempt = 0; attempt < ORDERS_TRIED; attempt++) {
-            GroupAssignment result = assignInOrder(group, topics, order);
+            GroupAssignment result = assignInOrder(group, topics, order, order.get(random.nextInt(order.size())));
             boolean isEquivalent = this instanceof Uniform
                 ? summarize(group, result).equals(expected)
                 : order.stream().allMatch(id -> partitions(result.members().get(id)).equals(partitions(members.get(id))));
@@ -80,10 +82,10 @@ public abstract class GuidedAssignor implements ConsumerGroupPartitionAssignor {
         return kafka.assign(group, topics);
     }
 
-    private GroupAssignment assignInOrder(GroupSpec group, SubscribedTopicDescriber topics, List<String> order) {
+    private GroupAssignment assignInOrder(GroupSpec group, SubscribedTopicDescriber topics, List<String> order, String typical) {
         Map<String, String> aliases = new LinkedHashMap<>();
         for (String id : order) aliases.put(id.length() < GENERATED_ID_LENGTH ? id : "generated-" + aliases.size(), id);
-        GroupAssignment result = kafka.assign(new Reordered(group, aliases), topics);
+        GroupAssignment result = kafka.assign(new Reordered(group, aliases, typical), topics);
         Map<String, MemberAssignment> members = new HashMap<>();
         aliases.forEach((alias, id) -> members.put(id, result.members().getOrDefault(alias, Map::of)));
         return new GroupAssignment(members);
@@ -108,7 +110,8 @@ public abstract class GuidedAssignor implements ConsumerGroupPartitionAssignor {
         return partitions;
     }
 
-    private record Reordered(GroupSpec group, Map<String, String> aliases) implements GroupSpec {
+    /** The members in another order. If the group counts as homogeneous, {@code typical} supplies the subscribed topics. */
+    private record Reordered(GroupSpec group, Map<String, String> aliases, String typical) implements GroupSpec {
         @Override
         public Set<String> memberIds() {
             return aliases.keySet();
@@ -131,7 +134,10 @@ public abstract class GuidedAssignor implements ConsumerGroupPartitionAssignor {
 
         @Override
         public MemberSubscription memberSubscription(String id) {
-            return group.memberSubscription(aliases.get(id));
+            MemberSubscription own = group.memberSubscription(aliases.get(id));
+            if (subscriptionType() != SubscriptionType.HOMOGENEOUS) return own;
+            return new MemberSubscriptionAndAssignmentImpl(own.rackId(), own.instanceId(),
+                group.memberSubscription(typical).subscribedTopicIds(), Assignment.EMPTY);
         }
 
         @Override

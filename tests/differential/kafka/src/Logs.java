@@ -3,6 +3,8 @@ package tribunal.differential;
 import java.io.File;
 import java.security.NoSuchAlgorithmException;
 import java.util.List;
+import java.util.function.LongSupplier;
+import java.util.function.LongUnaryOperator;
 import org.apache.kafka.common.record.internal.EndTransactionMarker;
 import org.apache.kafka.common.record.internal.MemoryRecords;
 import org.apache.kafka.common.record.internal.RecordBatch;
@@ -29,7 +31,7 @@ final class Logs {
     private Logs() {}
 
     static LogManager create(KafkaConfig config, KRaftMetadataCache metadata, Tasks tasks, Time time,
-            BrokerTopicStats stats, LogDirFailureChannel failures) {
+            BrokerTopicStats stats, LogDirFailureChannel failures, LongUnaryOperator pause) {
         TransactionLogConfig producers = new TransactionLogConfig(config);
         long backoffMs = config.getLong("log.cleaner.backoff.ms");
         // The cleaner's thread would wait for its backoff in real time, so the event loop does that.
@@ -46,7 +48,7 @@ final class Logs {
                 @Override
                 public void startup() {
                     try {
-                        clean(new CleanerThread(0), tasks, backoffMs);
+                        clean(new CleanerThread(0), tasks, () -> pause.applyAsLong(backoffMs));
                     } catch (NoSuchAlgorithmException error) {
                         throw new IllegalStateException(error);
                     }
@@ -54,7 +56,7 @@ final class Logs {
             });
     }
 
-        /** Gives a transaction marker the time of the mock clock, because {@code KafkaApis} uses the system's clock for it. */
+    /** Gives a transaction marker the time of the mock clock, because {@code KafkaApis} uses the system's clock for it. */
     static MemoryRecords stampMarker(MemoryRecords records, Time time) {
         RecordBatch batch = records.firstBatch();
         if (batch == null || !batch.isControlBatch()) return records;
@@ -62,10 +64,10 @@ final class Logs {
         return MemoryRecords.withEndTransactionMarker(time.milliseconds(), batch.producerId(), batch.producerEpoch(), marker);
     }
 
-    private static void clean(LogCleaner.CleanerThread thread, Tasks tasks, long backoffMs) {
+    private static void clean(LogCleaner.CleanerThread thread, Tasks tasks, LongSupplier backoffMs) {
         CleanerStats before = thread.lastStats();
         thread.doWork();
         boolean hasCleaned = thread.lastStats() != before;
-        tasks.scheduleOnce("cleaner", () -> clean(thread, tasks, backoffMs), hasCleaned ? 1 : backoffMs);
+        tasks.scheduleOnce("cleaner", () -> clean(thread, tasks, backoffMs), hasCleaned ? 1 : backoffMs.getAsLong());
     }
 }

@@ -101,6 +101,7 @@ public final class Main {
     private void reseed(long seed) {
         SeededIds.reseed(seed);
         cluster.fetchOrder = seed == 0 ? null : new Random(seed);
+        cluster.cleanerPhase = seed == 0 ? null : new Random(seed);
     }
 
     private void send(String ticket, int broker, String request) {

@@ -72,13 +72,21 @@ struct Partition {
     down: BTreeSet<i32>,
     isolated: BTreeSet<i32>,
     write: Option<Call>,
+    highest_start: i64,
 }
 
 fn start(script: &Script, session: &mut Session<'_>) -> Box<dyn Player> {
     let topic = session.name("t");
     admin::create_topic(session, &topic, 1, &[1, 2, 3], &script.topic_settings());
     let down = BTreeSet::new();
-    Box::new(Partition { topic, leader: Some(1), down, isolated: BTreeSet::new(), write: None })
+    Box::new(Partition {
+        topic,
+        leader: Some(1),
+        down,
+        isolated: BTreeSet::new(),
+        write: None,
+        highest_start: 0,
+    })
 }
 
 impl Player for Partition {
@@ -128,7 +136,10 @@ impl Player for Partition {
         }
         let ends = (0..=state.leader_epoch).map(|epoch| end_of_epoch(leader, epoch, session));
         let ends = ends.collect::<Vec<_>>().join(" ");
-        session.observe("epoch ends", ends);
+        self.highest_start = self.highest_start.max(start);
+        let is_undone = start < self.highest_start;
+        session
+            .observe(if is_undone { "epoch ends of deleted records" } else { "epoch ends" }, ends);
         for &broker in state.isr_nodes.iter().filter(|broker| !self.down.contains(broker)) {
             let contents = self.replica(broker).read(session, start, false);
             session.observe(&format!("b{broker}/records"), contents.records.join(" "));

@@ -178,10 +178,23 @@ impl ClassicGroup {
                 continue;
             }
             self.reject_waiting(id, member, ErrorCode::RebalanceInProgress, &mut out);
-            out.timers.push((ClassicTimer::Session(id.clone()), Some(self.idle_timeout(member))));
+            if self.followed.contains(Rule::FailedUpgradeKeepsSessions) {
+                self.has_failed_upgrade = true;
+            } else {
+                let timeout = Some(self.idle_timeout(member));
+                out.timers.push((ClassicTimer::Session(id.clone()), timeout));
+            }
         }
         self.members = members;
         out
+    }
+
+    /// Suspends a member's session while its request is pending. Kafka leaves the timer running, and
+    /// ignores it if it fires in the meantime.
+    pub(super) fn suspend_session(&self, id: &MemberId, out: &mut ClassicOutcome) {
+        if !self.followed.contains(Rule::FailedUpgradeKeepsSessions) {
+            out.timers.push((ClassicTimer::Session(id.clone()), None));
+        }
     }
 
     /// Returns the time after which a member without a pending request expires.

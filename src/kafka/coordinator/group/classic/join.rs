@@ -232,8 +232,7 @@ impl ClassicGroup {
         // An earlier pending JoinGroup request from this member came from an abandoned connection,
         // so only the newest request gets a response.
         member.awaiting_join = Some(join.reply_to);
-        // Suspend the session timer until the join phase ends.
-        out.timers.push((ClassicTimer::Session(join.id.clone()), None));
+        self.suspend_session(join.id, out);
         self.maybe_complete_join(rules, out);
     }
 

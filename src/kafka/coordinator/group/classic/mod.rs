@@ -95,6 +95,8 @@ pub struct ClassicGroup {
     generation_topics: SortedSet<String>,
     /// Whether the group expects a SyncGroup request from a member ID that has been replaced.
     awaits_replaced_member: bool,
+    /// Whether a failed upgrade has rejected a request, which can leave a member without a timer.
+    pub(crate) has_failed_upgrade: bool,
     /// The leader's second assignment in this generation, which is stored but never sent.
     second_assignment: Option<SortedMap<MemberId, Vec<NamedPartition>>>,
 }
@@ -166,6 +168,7 @@ impl ClassicGroup {
             followed: Rules::default(),
             generation_topics: SortedSet::new(),
             awaits_replaced_member: false,
+            has_failed_upgrade: false,
             second_assignment: None,
         }
     }

@@ -68,7 +68,7 @@ impl ClassicGroup {
         if let Some(member) = self.members.get_mut(&request.member) {
             member.awaiting_sync = Some(reply_to);
             member.has_synced = true;
-            out.timers.push((ClassicTimer::Session(request.member.clone()), None));
+            self.suspend_session(&request.member, out);
         }
         if self.leader.as_ref() != Some(&request.member) {
             return;

@@ -163,25 +163,35 @@ impl<'a> UpdateDraft<'a> {
     fn maybe_bump_epoch(&mut self) {
         let version = self.environment.topics.version();
         let is_first = self.group.epoch.epoch == 0;
+        // The resolution of a new pattern bumps the epoch later.
+        let bumps = self.has_new_subscription && !self.awaits_pattern();
         // Most heartbeats return early, because the topic metadata hash cannot change unless the
         // metadata or a subscription has changed.
-        if !self.has_new_subscription && !is_first && self.group.metadata_version == Some(version) {
+        if !bumps && !is_first && self.group.metadata_version == Some(version) {
             return;
         }
         let subscribed = self.subscribed();
         let metadata_hash =
             compute_metadata_hash(&subscribed.partitions(self.members().into_values()));
         self.decision.metadata_seen = Some(version);
-        if self.has_new_subscription || is_first || metadata_hash != self.group.epoch.metadata_hash
-        {
+        if bumps || is_first || metadata_hash != self.group.epoch.metadata_hash {
             self.epoch = GroupEpoch { epoch: self.group.epoch.epoch + 1, metadata_hash };
             self.decision.records.push(ConsumerRecord::Group(Some(self.epoch)));
         }
     }
 
+    /// Returns whether the member keeps its topic names and has a pattern that is not resolved yet.
+    fn awaits_pattern(&self) -> bool {
+        self.group.rules.contains(Rule::ResolvePatternsAfterHeartbeat)
+            && self.metadata.topics == self.before.metadata.topics
+            && self.metadata.pattern.as_ref().is_some_and(|it| !self.group.is_resolved(it))
+    }
+
     fn subscribed(&self) -> SubscribedTopics<'_> {
         let mut subscribed = SubscribedTopics::new(self.group, self.environment.topics);
-        if let Some((text, pattern)) = &self.new_pattern {
+        if let Some((text, pattern)) = &self.new_pattern
+            && !self.group.rules.contains(Rule::ResolvePatternsAfterHeartbeat)
+        {
             subscribed.resolve(text, pattern);
         }
         subscribed
@@ -240,12 +250,12 @@ impl<'a> UpdateDraft<'a> {
             assigned.push((member.member, (*target).clone()));
         }
         self.decision.records.push(ConsumerRecord::TargetEpoch(Some(self.epoch.epoch)));
-        self.decision.facts.push(facts::assignment_decided(
-            self.group,
-            self.epoch.epoch,
-            assignor,
-            assigned,
-        ));
+        // Kafka's new group already has an empty target, so this one does not delay the next.
+        if !(self.group.epoch.epoch == 0 && self.awaits_pattern()) {
+            let epoch = self.epoch.epoch;
+            let decided = facts::assignment_decided(self.group, epoch, assignor, assigned);
+            self.decision.facts.push(decided);
+        }
         member_target
     }
 
@@ -276,9 +286,17 @@ impl<'a> UpdateDraft<'a> {
         let subscribed = self.subscribed();
         let metadata = self.members();
         let topics: SortedMap<TopicId, u32> = subscribed.partitions(metadata.values().copied());
+        // Until the pattern is resolved, Kafka still assumes that all members have one subscription.
+        // The member then gets a target that it cannot take, and nobody reads those partitions.
+        let others = || metadata.iter().filter(|(id, _)| ***id != self.id).map(|(_, it)| *it);
+        let common = others().next().filter(|first| {
+            let is_same =
+                |it: &MemberMetadata| it.topics == first.topics && it.pattern == first.pattern;
+            self.has_new_subscription && self.awaits_pattern() && others().all(is_same)
+        });
         let members = metadata.into_iter().map(|(id, metadata)| MemberSpec {
             member: id.clone(),
-            topics: subscribed.for_member(metadata),
+            topics: subscribed.for_member(common.unwrap_or(metadata)),
             owned: self.previous_target(id).map(|target| target.to_vec()).unwrap_or_default(),
         });
         AssignmentSpec { members: members.collect(), topics }

@@ -38,6 +38,7 @@ mod leave;
 mod member;
 mod member_update;
 mod migration;
+mod patterns;
 mod reconcile;
 mod record;
 mod state;

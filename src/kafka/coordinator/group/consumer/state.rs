@@ -14,6 +14,7 @@ use tribunal_model::sorted::{SortedMap, StableSort};
 
 use super::Environment;
 use super::member::{CurrentAssignment, Member, MemberMetadata};
+use super::patterns::Matches;
 use super::record::{ConsumerRecord, GroupEpoch};
 use super::subscribed_topics::PatternResolution;
 use tribunal_model::event::{GroupId, GroupState, InstanceId, MemberId};
@@ -37,8 +38,10 @@ pub struct ConsumerGroup {
     pub(super) patterns: SortedMap<String, Pattern>,
     /// The metadata version that was last used to resolve the subscribed topics.
     pub(super) metadata_version: Option<u64>,
-    /// The topics that the patterns can match. With `None`, they can match every topic.
+    /// The topics that the patterns can match in revision 9. With `None`, they can match all.
     pub(super) resolution: Option<PatternResolution>,
+    /// The topics of each pattern. With `None`, the patterns have not been resolved since the load.
+    pub(super) matches: Option<Matches>,
     /// The time at which this coordinator last computed a target assignment.
     pub(in crate::coordinator) assigned_at: Option<Instant>,
     /// The partitions that each member most recently reported to this coordinator, in sorted order.
@@ -62,6 +65,7 @@ impl ConsumerGroup {
             patterns: SortedMap::new(),
             metadata_version: None,
             resolution: None,
+            matches: None,
             assigned_at: None,
             reported: SortedMap::new(),
             rules: Rules::default(),

@@ -4,29 +4,23 @@
 //! Invariant: the hash changes when a subscribed topic is created, deleted, recreated or given more
 //! partitions. A changed hash bumps the group epoch and triggers a new target assignment.
 //!
-//! A coordinator matches new topics against a group's patterns at most every ten seconds
-//! (`GroupMetadataManager.maybeUpdateRegularExpressions`).
-//!
-//! Kafka differs: Kafka resolves patterns on a separate thread and persists the result, so a member
-//! learns of it one heartbeat later. A new pattern also waits for the ten seconds. The simulator's
-//! hash does not include racks.
+//! Kafka differs: the simulator's hash does not include racks.
 
 use std::sync::Arc;
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
-use tribunal_model::time::{Duration, Instant};
+use tribunal_model::time::Instant;
 
 use super::member::MemberMetadata;
+use super::patterns::{Matches, RESOLUTION_INTERVAL};
 use super::state::ConsumerGroup;
 use crate::coordinator::topics::TopicsView;
 use tribunal_model::event::MemberId;
 use tribunal_model::ids::TopicId;
 use tribunal_model::pattern::Pattern;
 
-/// The least time between two resolutions of a group's patterns. Kafka also hard-codes this value.
-const RESOLUTION_INTERVAL: Duration = Duration::from_secs(10);
-
-/// The topics that existed when a group's patterns were last resolved.
+/// The topics that existed when a group's patterns were last resolved, in runs without
+/// `Rule::ResolvePatternsAfterHeartbeat`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct PatternResolution {
     at: Instant,
@@ -62,20 +56,27 @@ impl ConsumerGroup {
 pub(super) struct SubscribedTopics<'a> {
     topics: &'a TopicsView,
     resolution: Option<&'a PatternResolution>,
+    matches: Option<&'a Matches>,
     by_pattern: SortedMap<&'a str, Vec<TopicId>>,
 }
 
 impl<'a> SubscribedTopics<'a> {
     /// Resolves all of the group's patterns against the given topics.
     pub(super) fn new(group: &'a ConsumerGroup, topics: &'a TopicsView) -> Self {
-        let resolution = group.resolution.as_ref();
-        let mut subscribed = Self { topics, resolution, by_pattern: SortedMap::new() };
+        let (resolution, matches) = (group.resolution.as_ref(), group.matches.as_ref());
+        let mut subscribed = Self { topics, resolution, matches, by_pattern: SortedMap::new() };
         group.patterns.iter().for_each(|(text, pattern)| subscribed.resolve(text, pattern));
         subscribed
     }
 
     /// Resolves one pattern, such as the pattern of a member that is about to be added.
     pub(super) fn resolve(&mut self, text: &'a str, pattern: &Pattern) {
+        if let Some(matches) = self.matches {
+            let names = matches.names.get(&text.to_owned()).into_iter().flat_map(|it| it.iter());
+            let existing = names.filter_map(|name| Some(self.topics.topic(name)?.0));
+            self.by_pattern.insert(text, existing.collect());
+            return;
+        }
         let is_known =
             |name: &str| self.resolution.is_none_or(|last| last.names.contains(&name.to_owned()));
         let matching =

@@ -16,6 +16,7 @@ const STEPS: &[(usize, &str)] = &[
     (3, "end-transaction {commit|commit|abort}"),
     (6, "lose M"),
     (2, "late M"),
+    (8, "distort M {previous|previous|first|next|current} {all|none|owned}"),
     (2, "give-up M"),
     (8, "busy M"),
     (5, "subscribe M {a|ab|b}"),
@@ -33,7 +34,8 @@ pub fn generate(generator: &mut Generator, protocols: &[&str]) {
     generator.set(4, "group.consumer.assignment.interval.ms=0");
     generator.set(10, "{group.max.size|group.consumer.max.size}=2");
     generator.set(6, "group.consumer.migration.policy={upgrade|downgrade|disabled}");
-    let members = ["A", "B", "C"].map(|name| (name, generator.pick(&["", "", "static"])));
+    let kinds: &[&str] = generator.pick(&[&["", "", "static"][..], &["", "static", "static"]]);
+    let members = ["A", "B", "C"].map(|name| (name, generator.pick(kinds)));
     let classic_assignor = generator.pick(&[
         "",
         "assignor=cooperative-sticky",
@@ -41,7 +43,12 @@ pub fn generate(generator: &mut Generator, protocols: &[&str]) {
     ]);
     // A tie between two server-side assignors depends on the history of a hash map.
     let server_assignor = generator.pick(&["", "", "assignor=range", "{|assignor=range}"]);
-    let topics = generator.pick(&["", "", "topics=ab", "topics={a|b|ab}"]);
+    let has_patterns = protocols == ["consumer"] && generator.below(4) == 0;
+    let topics = if has_patterns {
+        generator.pick(&["topics=[ab]", "topics={[a]|[ab]|b}"])
+    } else {
+        generator.pick(&["", "", "topics=ab", "topics={a|b|ab}"])
+    };
     let tests_expiry = generator.below(8) == 0;
     if tests_expiry {
         generator.set(1, "offsets.retention.check.interval.ms=100");
@@ -55,9 +62,17 @@ pub fn generate(generator: &mut Generator, protocols: &[&str]) {
         if step.contains('M') && (running.insert(name) || step == "start M") {
             let protocol = generator.pick(protocols);
             let assignor = if protocol == "classic" { classic_assignor } else { server_assignor };
-            generator.add(&format!("start {name} {protocol} {kind} {assignor} {topics}"));
+            // The order of the member IDs is independent of the order of the instance IDs.
+            let id = if protocol == "classic" { "" } else { "{|id=x|id=y|id=z}" };
+            generator.add(&format!("start {name} {protocol} {kind} {assignor} {topics} {id}"));
             continue;
         }
+        let step = match step {
+            // Tribunal does not persist the topics of a pattern.
+            "failover" if has_patterns => "wait 3000",
+            _ if has_patterns && step.starts_with("subscribe") => "subscribe M {a|[a]|[b]|[ab]}",
+            _ => step,
+        };
         if step == "close M" {
             running.remove(name);
         }

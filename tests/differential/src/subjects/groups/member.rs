@@ -40,6 +40,8 @@ impl Display for Partition {
 pub struct Member {
     pub label: String,
     pub identity: Identity,
+    /// The epochs or generations that the member has had, oldest first.
+    epochs: Vec<i32>,
     pub next: Request,
     /// The letters of the subscribed topics. In brackets, they are a regular expression.
     pub subscription: String,
@@ -55,14 +57,16 @@ pub struct Member {
 }
 
 impl Member {
-    /// Reads `start NAME classic|consumer [static] [assignor=A/B] [topics=ab]`.
+    /// Reads `start NAME classic|consumer [static] [assignor=A/B] [topics=ab] [id=PREFIX]`.
     pub fn new(step: &Step, number: usize, id_suffix: &str) -> Self {
         let label = format!("{}{number}", step.word(0));
         let is_classic = step.has("classic");
         let assignors = step.option("assignor").or(is_classic.then_some("range"));
+        let member_id = format!("{}{label}{id_suffix}", step.option("id").unwrap_or_default());
         Self {
+            epochs: Vec::new(),
             identity: Identity {
-                member_id: if is_classic { String::new() } else { format!("{label}{id_suffix}") },
+                member_id: if is_classic { String::new() } else { member_id },
                 instance_id: step.has("static").then(|| step.word(0).to_owned()),
                 epoch: if is_classic { -1 } else { 0 },
             },
@@ -92,6 +96,30 @@ impl Member {
         if self.next != Request::ConsumerGroupHeartbeat {
             self.next = Request::JoinGroup;
         }
+    }
+
+    /// Returns a copy of the member that breaks its protocol, as `distort NAME` describes: with the
+    /// `previous`, `first` or `next` epoch, and with `all` partitions of a topic or `none`.
+    pub(super) fn distorted(&self, step: &Step, shared: &Shared) -> Self {
+        let mut copy = self.clone();
+        copy.handle_timeout();
+        let epoch = match step.word(1) {
+            "previous" => self.epochs.iter().rev().nth(1).copied(),
+            "first" => self.epochs.first().copied(),
+            "next" => self.epochs.last().map(|epoch| epoch + 1),
+            _ => None,
+        };
+        copy.identity.epoch = epoch.unwrap_or(self.identity.epoch);
+        if step.has("none") {
+            copy.owned.clear();
+        } else if step.has("all") {
+            let ids = shared.topic_names.iter().filter(|(_, name)| **name == 'a');
+            let all =
+                |(&topic_id, &topic)| (0..4).map(move |index| Partition { topic, topic_id, index });
+            copy.owned = ids.flat_map(all).collect();
+        }
+        copy.target.clone_from(&copy.owned);
+        copy
     }
 
     pub fn handle_timeout(&mut self) {
@@ -137,6 +165,9 @@ impl Member {
             }
         };
         self.observe(session, &format!("{request:?}"), error_name(code));
+        if self.identity.epoch > 0 && self.epochs.last() != Some(&self.identity.epoch) {
+            self.epochs.push(self.identity.epoch);
+        }
         match ErrorCode::from_number(code) {
             _ if code == 0 => {}
             Some(

@@ -1,7 +1,8 @@
 //! A consumer group with members of both protocols, its offsets, and the topics `a` and `b`.
 //!
 //! The members follow their protocol, so `step A` sends whatever A would send next. `start A`
-//! starts a new process, and the previous one continues under the name `a`.
+//! starts a new process, and the previous one continues under the name `a`. `distort A` sends that
+//! request with a wrong epoch or wrong partitions.
 
 mod classic;
 mod consumer;
@@ -100,7 +101,7 @@ fn start(_: &Script, session: &mut Session<'_>) -> Box<dyn Player> {
 
 impl Player for Group {
     fn act(&mut self, step: &Step, session: &mut Session<'_>) {
-        state::prefer_target(&self.shared, session);
+        state::prefer_target(step, &self.shared, session);
         let broker = self.shared.coordinator.leader;
         match step.operation.as_str() {
             "failover" => self.shared.coordinator.fail_over(session),
@@ -190,16 +191,20 @@ impl Group {
                 member.handle_timeout();
             }
             _ if self.pending.iter().any(|it| it.member == index && !it.is_lost) => {}
-            "start" | "step" | "subscribe" | "busy" | "lose" | "late" => {
+            "start" | "step" | "subscribe" | "busy" | "lose" | "late" | "distort" => {
                 if operation == "subscribe" {
                     member.subscribe(step.word(1));
                 }
                 // A busy member sends a heartbeat before it has reacted to a rebalance.
-                let (request, call) = member.send(operation == "busy", &self.shared, session);
+                let (request, call) = if operation == "distort" {
+                    member.distorted(step, &self.shared).send(false, &self.shared, session)
+                } else {
+                    member.send(operation == "busy", &self.shared, session)
+                };
                 // A late request is one that the member had abandoned before its previous one.
-                let is_lost = matches!(operation, "lose" | "late");
+                let is_lost = matches!(operation, "lose" | "late" | "distort");
                 self.pending.push(Pending { member: index, request, call, is_lost });
-                if operation == "lose" {
+                if matches!(operation, "lose" | "distort") {
                     member.handle_timeout();
                 }
                 if matches!(request, Request::JoinGroup | Request::ConsumerGroupHeartbeat) {

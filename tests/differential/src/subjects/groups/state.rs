@@ -8,9 +8,10 @@ use super::Shared;
 use super::classic::read_assignment;
 
 use crate::offsets::GROUP;
+use crate::script::Step;
 use crate::session::{Session, error_name, only, sorted};
 
-pub(super) fn prefer_target(shared: &Shared, session: &mut Session<'_>) {
+pub(super) fn prefer_target(step: &Step, shared: &Shared, session: &mut Session<'_>) {
     let Some(mut target) = session.preferred.targets.get(&session.step_index()).cloned() else {
         return;
     };
@@ -19,7 +20,10 @@ pub(super) fn prefer_target(shared: &Shared, session: &mut Session<'_>) {
     for (member, _) in &mut target {
         match shared.labels.iter().find(|(id, label)| !id.is_empty() && *label == member) {
             Some((id, _)) => member.clone_from(id),
-            None if has_unknown => member.push_str(&session.preferred.id_suffix),
+            None if has_unknown && member != "?" => {
+                let prefix = step.option("id").unwrap_or_default();
+                *member = format!("{prefix}{member}{}", session.preferred.id_suffix);
+            }
             None => "?".clone_into(member),
         }
     }

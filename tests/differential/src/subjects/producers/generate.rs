@@ -12,6 +12,13 @@ fn add_steps(generator: &mut Generator, names: &str, steps: &[(usize, &str)]) {
     for _ in 0..LENGTH {
         let step = generator.weighted(steps);
         generator.add(&step.replace('X', names).replace('R', RECORDS));
+        // A replaced process often goes on with any kind of request before its successor does.
+        if let Some(restarted) = step.strip_prefix("restart {").and_then(|it| it.get(..1))
+            && generator.below(2) == 0
+        {
+            let next = generator.pick(&["bump X", "send X R", "{commit|abort} X", "offset X"]);
+            generator.add(&next.replace('X', &restarted.to_lowercase()).replace('R', RECORDS));
+        }
     }
 }
 
