@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tribunal_model::config::Strategy;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::GroupId;
-use tribunal_model::internal::Rules;
+use tribunal_model::internal::{Rule, Rules};
 use tribunal_model::protocol::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 
 use crate::client::assignor::{Assignment, AssignorMember, assign_by_rules};
@@ -18,7 +18,7 @@ pub use crate::replica::recorded::{LeaderInput, LeaderStep};
 #[must_use]
 pub fn new_consumer_group(id: GroupId, rules: Rules) -> ConsumerGroup {
     let mut group = ConsumerGroup::new(id);
-    group.rules = rules;
+    group.rules = without_coordinator(rules);
     group
 }
 
@@ -30,7 +30,12 @@ pub fn upgrade_consumer_group(
     environment: Environment<'_>,
     rules: Rules,
 ) -> Result<Decision<ConsumerGroupHeartbeatResponse>, ErrorCode> {
-    ConsumerGroup::upgrade_with(id, classic, request, environment, rules)
+    ConsumerGroup::upgrade_with(id, classic, request, environment, without_coordinator(rules))
+}
+
+/// Only a coordinator can resolve a pattern after a heartbeat.
+fn without_coordinator(rules: Rules) -> Rules {
+    rules.with(Rule::ResolvePatternsAfterHeartbeat, false)
 }
 
 /// Like [`assign`](crate::client::assignor::assign), for a group leader that follows `rules`.

@@ -178,7 +178,7 @@ impl ClassicGroup {
                 continue;
             }
             self.reject_waiting(id, member, ErrorCode::RebalanceInProgress, &mut out);
-            if self.followed.contains(Rule::FailedUpgradeKeepsSessions) {
+            if self.followed.contains(Rule::FailedUpgradeKeepsSessions) && !member.is_new {
                 self.has_failed_upgrade = true;
             } else {
                 let timeout = Some(self.idle_timeout(member));
