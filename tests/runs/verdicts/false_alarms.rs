@@ -65,6 +65,15 @@ fn corrupted_log_that_was_never_synced_may_vanish_in_power_failure() {
     assert_eq!(status(&outcome, "recovery-prefix"), Status::Ok);
 }
 
+/// The near miss is `log_that_vanishes_in_crash_is_violation_only_if_it_was_flushed`, in which the
+/// partition stays on the broker.
+#[test]
+fn new_log_may_replace_one_that_was_offline_while_its_partition_moved_away() {
+    let text = include_str!("../../data/differences/second-log.toml");
+    let outcome = Trial::new(&Scenario::read(text, "second-log.toml").unwrap()).run(1);
+    assert_eq!(status(&outcome, "recovery-prefix"), Status::Ok);
+}
+
 /// The third record of the first incarnation is delayed, and is stored between the two records of
 /// the second incarnation.
 #[test]

@@ -11,6 +11,7 @@
 //!   since the last truncation, the truncated records may reappear.
 //! * A deletion is reported before it is durable, so a deleted log may reappear until a new log is
 //!   created.
+//! * A new log may replace one that was not loaded when its partition moved to other brokers.
 //! * A partially failed write is not reported, but some of its data may be on disk.
 //! * After a sync falsely reports success, only data covered by a later sync is considered durable.
 //! * A violation is withdrawn if the disk reports a faulty read at the same instant.

@@ -510,6 +510,7 @@ impl PartitionLedger {
             let is_released =
                 !after.contains(broker) && (before.contains(broker) || replica.has_registered);
             replica.is_suspect &= !is_released;
+            replica.is_stray |= replica.awaits_recovery && !facts.replicas.contains(&broker);
         }
         // Clients stop using the old leader as soon as they learn the new epoch, even if that
         // leader has not resigned.

@@ -94,6 +94,9 @@ pub(in crate::check) struct ReplicaLog {
     pub(in crate::check) is_offline: bool,
     /// Whether the process has restarted without yet reporting a recovery of this log.
     pub(in crate::check) awaits_recovery: bool,
+    /// Whether the partition has moved away from the replica while its log was not loaded, so that
+    /// the broker could not report its deletion.
+    pub(in crate::check) is_stray: bool,
     /// Whether the replica has become a leader or follower since its process started.
     pub(in crate::check) has_role: bool,
     /// Whether a write partially failed, so that the disk may hold more records than were reported.
@@ -147,6 +150,7 @@ impl ReplicaLog {
             loss_epoch: None,
             is_offline: false,
             awaits_recovery: false,
+            is_stray: false,
             has_role: false,
             has_partial_write: false,
             isr_state: LeaderIsrState::default(),

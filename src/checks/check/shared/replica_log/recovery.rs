@@ -52,6 +52,7 @@ impl ReplicaLog {
         self.stop_comparing_below(committed_log, self.start.max(old.compare_from));
         self.high_watermark = recovery.high_watermark;
         (self.is_offline, self.has_partial_write, self.awaits_recovery) = (false, false, false);
+        self.is_stray = false;
         self.epoch_cache = EpochModel::from_recovered(&recovery.epochs);
         // A clean shutdown flushes every log before it writes the clean shutdown marker file
         // (`LogManager.shutdown`).

@@ -69,8 +69,13 @@ impl SharedState {
                 self.compare_isr(checks, *partition);
             }
             // If a new log replaces an existing log, all records were lost, as if an empty log had
-            // been recovered.
+            // been recovered. A stray log counts as deleted instead.
             LogFact::LogCreated { partition } => {
+                let ledger = self.ledger.partition_mut(*partition);
+                if ledger.replica(event.process).is_some_and(|replica| replica.is_stray) {
+                    ledger.delete_replica(event.process);
+                    checks.notify(self, ObservedChange::LogDeleted { partition: *partition });
+                }
                 let replica = self.ledger.partition_mut(*partition).replica(event.process);
                 if replica.is_some_and(|replica| replica.end() > Offset::ZERO) {
                     self.recover(checks, &RecoveryFacts::empty(*partition));
