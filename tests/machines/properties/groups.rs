@@ -404,6 +404,12 @@ proptest! {
                     );
                     assert!(is_persisted(&found), "{found:?}");
                 }
+                // As in Kafka, a rejected JoinGroup request deletes an empty KIP-848 group only
+                // from memory (`Rule::RejectedJoinWritesNothing`).
+                None if steps.iter().any(|it| matches!(it, Step::Join { is_new: false, .. })) => {
+                    let returned = after.map(|group| (group.kind, group.state));
+                    assert!(matches!(returned, None | Some((GroupKind::Consumer, GroupState::Empty))));
+                }
                 settled => assert_eq!(settled, after),
             }
         }

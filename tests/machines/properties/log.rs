@@ -14,8 +14,9 @@ use tribunal::record::{BatchBuilder, RecordBatch, restamp};
 use tribunal::sim::disk::SimDisk;
 use tribunal::time::Timestamp;
 
+use tribunal_model::internal::Rule;
 use tribunal_tests::fixtures::topic_config;
-use tribunal_tests::{Harness, TestDisk, cases, quick_or};
+use tribunal_tests::{Harness, TestDisk, cases, quick_or, without_rule};
 
 const PARTITION: TopicPartition =
     TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
@@ -390,12 +391,15 @@ proptest! {
 
     #[test]
     fn log_matches_reference_model(ops in vec(op(), 1..40)) {
-        let mut trial = Trial::new();
-        for op in &ops {
-            trial.step(op);
-            trial.assert_matches_model();
-        }
-        assert_recovery_is_stable(&mut trial);
+        // The model has consecutive offsets. The properties in `recovery` cover a log with a gap.
+        without_rule(Some(Rule::KeepGapBetweenSegments), || {
+            let mut trial = Trial::new();
+            for op in &ops {
+                trial.step(op);
+                trial.assert_matches_model();
+            }
+            assert_recovery_is_stable(&mut trial);
+        });
     }
 
     #[test]
