@@ -47,6 +47,9 @@ pub fn incident_json(incident: &Incident) -> Value {
                 "advice": mechanism.advice
             })
         }),
+        "waited": Vec::from_iter(incident.waited.iter().map(|part| {
+            json!({ "length_us": part.length.0, "reason": part.reason, "origins": part.origins })
+        })),
         "steps": incident.steps().iter().map(|step| step.0).collect::<Vec<_>>(),
         "timeline": timeline.collect::<Vec<_>>(),
         "trigger": { "status": status, "faults": faults },

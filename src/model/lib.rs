@@ -23,3 +23,4 @@ mod rules;
 pub mod security;
 pub mod sorted;
 pub mod time;
+mod waits;

@@ -166,6 +166,8 @@ pub(super) struct Slot {
     pub pauses: u32,
     /// Whether the process is still handling its last input.
     pub is_busy: bool,
+    /// Whether a slow disk has prolonged the handling of that input.
+    pub is_stalled: bool,
     /// The effects of the last input, such as outgoing messages. The effects are applied when the
     /// process finishes handling that input.
     pub pending_effects: Vec<Effect>,
@@ -284,6 +286,7 @@ impl Slot {
             is_protocol_switched: false,
             release: None,
             last_sender: None,
+            is_stalled: false,
         }
     }
 

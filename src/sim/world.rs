@@ -24,6 +24,7 @@ mod report;
 mod service;
 mod skipping;
 mod turns;
+mod waits;
 
 use std::ops::ControlFlow;
 use std::panic::Location;
@@ -470,7 +471,7 @@ impl World {
         }
         let end = self.env.now.plus(PROCESSING_TIME).plus(latency);
         let slot = &mut self.slots[index];
-        slot.is_busy = true;
+        (slot.is_busy, slot.is_stalled) = (true, is_stalled || latency >= STALL_THRESHOLD);
         slot.deadline = deadline;
         assert!(slot.pending_effects.is_empty(), "a free process has no pending effects");
         if !out.effects.is_empty() {
@@ -481,7 +482,7 @@ impl World {
         // A busy process handles no inputs, so an expired deadline does not fire until the process
         // is free.
         slot.set_deadline_timer(end, &mut self.env);
-        if is_stalled || latency >= STALL_THRESHOLD {
+        if slot.is_stalled {
             slot.set_heartbeat_timer(heartbeat, &mut self.env);
         }
     }

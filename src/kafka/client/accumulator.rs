@@ -22,6 +22,7 @@ use super::queue_id::QueueId;
 use tribunal_model::config::{BatchSplit, ProducerConfig};
 use tribunal_model::context::{ClockJump, NewRecord};
 use tribunal_model::ids::LeaderEpoch;
+use tribunal_model::ids::TopicPartition;
 use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
 
 /// The size of a batch header, in bytes.
@@ -200,6 +201,18 @@ impl Accumulator {
     /// Unmutes a partition after its in-flight request has completed or been lost.
     pub(super) fn unmute(&mut self, queue: QueueId) {
         self.queue(queue).is_muted = false;
+    }
+
+    pub(super) fn is_muted(&self, queue: QueueId) -> bool {
+        self.queues.get(&queue).is_some_and(|queue| queue.is_muted)
+    }
+
+    /// Returns a partition's oldest unfinished batch, which may be in flight.
+    pub(super) fn oldest_for(
+        &self,
+        partition: TopicPartition,
+    ) -> Option<(BatchKey, &ProducerBatch)> {
+        self.batches.iter().find(|(_, it)| it.partition == partition).map(|(key, it)| (*key, it))
     }
 
     /// Returns the first batch in a partition's queue.

@@ -31,7 +31,7 @@ use tribunal_model::context::{
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, SentRecord};
 use tribunal_model::ids::{PartitionIndex, SendId, TopicPartition};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::{Rule, WriteWait};
 use tribunal_model::record::digest;
 use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
 
@@ -106,6 +106,10 @@ impl Producer {
 
     pub(super) fn is_transactional(&self) -> bool {
         self.setup.config.transactional_id.is_some()
+    }
+
+    pub(crate) fn write_wait(&self, partition: TopicPartition) -> Option<WriteWait> {
+        self.sender.write_wait(partition)
     }
 
     /// Returns `true` if no send is waiting for metadata or memory.

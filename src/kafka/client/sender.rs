@@ -22,6 +22,7 @@ mod load;
 mod outcome;
 mod producer_id;
 mod transaction;
+mod waits;
 
 use super::timers;
 use std::sync::Arc;

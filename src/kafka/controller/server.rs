@@ -26,7 +26,7 @@ use tribunal_model::context::{Command, Context, IdleSkip, Input, Machine, Messag
 use tribunal_model::dispatch;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::Purpose;
-use tribunal_model::ids::{Offset, ProcessId};
+use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId};
 use tribunal_model::internal::Rules;
 use tribunal_model::protocol::{Request, Responder};
 use tribunal_model::time::{Instant, Timers};
@@ -194,5 +194,13 @@ impl Controller {
             // The remaining requests are meant for brokers, and a controller does not serve them.
             _ => {}
         }
+    }
+}
+
+impl Controller {
+    /// Returns the epoch and the committed metadata of an active controller.
+    pub(crate) fn active_image(&self) -> Option<(LeaderEpoch, &MetadataImage)> {
+        let Activation::Active { epoch } = self.role else { return None };
+        Some((epoch, &self.committed))
     }
 }

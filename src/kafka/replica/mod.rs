@@ -166,6 +166,7 @@ mod preferred;
 pub mod purgatory;
 pub mod read;
 pub(crate) mod recorded;
+mod waits;
 
 use tribunal_model::config::{EpochFencing, Rack, Truncation, Variants};
 use tribunal_model::ids::{BrokerEpoch, BrokerId};

@@ -24,6 +24,7 @@ use tribunal_model::sorted::SortedMap;
 use super::partitions::Partitions;
 use tribunal_model::context::{Context, IdleSkip, ReplyTo};
 use tribunal_model::error::ErrorCode;
+use tribunal_model::event::ConnectionNumber;
 use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::protocol::{
     FetchRequest, NamedPartition, ProduceResponse, ProducedPartition, Response,
@@ -133,6 +134,15 @@ pub enum Expired {
 }
 
 impl Purgatory {
+    /// Returns the uncommitted writes of the delayed Produce requests on a connection.
+    pub(crate) fn pending_produces(
+        &self,
+        connection: ConnectionNumber,
+    ) -> impl Iterator<Item = &PendingProduce> {
+        let own = self.produces.values().filter(move |it| it.reply_to.connection == connection);
+        own.flat_map(|produce| &produce.open)
+    }
+
     /// Delays a Fetch request for at most its `max_wait`.
     pub fn delay_fetch(
         &mut self,

@@ -54,7 +54,7 @@ pub(super) struct ConnectionAttempt {
     lost_syns: usize,
     /// The time at which the client's connection setup timeout expires.
     deadline: Instant,
-    block_reason: BlockReason,
+    pub(super) block_reason: BlockReason,
     /// The requests that are waiting for the connection, in send order.
     queued: VecDeque<BoxedMessage>,
 }

@@ -44,8 +44,8 @@ pub(super) struct ResponseFaults {
     rules: Vec<ResponseRule>,
     /// The in-progress calls whose responses will be affected.
     affected: SortedMap<ConnectionNumber, CallFaults>,
-    /// The delayed responses, each with the server that will send it.
-    delayed: SortedMap<ConnectionNumber, (ProcessIndex, Outgoing)>,
+    /// The delayed responses, each with the server that will send it and the first fault.
+    delayed: SortedMap<ConnectionNumber, (ProcessIndex, Outgoing, FaultIndex)>,
     /// The calls from external clients that do not map to exactly one simulated request.
     calls: SortedMap<ConnectionNumber, MultiRequestCall>,
 }
@@ -139,10 +139,10 @@ impl ResponseFaults {
         let unsent = self
             .delayed
             .values()
-            .filter(|(from, _)| *from == server)
-            .map(|(_, outgoing)| outgoing.clone())
+            .filter(|(from, ..)| *from == server)
+            .map(|(_, outgoing, _)| outgoing.clone())
             .collect();
-        self.delayed.retain(|_, (from, _)| *from != server);
+        self.delayed.retain(|_, (from, ..)| *from != server);
         unsent
     }
 
@@ -232,7 +232,12 @@ impl Transport {
         &mut self,
         connection: ConnectionNumber,
     ) -> Option<(ProcessIndex, Outgoing)> {
-        self.response_faults.delayed.remove(&connection)
+        self.response_faults.delayed.remove(&connection).map(|(server, it, _)| (server, it))
+    }
+
+    /// Returns the fault that is delaying the response on a connection.
+    pub(super) fn response_delay(&self, connection: ConnectionNumber) -> Option<FaultIndex> {
+        self.response_faults.delayed.get(&connection).map(|(.., fault)| *fault)
     }
 
     /// Sends an error response if a fault rejects a request that the server has just read.
@@ -332,7 +337,7 @@ impl Transport {
             env.emit(env.id(server), causal_context, fact);
             env.add_impact(Some(*fault), |impact| impact.delayed += 1);
         }
-        if wait > Duration::ZERO {
+        if let Some(&(fault, _)) = call_faults.delays.first().filter(|_| wait > Duration::ZERO) {
             // If the response is both delayed and dropped, drop it after the delay.
             if call_faults.drop.is_some() {
                 self.response_faults.affected.insert(
@@ -340,7 +345,7 @@ impl Transport {
                     CallFaults { drop: call_faults.drop, ..CallFaults::default() },
                 );
             }
-            self.response_faults.delayed.insert(connection, (server, outgoing));
+            self.response_faults.delayed.insert(connection, (server, outgoing, fault));
             env.schedule_fault(env.now.plus(wait), FaultTask::DelayedResponse(connection));
             return None;
         }

@@ -78,7 +78,7 @@ pub(super) struct Recovery {
     /// Messages that arrive by this time were sent before the latest loss, so that loss does not
     /// block them.
     unaffected_until: Instant,
-    block_reason: BlockReason,
+    pub(super) block_reason: BlockReason,
     /// The blocked messages, in send order.
     blocked: VecDeque<BoxedMessage>,
 }

@@ -5,5 +5,6 @@ mod group_failures;
 mod known_causes;
 mod losses;
 mod point_of_no_return;
+mod recorded_waits;
 mod remedies;
 mod repairs;

@@ -9,6 +9,9 @@
 //! (`partition_waits`), which waits for the controller (`quorum`), which waits for a process or a
 //! link (`causes`). `waits` selects the chain that covers the wait.
 //!
+//! A producer's wait also has reasons that the state machines report (`recorded_waits`). A report
+//! shows those instead of the mechanism, which still selects the remedies.
+//!
 //! Invariant: a mechanism is reported only together with the events or the experiment that show it.
 //! Otherwise, the cause is unknown.
 //!
@@ -32,6 +35,7 @@ mod quorum;
 mod read_stalls;
 mod reads;
 mod rebalances;
+mod recorded_waits;
 mod repairs;
 mod repetitions;
 mod retention;
@@ -43,6 +47,7 @@ mod suggestions;
 mod symptoms;
 mod text;
 mod transactions;
+mod wait_text;
 mod waits;
 
 #[doc(inline)]
@@ -62,6 +67,7 @@ pub use mechanism::Mechanism;
 pub(super) use observation::Rerun;
 pub use repairs::Repair;
 use run::Run;
+pub use wait_text::WaitPart;
 use waits::Period;
 
 const INCIDENTS_MAX: usize = 30;
@@ -91,7 +97,8 @@ pub struct Diagnosis {
 }
 
 impl Diagnosis {
-    /// Finds the incidents in a complete trace of `scenario`, without simulating anything.
+    /// Finds the incidents in a complete trace of `scenario`. If a producer had to wait, the run is
+    /// replayed once for the reasons.
     #[must_use]
     pub fn from_trace(scenario: &Scenario, trace: &Trace) -> Self {
         let (verdict, checks, summary) = Verdict::from_trace(scenario, trace);
@@ -181,6 +188,15 @@ impl Diagnosis {
             // The latest faults are no evidence for a suspected rule.
             if incident.mechanism.is_none() && !incident.has_hypothesis() {
                 incident.evidence.extend(run.latest_faults(incident.period.to));
+            }
+        }
+        if !has_applications && run.scenario.services.is_empty() {
+            for (index, parts) in recorded_waits::parts(run, seed, &incidents) {
+                if let Some(incident) = incidents.get_mut(index)
+                    && let Some(write) = incident.stalled_write
+                {
+                    incident.waited = wait_text::describe(run, write, &parts);
+                }
             }
         }
         // The verdict has no names for random faults.
@@ -300,6 +316,10 @@ pub struct Incident {
     pub timeline: Vec<TimelineLine>,
     /// The Kafka rule that led to the symptom, or `None` if the cause is unknown.
     pub mechanism: Option<Mechanism>,
+    /// The parts of a producer's wait, with the longest first. They add up to the wait. The list is
+    /// empty for other incidents, and if the run cannot be replayed.
+    pub waited: Vec<WaitPart>,
+    stalled_write: Option<recorded_waits::StalledWrite>,
     pub trigger: Trigger,
     /// The change that prevents the incident in the future.
     pub fix: Option<Remedy>,
@@ -345,6 +365,8 @@ impl Incident {
             at,
             timeline: Vec::new(),
             mechanism,
+            waited: Vec::new(),
+            stalled_write: None,
             trigger,
             fix: None,
             repair: None,

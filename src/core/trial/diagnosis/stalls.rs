@@ -3,6 +3,7 @@
 
 use std::cmp::Reverse;
 
+use super::recorded_waits::StalledWrite;
 use super::run::{Run, after, fraction, is_end, seconds, within};
 use super::waits::{MIN_WAIT, Period, Wait, explain};
 use super::{
@@ -67,6 +68,12 @@ pub(super) fn explain_longest(
         SortedSet<TopicPartition>,
     )| {
         let mut incident = describe(&run.partition_name(partition), period, mechanism);
+        if incident.kind == IncidentKind::StalledWrites {
+            let mut producers = run.scenario.producers.iter().map(|spec| &spec.setup);
+            let producer = producers.find(|setup| setup.name == incident.subject);
+            incident.stalled_write =
+                producer.map(|it| StalledWrite { producer: it.process, partition });
+        }
         incident.subjects = all.iter().map(|partition| (*partition).into()).collect();
         if all.len() > 1 {
             incident.symptom +=

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{Diagnosis, Incident, Search, Trigger};
+use super::{Diagnosis, Incident, Search, Trigger, wait_text};
 
 use crate::event::counted;
 use crate::event::keys::escaped;
@@ -30,7 +30,7 @@ impl Incident {
     #[must_use]
     pub fn rows(&self) -> Vec<Row> {
         [
-            vec![self.cause_row(false)],
+            self.cause_rows(false),
             self.step_rows(),
             self.trigger_rows(),
             self.fix_rows(),
@@ -120,6 +120,16 @@ impl Incident {
         let mut rows = labeled("Repair", [action].into_iter().chain(repair.commands.clone()));
         rows.push(("Risk", repair.risk.to_owned()));
         rows
+    }
+
+    /// Returns the recorded parts of a wait, or else [`Incident::cause_row`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn cause_rows(&self, is_short: bool) -> Vec<Row> {
+        if self.waited.is_empty() {
+            return vec![self.cause_row(is_short)];
+        }
+        labeled("Waited", wait_text::lines(&self.waited).into_iter())
     }
 
     /// Returns the cause, or else the rule that an experiment would test first.

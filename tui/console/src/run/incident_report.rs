@@ -193,8 +193,9 @@ impl IncidentReport<'_> {
             }
         }
         add_steps(page, &incident.timeline);
-        let (label, cause) = incident.cause_row(is_short);
-        page.labeled(Rank::Required, label, &cause);
+        for (label, text) in incident.cause_rows(is_short) {
+            page.labeled(Rank::Required, label, &text);
+        }
         let has_faults = !self.scenario.faults.is_empty() || self.scenario.chaos.is_some();
         if has_faults && incident.trigger != Trigger::NotConfirmed {
             for (label, text) in incident.trigger_rows() {

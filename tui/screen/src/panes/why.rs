@@ -189,10 +189,9 @@ fn contains(model: &Model, incident: &Incident, steps: &[Step]) -> bool {
 /// Returns the rows of an incident. The steps come last, because a small screen omits the last
 /// rows.
 fn incident_rows(incident: &Incident) -> Vec<Row> {
-    let mut rows = vec![
-        Row::new("Problem", &incident.symptom, theme::fault()),
-        Row::new("Cause", incident.cause(), theme::text()),
-    ];
+    let mut rows = vec![Row::new("Problem", &incident.symptom, theme::fault())];
+    let cause = incident.cause_rows(false);
+    rows.extend(cause.iter().map(|(label, text)| Row::new(label, text, theme::text())));
     rows.extend(
         incident.fix_rows().iter().map(|(label, text)| Row::new(label, text, theme::leader())),
     );
