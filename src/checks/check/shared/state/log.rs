@@ -69,10 +69,10 @@ impl SharedState {
                 self.compare_isr(checks, *partition);
             }
             // If a new log replaces an existing log, all records were lost, as if an empty log had
-            // been recovered. A stray log counts as deleted instead.
+            // been recovered. A stray log on an intact disk counts as deleted instead.
             LogFact::LogCreated { partition } => {
                 let ledger = self.ledger.partition_mut(*partition);
-                if ledger.replica(event.process).is_some_and(|replica| replica.is_stray) {
+                if ledger.replica(event.process).is_some_and(|it| it.is_stray && !it.is_suspect) {
                     ledger.delete_replica(event.process);
                     checks.notify(self, ObservedChange::LogDeleted { partition: *partition });
                 }
