@@ -72,13 +72,13 @@ impl SharedState {
             // been recovered. A stray log on an intact disk counts as deleted instead.
             LogFact::LogCreated { partition } => {
                 let ledger = self.ledger.partition_mut(*partition);
-                if ledger.replica(event.process).is_some_and(|it| it.is_stray && !it.is_suspect) {
-                    ledger.delete_replica(event.process);
-                    checks.notify(self, ObservedChange::LogDeleted { partition: *partition });
-                }
-                let replica = self.ledger.partition_mut(*partition).replica(event.process);
-                if replica.is_some_and(|replica| replica.end() > Offset::ZERO) {
-                    self.recover(checks, &RecoveryFacts::empty(*partition));
+                match ledger.replica(event.process).filter(|old| old.end() > Offset::ZERO) {
+                    Some(old) if old.is_stray && !old.is_suspect => {
+                        ledger.delete_replica(event.process);
+                        checks.notify(self, ObservedChange::LogDeleted { partition: *partition });
+                    }
+                    Some(_) => self.recover(checks, &RecoveryFacts::empty(*partition)),
+                    None => {}
                 }
             }
             LogFact::LogRefused { partition, .. } => {

@@ -292,7 +292,10 @@ impl<'a> UpdateDraft<'a> {
         let common = others().next().filter(|first| {
             let is_same =
                 |it: &MemberMetadata| it.topics == first.topics && it.pattern == first.pattern;
-            self.has_new_subscription && self.awaits_pattern() && others().all(is_same)
+            self.has_new_subscription
+                && self.awaits_pattern()
+                && !self.group.has_dropped_pattern
+                && others().all(is_same)
         });
         let members = metadata.into_iter().map(|(id, metadata)| MemberSpec {
             member: id.clone(),

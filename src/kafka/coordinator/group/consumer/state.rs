@@ -42,6 +42,9 @@ pub struct ConsumerGroup {
     pub(super) resolution: Option<PatternResolution>,
     /// The topics of each pattern. With `None`, the patterns have not been resolved since the load.
     pub(super) matches: Option<Matches>,
+    /// Whether the latest change of a member has removed a pattern. Kafka then still counts that
+    /// pattern's topics when it decides whether all members have the same subscription.
+    pub(super) has_dropped_pattern: bool,
     /// The time at which this coordinator last computed a target assignment.
     pub(in crate::coordinator) assigned_at: Option<Instant>,
     /// The partitions that each member most recently reported to this coordinator, in sorted order.
@@ -66,6 +69,7 @@ impl ConsumerGroup {
             metadata_version: None,
             resolution: None,
             matches: None,
+            has_dropped_pattern: false,
             assigned_at: None,
             reported: SortedMap::new(),
             rules: Rules::default(),
@@ -74,6 +78,9 @@ impl ConsumerGroup {
 
     /// Applies a record that was just appended or is being replayed from the log.
     pub fn apply(&mut self, record: &ConsumerRecord) {
+        if matches!(record, ConsumerRecord::Member(..) | ConsumerRecord::Current(..)) {
+            self.has_dropped_pattern = false;
+        }
         match record {
             ConsumerRecord::Group(epoch) => self.epoch = epoch.unwrap_or_default(),
             ConsumerRecord::Member(member, Some(metadata)) => self.apply_metadata(member, metadata),
@@ -151,6 +158,7 @@ impl ConsumerGroup {
             && !self.members.values().any(|member| member.metadata.pattern.as_ref() == Some(text))
         {
             self.patterns.remove(text);
+            self.has_dropped_pattern = true;
         }
     }
 
@@ -239,7 +247,11 @@ impl ConsumerGroup {
     /// topic's offsets do not expire.
     #[must_use]
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
-        self.patterns.values().any(|pattern| pattern.matches(topic))
+        let is_matched = |(text, pattern): (&String, &Pattern)| match &self.matches {
+            Some(last) => last.names.get(text).is_some_and(|it| it.contains(&topic.to_owned())),
+            None => pattern.matches(topic),
+        };
+        self.patterns.iter().any(is_matched)
             || self
                 .members
                 .values()
