@@ -75,7 +75,10 @@ fn largest_part_leads_to_the_harmful_fault_and_to_no_other() {
         let incident = stall(&diagnosis);
         let largest = incident.waited.first().unwrap_or_else(|| panic!("{incident}"));
         assert_eq!(largest.reason.as_deref(), Some(reason), "{fault}: {incident}");
-        assert!(largest.origins[0].contains(origin), "{fault}: {incident}");
+        assert!(
+            largest.origins.first().is_some_and(|it| it.contains(origin)),
+            "{fault}: {incident}"
+        );
         let all = largest.origins.concat();
         assert!(!all.contains("b4") && !all.contains("reader"), "{fault}: {incident}");
     }
@@ -94,7 +97,7 @@ fn trace_of_another_run_gets_only_what_its_events_show() {
 fn parts_add_up_and_nearly_all_of_the_time_has_a_reason() {
     let (mut waits, mut total, mut recorded, mut followed) = (0, 0, 0, 0);
     for name in ["safe-settings", "elections", "squall"].into_iter().take(quick_or(1, 3)) {
-        let scenario = Scenario::embedded(name).expect("the scenario exists").unwrap();
+        let scenario = Scenario::embedded(name).expect("the scenario exists").expect("it is valid");
         for seed in 7_000..7_000 + quick_or(4, 20) {
             for incident in Diagnosis::from_seed(&scenario, seed).incidents {
                 if !incident.symptom.contains("received no acknowledgment") {
@@ -105,7 +108,8 @@ fn parts_add_up_and_nearly_all_of_the_time_has_a_reason() {
                 assert_eq!(sum.0, incident.size(), "{name} --seed {seed}: {incident}");
                 let known = incident.waited.iter().filter(|it| it.reason.is_some());
                 recorded += known.map(|it| it.length.0).sum::<u64>();
-                followed += u32::from(!incident.waited[0].origins.is_empty());
+                followed +=
+                    u32::from(incident.waited.first().is_some_and(|it| !it.origins.is_empty()));
                 (waits, total) = (waits + 1, total + sum.0);
             }
         }

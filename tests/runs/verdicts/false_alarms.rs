@@ -70,7 +70,7 @@ fn corrupted_log_that_was_never_synced_may_vanish_in_power_failure() {
 #[test]
 fn new_log_may_replace_one_that_was_offline_while_its_partition_moved_away() {
     let text = include_str!("../../data/differences/second-log.toml");
-    let outcome = Trial::new(&Scenario::read(text, "second-log.toml").unwrap()).run(1);
+    let outcome = Trial::new(&Scenario::read(text, "second-log.toml").expect("it is valid")).run(1);
     assert_eq!(status(&outcome, "recovery-prefix"), Status::Ok);
 }
 
