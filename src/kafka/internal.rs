@@ -59,7 +59,7 @@ pub fn write_wait(producer: &Producer, partition: TopicPartition) -> Option<Writ
     producer.write_wait(partition)
 }
 
-/// Returns the reason for which a broker has not answered a Produce request on a connection.
+/// Returns the reason for which a broker has not responded to a Produce request on a connection.
 #[must_use]
 pub fn produce_wait(node: &Node, connection: ConnectionNumber) -> Option<WaitReason> {
     node.broker()?.produce_wait(connection)

@@ -16,7 +16,7 @@ pub enum WaitReason {
     RetryBackoff(ErrorCode),
     /// A client waits before it connects to a broker again.
     ReconnectBackoff(BrokerId),
-    /// A broker has told a client to wait, because it exceeded a quota.
+    /// A broker throttles a client that has exceeded a quota.
     Throttled(BrokerId),
     /// A client's metadata names no leader for the partition.
     Leader,

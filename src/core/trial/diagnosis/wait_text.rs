@@ -8,7 +8,7 @@ use super::waits::Period;
 use crate::event::{DropReason, Event, Fact, FaultFact, FaultIndex, WorldFact, counted};
 use crate::time::{Duration, Instant};
 
-/// The number of parts that get a line of their own.
+/// The number of parts that get a separate line.
 const PARTS_MAX: usize = 3;
 /// The number of origins that are described for the largest part.
 const ORIGINS_MAX: usize = 2;

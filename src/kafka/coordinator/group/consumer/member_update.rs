@@ -287,7 +287,7 @@ impl<'a> UpdateDraft<'a> {
         let metadata = self.members();
         let topics: SortedMap<TopicId, u32> = subscribed.partitions(metadata.values().copied());
         // Until the pattern is resolved, Kafka still assumes that all members have one subscription.
-        // The member then gets a target that it cannot take, and nobody reads those partitions.
+        // The member then gets a target that it cannot take, so those partitions stay unread.
         let others = || metadata.iter().filter(|(id, _)| ***id != self.id).map(|(_, it)| *it);
         let common = others().next().filter(|first| {
             let is_same =

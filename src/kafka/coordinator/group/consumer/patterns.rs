@@ -1,6 +1,6 @@
 //! Matches the patterns of a group's members against the names of the topics.
 //!
-//! A coordinator resolves the patterns after it has answered a heartbeat, and at most every ten
+//! A coordinator resolves the patterns after its response to a heartbeat, and at most every ten
 //! seconds. Until then, a new pattern matches nothing, and no pattern matches a new topic.
 //!
 //! Source: `GroupMetadataManager.maybeUpdateRegularExpressions` and

@@ -12,7 +12,7 @@ fn add_steps(generator: &mut Generator, names: &str, steps: &[(usize, &str)]) {
     for _ in 0..LENGTH {
         let step = generator.weighted(steps);
         generator.add(&step.replace('X', names).replace('R', RECORDS));
-        // A replaced process often goes on with any kind of request before its successor does.
+        // A replaced process often continues with any kind of request before its successor does.
         if let Some(restarted) = step.strip_prefix("restart {").and_then(|it| it.get(..1))
             && generator.below(2) == 0
         {
