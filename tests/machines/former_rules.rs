@@ -7,7 +7,8 @@ use std::path::Path;
 
 use tribunal::error::ErrorCode;
 use tribunal::event::{
-    ClientFact, Fact, GroupFact, GroupState, LogFact, NetworkFact, RaftFact, ShareFact, WorldFact,
+    ClientFact, CloseReason, Fact, GroupFact, GroupState, LogFact, NetworkFact, RaftFact,
+    ShareFact, WorldFact,
 };
 use tribunal::ids::TopicPartition;
 use tribunal::{Instant, Outcome};
@@ -60,7 +61,12 @@ former_rules! {
         input("broker-idle"),
         |run| has!(run, Fact::Client(ClientFact::SendAcknowledged { .. }), from 290);
 
-    scheduler_flushes_nothing: SchedulerFlushInterval,
+        retransmission_causes_no_reset: ResetAfterLostAcknowledgment,
+        input("lost-acknowledgment"),
+        |run| !has!(run, Fact::Network(NetworkFact::ConnectionClosed { why: CloseReason::Reset, .. }),
+            from 10);
+
+scheduler_flushes_nothing: SchedulerFlushInterval,
         input("flush-scheduler"),
         |run| run.verdict.lost_records > 0;
 

@@ -123,6 +123,10 @@ impl Lifecycle {
         )
     }
 
+    pub(super) fn is_shutting_down(&self) -> bool {
+        self.state == LifecycleState::ShuttingDown
+    }
+
     /// Returns whether the broker accepts connections.
     pub(super) fn is_port_open(&self) -> bool {
         matches!(self.state, LifecycleState::Running | LifecycleState::ShuttingDown)

@@ -231,6 +231,14 @@ impl Broker {
             change
         } else {
             let change = replica.become_follower(partition_state, cx);
+            if self.lifecycle.is_shutting_down()
+                && !partition_state.isr.contains(broker_id)
+                && cx.follows(Rule::StopFetchingInShutdown)
+            {
+                // This replica cannot rejoin the ISR, so nothing waits for its fetches.
+                self.replicator.remove_partition(partition, cx);
+                return self.complete_after_role_change(partition, change, cx);
+            }
             self.replicator.follow(partition, replica, cx);
             change
         };

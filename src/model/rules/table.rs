@@ -42,7 +42,12 @@ with_group_rules! {
         source: "Selector.maybeCloseOldestConnection",
         former: "brokers do not close the idle connections of simulated clients",
     }
-    SchedulerFlushInterval {
+        ResetAfterLostAcknowledgment {
+        edition: 3, revision: 13,
+        former: "a restarted host does not reset a connection when TCP retransmits a request that \
+                 it had received before",
+    }
+SchedulerFlushInterval {
         edition: 3, revision: 3,
         source: "KafkaConfig.logFlushIntervalMs",
         former: "`log.flush.scheduler.interval.ms` is not the default of `flush.ms`",
@@ -50,6 +55,7 @@ with_group_rules! {
     FlushAfterInitialDelay {
         edition: 3, revision: 12,
         source: "LogManager.startupWithConfigOverrides",
+        repair: "flush-from-startup",
         former: "a broker applies `flush.ms` before `log.initial.task.delay.ms` has passed",
     }
     FlushAfterMarker {
@@ -203,7 +209,21 @@ with_group_rules! {
                  arrives",
     }
 
+        SessionOmitsUnchangedOffsets {
+        edition: 3, revision: 13,
+        source: "CachedPartition.maybeUpdateResponseData",
+        repair: "repeat-leader-offsets",
+        former: "a follower that has truncated its log learns the high watermark and the log start \
+                 offset from its next fetch, even if the partition has not changed",
+    }
+    StopFetchingInShutdown {
+        edition: 3, revision: 13,
+        source: "ReplicaManager.applyLocalFollowersDelta",
+        former: "a broker in controlled shutdown keeps fetching after it has left the ISR",
+    }
+
     // The controller
+
     NormalizeConfigValues {
         edition: 3, revision: 3,
         source: "ConfigDef.parseType",
@@ -242,6 +262,7 @@ with_group_rules! {
     ClearedElrStaysIndexed {
         edition: 3, revision: 12,
         source: "ReplicationControlManager.removeTopicElrs",
+        repair: "forget-cleared-elr",
         former: "an unclean restart causes no election in a partition whose ELR contained the \
                  broker until `min.insync.replicas` changed",
     }

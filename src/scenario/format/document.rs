@@ -199,7 +199,7 @@ pub(crate) struct ValidatedTable<'a> {
     table: &'a Table,
     pub entries: Vec<TableEntry<'a>>,
     /// A bit set of the keys of `spec` that the parser has read.
-    used: Cell<u64>,
+    used: Cell<u128>,
 }
 
 impl<'a> ValidatedTable<'a> {

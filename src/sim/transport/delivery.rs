@@ -391,7 +391,7 @@ impl Transport {
     }
 
     /// Sends a connection reset to the client.
-    fn reset(
+    pub(super) fn reset(
         &mut self,
         number: ConnectionNumber,
         cause: Step,

@@ -22,6 +22,7 @@
 //! unless all earlier messages in the same direction of its connection have been delivered.
 
 use std::collections::VecDeque;
+use tribunal_model::internal::Rule;
 
 use super::network::{Body, BoxedMessage, Connection, InFlightMessage};
 use super::{BlockReason, Inbound, Transport};
@@ -244,6 +245,16 @@ impl Transport {
             self.block_later_messages(&mut recovery, env);
         }
         if arrives && reverse_fault.is_none() {
+            // A host that has lost the socket resets the connection. If a message is blocked, its
+            // arrival causes that reset.
+            let is_forgotten = direction == Direction::Requests
+                && recovery.blocked.is_empty()
+                && slots[to].incarnation != connection.server_incarnation;
+            if is_forgotten
+                && env.setup.corrections.rules.contains(Rule::ResetAfterLostAcknowledgment)
+            {
+                self.reset(number, Step::NONE, CloseReason::Reset, env);
+            }
             self.release(recovery, env);
             return None;
         }

@@ -383,3 +383,12 @@ fn failures_that_kafka_has_too_are_known_bugs() {
         assert!(verdict.excused().into_iter().any(|(reason, _)| reason == bug.into()), "{verdict}");
     }
 }
+
+/// A heartbeat starts the resolution of a pattern, whose record is committed after the response.
+#[test]
+fn background_write_does_not_make_a_heartbeat_response_early() {
+    let scenario = Scenario::embedded("groups").expect("it is built in").expect("it is valid");
+    let outcome =
+        Trial::new(&tribunal_scenario::internal::with_revision(&scenario, 12)).run(0x1395);
+    assert_eq!(status(&outcome, "coordinator-commits"), Status::Ok);
+}

@@ -32,12 +32,13 @@ mod requests;
 mod responses;
 mod throttle;
 
-use crate::replica::Partition;
+use crate::replica::{LeaderOffsets, Partition};
 use tribunal_model::context::{ClockJump, Context, IdleSkip};
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{
     BrokerId, CorrelationId, LeaderEpoch, Offset, ProcessId, TopicPartition,
 };
+use tribunal_model::protocol::FetchedPartition;
 use tribunal_model::time::{CausalContext, Instant};
 
 /// A broker's replica fetchers, one per leader.
@@ -68,6 +69,9 @@ struct FollowedPartition {
     backoff_until: Option<Instant>,
     /// Whether the last request for the partition failed.
     was_rejected: bool,
+    /// The leader's offsets in a response that caused a truncation. The follower has ignored them,
+    /// but the fetch session has cached them and omits the partition until it changes (KIP-227).
+    ignored_offsets: Option<LeaderOffsets>,
     /// The sequence number of the last response that contained records for this partition. The
     /// partition that has waited longest is requested first.
     last_served: u64,
@@ -116,8 +120,8 @@ enum NextAction {
     Request(RequestKind),
     BackOff,
     /// The log has just been truncated to the divergence point, so resume fetching from that
-    /// offset.
-    Truncated,
+    /// offset. Contains the leader's offsets if its fetch session will not repeat them.
+    Truncated(Option<LeaderOffsets>),
     /// Stop fetching until newer metadata arrives, for example because the follower's epoch was
     /// fenced.
     Wait,
@@ -181,6 +185,7 @@ impl Replicator {
             kind,
             backoff_until: None,
             was_rejected: false,
+            ignored_offsets: None,
             last_served: fetcher.response_count,
         };
         match fetcher.index_of(partition) {
@@ -246,6 +251,10 @@ impl Replicator {
     }
 }
 
+fn leader_offsets(fetched: &FetchedPartition) -> LeaderOffsets {
+    LeaderOffsets { high_watermark: fetched.high_watermark, log_start: fetched.log_start_offset }
+}
+
 impl Fetcher {
     fn index_of(&self, partition: TopicPartition) -> Result<usize, usize> {
         self.followed.binary_search_by_key(&partition, |followed| followed.partition)
@@ -291,8 +300,12 @@ impl Fetcher {
             // delay, so the backoff starts again. If a fetch error is followed by a truncation, the
             // follower therefore backs off twice
             // (`updateFetchOffsetAndMaybeMarkTruncationComplete`).
-            NextAction::Truncated => {
+            NextAction::Truncated(ignored_offsets) => {
+                // A partition that backs off leaves the session if other partitions are fetched.
+                let is_alone = self.followed.len() == 1;
                 if let Some(followed) = self.followed.get_mut(index) {
+                    followed.ignored_offsets =
+                        ignored_offsets.filter(|_| is_alone || !followed.was_rejected);
                     (followed.kind, followed.backoff_until) =
                         (RequestKind::Fetch, followed.was_rejected.then_some(backoff_until));
                 }
@@ -303,6 +316,19 @@ impl Fetcher {
                 }
             }
         }
+    }
+
+    /// Returns whether the leader's fetch session would have omitted this part of a response.
+    fn is_omitted(&mut self, fetched: &FetchedPartition) -> bool {
+        let index = self.index_of(fetched.partition).ok();
+        let Some(followed) = index.and_then(|index| self.followed.get_mut(index)) else {
+            return false;
+        };
+        let has_news = fetched.error.is_some()
+            || fetched.diverging_epoch.is_some()
+            || !fetched.batches.is_empty();
+        followed.ignored_offsets.take_if(|it| has_news || *it != leader_offsets(fetched));
+        followed.ignored_offsets.is_some()
     }
 
     fn delay_partition(&mut self, partition: TopicPartition, deadline: Instant) {

@@ -37,6 +37,8 @@ impl Broker {
         if let Some(fetcher) = self.replicator.fetcher_for(fetch_offset) {
             fetcher.in_flight = None;
             fetcher.next_request_at = Some(next_request_at);
+            // The first response of the next fetch session includes every partition.
+            fetcher.followed.iter_mut().for_each(|followed| followed.ignored_offsets = None);
         }
     }
 

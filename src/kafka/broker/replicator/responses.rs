@@ -6,12 +6,13 @@
 //! Invariant: a response changes a log only if the replica is still a follower in the epoch of the
 //! request and the log still ends at the fetch offset.
 
-use super::{NextAction, PartitionRequest, RequestKind};
+use super::{NextAction, PartitionRequest, RequestKind, leader_offsets};
 use crate::broker::Broker;
-use crate::replica::{LeaderOffsets, Partition};
+use crate::replica::Partition;
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::{CorrelationId, ProcessId, Step, TopicPartition};
+use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     DivergingEpoch, EndOffset, FetchResponse, FetchedPartition, ListOffsetsResponse, ListedOffset,
     OffsetForLeaderEpochResponse, Response,
@@ -92,6 +93,9 @@ impl Broker {
                     .offsets(item.partition)
                     .is_some_and(|offsets| offsets.is_unchanged_by(partition_data))
             {
+                continue;
+            }
+            if self.replicator.fetcher_for(from).is_some_and(|it| it.is_omitted(partition_data)) {
                 continue;
             }
             self.apply_if_current(from, item, cx, |replica, cx| {
@@ -230,13 +234,12 @@ fn apply_fetched(
     // only to a log that matches the leader's log (`AbstractFetcherThread.processFetchRequest`).
     if let Some(diverging) = partition_data.diverging_epoch {
         replica.truncate_to_divergence(diverging, cx);
-        return ApplyResult::new(NextAction::Truncated);
+        let is_cached = cx.follows(Rule::SessionOmitsUnchangedOffsets);
+        return ApplyResult::new(NextAction::Truncated(
+            is_cached.then(|| leader_offsets(partition_data)),
+        ));
     }
-    let leader_offsets = LeaderOffsets {
-        high_watermark: partition_data.high_watermark,
-        log_start: partition_data.log_start_offset,
-    };
-    match replica.append_fetched(&partition_data.batches, leader_offsets, cx) {
+    match replica.append_fetched(&partition_data.batches, leader_offsets(partition_data), cx) {
         Ok(high_watermark) => {
             ApplyResult { next_action: NextAction::Request(RequestKind::Fetch), high_watermark }
         }

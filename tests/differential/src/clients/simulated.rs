@@ -15,7 +15,7 @@ use super::Workload;
 use super::workload::{FINAL_READ_MS, FIRST_SEND_MS, RECORDS, SEND_INTERVAL_MS};
 
 pub fn run(workload: &Workload, seed: u64, omitted: Option<Rule>) -> Vec<String> {
-    let scenario = Scenario::read(&scenario_text(workload), "workload");
+    let scenario = Scenario::read(&scenario_text(workload, seed), "workload");
     let mut scenario = scenario.unwrap_or_else(|error| panic!("`{workload}` is invalid: {error}"));
     if let Some(rule) = omitted {
         scenario = with_rule(&scenario, rule, false);
@@ -33,7 +33,7 @@ pub fn run(workload: &Workload, seed: u64, omitted: Option<Rule>) -> Vec<String>
             Fact::Group(GroupFact::OffsetCommitted { partition, offset, .. }) => {
                 committed.insert(*partition, offset.0);
             }
-            Fact::Client(fact) => {
+            Fact::Client(fact) if event.at.0 >= WARM_UP_END_US => {
                 let entries = if workload.is_consumer {
                     Vec::from_iter(consumer_entry(fact, &records, workload))
                 } else {
@@ -111,7 +111,13 @@ fn consumer_entry(
     })
 }
 
-fn scenario_text(workload: &Workload) -> String {
+/// `tribunal test` creates the offsets topic before the application starts. This member does the
+/// same for the simulated clients, whose heartbeats would otherwise be 140 ms later than Java's.
+const WARM_UP: &str =
+    "[[consumers]]\nid = 'first'\ngroup = 'first'\ntopics = ['other']\nstop = '2s'\n";
+const WARM_UP_END_US: u64 = 2_500_000;
+
+fn scenario_text(workload: &Workload, seed: u64) -> String {
     let clients: &[&str] = if workload.is_consumer { &["shop", "a", "b"] } else { &["shop"] };
     let mut text =
         workload.cluster(clients) + "[[producers]]\nid = 'shop'\ntopic = 'orders'\nsend = [";
@@ -132,7 +138,12 @@ fn scenario_text(workload: &Workload) -> String {
         let _ = writeln!(config, "config.'{key}' = '{timeout}'");
     }
     if workload.is_consumer {
-        return text + &member("a", workload) + &config + &member("b", workload) + &config;
+        text += WARM_UP;
+        return text
+            + &member("a", workload, seed)
+            + &config
+            + &member("b", workload, seed)
+            + &config;
     }
     if workload.settings.contains_key("transactional.id") {
         text += "transactions = { every = '10s', records = 4 }\n";
@@ -145,12 +156,15 @@ fn scenario_text(workload: &Workload) -> String {
 }
 
 /// Returns the table of a group member. Member `a` starts first and stays until the end.
-fn member(id: &str, workload: &Workload) -> String {
+///
+/// The proxy delays a Java client's pipelined requests by some milliseconds, which can decide
+/// whether a record arrives between a commit and a revocation. The seed therefore shifts the start.
+fn member(id: &str, workload: &Workload, seed: u64) -> String {
     let time = |name| workload.option(name).filter(|_| id == "b");
     let mut text = format!(
         "[[consumers]]\nid = '{id}'\ngroup = 'g'\ntopics = ['orders']\nstart = '{}ms'\n\
          processing = {{ commit = '{}', per-record = '{}ms' }}\n",
-        time("join").unwrap_or("3000"),
+        time("join").map_or_else(|| (3_000 + 2 * seed).to_string(), str::to_owned),
         workload.option("commit").unwrap_or("auto"),
         workload.option("per-record").unwrap_or("0"),
     );
