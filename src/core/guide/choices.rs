@@ -45,8 +45,16 @@ pub(super) fn choices(
                 OPTION_COUNT,
             )
         }
-        Measure::Acknowledged(_)
-        | Measure::Revoked(_)
+        Measure::Acknowledged(producer) => {
+            // A producer without a load cannot have more acknowledgments than records.
+            let spec = scenario.producers.iter().find(|it| it.setup.process == *producer);
+            let most = spec.filter(|it| it.load.is_none()).map(|it| it.sends.len() as u64);
+            let mut options = numbers(correct, initial, distractor);
+            options
+                .retain(|it| *it == correct || most.is_none_or(|n| *it <= GaugeValue::Number(n)));
+            options
+        }
+        Measure::Revoked(_)
         | Measure::Read(_)
         | Measure::Processed(_)
         | Measure::LogStart(..)

@@ -160,10 +160,11 @@ impl Painter<'_> {
     }
 
     fn totals(&mut self, y: i32) {
-        self.pane.heading_styled(y, &self.display.playback, "", theme::leader());
+        let state = format!("{} {}", self.screen.playground.cursor.now, self.display.playback);
+        self.pane.heading_styled(y, &state, "", theme::leader());
         let mut end = self.pane.width() - 1;
         for (text, severity) in self.display.totals.iter().rev() {
-            if end - width(text) > width(&self.display.playback) + 5 {
+            if end - width(text) > width(&state) + 5 {
                 self.pane.put_left_of(end, y, &format!(" {text} "), style(*severity));
                 end -= width(text) + 3;
             }

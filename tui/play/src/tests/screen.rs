@@ -37,6 +37,22 @@ fn frames_match_snapshots() {
 }
 
 #[test]
+fn stage_stays_on_the_partition_whose_leader_the_user_has_crashed() {
+    let mut screen = type_keys("");
+    screen.playground.perform(crate::Action::Crash("b3".to_owned()));
+    for _ in 0..8 {
+        screen.playground.wait(2_000);
+        assert!(text(&screen).contains("orders-2"), "{}", text(&screen));
+        assert!(!text(&screen).contains("orders-0 "), "{}", text(&screen));
+    }
+}
+
+#[test]
+fn key_for_a_fix_offers_the_settings() {
+    assert!(type_keys("x").playground.display().menu.is_some_and(|it| it.title == "Settings"));
+}
+
+#[test]
 fn playground_docs_list_every_key_binding_and_challenge() {
     let page = tribunal_book::PAGES
         .iter()

@@ -3,6 +3,7 @@
 //! The cast is what the author declares, or else what the captions of the shown steps name. It
 //! refers to its members by ID, so that two outcomes can share it.
 
+use super::diagram::Arrangement;
 use std::cmp::Reverse;
 use tribunal_core::scenario::Reference;
 
@@ -21,7 +22,7 @@ const BANDS_MAX: usize = 12;
 const BROKERS_MAX: usize = 5;
 const PRODUCERS_MAX: usize = 3;
 const CONSUMERS_MAX: usize = 12;
-const GROUPS_MAX: usize = 3;
+pub(super) const GROUPS_MAX: usize = 3;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Cast {
@@ -38,6 +39,8 @@ pub(crate) struct Cast {
     pub subscribers: Vec<String>,
     pub has_controller: bool,
     pub has_coordinator: bool,
+    /// The arrangement of the whole cluster, if everyone is in the cast.
+    pub arrangement: Option<Arrangement>,
 }
 
 /// How the stage draws the partitions.
@@ -90,7 +93,10 @@ impl Cast {
             flow,
             steps: flow.sampled_steps().into_iter().filter_map(captioned).collect(),
         };
-        let declared = casting.declared_partitions();
+        let declared = match flow.followed() {
+            Some((record, _)) => vec![record.partition],
+            None => casting.declared_partitions(),
+        };
         let is_declared = !declared.is_empty();
         let partitions = if is_declared { declared } else { casting.partitions() };
         let mut cast = Self { partitions, ..Self::default() };
@@ -111,6 +117,34 @@ impl Cast {
         cast.partitions.truncate(if cast.logs == Logs::Several { LOGS_MAX } else { BANDS_MAX });
         casting.add_processes(&mut cast);
         cast
+    }
+
+    /// Returns the cast of the whole cluster. `page` has the partitions that there is room for, and
+    /// `has_logs` says whether each of them can have its log.
+    pub fn everyone(
+        flow: &Flow,
+        arrangement: Arrangement,
+        (page, has_logs): (Vec<TopicPartition>, bool),
+    ) -> Self {
+        let (figure, logs) = match arrangement {
+            Arrangement::Brokers => (FigureKind::Replication, Logs::Replicas),
+            Arrangement::Quorum => (FigureKind::Quorum, Logs::Single),
+            Arrangement::Topics if has_logs => (FigureKind::Commits, Logs::Several),
+            Arrangement::Topics => (FigureKind::Commits, Logs::Bands { has_log: true }),
+        };
+        let participants = &flow.participants;
+        let subscribers = || participants.subscribers.iter();
+        Self {
+            figure,
+            logs,
+            partitions: page,
+            producers: participants.producers.iter().map(|it| it.process).collect(),
+            consumers: subscribers().flat_map(|it| &it.members).copied().collect(),
+            subscribers: subscribers().map(|it| it.name.clone()).collect(),
+            has_coordinator: arrangement == Arrangement::Topics,
+            arrangement: Some(arrangement),
+            ..Self::default()
+        }
     }
 
     pub fn shows(&self, figure: FigureKind) -> bool {
@@ -149,7 +183,9 @@ impl Casting<'_> {
         let Flow { script, theme, participants, .. } = self.flow;
         let frequent = by_frequency(self.steps.iter().map(|(_, it)| it.figure));
         let candidates = [script.main_figure(), theme.map(|(figure, _)| figure)];
-        let mut candidates = candidates.into_iter().flatten().chain(frequent);
+        // A followed record is shown on its way through the replicas, whatever the lesson is about.
+        let candidates = candidates.into_iter().flatten().chain(frequent);
+        let mut candidates = candidates.filter(|_| self.flow.followed().is_none());
         let is_replicated = match partitions {
             [only] => participants.partition_row(*only).is_some_and(|it| it.brokers.len() > 1),
             _ => false,

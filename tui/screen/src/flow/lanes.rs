@@ -31,6 +31,8 @@ pub struct Lane {
     pub spans: Vec<Span>,
 }
 
+pub(super) const WAITS: &str = "waits";
+
 impl Lane {
     fn new(name: impl Into<String>) -> Self {
         Self { name: name.into(), spans: Vec::new() }
@@ -264,11 +266,12 @@ impl Flow {
         let span = |(from, to, reason): &(Instant, Instant, String)| {
             Span::new(
                 (position(*from), position(*to)),
-                Label::new(reason, Tone::Leader).or("waiting"),
+                Label::new(reason, Tone::Leader)
+                    .or(reason.split_once(" waited ").map_or(reason.as_str(), |it| it.1)),
                 None,
             )
         };
-        Lane { name: "waits".to_owned(), spans: self.waits.iter().map(span).collect() }
+        Lane { name: WAITS.to_owned(), spans: self.waits.iter().map(span).collect() }
     }
 }
 

@@ -4,7 +4,7 @@
 //! each record and process (`history`), chooses the steps that are worth showing (`steps`,
 //! `walkthrough`) and describes them (`caption`, `subject`). [`LiveFlow`] keeps the same index for a
 //! run in progress. The `plan` of a run fixes its `cast`. At any step, [`diagram`] builds a model
-//! without coordinates, which `stage` turns into pieces. `layout` draws the whole cluster.
+//! without coordinates, which `stage` turns into pieces.
 //!
 //! ```text
 //! events ──▶ Flow ──▶ Diagram ──▶ stage ──┬─▶ FlowFrame ──▶ panes::flow (terminal)
@@ -283,12 +283,9 @@ impl Flow {
         step: Step,
         options: &FlowOptions,
     ) -> FlowFrame {
-        layout::lay_out(
-            &self.snapshot(events, view, step).diagram(options, diagram::Selection::default()),
-            options,
-            self.is_live,
-        )
-        .frame
+        self.snapshot(events, view, step)
+            .diagram(options, diagram::Selection::default())
+            .frame(options)
     }
 
     /// Returns the run at `step`. `view` must be the state of the cluster at that step.

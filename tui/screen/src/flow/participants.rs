@@ -89,6 +89,8 @@ pub(super) struct Participants {
     pub subscribers: Vec<Subscriber>,
     /// Whether the partitions belong to more than one topic, not counting internal topics.
     pub has_several_topics: bool,
+    /// Whether a leader sends any consumer to a follower.
+    pub has_read_replicas: bool,
     by_id: SortedMap<SubscriberId, usize>,
     /// The reader of each simulated consumer and of each `client.id`.
     by_process: SortedMap<ProcessId, usize>,
@@ -170,6 +172,9 @@ impl Participants {
         for event in events {
             match &event.fact {
                 Fact::Log(fact) => self.observe_log(fact, names),
+                Fact::Replica(tribunal_core::event::ReplicaFact::ReadReplicaChosen { .. }) => {
+                    self.has_read_replicas = true
+                }
                 Fact::Client(ClientFact::ServiceLogged { .. }) => self.output.push(event.step),
                 _ if is_final_read(event) => {}
                 Fact::Client(fact) => self.observe_client(event.process, fact, names),

@@ -5,8 +5,6 @@ use tribunal_core::time::{Duration, Timestamp};
 use tribunal_core::trace::View;
 use tribunal_core::trace::narration::join_names;
 
-use super::participants::columns;
-
 /// Formats a duration as `35 ms`, `1.4 s`, `64 s`, `12 min` or `2 h`.
 pub(super) fn format_duration(time: Duration) -> String {
     match time.as_millis() {
@@ -81,8 +79,4 @@ pub(super) fn some<T: AsRef<str>>(names: &[T], noun: &str) -> String {
 /// Returns the form of a verb or a noun that agrees with `count`.
 pub(super) fn inflect(count: usize, singular: &'static str, plural: &'static str) -> &'static str {
     if count == 1 { singular } else { plural }
-}
-
-pub(super) fn width(text: &str) -> i32 {
-    columns(tribunal_console::text::columns(text))
 }

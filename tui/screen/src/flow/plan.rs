@@ -1,18 +1,24 @@
 //! What stays the same on the stage of a run: its cast, its lanes and the room that they need.
 
-use super::cast::Logs;
+use super::cast::{LOGS_MAX, Logs};
 use super::diagram::ObjectId;
 use std::sync::{Arc, OnceLock};
+use tribunal_core::ids::Step;
 
 use tribunal_core::event::Event;
 use tribunal_core::scenario::FigureKind;
 use tribunal_core::trace::View;
 
 use super::cast::Cast;
-use super::diagram::Selection;
+use super::diagram::{Arrangement, Selection};
 use super::lanes::Lane;
 use super::stage::Room;
 use super::{Flow, FlowOptions};
+
+/// The rows that the servers and a coordinator take on the stage of the whole cluster, and the rows
+/// of a log without a border.
+const ROWS_ABOVE_LOGS: usize = 4;
+const LOG_ROWS: usize = 4;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
@@ -27,7 +33,7 @@ pub(crate) struct Plan {
 pub(super) struct Plans([OnceLock<Plan>; FigureKind::ALL.len()]);
 
 impl Flow {
-    /// Returns the plan of the stage, or `None` if the view shows the whole cluster.
+    /// Returns the plan of the run's own cast, or `None` if everyone is on the stage.
     pub(crate) fn plan(
         &self,
         events: &[Event],
@@ -39,11 +45,7 @@ impl Flow {
                 .then(|| super::focus::figure_of(&Vec::from_iter(options.toggled.iter().copied())))
         };
         let figure = selection.figure.or_else(layers);
-        if self.is_live
-            || selection.arrangement.is_some()
-            || self.followed().is_some()
-            || figure == Some(FigureKind::Cluster)
-        {
+        if self.is_live || selection.arrangement.is_some() || figure == Some(FigureKind::Cluster) {
             return None;
         }
         let index = FigureKind::ALL.iter().position(|it| Some(*it) == figure).unwrap_or(0);
@@ -65,7 +67,28 @@ impl Flow {
         let is_elsewhere = cast.logs == Logs::Replicas
             && row.is_some_and(|row| row.brokers.iter().any(|it| !cast.brokers.contains(it)));
         let is_empty = self.is_empty() && cast.figure != FigureKind::Quorum;
-        (!is_elsewhere && !is_empty).then_some(plan)
+        // Whoever follows a record can crash any broker, so each of them needs a box.
+        let brokers = self.scenario.as_ref().map_or(0, |it| it.cluster.broker_ids().count());
+        let is_partial = self.followed().is_some()
+            && (cast.logs != Logs::Replicas || cast.brokers.len() < brokers);
+        (!is_elsewhere && !is_empty && !is_partial).then_some(plan)
+    }
+
+    /// Returns the plan with everyone in the cast. It has a page of partitions around the main one.
+    pub(super) fn whole_plan(
+        &self,
+        step: Step,
+        options: &FlowOptions,
+        arrangement: Arrangement,
+    ) -> Plan {
+        let (all, main) = self.partitions(step, options);
+        let rows = usize::try_from(options.rows).unwrap_or(0);
+        let has_logs = all.len() <= (rows.saturating_sub(ROWS_ABOVE_LOGS) / LOG_ROWS).max(LOGS_MAX);
+        let bands = rows.saturating_sub(ROWS_ABOVE_LOGS + 2 * LOG_ROWS).max(LOGS_MAX);
+        let mut pages = all.chunks(if has_logs { all.len().max(1) } else { bands });
+        let page = pages.find(|page| main.is_none_or(|it| page.contains(&it))).unwrap_or_default();
+        let cast = Cast::everyone(self, arrangement, (page.to_vec(), has_logs));
+        Plan { cast, lanes: Vec::new(), room: None }
     }
 
     fn plan_for(&self, events: &[Event], cast: Cast) -> Plan {
@@ -81,7 +104,7 @@ impl Flow {
             let diagram = self.snapshot(events, &view, step.step).staged(
                 &options,
                 Selection::default(),
-                Some(&plan),
+                &plan,
             );
             room.include(diagram.figure.as_ref().map(Room::of).unwrap_or_default());
         }

@@ -285,7 +285,7 @@ fn animates_record_along_arrow() {
         update(&mut model, ScreenMessage::Passed(tribunal_core::Duration::from_millis(200)));
     }
     assert!(
-        columns.len() > 3 && columns.is_sorted() && columns[0] + 10 < columns[columns.len() - 1],
+        columns.len() > 3 && columns.is_sorted() && columns[0] + 5 < columns[columns.len() - 1],
         "{columns:?}"
     );
 }
@@ -336,8 +336,9 @@ const CLUSTER: &str =
 fn shows_notice_if_run_has_no_topics_or_no_consumers() {
     let mut empty = read(CLUSTER);
     assert!(text(&empty, (80, 24)).contains("No topic is created in this run."));
+    update(&mut empty, ScreenMessage::End);
     empty.selection.arrangement = Some(super::diagram::Arrangement::Topics);
-    assert!(text(&empty, (80, 24)).contains("The cluster has no topic at this step."));
+    assert!(text(&empty, (80, 24)).contains("╭ b3 broker"));
     let producer = "topics = [{ name = \"t\" }]\n\
                     producers = [{ id = \"p\", topic = \"t\", send = [{ at = \"1s\", value = \
                     \"v\" }] }]";
@@ -361,15 +362,14 @@ fn paginates_partitions_of_large_run() {
     model.chosen =
         model.recording.partitions.iter().position(|partition| partition.name == "orders-47");
     let figure = text(&model, (80, 24));
-    assert!(["orders-47", "b12 crashed"].iter().all(|it| figure.contains(it)), "{figure}");
+    assert!(
+        ["orders-47", "b12 down", "+59 partitions"].iter().all(|it| figure.contains(it)),
+        "{figure}"
+    );
     model.selection.arrangement = Some(super::diagram::Arrangement::Topics);
     let rendered = text(&model, (80, 24));
-    assert!(rendered.contains("#47 ★") && !rendered.contains("#0  ★"), "{rendered}");
-    assert!(
-        row(&rendered, "more partitions").contains("not in sync")
-            && row(&rendered, "b12").contains("b12 crashed"),
-        "{rendered}"
-    );
+    assert!(rendered.contains("orders-47") && !rendered.contains("orders-0 "), "{rendered}");
+    assert!(rendered.contains("b12 down") && rendered.contains("+5"), "{rendered}");
     for (model, caption) in walk(&model) {
         SIZES.into_iter().for_each(|size| {
             assert_eq!(collisions(&frame(&model, size)), [""; 0], "{size:?}: {caption}");

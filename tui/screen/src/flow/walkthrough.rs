@@ -1,6 +1,7 @@
 //! Turns the steps of a run into a walkthrough: it marks the steps that lead to an incident, adds a
 //! step for each long wait, writes the captions and merges repetitions.
 
+use super::diagram::Arrangement;
 use tribunal_core::event::{Event, Fact, FaultFact, GroupFact, LogFact, ReplicaFact, event_at};
 use tribunal_core::ids::ProcessId;
 use tribunal_core::ids::{Offset, Step, TopicPartition};
@@ -352,11 +353,11 @@ impl Flow {
     }
 
     fn wait_caption(&self, events: &[Event], view: &View, step: Step) -> Option<Caption> {
-        let diagram = self.snapshot(events, view, step).staged(
-            &FlowOptions::default(),
-            Selection::default(),
-            None,
-        );
+        // The run's own cast depends on its captions, so it is not known yet.
+        let options = FlowOptions::default();
+        let plan = self.whole_plan(step, &options, Arrangement::Topics);
+        let diagram =
+            self.snapshot(events, view, step).staged(&options, Selection::default(), &plan);
         let timers = diagram
             .timers()
             .filter(|timer| (timer.limit.0 / 2..timer.limit.0).contains(&timer.elapsed.0));

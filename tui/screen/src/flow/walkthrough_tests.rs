@@ -72,7 +72,7 @@ fn record_in_progress_at_a_reset_is_not_drawn_as_skipped() {
         .expect("the consumer resets its position");
     model.selection.figure = Some(tribunal_core::scenario::FigureKind::Commits);
     let reset = text(&model, (100, 30));
-    assert!(row(&reset, " processed").contains("✓ skip skip skip processed"), "{reset}");
+    assert!(row(&reset, "│     ✓").contains("✓ skipped skipped skipped"), "{reset}");
     assert!(reset.contains("3 skipped"), "{reset}");
 }
 

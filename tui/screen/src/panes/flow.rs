@@ -89,7 +89,7 @@ impl ScreenView for FlowView {
 }
 
 pub(super) fn draw_stage(model: &Model, selection: Selection, pane: &mut Pane<'_>) {
-    let reserved = text_rows(pane.height());
+    let reserved = if model.shows_whole_cluster() { 0 } else { text_rows(pane.height()) };
     let metrics = || {
         let readings = model.recording.dashboard.at(model.recording.events(), &model.view);
         let all: Vec<String> =
@@ -174,10 +174,7 @@ pub fn reserve_rows(model: &Model, areas: &mut Areas, height: u16) {
     let width = body.width.min(COLUMNS_MAX.unsigned_abs().try_into().unwrap_or(0));
     let margin = height / 30;
     let longest = model.longest_captions().iter().map(|it| rows(it, width.into())).max();
-    let has_stage = model.has_stage();
-    let has_top = has_stage || caption(model).is_some();
-    let margin = if has_top { margin } else { 0 };
-    let top = if has_top { (margin + longest.unwrap_or(0).max(2)).min(body.height / 2) } else { 0 };
+    let top = (margin + longest.unwrap_or(0).max(2)).min(body.height / 2);
     let text = Rect { x: body.x + (body.width - width) / 2, width, ..body };
     areas.story = Rect { y: body.y + margin, height: top - margin, ..text };
     areas.logs = Rect { y: body.y + top, height: body.height - top, ..body };
@@ -187,15 +184,16 @@ pub fn reserve_rows(model: &Model, areas: &mut Areas, height: u16) {
         rows => rows,
     };
     let spare = u16::try_from(text_rows(areas.logs.height.into())).unwrap_or(0);
-    let bottom = if needed > 0 && has_stage { spare } else { needed.min(spare) };
+    let is_whole = model.shows_whole_cluster();
+    let bottom = if needed > 0 && !is_whole { spare } else { needed.min(spare) };
     areas.events = Rect { y: body.bottom() - bottom, height: bottom, ..body };
+    if is_whole {
+        areas.logs.height -= bottom;
+    }
     areas.side = Rect { width: 0, ..areas.logs };
     if caption(model).is_none() {
         // An event between two steps has its explanation in place of the lanes.
         areas.story = std::mem::take(&mut areas.events);
-    }
-    if !has_stage {
-        areas.logs.height -= bottom;
     }
 }
 

@@ -34,11 +34,9 @@ pub(super) fn draw(model: &Model, pane: &mut Pane<'_>) {
     {
         let mut half = pane.part(x, 0, width, height);
         half.put_wrapped(1, 0, top, name, theme::leader());
-        let diagram = run.snapshot_at_cursor().staged(&options, model.selection, Some(plan));
-        if let Some(layout) = stage::lay_out(&diagram, grid) {
-            let cells = stage::to_cells(layout, grid.rows, progress.is_some());
-            diagram::draw(&cells.frame, progress, &mut half.part(0, top, width, grid.rows));
-        }
+        let diagram = run.snapshot_at_cursor().staged(&options, model.selection, plan);
+        let cells = stage::to_cells(stage::lay_out(&diagram, grid), grid.rows, progress.is_some());
+        diagram::draw(&cells.frame, progress, &mut half.part(0, top, width, grid.rows));
         half.put_wrapped(1, height - bottom, bottom, result.text(), diagram::style(result.tone));
     }
     (0..height).for_each(|y| pane.glyph(width, y, '│', theme::faint()));

@@ -11,7 +11,7 @@ use super::canvas::{Pane, wrapped};
 use super::targets::ClickTarget;
 use super::{diagram, inspector};
 use crate::flow::diagram::{Diagram, ObjectId, Selection, Snapshot};
-use crate::flow::layout::{Layout, lay_out};
+use crate::flow::layout::Layout;
 use crate::flow::{FlowOptions, FlowStep, StepKind, Target};
 use crate::screen::command::Command;
 use crate::screen::{ScreenMessage, theme};
@@ -93,10 +93,7 @@ impl Stage<'_> {
             return Vec::new();
         }
         let grid = Grid { columns, rows, reserved: reserved - (height - rows), record_rows: 1 };
-        let layout = match stage::lay_out(&model, grid) {
-            Some(layout) => stage::to_cells(layout, rows, self.progress.is_some()),
-            None => lay_out(&model, &options, self.run.flow.is_live),
-        };
+        let layout = stage::to_cells(stage::lay_out(&model, grid), rows, self.progress.is_some());
         self.diagram(&layout, &mut pane.part(0, 0, columns, rows));
         if rows < height {
             let mut below = pane.part(0, rows, columns, height - rows);

@@ -94,7 +94,11 @@ fn slider(model: &Model, number: usize, pane: &mut Pane<'_>) {
             .collect(),
     };
     let current = number.checked_sub(1).and_then(|index| dots.get(index)).map_or(x(0), |dot| dot.0);
-    pane.put(1, 0, &model.now().to_string(), theme::strong());
+    // The introduction and the ending can show the moment of the problem.
+    let shown = model.snapshot();
+    let is_elsewhere = shown.step != model.cursor() && !model.is_paired();
+    let time = if is_elsewhere { shown.view.at() } else { model.now() };
+    pane.put(1, 0, &time.to_string(), theme::strong());
     pane.fill((x(0), x(AXIS_END)), 0, "─", theme::faint());
     pane.fill((x(0), current), 0, "━", theme::dim());
     // Each column belongs to its nearest dot, so that the mouse can drag time.

@@ -60,13 +60,9 @@ impl Recording {
         let input =
             FlowInput { events, names, scenario, violations: &violations, is_as_written, is_brief };
         let mut flow = Flow::with_walkthrough(input, walkthrough, self.flow.0.theme);
-        let incidents = (!follows_record)
-            .then(|| self.affordable_diagnosis())
-            .flatten()
-            .into_iter()
-            .flat_map(|it| &it.incidents);
-        let wait = incidents.map(tribunal_core::internal::wait_periods).find(|it| !it.is_empty());
-        flow.waits = wait.unwrap_or_default().to_vec();
+        let incident = (!follows_record).then(|| self.measured_incident()).flatten();
+        flow.waits =
+            incident.map(tribunal_core::internal::wait_periods).unwrap_or_default().to_vec();
         Arc::new(flow)
     }
 
@@ -167,11 +163,11 @@ impl Model {
         })
     }
 
-    /// Returns whether the Flow view shows the stage instead of the whole cluster.
-    pub(crate) fn has_stage(&self) -> bool {
+    /// Returns whether everyone is on the stage, so that it has no lanes that a text could cover.
+    pub(crate) fn shows_whole_cluster(&self) -> bool {
         let options = self.flow_options((0, 0));
-        self.shows == crate::panes::ViewKind::Flow
-            && self.flow().plan(self.whole_recording().events(), &options, self.selection).is_some()
+        self.shows != crate::panes::ViewKind::Flow
+            || self.flow().plan(self.whole_recording().events(), &options, self.selection).is_none()
     }
 
     /// Returns the captions that need the most room.

@@ -20,7 +20,7 @@ pub(crate) struct PairedStep {
 
 impl Recording {
     /// Returns the incident by which this run is compared with another one.
-    fn measured_incident(&self) -> Option<&Incident> {
+    pub(super) fn measured_incident(&self) -> Option<&Incident> {
         let declared = self.scenario.as_deref()?.lesson().direction.measure;
         let mut all = self.affordable_diagnosis()?.incidents.iter();
         all.find(|it| Some(it.kind.name()) == declared.as_deref()).or(self.incident())
@@ -47,7 +47,11 @@ impl Recording {
                 };
                 Label::new(format!("{sign} {}: {value}.", measurement.name), tone)
             };
-            let Measurement { before, after, .. } = measurement;
+            let Measurement { before, mut after, .. } = measurement;
+            // A difference that the rounded values do not show is no improvement.
+            if own == other {
+                after = before;
+            }
             [label(own, before, after), label(other, after, before)]
         };
         let own = self.measured_in(changed);
@@ -109,7 +113,9 @@ fn pair(runs: [&Model; 2]) -> Vec<PairedStep> {
     // All steps are aligned, so that one that is shown meets its counterpart even if that is not.
     let is_shown = |row: &Vec<(usize, bool)>| {
         let mut own = row.iter().zip(&steps).filter(|((_, advances), _)| *advances);
-        own.any(|((index, _), all)| all.get(*index).is_some_and(|it| it.matters))
+        // Both runs reach their results together, in the last pair.
+        let is_step = |it: &&FlowStep| it.matters && it.kind != StepKind::Result;
+        own.any(|((index, _), all)| all.get(*index).is_some_and(is_step))
     };
     let paired = |row: Vec<(usize, bool)>| {
         let now = row
@@ -135,8 +141,7 @@ fn pair(runs: [&Model; 2]) -> Vec<PairedStep> {
         Some(PairedStep { steps: sides.map(|it| it.0), advances: sides.map(|it| it.1) })
     };
     let mut pairs = Vec::from_iter(rows.into_iter().filter(is_shown).filter_map(paired));
-    // A run that ends with a stop of its guide has no step for its result.
-    let [original, changed] = steps.each_ref().map(|all| all.last().map(|it| it.step));
+    let [original, changed] = runs.map(|run| run.flow().steps().last().map(|it| it.step));
     let ends = original.zip(changed).map(<[Step; 2]>::from);
     if let Some(steps) = ends.filter(|ends| pairs.last().is_some_and(|last| last.steps != *ends)) {
         pairs.push(PairedStep { steps, advances: [true; 2] });
@@ -250,13 +255,16 @@ impl Model {
             .paired_steps()?
             .get(self.pair_index())
             .filter(|it| it.steps[1] == self.cursor())?;
+        if self.pair_index() + 1 == self.paired_steps()?.len() {
+            return Some(self.common_ending());
+        }
         let caption = |run: &Self, advances: bool| {
             let (step, text) = run
                 .flow()
                 .captioned_step(run.flow().index_of(run.cursor()).filter(|_| advances)?)?;
             Some(match step.kind {
                 StepKind::Opening => "Both runs start in the same way.".to_owned(),
-                StepKind::Result => self.common_ending(),
+
                 _ => text.to_owned(),
             })
         };

@@ -4,7 +4,6 @@
 use serde::{Deserialize, Serialize};
 use tribunal_console::markup;
 use tribunal_screen::flow::Tone;
-use tribunal_screen::flow::diagram::Label;
 
 use super::font::Font;
 use super::geometry::{Area, Point};
@@ -35,7 +34,6 @@ impl Viewport {
 /// The drawing order. A later layer covers an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Layer {
-    Cluster,
     Link,
     Card,
     Slot,
@@ -145,7 +143,6 @@ pub(crate) struct Drawing {
 pub(crate) enum Align {
     Left,
     Center,
-    Right,
 }
 
 /// The position and the look of a text. `at` is the point on the baseline to which the text is
@@ -166,16 +163,11 @@ impl Pen {
         Self { at, font, align: Align::Center }
     }
 
-    pub fn right(at: Point, font: Font) -> Self {
-        Self { at, font, align: Align::Right }
-    }
-
     pub fn svg(self, class: &str, text: &str) -> String {
         let Self { at: (x, y), font: Font { size, is_bold }, align } = self;
         let anchor = match align {
             Align::Left => "",
             Align::Center => " text-anchor=\"middle\"",
-            Align::Right => " text-anchor=\"end\"",
         };
         let weight = if is_bold { " bold" } else { "" };
         format!(
@@ -227,7 +219,6 @@ impl Drawing {
             let before = match pen.align {
                 Align::Left => 0,
                 Align::Center => width / 2,
-                Align::Right => width,
             };
             let area = Area::new(
                 pen.at.0 - before,
@@ -239,14 +230,6 @@ impl Drawing {
         }
         self.add(Layer::Text, pen.svg(class, text));
         width
-    }
-
-    /// Draws the longest wording of a label that fits in `room`, and returns its width. Returns
-    /// `None` if no wording fits.
-    pub fn label(&mut self, pen: Pen, label: &Label, room: i64) -> Option<i64> {
-        let font = font_for(label.tone, pen.font);
-        let text = font.wording(label, room)?;
-        Some(self.text(Pen { font, ..pen }, label.tone.name(), text))
     }
 
     /// Returns all parts as SVG elements.

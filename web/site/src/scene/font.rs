@@ -2,7 +2,6 @@
 //! Sans, the widest common system font.
 
 use tribunal_console::internal::wrap_words;
-use tribunal_screen::flow::diagram::Label;
 use unicode_width::UnicodeWidthChar as _;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,11 +54,6 @@ impl Font {
     /// Returns the width of a text whose advances add up to 10,000.
     fn scale(self) -> i64 {
         self.size * if self.is_bold { 115 } else { 100 }
-    }
-
-    /// Returns the longest wording of a label that fits in `room`.
-    pub fn wording(self, label: &Label, room: i64) -> Option<&str> {
-        label.texts.iter().map(String::as_str).find(|text| self.width(text) <= room)
     }
 
     /// Returns a text that fits in `room`. A longer text loses its middle, because names often

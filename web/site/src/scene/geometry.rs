@@ -42,33 +42,11 @@ impl Area {
         Self::new(self.x + x, self.y + y, self.width - 2 * x, self.height - 2 * y)
     }
 
-    /// Returns the part of the area to the right of `x`.
-    pub(crate) fn right_of(self, x: i64) -> Self {
-        Self { x, width: self.right() - x, ..self }
-    }
-
-    /// Returns the part of the area below `y`.
-    pub(crate) fn below(self, y: i64) -> Self {
-        Self { y, height: self.bottom() - y, ..self }
-    }
-
     pub(crate) fn overlaps(self, other: Self) -> bool {
         self.x < other.right()
             && other.x < self.right()
             && self.y < other.bottom()
             && other.y < self.bottom()
-    }
-
-    /// Returns the point at which the line from the center to `target` leaves the area.
-    pub(crate) fn border_toward(self, target: Point) -> Point {
-        let (x, y) = self.center();
-        let (dx, dy) = (target.0 - x, target.1 - y);
-        let (part, whole) = if dx.abs() * self.height > dy.abs() * self.width {
-            (self.width / 2, dx.abs())
-        } else {
-            (self.height / 2, dy.abs().max(1))
-        };
-        (x + dx * part / whole, y + dy * part / whole)
     }
 }
 
@@ -116,21 +94,9 @@ impl Path {
         }
         self
     }
-
-    /// Adds a curve that starts and ends horizontally.
-    pub fn swing_to(self, end: Point) -> Self {
-        let start = self.points.last().copied().unwrap_or(end);
-        let middle = i64::midpoint(start.0, end.0);
-        self.curve_to((middle, start.1), (middle, end.1), end)
-    }
 }
 
 /// Converts a number of things to the type of a coordinate.
 pub(crate) fn count(things: usize) -> i64 {
     i64::try_from(things).unwrap_or(i64::MAX)
-}
-
-/// Returns how many things of the size `step` fit in `room`.
-pub(crate) fn capacity(room: i64, step: i64) -> usize {
-    usize::try_from(room / step.max(1)).unwrap_or(0)
 }

@@ -368,6 +368,8 @@ impl CaptionWriter<'_> {
                 )
             }
         };
+        let writes = text.len();
+        text.extend(self.deletions());
         for (index, (subscriber, totals)) in
             self.flow.participants.subscribers.iter().zip(&history.consumption).enumerate().take(3)
         {
@@ -400,7 +402,8 @@ impl CaptionWriter<'_> {
                 " {name} has waited {} for an acknowledgment.",
                 super::phrases::format_duration(waited)
             );
-        } else if !self.flow.regions.is_empty() {
+        } else if !self.flow.regions.is_empty() || (history.has_slow_disks && text.len() == writes)
+        {
             let latency = |producer: &super::participants::FlowProducer| {
                 let send_state = history.send_state.get(&producer.process)?;
                 let now = send_state.at(to).filter(|now| {
@@ -419,6 +422,18 @@ impl CaptionWriter<'_> {
             }
         }
         text
+    }
+
+    /// Says what retention has done, if the run is about that.
+    fn deletions(&self) -> Option<String> {
+        let figure = self.flow.script.main_figure().or(self.flow.theme.map(|it| it.0));
+        figure.filter(|it| *it == FigureKind::Retention)?;
+        let rows = self.flow.participants.partition_rows.iter().filter(|it| !it.is_internal);
+        let starts = rows.filter_map(|row| Some(self.view.partition(row.id)?.leader()?.start.0));
+        Some(match starts.sum::<u64>() {
+            0 => " Retention has deleted nothing so far.".to_owned(),
+            deleted => format!(" Retention has deleted {} so far.", counted(deleted, "record")),
+        })
     }
 
     /// Returns `Group packers` or `c1`, for the start of a sentence.

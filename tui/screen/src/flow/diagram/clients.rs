@@ -78,24 +78,8 @@ impl Builder<'_> {
     }
 
     fn uses_visible(&self, rows: &SortedSet<usize>) -> bool {
-        // The cast has already been chosen.
-        if self.has_figure() {
-            return true;
-        }
-        // Among random faults, the clients of other topics only distract from a walkthrough.
-        let followed = self
-            .flow
-            .walkthrough
-            .as_ref()
-            .and_then(|it| self.flow.participants.partition_row(it.partition?))
-            .filter(|row| !row.is_internal);
-        if followed.is_some()
-            && self.flow.scenario.as_ref().is_some_and(|it| it.chaos.is_some())
-            && self.focus.is(FigureKind::Replication)
-        {
-            return rows.contains(&self.focus.main);
-        }
-        rows.is_empty()
+        !self.is_whole()
+            || rows.is_empty()
             || rows.iter().any(|row| self.focus.partition_rows.binary_search(row).is_ok())
     }
 
@@ -193,8 +177,11 @@ impl Builder<'_> {
             .take(if self.flow.is_low_traffic { RECORDS_MAX } else { 3 })
         {
             let Some(record) = history.sent.get(digest).map(|sent| &sent.record) else { continue };
-            let key =
-                record.key.as_ref().map(label).or_else(|| record.value.as_ref().map(value_label));
+            let key = record
+                .key
+                .as_ref()
+                .map(|key| self.key_label(key, *digest))
+                .or_else(|| record.value.as_ref().map(value_label));
             let Some(key) = key.filter(|key| !key.is_empty()) else { continue };
             let good = |text: &str| Label::new(text, Tone::Good);
             let (label, status) = match status {

@@ -1,14 +1,16 @@
 //! Connects the objects, and finds the records and votes that travel at the current step.
 
+use tribunal_core::event::{ApiKey, NetworkFact, split_at_step};
 use tribunal_core::event::{ClientFact, Event, Fact, LogFact, RaftFact, ShareFact, event_at};
 use tribunal_core::ids::{BrokerId, Digest, Offset, ProcessId, TopicPartition};
 
 use super::{Builder, Diagram, Link, LinkKind, LinkState, Message};
-use crate::flow::participants::label;
 use crate::flow::{Flow, FlowStep, StepKind};
 
 /// The maximum number of records that are highlighted at one step.
 pub(super) const CURRENT_MAX: usize = 32;
+/// The number of events in which a consumer's last fetch is looked up.
+const RECENT_EVENTS: usize = 2_000;
 
 /// The arrow along which a record travels. The partition is given separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -169,10 +171,11 @@ impl Builder<'_> {
         let key = transfer
             .digest
             .and_then(|digest| self.flow.history.sent.get(&digest)?.record.key.as_ref());
+        let name = key.zip(transfer.digest).map(|(key, digest)| self.key_label(key, digest));
         let (label, color) = if transfer.is_acknowledgment {
-            (format!("✓ {}", key.map_or_else(|| "ack".to_owned(), label)), None)
+            (format!("✓ {}", name.as_deref().unwrap_or("ack")), None)
         } else {
-            (key.map(label).unwrap_or_default(), Some(self.color(key)))
+            (name.unwrap_or_default(), Some(self.color(key)))
         };
         Message { label, color, offset: transfer.offset, is_response: transfer.is_acknowledgment }
     }
@@ -192,6 +195,27 @@ impl Builder<'_> {
             state: self.connection(ends),
             messages,
         }
+    }
+
+    /// Returns the broker from which a consumer last fetched, if that can be a follower (KIP-392).
+    pub(super) fn read_replica(
+        &self,
+        consumer: ProcessId,
+        id: TopicPartition,
+    ) -> Option<ProcessId> {
+        if !self.flow.participants.has_read_replicas {
+            return None;
+        }
+        let past = split_at_step(self.events, self.step).0;
+        past.iter().rev().take(RECENT_EVENTS).find_map(|event| match &event.fact {
+            Fact::Network(NetworkFact::MessageSent { to, message })
+                if (event.process, message.api, message.partition)
+                    == (consumer, ApiKey::Fetch, Some(id)) =>
+            {
+                Some(*to)
+            }
+            _ => None,
+        })
     }
 
     pub(super) fn links(&self, diagram: &Diagram, subscribers: &[usize]) -> Vec<Link> {
@@ -261,9 +285,11 @@ impl Builder<'_> {
                         !matches!(it.process, ProcessId::Client(_))
                             || member.process.is_none_or(|own| own == it.process)
                     });
+                    let source =
+                        member.process.and_then(|it| self.read_replica(it, id)).unwrap_or(leader);
                     let link = self.link(
                         LinkKind::Read(id),
-                        [leader, member.process.unwrap_or(leader)],
+                        [source, member.process.unwrap_or(leader)],
                         reads,
                     );
                     links.push(Link {

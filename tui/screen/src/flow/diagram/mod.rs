@@ -10,10 +10,12 @@ mod requests;
 mod servers;
 mod timers;
 
+use super::cast::Logs;
+use super::subject::include;
 use crate::flow::plan::Plan;
 use tribunal_core::event::{CrashKind, Event, event_at};
 use tribunal_core::ids::{ProcessId, Step};
-use tribunal_core::scenario::FigureKind;
+use tribunal_core::scenario::{FigureKind, Layer};
 use tribunal_core::trace::View;
 use tribunal_core::trace::view::ProcessState;
 
@@ -41,7 +43,7 @@ struct Builder<'a> {
     focus: Focus,
     options: &'a FlowOptions,
     selection: Selection,
-    plan: Option<&'a Plan>,
+    plan: &'a Plan,
     /// The events that the current step combines.
     current: Vec<&'a Event>,
     transfers: Vec<links::Transfer>,
@@ -52,29 +54,60 @@ impl<'a> Snapshot<'a> {
         self.flow.steps.get(self.flow.index_of(self.step)?)
     }
 
+    /// Returns the user's options with the partition that is selected on the stage.
+    fn with_selected(options: &FlowOptions, selection: Selection) -> FlowOptions {
+        match selection.object {
+            Some(ObjectId::Partition(id)) => FlowOptions { selected: Some(id), ..options.clone() },
+            _ => options.clone(),
+        }
+    }
+
+    /// Returns the plan with everyone in the cast.
+    pub(super) fn whole_plan(self, options: &FlowOptions, selection: Selection) -> Plan {
+        let arrangement = selection.arrangement.unwrap_or_else(|| self.usual_arrangement(options));
+        self.flow.whole_plan(self.step, &Self::with_selected(options, selection), arrangement)
+    }
+
+    /// Returns the arrangement that suits the run, or in a live run the cluster's current state.
+    fn usual_arrangement(self, options: &FlowOptions) -> Arrangement {
+        let Self { flow, view, .. } = self;
+        let has_voters = view.quorum().count() > 1;
+        if flow.is_live {
+            let has_controller = view.quorum().any(|it| it.is_up() && it.quorum.active.is_some());
+            return match () {
+                () if options.toggled.contains(&Layer::Replicas) => Arrangement::Brokers,
+                () if has_voters && !has_controller => Arrangement::Quorum,
+                () => Arrangement::Topics,
+            };
+        }
+        match flow.plan(self.events, &FlowOptions::default(), Selection::default()) {
+            Some(plan) if plan.cast.figure == FigureKind::Quorum && has_voters => {
+                Arrangement::Quorum
+            }
+            Some(plan) if plan.cast.logs == Logs::Replicas => Arrangement::Brokers,
+            None if flow.followed().is_some() => Arrangement::Brokers,
+            _ => Arrangement::Topics,
+        }
+    }
+
     fn builder(
         self,
         options: &'a FlowOptions,
         selection: Selection,
-        plan: Option<&'a Plan>,
+        plan: &'a Plan,
     ) -> Builder<'a> {
         let Self { flow, events, view, step } = self;
-        let selected = if let Some(ObjectId::Partition(id)) = selection.object {
-            Some(id)
-        } else {
-            options.selected
-        };
-        let mut focus = flow.focus(step, &FlowOptions { selected, ..options.clone() });
-        focus.subject.figure = selection.figure.unwrap_or(focus.subject.figure);
-        if let Some(Plan { cast, .. }) = plan {
-            focus.subject.figure = cast.figure;
-            focus.features.clone_from(&cast.features);
+        let (cast, chosen) = (&plan.cast, Self::with_selected(options, selection));
+        let mut focus = flow.focus(step, &chosen);
+        focus.subject.figure = cast.figure;
+        focus.features.clone_from(&cast.features);
+        if cast.arrangement.is_none() {
             let rows = Vec::from_iter(
                 cast.partitions.iter().filter_map(|id| flow.participants.partition_row_index(*id)),
             );
             // The stage keeps its main partition unless the user or the caption selects another one.
             let named = &focus.subject.partitions;
-            let stays = selected.is_none()
+            let stays = chosen.selected.is_none()
                 && (named.is_empty()
                     || cast.partitions.first().is_some_and(|it| named.contains(it)));
             focus.main = rows.first().copied().filter(|_| stays).unwrap_or(focus.main);
@@ -118,8 +151,8 @@ impl<'a> Snapshot<'a> {
         self.diagram_with_replicas(options, selection, 1)
     }
 
-    /// Like [`Snapshot::diagram`], but the arrangement by broker includes all partitions if there
-    /// are at most `partitions_max`.
+    /// Like [`Snapshot::diagram`], but the model of the whole cluster has the replicas of all
+    /// partitions if there are at most `partitions_max`.
     #[must_use]
     pub fn diagram_with_replicas(
         self,
@@ -127,53 +160,23 @@ impl<'a> Snapshot<'a> {
         selection: Selection,
         partitions_max: usize,
     ) -> Diagram {
-        let plan = self.flow.plan(self.events, options, selection);
-        self.build(&self.builder(options, selection, plan), partitions_max)
+        match self.flow.plan(self.events, options, selection) {
+            Some(plan) => self.staged(options, selection, plan),
+            None => {
+                let plan = self.whole_plan(options, selection);
+                self.builder(options, selection, &plan).build(partitions_max)
+            }
+        }
     }
 
-    /// Like [`Snapshot::diagram`], but with the given plan. Without one, it shows the whole cluster.
+    /// Like [`Snapshot::diagram`], but with the given plan.
     pub(crate) fn staged(
         self,
         options: &'a FlowOptions,
         selection: Selection,
-        plan: Option<&'a Plan>,
+        plan: &'a Plan,
     ) -> Diagram {
-        self.build(&self.builder(options, selection, plan), 1)
-    }
-
-    fn build(self, builder: &Builder<'a>, partitions_max: usize) -> Diagram {
-        let arrangement =
-            builder.selection.arrangement.unwrap_or_else(|| builder.arrangement(self.current()));
-        let (subscribers, groups): (Vec<usize>, Vec<Group>) = builder.groups().into_iter().unzip();
-        let subject = builder.plan.map(|plan| (builder.figure_partitions(&plan.cast), plan));
-        let (partitions, main) = match &subject {
-            Some((rows, _)) => {
-                let partition = |(ordinal, row): (usize, &usize)| {
-                    builder.partition(*row, &subscribers, ordinal == 0)
-                };
-                (rows.iter().enumerate().filter_map(partition).collect(), 0)
-            }
-            None => builder.partitions(&subscribers, arrangement, partitions_max),
-        };
-        let mut diagram = Diagram {
-            at: self.view.at(),
-            arrangement,
-            servers: builder.servers(arrangement, &partitions),
-            producers: builder.producers(&groups),
-            totals: builder.totals(),
-            groups,
-            partitions,
-            main,
-            links: Vec::new(),
-            figure: None,
-            room: builder.plan.and_then(|plan| plan.room.clone()),
-        };
-        diagram.links = builder.links(&diagram, &subscribers);
-        diagram.figure = subject.map(|(rows, plan)| builder.figure(&diagram, &rows, plan));
-        if let Some(figure) = &diagram.figure {
-            builder.add_requests(&mut diagram.links, figure);
-        }
-        diagram
+        self.builder(options, selection, plan).build(1)
     }
 
     /// Selects the next or the previous object: the servers, then the clients, and then the
@@ -202,11 +205,8 @@ impl<'a> Snapshot<'a> {
     /// Switches to the whole cluster, or to its next arrangement. After the last one, the steps
     /// choose again.
     pub fn rearrange(self, options: &'a FlowOptions, selection: &mut Selection) {
-        let automatic = Selection { arrangement: None, ..*selection };
-        let builder =
-            self.builder(options, automatic, self.flow.plan(self.events, options, automatic));
-        let automatic = builder.arrangement(self.current());
-        if builder.has_figure() && selection.arrangement.is_none() {
+        let automatic = self.usual_arrangement(options);
+        if self.flow.plan(self.events, options, *selection).is_some() {
             selection.arrangement = Some(automatic);
             return;
         }
@@ -275,34 +275,45 @@ impl Object {
 }
 
 impl Builder<'_> {
-    fn has_figure(&self) -> bool {
-        self.plan.is_some()
+    fn build(&self, partitions_max: usize) -> Diagram {
+        let cast = &self.plan.cast;
+        let arrangement = cast.arrangement.unwrap_or(match cast.figure {
+            FigureKind::Quorum => Arrangement::Quorum,
+            _ if cast.shows(FigureKind::Replication) => Arrangement::Brokers,
+            _ => Arrangement::Topics,
+        });
+        let (subscribers, groups): (Vec<usize>, Vec<Group>) = self.groups().into_iter().unzip();
+        let rows = self.figure_partitions(cast);
+        let mut described = rows.clone();
+        if cast.arrangement.is_some() && self.focus.partition_rows.len() <= partitions_max {
+            include(&mut described, self.focus.partition_rows.iter().copied());
+        }
+        let partition = |(ordinal, row): (usize, &usize)| {
+            self.partition(*row, &subscribers, ordinal == 0 || partitions_max > 1)
+        };
+        let partitions = Vec::from_iter(described.iter().enumerate().filter_map(partition));
+        let mut diagram = Diagram {
+            at: self.view.at(),
+            arrangement,
+            servers: self.servers(arrangement, &partitions),
+            producers: self.producers(&groups),
+            totals: self.totals(),
+            groups,
+            partitions,
+            main: 0,
+            links: Vec::new(),
+            figure: None,
+            room: self.plan.room.clone(),
+        };
+        diagram.links = self.links(&diagram, &subscribers);
+        let figure = self.figure(&diagram, &rows, self.plan);
+        self.add_requests(&mut diagram.links, &figure);
+        Diagram { figure: Some(figure), ..diagram }
     }
 
-    fn arrangement(&self, current: Option<&FlowStep>) -> Arrangement {
-        let is_single = !self.flow.is_live
-            && self.focus.partition_rows.len() == 1
-            && self
-                .flow
-                .participants
-                .partition_rows
-                .get(self.focus.main)
-                .is_some_and(|it| it.brokers.len() > 1);
-        let has_replicas = self.focus.is(FigureKind::Replication) || self.flow.followed().is_some();
-        let is_election = current.is_some_and(|step| step.kind == StepKind::Controller)
-            || self.focus.is(FigureKind::Quorum)
-            || (self.flow.is_live && !has_replicas && self.active_controller().is_none());
-        let shows_voters = match self.plan {
-            Some(plan) => plan.cast.figure == FigureKind::Quorum,
-            None => self.view.quorum().count() > 1 && is_election,
-        };
-        if shows_voters {
-            Arrangement::Quorum
-        } else if has_replicas || is_single {
-            Arrangement::Brokers
-        } else {
-            Arrangement::Topics
-        }
+    /// Returns whether everyone is in the cast.
+    fn is_whole(&self) -> bool {
+        self.plan.cast.arrangement.is_some()
     }
 
     fn active_controller(&self) -> Option<ProcessId> {
@@ -406,9 +417,7 @@ impl Builder<'_> {
                     (links.iter().filter(|it| it.0 == end).count(), std::cmp::Reverse(end))
                 };
                 let is_repeated = |to| {
-                    self.has_figure()
-                        && links.contains(&(to, process))
-                        && reach(to) > reach(process)
+                    !self.is_whole() && links.contains(&(to, process)) && reach(to) > reach(process)
                 };
                 peers.extend(
                     links

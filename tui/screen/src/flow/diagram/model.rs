@@ -54,7 +54,7 @@ pub struct Diagram {
     /// under-replicated.
     pub totals: (usize, usize),
     pub links: Vec<Link>,
-    /// The subject of the step, which a layout draws instead of the whole cluster.
+    /// The actors of the stage. Every diagram has them.
     pub figure: Option<super::figure::Figure>,
     /// The room that the figure needs at any step of its run.
     pub(crate) room: Option<std::sync::Arc<crate::flow::stage::Room>>,

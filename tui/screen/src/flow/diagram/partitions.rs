@@ -1,6 +1,7 @@
 //! Describes the partitions: the records of their replicas around the offsets that matter, and the
 //! progress of their readers.
 
+use crate::flow::key_of_label;
 use tribunal_core::event::{ClientFact, Fact, LogFact, PartitionFacts, counted};
 use tribunal_core::ids::{Digest, Offset, ProcessId};
 use tribunal_core::scenario::FigureKind;
@@ -12,7 +13,7 @@ use tribunal_core::trace::view::{
 };
 
 use super::clients::member_color;
-use super::{Arrangement, Builder, Detail, Label, Log, Partition, Reader, Record, bad, dim, plain};
+use super::{Builder, Detail, Label, Log, Partition, Reader, Record, bad, dim, plain};
 use crate::flow::history::Delivery;
 use crate::flow::participants::{LABEL_MAX, PartitionRow, Subscriber, label, value_label};
 use crate::flow::phrases::{format_tenths, format_time_of_day, wall_clock};
@@ -26,9 +27,7 @@ const MARKERS_MAX: usize = 500;
 /// The maximum number of offsets that are examined, which bounds the time for a long series of
 /// removed records.
 const EXAMINED_MAX: usize = 2_048;
-/// The number of partitions up to which each of them has all of its logs and as many offsets as the
-/// main partition.
-const DETAILED_MAX: usize = 8;
+
 /// The length up to which a log keeps a place for each removed record.
 const SHORT_LOG: u64 = 10;
 
@@ -92,40 +91,10 @@ impl Builder<'_> {
         totals
     }
 
-    /// Returns the page of partitions that contains the main partition, and the index of that
-    /// partition.
-    pub(super) fn partitions(
-        &self,
-        subscribers: &[usize],
-        arrangement: Arrangement,
-        by_broker_max: usize,
-    ) -> (Vec<Partition>, usize) {
-        let (rows, main) = (&self.focus.partition_rows, self.focus.main);
-        let count = if arrangement == Arrangement::Brokers {
-            if rows.len() <= by_broker_max { by_broker_max.max(1) } else { 1 }
-        } else {
-            usize::try_from(self.options.rows - 6).unwrap_or(0).max(DETAILED_MAX)
-        };
-        let page = rows
-            .chunks(count)
-            .nth(rows.binary_search(&main).unwrap_or(0) / count)
-            .unwrap_or_default();
-        let all: Vec<Partition> = page
-            .iter()
-            .filter_map(|index| {
-                self.partition(*index, subscribers, page.len() <= DETAILED_MAX || *index == main)
-            })
-            .collect();
-        let main = all
-            .iter()
-            .position(|it| self.flow.participants.partition_row_index(it.id) == Some(main));
-        (all, main.unwrap_or(0))
-    }
-
     /// Returns whether records show their values, because their keys do not tell them apart.
     pub(super) fn shows_values(&self) -> bool {
         let has_updates = || self.flow.history.keys.values().any(|key| key.values > 1);
-        self.has_figure()
+        !self.is_whole()
             && self.flow.is_low_traffic
             && (self.focus.is(FigureKind::Compaction)
                 || self.focus.is(FigureKind::Transactions)
@@ -166,7 +135,7 @@ impl Builder<'_> {
         let anchor = self.choose_offsets(
             &mut source,
             &logs,
-            if is_detailed && !self.has_figure() {
+            if is_detailed && self.is_whole() {
                 usize::try_from(self.options.columns / 4).unwrap_or(0).max(12)
             } else {
                 8
@@ -451,7 +420,7 @@ impl Builder<'_> {
             Some(key) if source.row.is_internal => {
                 self.flow.names.keys(id).format_key(key, LABEL_MAX)
             }
-            Some(key) => label(key),
+            Some(key) => self.key_label(key, record.digest),
             None => value(),
         };
         let is_current = self.transfers.iter().any(|it| {
@@ -481,6 +450,20 @@ impl Builder<'_> {
         }
     }
 
+    /// Names a record by its key. If a short run repeats a generated key, the record's number among
+    /// those of its key tells them apart.
+    pub(super) fn key_label(&self, key: &bytes::Bytes, digest: Digest) -> String {
+        let (history, text) = (&self.flow.history, label(key));
+        let is_ambiguous = self.flow.is_low_traffic
+            && !self.flow.is_live
+            && key_of_label(&text) != text
+            && history.keys.get(key).is_some_and(|it| it.values > 1);
+        match history.sent.get(&digest).filter(|_| is_ambiguous) {
+            Some(sent) => format!("{}#{}", key_of_label(&text), sent.number),
+            None => text,
+        }
+    }
+
     /// Describes an offset at which a replica has no record.
     fn gap(&self, source: &Source<'_>, log: &ReplicaView, offset: Offset) -> Option<Record> {
         let lost = source
@@ -488,8 +471,9 @@ impl Builder<'_> {
             .iter()
             .find(|(lost, _)| *lost == offset)
             .filter(|_| log.broker == source.main.broker && log.is_up);
-        let key =
-            lost.and_then(|(_, digest)| self.flow.history.sent.get(digest)?.record.key.as_ref());
+        let key = lost.and_then(|(_, digest)| {
+            Some(self.key_label(self.flow.history.sent.get(digest)?.record.key.as_ref()?, *digest))
+        });
         let state = if lost.is_some() {
             RecordState::Lost
         } else {
@@ -497,7 +481,7 @@ impl Builder<'_> {
         };
         let symbol = Some(if lost.is_none() && offset < log.start { '-' } else { state.glyph() });
         Some(Record {
-            key: key.map(label).unwrap_or_default(),
+            key: key.unwrap_or_default(),
             symbol,
             state,
             color: 0,

@@ -151,6 +151,15 @@ impl Builder<'_> {
                 ClientFact::SendFailed { partition, .. }
                 | ClientFact::SendUnknown { partition, .. },
             ) => (LinkKind::Write(*partition), own, leader(partition)?, message("✗ failed", true)),
+            Fact::Client(ClientFact::PositionSet {
+                partition,
+                why: tribunal_core::event::PositionReason::Reset,
+                ..
+            }) => {
+                let source = self.read_replica(event.process, *partition).map(|it| self.name(it));
+                let source = source.or_else(|| leader(partition))?;
+                (LinkKind::Read(*partition), source, own, message("✗ out of range", false))
+            }
             Fact::Client(ClientFact::ReadFailed { partition, .. }) => {
                 (LinkKind::Read(*partition), leader(partition)?, own, message("✗ failed", false))
             }

@@ -76,7 +76,10 @@ impl Builder<'_> {
                 () if self.active_controller().is_none() => {
                     Some(bad("no active controller").or("no leader"))
                 }
-                () => server.quorum.leader.map(|leader| dim(format!("follows {leader}"))),
+                () => server
+                    .quorum
+                    .leader
+                    .map(|leader| dim(format!("follows {leader}")).or("standby")),
             });
         } else {
             let is_single = arrangement == Arrangement::Brokers && partitions.len() <= 1;

@@ -172,7 +172,9 @@ impl HistoryBuilder<'_> {
                             .or_insert(Key { color, values: 0, partition: None })
                             .values += 1;
                     }
+                    let known = record.key.as_ref().and_then(|key| history.keys.get(key));
                     RecordSends {
+                        number: known.map_or(1, |it| it.values),
                         record: Arc::clone(record),
                         producer: event.process,
                         step,

@@ -92,6 +92,8 @@ pub(super) struct RecordSends {
     /// and value.
     step: Step,
     sends: usize,
+    /// The position of the record among those with its key, starting at 1.
+    pub number: u32,
     /// The offsets at which a leader appended the record, and the time of the first append.
     pub stored: Vec<(TopicPartition, Offset)>,
     pub first_stored: Option<Instant>,

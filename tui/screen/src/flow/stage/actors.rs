@@ -9,6 +9,8 @@ use crate::flow::diagram::{Detail, Label, Object};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
+    /// A server in the row above the whole cluster.
+    Node,
     Producer,
     /// A controller, a coordinator or a voter.
     Server,
@@ -114,9 +116,14 @@ fn shortest(label: Option<&Label>) -> String {
 }
 
 pub(super) fn divide(figure: &Figure) -> Vec<Actor<'_>> {
-    let mut actors =
-        Vec::from_iter(figure.above.iter().map(|it| Actor::process(it, Kind::Producer)));
-    actors.extend(figure.middle.iter().map(|it| Actor::process(it, Kind::Server)));
+    let mut actors = Vec::from_iter(figure.nodes.iter().map(|it| Actor::process(it, Kind::Node)));
+    actors.extend(figure.above.iter().map(|it| Actor::process(it, Kind::Producer)));
+    // If the server of a role has its own box, that box selects it.
+    let role = |it: &Object| Actor {
+        process: it.process.filter(|_| it.is_voter || !figure.is_whole),
+        ..Actor::process(it, Kind::Server)
+    };
+    actors.extend(figure.middle.iter().map(role));
 
     for (index, panel) in figure.panels.iter().enumerate().filter(|(_, it)| !it.rows.is_empty()) {
         match panel.rows.iter().filter(|row| is_replica(row)).count() {

@@ -14,6 +14,9 @@ use crate::flow::diagram::figure::{Content, Panel, Row, Scale, Span};
 use crate::flow::diagram::{Detail, Label, LinkKind, ObjectId};
 use crate::panes::canvas::{short_name, width};
 
+/// The columns for two buttons.
+const BUTTONS_WIDTH: i32 = 22;
+
 fn cells(units: i64) -> i32 {
     i32::try_from(units).unwrap_or(0)
 }
@@ -38,7 +41,8 @@ impl Painter<'_> {
     pub(super) fn actor(&mut self, index: usize, actor: Option<&Actor<'_>>) {
         let Some(&place) = self.places.boxes.get(index) else { return };
         let Some(reserved) = self.room.actors.get(place.actor) else { return };
-        let Place { area, has_border, .. } = place;
+        let Place { area, has_border, extension, .. } = place;
+        let area = Area { height: area.height + extension, ..area };
         let look = match actor {
             _ if !has_border => CardLook::Flat,
             None | Some(Actor { is_down: true, .. }) => CardLook::Down,
@@ -68,6 +72,11 @@ impl Painter<'_> {
             actor.partition.filter(|_| actor.kind != Kind::Replica).map(ObjectId::Partition);
         self.selectable(partition, area);
         self.selectable(actor.process.map(ObjectId::Process).filter(|_| partition.is_none()), area);
+        if let Some(process) = actor.process.filter(|_| reserved.has_buttons && has_border) {
+            let width = (area.width - 2).min(BUTTONS_WIDTH);
+            let (x, y) = (area.right() - 1 - width, area.bottom() - 1 - extension);
+            self.layout.buttons.push((process, Area { x, y, width, height: 1 + extension }));
+        }
         let mut details = actor.details.clone();
         details.splice(
             ..0,
@@ -143,7 +152,9 @@ impl Painter<'_> {
         (start, end): (i32, i32),
         mut details: Vec<Detail>,
     ) -> Vec<Detail> {
-        let mut x = start;
+        let is_beside = |it: &Area| it.y == y && (start..end).contains(&it.x);
+        let buttons = self.layout.buttons.iter().map(|it| it.1).find(is_beside);
+        let (mut x, end) = (start, buttons.map_or(end, |it| it.x - 1));
         details.stable_sort_by_key(details::importance);
         details.retain(|detail| {
             let after = self.inline_detail((x, y), end, detail);
@@ -154,7 +165,7 @@ impl Painter<'_> {
     }
 
     fn rows(&mut self, index: usize, actor: &Actor<'_>, panel: &Panel, mut details: Vec<Detail>) {
-        let Some(&Place { area, has_border, actor: reserved }) = self.places.boxes.get(index)
+        let Some(&Place { area, has_border, actor: reserved, .. }) = self.places.boxes.get(index)
         else {
             return;
         };
@@ -265,7 +276,8 @@ impl Painter<'_> {
         let measure = |text: &str| i64::from(width(text));
         // A replica is drawn whatever its rank.
         let needed = panel.widths(self.places.size.rank.max(1), &measure);
-        let slots = i32::try_from(self.room.extent.clamp(2, 12)).unwrap_or(12);
+        let slots = i32::try_from(self.room.extent.max(panel.columns.len() as u64).clamp(2, 12))
+            .unwrap_or(12);
         let roomy = ((room - 1) / slots - 1).min(2 * self.places.size.record + 6);
         let with = |least: i32| {
             let widths = Vec::from_iter(needed.iter().map(|it| (*it).max(least.into())));

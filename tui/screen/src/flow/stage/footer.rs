@@ -1,6 +1,7 @@
 //! Draws the lanes below the actors, and the strip that names everyone who has no box.
 
 use super::fit;
+use crate::flow::lanes::WAITS;
 use tribunal_core::sorted::StableSort;
 
 use super::actors::{Actor, Kind};
@@ -47,6 +48,17 @@ fn visible_spans(lane: &Lane) -> Vec<Span> {
     visible
 }
 
+/// Removes earlier waits so that the reason of the latest one fits in front of it.
+fn make_room_for_reason(spans: &mut Vec<Span>, x: &dyn Fn(u64) -> i32) {
+    let Some(last) = spans.last() else { return };
+    let needed = last.label.texts.last().map_or(0, |it| width(it));
+    let (start, end) = (x(last.from), x(last.to));
+    if needed > (end - start).max(x(AXIS_END) - end - 1) {
+        let (free, latest) = (start - needed - 3, last.from);
+        spans.retain(|it| it.from == latest || x(it.to) < free);
+    }
+}
+
 impl Painter<'_> {
     pub(super) fn footer(&mut self, seated: &[Option<&Actor<'_>>]) {
         let mut y = self.places.footer;
@@ -59,6 +71,9 @@ impl Painter<'_> {
         for (y, lane) in (y..y + self.places.lanes).zip(&figure.lanes) {
             self.label((1, y), NAME_WIDTH - 1, &Label::new(&lane.name, Tone::Dim));
             let mut spans = visible_spans(lane);
+            if lane.name == WAITS {
+                make_room_for_reason(&mut spans, &x);
+            }
             self.label_beside(&mut spans, &x, y);
             self.band(&spans, &x, Area { x: x(0), y, width: x(AXIS_END) + 1 - x(0), height: 1 });
         }

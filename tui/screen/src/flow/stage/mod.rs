@@ -146,6 +146,8 @@ pub struct StageLayout {
     pub pieces: Vec<Piece>,
     pub moves: Vec<Move>,
     pub objects: Vec<(ObjectId, Area)>,
+    /// The room for the buttons of each process in a live run.
+    pub buttons: Vec<(ProcessId, Area)>,
 }
 
 struct Painter<'a> {
@@ -160,13 +162,15 @@ struct Painter<'a> {
     arrivals: Vec<(usize, Label)>,
 }
 
-/// Lays out the stage of a diagram. Returns `None` if the diagram shows the whole cluster.
+/// Lays out the stage of a diagram.
 #[must_use]
-pub fn lay_out(diagram: &Diagram, grid: Grid) -> Option<StageLayout> {
-    let figure = diagram.figure.as_ref()?;
+pub fn lay_out(diagram: &Diagram, grid: Grid) -> StageLayout {
+    let Some(figure) = &diagram.figure else { return StageLayout::default() };
     let actors = actors::divide(figure);
-    let room =
-        diagram.room.clone().unwrap_or_else(|| Arc::new(Room { wraps: true, ..Room::of(figure) }));
+    let room = diagram
+        .room
+        .clone()
+        .unwrap_or_else(|| Arc::new(Room { wraps: !figure.is_whole, ..Room::of(figure) }));
     let places = Places::new(&room, grid);
     let layout = StageLayout { columns: grid.columns, ..StageLayout::default() };
     let mut painter = Painter {
@@ -185,7 +189,7 @@ pub fn lay_out(diagram: &Diagram, grid: Grid) -> Option<StageLayout> {
     }
     painter.draw_wires(&wires);
     painter.footer(&seated);
-    Some(painter.layout)
+    painter.layout
 }
 
 /// Returns the longest wording that fits.

@@ -19,6 +19,10 @@ use crate::panes::canvas::width;
 /// The width below which the actors form one stack.
 const NARROW: i32 = 66;
 const LANES_MAX: i32 = 4;
+const NODE_WIDTH: i32 = 13;
+const NODE_WIDTH_MAX: i32 = 30;
+/// The rows of a stage for each line of servers that it has room for.
+const ROWS_PER_NODE_LINE: i32 = 11;
 /// The number of lines into which a log can be wrapped.
 const LOG_LINES_MAX: i32 = 4;
 /// The columns after the name of a broker for the signs of a leader that is down.
@@ -67,6 +71,8 @@ pub(super) struct Place {
     pub actor: usize,
     pub area: Area,
     pub has_border: bool,
+    /// The rows that the card has below `area` for its buttons.
+    pub extension: i32,
 }
 
 #[derive(Clone, Debug)]
@@ -107,7 +113,7 @@ impl Size {
         match actor.kind {
             Kind::Margin => false,
             Kind::Replica | Kind::Log | Kind::Chart => self.has_borders,
-            _ => self.lines > 0,
+            _ => self.lines > 0 || (actor.has_buttons && self.has_borders),
         }
     }
 
@@ -115,7 +121,7 @@ impl Size {
     fn stacked_height(self, actor: &Reservation, places: &Places) -> i32 {
         let columns = places.center.width;
         let rows: i32 = actor.slots.iter().map(|slot| self.height(slot, actor.kind)).sum();
-        let border = if self.has_border(actor) { 2 } else { 0 };
+        let border = if self.has_border(actor) { 2 + extension(actor, places.grid) } else { 0 };
         match actor.kind {
             // The name of the partition needs a separate line if the records start at the edge.
             Kind::Margin => {
@@ -143,16 +149,51 @@ fn keep_mentioned(actors: &mut Vec<(usize, &Reservation)>, limit: usize) {
     actors.stable_sort_by_key(|(index, _)| *index);
 }
 
+/// Returns the rows that an actor's buttons need besides its bottom border.
+fn extension(actor: &Reservation, grid: Grid) -> i32 {
+    if actor.has_buttons { grid.record_rows - 1 } else { 0 }
+}
+
+/// Places the servers without a log in lines at the top. The strip names those that do not fit.
+fn place_nodes(room: &Room, grid: Grid) -> Vec<Place> {
+    let all = room.actors.iter().enumerate().filter(|(_, it)| it.kind == Kind::Node);
+    let mut nodes = Vec::from_iter(all);
+    let per_line = (grid.columns / NODE_WIDTH).max(1);
+    let lines =
+        ((count(nodes.len()) + per_line - 1) / per_line).min(grid.rows / ROWS_PER_NODE_LINE);
+    keep_mentioned(&mut nodes, usize::try_from(lines * per_line).unwrap_or(0));
+    let per_line = ((count(nodes.len()) + lines - 1) / lines.max(1)).max(1);
+    let width = (grid.columns / per_line).min(NODE_WIDTH_MAX);
+    let left = (grid.columns - width * per_line) / 2;
+    let height = if grid.record_rows == 1 && grid.rows >= 3 * ROWS_PER_NODE_LINE { 4 } else { 3 };
+    let place = |(ordinal, (actor, reserved)): (i32, (usize, &Reservation))| {
+        let extension = extension(reserved, grid);
+        let (x, y) = (ordinal % per_line * width, ordinal / per_line * (height + extension));
+        Place { actor, area: Area { x: left + x, y, width, height }, has_border: true, extension }
+    };
+    (0..).zip(nodes).map(place).collect()
+}
+
 impl Places {
+    pub fn new(room: &Room, grid: Grid) -> Self {
+        let nodes = place_nodes(room, grid);
+        let top = nodes.last().map_or(0, |it| it.area.bottom() + it.extension);
+        let mut places = Self::below_nodes(room, Grid { rows: grid.rows - top, ..grid });
+        places.boxes.iter_mut().for_each(|it| it.area.y += top);
+        places.boxes.extend(nodes);
+        places.center.y += top;
+        Self { footer: places.footer + top, grid, ..places }
+    }
+
     /// Puts the clients beside the stack if that leaves its logs enough columns. Otherwise they join
     /// the stack, as long as that hides nothing.
-    pub fn new(room: &Room, grid: Grid) -> Self {
+    fn below_nodes(room: &Room, grid: Grid) -> Self {
         if grid.columns < NARROW {
             return Self::arranged(room, grid, [true; 2]);
         }
         let mut best = Self::arranged(room, grid, [false; 2]);
         for stacks in [[true, false], [true; 2]] {
-            if best.center.width - best.names >= room.log_width() {
+            if room.is_whole || best.center.width - best.names >= room.log_width() {
                 break;
             }
             // Two records and the counts around them matter more than any minor row.
@@ -172,6 +213,7 @@ impl Places {
         match kind {
             Kind::Producer => self.stacks[0],
             Kind::Consumer => self.stacks[1],
+            Kind::Node => false,
             _ => true,
         }
     }
@@ -240,7 +282,8 @@ impl Places {
         let total = |column: &[(usize, i32)]| column.iter().map(|(_, rows)| rows).sum::<i32>();
         let used = columns.iter().map(|it| total(it)).fold(height, i32::max);
         // A page scrolls, so a stage in pixels has no margin.
-        let top = if grid.record_rows > 1 { 0 } else { (available - used).max(0) / 2 };
+        let top =
+            if grid.record_rows > 1 || room.is_whole { 0 } else { (available - used).max(0) / 2 };
         (places.center.y, places.center.height) = (top, used);
         places.footer =
             if grid.record_rows > 1 { used } else { grid.rows - lanes - i32::from(room.has_strip) };
@@ -248,11 +291,10 @@ impl Places {
         let mut y = top + (used - height) / 2;
         for (index, actor) in stack {
             let rows = places.size.stacked_height(actor, &places);
-            places.boxes.push(Place {
-                actor: index,
-                area: Area { y, height: rows, ..places.center },
-                has_border: places.size.has_border(actor),
-            });
+            let has_border = places.size.has_border(actor);
+            let extension = if has_border { extension(actor, grid) } else { 0 };
+            let area = Area { y, height: rows - extension, ..places.center };
+            places.boxes.push(Place { actor: index, area, has_border, extension });
             y += rows + places.gap_after(places.size, actor);
         }
         let (left, right) = (places.margin(), grid.columns - places.margin());
@@ -261,11 +303,10 @@ impl Places {
         {
             let mut y = top + (used - total(column)) / 2;
             for &(actor, height) in column {
-                places.boxes.push(Place {
-                    actor,
-                    area: Area { x, y, width: end - x, height },
-                    has_border: height >= 3,
-                });
+                let reserved = room.actors.get(actor).filter(|_| height > 3);
+                let extension = reserved.map_or(0, |it| extension(it, grid));
+                let area = Area { x, y, width: end - x, height: height - extension };
+                places.boxes.push(Place { actor, area, has_border: height >= 3, extension });
                 y += height;
             }
         }
@@ -353,7 +394,8 @@ impl Places {
         available: i32,
     ) -> Vec<(usize, i32)> {
         // A finger needs a whole box.
-        let least = if self.grid.record_rows > 1 { 3 } else { 1 };
+        let has_buttons = actors.iter().any(|(_, it)| it.has_buttons);
+        let least = if self.grid.record_rows > 1 { 3 + i32::from(has_buttons) } else { 1 };
         keep_mentioned(&mut actors, usize::try_from(available / least).unwrap_or(0));
         let share = available / count(actors.len()).max(1);
         actors

@@ -10,6 +10,13 @@ use crate::panes::canvas::width;
 const LOG_RECORDS: u64 = 10;
 const BAND_WIDTH: i32 = 40;
 const VOTER_WIDTH: i32 = 60;
+/// The lines and the columns for the details of a client in the whole cluster.
+const WHOLE_LINES: i32 = 7;
+const WHOLE_WIDTH: i32 = 11;
+/// The number of records for which a log has room before they become narrower.
+const WHOLE_RECORDS: u64 = 6;
+/// The number of servers or clients that fit in any terminal, so that no strip must name them.
+const WHOLE_ACTORS: usize = 6;
 
 #[derive(Clone, Debug, Default)]
 pub struct Room {
@@ -28,6 +35,7 @@ pub struct Room {
     pub(super) has_inner_wires: bool,
     /// Whether a short log is wrapped if it does not fit, because a text can name any record.
     pub(super) wraps: bool,
+    pub(super) is_whole: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -43,6 +51,7 @@ pub(super) struct Reservation {
     pub min_width: i32,
     /// The number of steps whose caption names the actor.
     pub mentions: usize,
+    pub has_buttons: bool,
 }
 
 /// The place of one row within an actor.
@@ -118,6 +127,7 @@ impl Reservation {
             packed_width: actor.details.iter().map(|it| details::full_width(it) + 2).sum(),
             min_width: actor.details.iter().map(details::min_width).max().unwrap_or(0),
             mentions: actor.is_named.into(),
+            has_buttons: false,
         }
     }
 
@@ -151,7 +161,9 @@ impl Room {
             has_strip: figure.partitions > 0 || !figure.strip.is_empty(),
             has_inner_wires: actors
                 .iter()
-                .filter(|it| !matches!(it.kind, Kind::Producer | Kind::Consumer | Kind::Chart))
+                .filter(|it| {
+                    !matches!(it.kind, Kind::Node | Kind::Producer | Kind::Consumer | Kind::Chart)
+                })
                 .count()
                 > 1,
             ..Self::default()
@@ -181,7 +193,27 @@ impl Room {
                 room.record_width.max(widest.and_then(|it| it.try_into().ok()).unwrap_or(0));
             room.extent = room.extent.max(panel.extent);
         }
+        if figure.is_whole {
+            room.settle(figure, &actors);
+        }
         room
+    }
+
+    /// Makes the room of the whole cluster independent of what its actors currently say, because a
+    /// run in progress has no later steps to measure.
+    fn settle(&mut self, figure: &Figure, actors: &[Actor<'_>]) {
+        for (reserved, actor) in self.actors.iter_mut().zip(actors) {
+            (reserved.lines, reserved.min_width) = (WHOLE_LINES, WHOLE_WIDTH);
+            reserved.packed_width = if actor.process.is_some() { VOTER_WIDTH } else { 0 };
+            reserved.mentions += usize::from(actor.is_down);
+            reserved.has_buttons =
+                figure.is_live && actor.process.is_some() && actor.kind != Kind::Log;
+        }
+        let count = |kind| actors.iter().filter(|it| it.kind == kind).count();
+        let crowd = [Kind::Node, Kind::Producer, Kind::Consumer].map(count).into_iter().max();
+        self.has_strip =
+            figure.partitions > figure.shown_partitions(&|_| true) || crowd > Some(WHOLE_ACTORS);
+        (self.is_whole, self.extent) = (true, WHOLE_RECORDS);
     }
 
     /// Returns the columns in which the longest log shows enough of its records or segments, and a

@@ -1,5 +1,6 @@
 //! Tests the stage at every shown step of the lessons, the exhibits and some failing seeds.
 
+use crate::flow::diagram::{Arrangement, ObjectId};
 use std::collections::BTreeMap;
 
 use ratatui_core::layout::Rect;
@@ -32,8 +33,8 @@ fn terminals(model: &Model) -> [Grid; 3] {
 
 fn stage(model: &Model, plan: &Plan, grid: Grid) -> StageLayout {
     let options = model.flow_options((grid.columns, grid.rows));
-    let diagram = model.snapshot_at_cursor().staged(&options, model.selection, Some(plan));
-    lay_out(&diagram, grid).expect("a plan has a stage")
+    let diagram = model.snapshot_at_cursor().staged(&options, model.selection, plan);
+    lay_out(&diagram, grid)
 }
 
 /// Returns what the caption of the step names, but the stage does not show.
@@ -126,6 +127,18 @@ fn every_lesson_and_exhibit_has_its_declared_steps() {
 }
 
 #[test]
+fn no_step_is_the_message_of_a_check_or_only_counts_writes() {
+    let is_raw = |text: &str| {
+        text.starts_with("The check \"")
+            || (text.starts_with("In the last") && text.ends_with(" written."))
+    };
+    let raw = all_runs().flat_map(|(name, model)| {
+        model.shown_steps().filter(|it| is_raw(it.1)).map(move |it| format!("{name}: {}", it.1))
+    });
+    assert_eq!(Vec::from_iter(raw), [""; 0]);
+}
+
+#[test]
 fn each_fix_improves_its_measure_on_a_steady_stage() {
     let mut found = Vec::new();
     let fixable = all_runs().filter(|(_, model)| model.recording.scenario.is_some());
@@ -149,6 +162,8 @@ fn each_fix_improves_its_measure_on_a_steady_stage() {
             reserved: 0,
             ..it
         });
+        // A phone shows one outcome below the other.
+        let halves = [halves.as_slice(), &[Grid { columns: 66, ..PAGES[0] }, PAGES[1]]].concat();
         for (run, plan) in runs.into_iter().zip(&plans) {
             found.extend(problems(name, run, plan, &halves));
         }
@@ -171,4 +186,24 @@ fn failing_seeds_have_a_steady_stage() {
         }
     }
     assert!(count >= 10 && found.is_empty(), "{count} seeds: {found:#?}");
+}
+
+#[test]
+fn whole_cluster_has_a_box_for_every_process_at_every_step() {
+    let mut model = RUNS.get("06-lost-ack").expect("the lesson exists").clone();
+    let steps = Vec::from_iter(model.shown_steps().map(|(step, _)| step.step));
+    for arrangement in [Arrangement::Brokers, Arrangement::Topics] {
+        model.selection.arrangement = Some(arrangement);
+        for step in &steps {
+            model.move_to(*step);
+            let diagram = model.snapshot().diagram(&model.flow_options((120, 28)), model.selection);
+            let layout =
+                lay_out(&diagram, Grid { columns: 120, rows: 28, reserved: 0, record_rows: 1 });
+            let boxes = layout
+                .objects
+                .iter()
+                .filter(|it| matches!(it.0, ObjectId::Process(_)) && it.1.height > 2);
+            assert_eq!(boxes.count(), diagram.objects().count(), "{arrangement:?} at {step}");
+        }
+    }
 }

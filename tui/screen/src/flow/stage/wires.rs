@@ -237,7 +237,10 @@ fn find_end<'s>(
     name: &str,
     partition: Option<TopicPartition>,
 ) -> Option<(usize, &'s Actor<'s>)> {
-    let actors = || seated.iter().enumerate().filter_map(|(index, actor)| Some((index, (*actor)?)));
+    let actors = || {
+        let all = seated.iter().enumerate().filter_map(|(index, actor)| Some((index, (*actor)?)));
+        all.filter(|(_, it)| it.kind != Kind::Node)
+    };
     let Some(id) = partition else { return actors().find(|(_, it)| it.key == name) };
     let has_log = |it: &Actor<'_>| {
         it.partition == Some(id)

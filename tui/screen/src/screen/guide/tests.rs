@@ -182,7 +182,10 @@ fn renders_ascii_question_and_reports_missing_guide() {
     let appearance = Appearance { colours: Colors::Mono, ascii: true };
     let rendered = snapshot(&at_question(), (80, 24).into(), Format::Text, appearance);
     assert!(
-        rendered.is_ascii() && rendered.contains(">a) 0") && rendered.contains("d) 3"),
+        rendered.is_ascii()
+            && rendered.contains(">a) 0")
+            && rendered.contains("c) 2")
+            && !rendered.contains("d)"),
         "{rendered}"
     );
     let plain = Recording::new(tribunal_tests::traces::LOST_RECORD.clone(), &[], Vec::new());

@@ -61,37 +61,29 @@ pub(crate) struct PlaygroundView {
     save: Option<PageDownload>,
 }
 
+const BUTTON_WIDTH: i64 = 86;
+
 pub(super) fn draw(
     playground: &Playground,
     viewport: Viewport,
     arrangement: Arrangement,
 ) -> Drawing {
     let options = layout::flow_options(viewport, playground.flow_options());
-    let diagram = |arrangement, partitions_max| {
-        let mut selection = Selection::default();
-        selection.arrangement = arrangement;
-        playground.snapshot().diagram_with_replicas(&options, selection, partitions_max)
+    let mut selection = Selection::default();
+    selection.arrangement = match arrangement {
+        Arrangement::Automatic => None,
+        Arrangement::Brokers => Some(diagram::Arrangement::Brokers),
+        Arrangement::Topics => Some(diagram::Arrangement::Topics),
+        Arrangement::Quorum => Some(diagram::Arrangement::Quorum),
     };
-    let automatic = diagram(None, 1);
-    let partitions_max = layout::partitions_per_broker(&automatic, viewport);
-    let fits = automatic.totals.0 <= partitions_max && automatic.groups.len() <= 1;
-    let chosen = match arrangement {
-        Arrangement::Automatic
-            if automatic.arrangement == diagram::Arrangement::Quorum || !fits =>
-        {
-            automatic
-        }
-        Arrangement::Automatic | Arrangement::Brokers => {
-            diagram(Some(diagram::Arrangement::Brokers), partitions_max)
-        }
-        Arrangement::Topics => diagram(Some(diagram::Arrangement::Topics), 1),
-        Arrangement::Quorum => diagram(Some(diagram::Arrangement::Quorum), 1),
-    };
+    let chosen = playground.snapshot().diagram(&options, selection);
     let mut drawing = layout::draw(&chosen, viewport, Purpose::Playground);
     for (name, bar) in &drawing.toolbars {
-        let width = bar.width.min(116);
-        for (index, (label, action)) in (0..).zip(playground.buttons(name)) {
-            let area = Area { x: bar.x + index * (width + 6), width, ..*bar };
+        // A narrow box has only the first button, and its menu has the others.
+        let number = if bar.width >= 2 * BUTTON_WIDTH { 2 } else { 1 };
+        let width = bar.width / number - 4;
+        for (index, (label, action)) in (1..=number).zip(playground.buttons(name)) {
+            let area = Area { x: bar.right() - index * (width + 4) + 2, width, ..*bar };
             let facts = vec![format!("{name}: {label}")];
             drawing
                 .hotspots

@@ -1,9 +1,9 @@
 //! Paints the pieces of a stage in pixels. The stage decides where everything is, on a grid whose
 //! cells this module gives a size.
 
-use tribunal_screen::flow::diagram::{ObjectId, Record};
+use tribunal_screen::flow::diagram::ObjectId;
 use tribunal_screen::flow::stage::{self, CardLook, Grid, Piece, StageLayout, WireLook};
-use tribunal_screen::flow::{GridPoint, RecordState, Tone};
+use tribunal_screen::flow::{GridPoint, Tone};
 
 use super::{Painter, Purpose, description};
 use crate::scene::drawing::{Hotspot, Layer, Move, Pen, Subject, font_for, rect_svg};
@@ -13,18 +13,22 @@ use crate::scene::geometry::{Area, Path, Point};
 const ROW: i64 = 22;
 /// The number of rows that a stage may have if its page scrolls.
 const SCROLLING_ROWS: i64 = 44;
+/// The rows in which the playground's brokers keep their boxes, and therefore their buttons.
+const PLAYGROUND_ROWS: i64 = 26;
 const CORNER: i64 = 10;
 
 /// The size of the grid's cells.
 #[derive(Clone, Copy)]
 struct Cells {
     width: i64,
+    /// The position of the first row.
+    top: i64,
 }
 
 impl Cells {
     fn area(self, area: stage::Area) -> Area {
         let [x, y, width, height] = [area.x, area.y, area.width, area.height].map(i64::from);
-        Area::new(x * self.width, y * ROW, width * self.width, height * ROW)
+        Area::new(x * self.width, self.top + y * ROW, width * self.width, height * ROW)
     }
 
     fn line(self, (x, y): GridPoint, text: &str) -> Area {
@@ -56,15 +60,20 @@ fn rounded(points: &[Point]) -> Option<Path> {
 }
 
 impl Painter<'_> {
-    /// Paints the stage of the diagram, and returns its height. Returns `None` if it has none.
-    pub(super) fn stage(&mut self) -> Option<i64> {
-        let cells = Cells { width: if self.is_narrow() { 8 } else { 9 } };
+    /// Paints the stage below `top`, and returns its bottom.
+    pub(super) fn stage(&mut self, top: i64) -> i64 {
+        let cells = Cells { width: if self.is_narrow() { 8 } else { 9 }, top };
         let scrolls = self.is_narrow() || self.purpose == Purpose::Chapter;
-        let rows = if scrolls { SCROLLING_ROWS } else { self.viewport.height / ROW + 2 };
+        let least = if self.purpose == Purpose::Playground { PLAYGROUND_ROWS } else { 0 };
+        let rows = if scrolls {
+            SCROLLING_ROWS + least / 2
+        } else {
+            (self.viewport.height / ROW + 2).max(least)
+        };
         let [columns, rows] =
             [self.viewport.width / cells.width, rows].map(|it| i32::try_from(it).unwrap_or(0));
-        let StageLayout { rows, pieces, moves, objects, .. } =
-            stage::lay_out(self.diagram, Grid { columns, rows, reserved: 0, record_rows: 2 })?;
+        let StageLayout { rows, pieces, moves, objects, buttons, .. } =
+            stage::lay_out(self.diagram, Grid { columns, rows, reserved: 0, record_rows: 2 });
         for piece in &pieces {
             self.piece(piece, cells);
         }
@@ -83,7 +92,13 @@ impl Painter<'_> {
             let points = movement.path.iter().map(|it| cells.center(*it)).collect();
             self.drawing.moves.push(Move { svg, points, is_dropped: false });
         }
-        Some(i64::from(rows) * ROW + 2)
+        for (process, area) in buttons {
+            let owner = self.diagram.objects().find(|it| it.process == Some(process));
+            // A pointer needs less room than a finger.
+            let bar = cells.area(area).inset(0, if self.is_narrow() { 0 } else { 7 });
+            self.drawing.toolbars.extend(owner.map(|it| (it.name.clone(), bar)));
+        }
+        top + i64::from(rows) * ROW + 2
     }
 
     /// Writes a text in the largest font with which it stays within its cells.
@@ -122,7 +137,7 @@ impl Painter<'_> {
                 self.drawing.rect(Layer::Card, class, cells.area(*area).inset(2, 1), 10);
             }
             Piece::Record { area, record, place, arrives } => {
-                self.stage_record(cells.area(*area), record, *place, *arrives);
+                self.record(cells.area(*area), record, *place, *arrives);
             }
             // A single character, such as a marker, belongs in the middle of its cell.
             Piece::Text { at, text, tone } => {
@@ -279,31 +294,5 @@ impl Painter<'_> {
                 ..hotspot
             },
         );
-    }
-
-    fn stage_record(
-        &mut self,
-        area: Area,
-        record: &Record,
-        place: Option<(tribunal_core::ids::TopicPartition, tribunal_core::ids::Offset)>,
-        arrives: bool,
-    ) {
-        let class = match record.state {
-            RecordState::Removed => "removed",
-            RecordState::CommitMarker | RecordState::AbortMarker => "marker",
-            RecordState::Lost => "lost",
-            RecordState::Aborted => "aborted",
-            RecordState::Pending | RecordState::Open => "pending",
-            RecordState::Stored | RecordState::Duplicate | RecordState::Tombstone => "stored",
-        };
-        let first = self.drawing.parts.len();
-        let tile = area.inset(-2, 2);
-        self.chip(tile, (&record.key, &record.note), &format!("k{} {class} pale", record.color));
-        let partition =
-            place.and_then(|(id, _)| self.diagram.partitions.iter().find(|it| it.id == id));
-        if let Some((partition, (_, offset))) = partition.zip(place) {
-            self.finish_record((tile, area.inset(-4, 0)), (partition, ""), (offset, record), first);
-        }
-        self.drawing.parts.iter_mut().skip(first).for_each(|part| part.arrives = arrives);
     }
 }

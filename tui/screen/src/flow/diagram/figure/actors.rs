@@ -3,6 +3,7 @@
 //! A role such as the controller or a group's coordinator is one actor, even if it moves to
 //! another process. Its state names that process.
 
+use crate::flow::cast::GROUPS_MAX;
 use tribunal_core::event::TransactionState;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::ids::ProcessId;
@@ -78,6 +79,16 @@ fn producer_lines(panel: &Panel) -> Vec<Detail> {
     lines
 }
 
+/// Returns the servers that have neither a voter's box nor a replica's.
+fn nodes(figure: &Figure, diagram: &Diagram) -> Vec<Object> {
+    let has_box = |server: &Object| {
+        figure.middle.iter().any(|it| it.name == server.name)
+            || (figure.has_replicas
+                && figure.rows(usize::MAX).any(|row| row.process == server.process))
+    };
+    diagram.servers.iter().filter(|it| !has_box(it)).cloned().collect()
+}
+
 impl Builder<'_> {
     /// `sends` are the panels about a producer that go into its box.
     pub(super) fn add_actors(
@@ -114,12 +125,19 @@ impl Builder<'_> {
             }
         }
         figure.middle.extend(self.controller_actor(diagram, cast));
-        for group in diagram.groups.iter().filter(|it| cast.subscribers.contains(&it.name)) {
+        if self.is_whole() {
+            figure.nodes = nodes(figure, diagram);
+        }
+        let groups = diagram.groups.iter().filter(|it| cast.subscribers.contains(&it.name));
+        for (index, group) in groups.enumerate() {
             let members = group.members.iter().filter(|it| {
                 it.process.is_none() || is_cast(&cast.consumers, it) || self.is_external(group)
             });
             figure.below.extend(members.map(|member| self.consumer_actor(member, group, cast)));
-            figure.middle.extend(self.coordinator_actor(group).filter(|_| cast.has_coordinator));
+            figure.middle.extend(
+                self.coordinator_actor(group)
+                    .filter(|_| cast.has_coordinator && index < GROUPS_MAX),
+            );
         }
         figure
             .middle
@@ -232,7 +250,11 @@ impl Builder<'_> {
         let (index, subscriber) = subscribers.find(|(_, it)| it.name == group.name)?;
         let coordinator = self.view.group(subscriber.group()?).and_then(|it| it.coordinator);
         let mut object = self.role(&coordinator_name(&group.name), coordinator);
-        object.add(summary.state.clone());
+        // In the whole cluster, the broker's own box says that it is the coordinator.
+        match &summary.state {
+            Some(state) if self.is_whole() && !object.is_down => object.state = Some(state.clone()),
+            state => object.add(state.clone()),
+        }
         object.details.extend(summary.details.iter().cloned());
         if self.focus.subject.groups.contains(&index) {
             object.priority = NAMED;

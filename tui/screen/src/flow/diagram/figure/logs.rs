@@ -14,7 +14,7 @@ use super::{Content, Panel, Row, Span, good, strong};
 use crate::flow::diagram::partitions::Source;
 use crate::flow::diagram::{Builder, Label, Log, Record, bad, dim, plain};
 use crate::flow::history::Delivery;
-use crate::flow::participants::{Subscriber, label, value_label};
+use crate::flow::participants::{Subscriber, value_label};
 use crate::flow::phrases::{format_duration, format_tenths, wall_clock};
 use crate::flow::subject::include;
 use crate::flow::{CellSize, RecordState, StepKind, Tone};
@@ -65,6 +65,17 @@ impl Builder<'_> {
             let mut row = self.replica_row(source, replica, log, rank);
             if has_segments {
                 let segments = self.segment_spans(source, replica);
+                // The segment that stops retention can be too narrow for its label.
+                let is_blocking = |it: &&Span| it.label.tone == Tone::Bad && it.color.is_some();
+                let is_wanted = is_long && !self.flow.history.has_clock_skew;
+                if let Some(span) = segments.iter().find(is_blocking).filter(|_| is_wanted) {
+                    let text = format!("offset {} is {}", span.from, span.label.text());
+                    row.note = Some(
+                        bad(text)
+                            .or(format!("offset {} is dated in the future", span.from))
+                            .or("future timestamp"),
+                    );
+                }
                 if is_long {
                     row.content = Content::Band(segments);
                 } else if is_main {
@@ -80,7 +91,8 @@ impl Builder<'_> {
                 logs.push(row);
             }
         }
-        if self.focus.is(FigureKind::Replication) {
+        // In a live run, the buttons have the place of this marker.
+        if self.focus.is(FigureKind::Replication) && !self.flow.is_live {
             let leader = Some(ProcessId::Broker(source.main.broker));
             below.push(Row { process: leader, ..self.watermark(source, is_alone) });
         }
@@ -177,7 +189,10 @@ impl Builder<'_> {
         let sent = &self.flow.history.sent.get(&digest)?.record;
         let value = sent.value.as_ref().map_or_else(|| "null".to_owned(), value_label);
         let (key, note) = match &sent.key {
-            Some(key) => (label(key), if self.shows_values() { value } else { String::new() }),
+            Some(key) => (
+                self.key_label(key, digest),
+                if self.shows_values() { value } else { String::new() },
+            ),
             None => (value, String::new()),
         };
         let color = self.color(sent.key.as_ref());
@@ -539,7 +554,9 @@ impl Builder<'_> {
             }
             () => dim(verb),
         };
-        let rank = if is_named && is_alone {
+        // The whole cluster has the same rows at every step, so that its actors stand still.
+        let is_whole = self.is_whole();
+        let rank = if (is_named && is_alone) || is_whole {
             0
         } else if is_named {
             1
@@ -547,7 +564,8 @@ impl Builder<'_> {
             2
         };
         let name = Label::new(&subscriber.name, Tone::Client);
-        let is_blank = reader.marks.iter().all(Option::is_none)
+        let is_blank = !is_whole
+            && reader.marks.iter().all(Option::is_none)
             && ((log.end == Offset::ZERO && !is_alone)
                 || !(is_named || is_commits || self.focus.is(FigureKind::Transactions)));
         let process = subscriber.members.first().copied().filter(|_| subscriber.group().is_none());
@@ -559,6 +577,7 @@ impl Builder<'_> {
         let mut rows = Vec::from_iter((!is_long && !is_blank).then_some(marks));
         let moves = is_named && matches!(self.kind, Some(StepKind::Commit | StepKind::Position));
         let is_done = !is_named
+            && !is_whole
             && source
                 .view
                 .readers
@@ -566,10 +585,10 @@ impl Builder<'_> {
                 .filter(|it| subscriber.members.contains(&it.consumer))
                 .all(|it| it.position == log.end)
             && reader.position.is_some_and(|it| it.0 == log.end);
-        if is_done || !(is_commits || moves || is_long) {
+        if is_done || !(is_commits || (moves && !is_whole) || is_long) {
             return rows;
         }
-        let rank = if moves && is_alone { 0 } else { rank + 1 };
+        let rank = if moves && is_alone && !is_whole { 0 } else { rank + 1 };
         let is_running = |process| {
             self.view.process(process).is_some_and(|it| {
                 it.is_up() || it.state == tribunal_core::trace::view::ProcessState::Paused
@@ -580,7 +599,7 @@ impl Builder<'_> {
             .readers
             .iter()
             .filter(|it| subscriber.members.contains(&it.consumer) && is_running(it.consumer))
-            .take(2)
+            .take(if is_whole { 0 } else { 2 })
         {
             let text = format!("{}: position {}", self.name(member.consumer), member.position);
             let label = Label::new(format!("{text}, in memory"), Tone::Client)

@@ -7,6 +7,7 @@ mod model;
 mod ownership;
 mod sends;
 
+use crate::flow::cast::GROUPS_MAX;
 use tribunal_core::scenario::FigureKind;
 use tribunal_core::sorted::StableSort;
 
@@ -85,6 +86,9 @@ impl Builder<'_> {
             panels,
             below: Vec::new(),
             strip: Vec::new(),
+            nodes: Vec::new(),
+            is_whole: self.is_whole(),
+            is_live: self.flow.is_live,
             partitions: internal + sizes.sum::<u32>() as usize,
             has_replicas: cast.logs == Logs::Replicas,
             has_several_logs: cast.logs == Logs::Several,
@@ -119,7 +123,9 @@ impl Builder<'_> {
                 _ => is_main,
             };
             if is_drawn {
-                let is_named = is_main || self.focus.subject.partitions.contains(&source.row.id);
+                let is_named = is_main
+                    || self.is_whole()
+                    || self.focus.subject.partitions.contains(&source.row.id);
                 panels.push(self.log_panel(source, usize::from(!is_named), cast));
             }
         }
@@ -144,9 +150,12 @@ impl Builder<'_> {
         let all = self.flow.participants.subscribers.iter().enumerate();
         let mut readers =
             Vec::from_iter(all.filter(|(_, it)| it.partition_rows.contains(&source.index)));
-        let cast = self.plan.map(|plan| &plan.cast.subscribers);
-        readers.retain(|(_, it)| cast.is_some_and(|names| names.contains(&it.name)));
+        let is_removed = |it: &Subscriber| {
+            !it.members.is_empty() && it.members.iter().all(|id| self.options.hidden.contains(id))
+        };
+        readers.retain(|(_, it)| self.plan.cast.subscribers.contains(&it.name) && !is_removed(it));
         readers.stable_sort_by_key(|(_, it)| it.members.first());
+        readers.truncate(GROUPS_MAX);
         readers
     }
 }

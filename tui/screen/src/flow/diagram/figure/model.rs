@@ -20,6 +20,11 @@ pub struct Figure {
     pub below: Vec<Object>,
     /// The remaining processes, of which only the names and any abnormal states are drawn.
     pub strip: Vec<Object>,
+    /// The servers that contain no log, if everyone is in the cast.
+    pub(crate) nodes: Vec<Object>,
+    pub(crate) is_whole: bool,
+    /// Whether the run is in progress, so that a process needs room for its buttons.
+    pub(crate) is_live: bool,
     /// The number of partitions in the cluster, without the internal ones that are not drawn.
     pub partitions: usize,
     /// Whether each broker is an actor, even if the partition has only one replica.
@@ -121,7 +126,7 @@ impl Object {
     /// Returns whether the caption names this object.
     #[must_use]
     pub fn is_named(&self) -> bool {
-        self.priority == super::NAMED
+        self.priority >= super::NAMED
     }
 
     /// Returns the rank of a process in a figure (see [`Row::rank`]).
