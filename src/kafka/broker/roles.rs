@@ -11,6 +11,7 @@
 //! Source: KIP-631; Kafka's `BrokerMetadataPublisher`, `ReplicaManager.applyDelta`.
 
 use std::sync::Arc;
+use tribunal_model::config::IsrEligibility;
 use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedSet;
 
@@ -233,9 +234,10 @@ impl Broker {
             let change = replica.become_follower(partition_state, cx);
             if self.lifecycle.is_shutting_down()
                 && !partition_state.isr.contains(broker_id)
+                && self.core.setup.variants.isr_eligibility != IsrEligibility::Any
                 && cx.follows(Rule::StopFetchingInShutdown)
             {
-                // This replica cannot rejoin the ISR, so nothing waits for its fetches.
+                // Since KIP-841, this replica cannot rejoin the ISR, so it stops fetching.
                 self.replicator.remove_partition(partition, cx);
                 return self.complete_after_role_change(partition, change, cx);
             }
