@@ -1,14 +1,17 @@
-// A live figure of a chapter. It asks its question, and then reruns the simulator whenever its control moves.
+// A live figure of a chapter. It asks its question, plays the steps to the result, and then reruns the simulator whenever its control
+// moves.
 
-import { button, element, fill, setText } from "./dom.js";
+import { button, element, fill, prefersStill, setText } from "./dom.js";
 import { siteUrl, tryRequest } from "./engine.js";
+import { actionControls } from "./figure-actions.js";
 import { Stage } from "./stage.js";
 
 const VALUE = "$value";
-/** The time for which a replay shows a step, in milliseconds. */
-const STEP_MS = 2000;
+/** The time for which a step is shown, and the additional time for each character of its caption, in milliseconds. */
+const STEP_MS = 1400;
+const CHARACTER_MS = 25;
 /** @type {Record<string, string>} */
-const TONES = { "✓": "good", "✗": "bad" };
+const TONES = { "✓": "good", "✗": "harm" };
 
 export class LiveFigure {
   #root;
@@ -20,13 +23,14 @@ export class LiveFigure {
   #panels = element("div", { className: "panels", ariaLive: "polite" });
   #quiz = element("div", { className: "quiz" });
   #controls = element("div", { className: "controls", hidden: true });
-  #dots = element("span", { className: "dots", role: "img" });
+  #time = element("input", { type: "range", className: "time", ariaLabel: "Step" });
   #walkthrough = element("a", {}, "Open this run");
   #problem = element("p", { className: "bad", role: "status" });
   #replay = button("Replay", () => this.#toggleReplay(), "primary");
   /** @type {FigureView | undefined} */
   #view;
-  /** @type {{ value?: number, step?: number }} */
+  #title;
+  /** @type {{ value?: number, step?: number, actions?: FigureAction[] }} */
   #wanted;
   #isLoading = false;
   #timer = 0;
@@ -40,7 +44,8 @@ export class LiveFigure {
     this.#root = root;
     this.#onAnswer = onAnswer;
     this.#question = root.querySelector(".ask")?.textContent ?? "";
-    this.#caption = element("figcaption", {}, root.querySelector("img")?.alt);
+    this.#title = root.querySelector("img")?.alt ?? "";
+    this.#caption = element("figcaption", { ariaLive: "polite" }, this.#title);
     this.isAsking = Boolean(this.#question) && !isAnswered;
     this.#wanted = this.#question ? { step: 0 } : {};
   }
@@ -63,9 +68,9 @@ export class LiveFigure {
     return Boolean(this.#view);
   }
 
-  /** @param {{ value?: number, step?: number }} change */
+  /** @param {{ value?: number, step?: number, actions?: FigureAction[] }} change */
   #show(change) {
-    this.#wanted = { value: this.#wanted.value, ...change };
+    this.#wanted = { value: this.#wanted.value, actions: this.#wanted.actions, ...change };
     return this.load();
   }
 
@@ -79,12 +84,15 @@ export class LiveFigure {
       if (!stage) return;
       stage.root.style.width = `${picture.size[0]}px`;
       stage.draw(picture, view, isNext ? 1 : Infinity);
-      stage.setResult([text, TONES[text[0] ?? ""] ?? (view.step + 1 < view.steps ? "step" : "")]);
+      // A cross would suggest that the reader's answer was wrong.
+      stage.setResult([text.replace(/^[✓✗] /, ""), TONES[text[0] ?? ""] ?? (view.step + 1 < view.steps ? "step" : "")]);
     });
+    setText(this.#caption, view.caption || this.#title);
+    this.#caption.style.minHeight = `${this.#caption.offsetHeight}px`;
     // The control must not move away under the pointer when a picture gets shorter.
     if (!this.#controls.hidden) this.#panels.style.minHeight = `${this.#panels.offsetHeight}px`;
-    fill(this.#dots, ...Array.from({ length: view.steps }, (_, index) => element("i", { className: index <= view.step ? "past" : "" })));
-    this.#dots.ariaLabel = `Step ${view.step + 1} of ${view.steps}`;
+    Object.assign(this.#time, { max: `${view.steps - 1}`, ariaValueText: `Step ${view.step + 1} of ${view.steps}` });
+    this.#time.value = `${this.#wanted.step ?? view.step}`;
     this.#walkthrough.href = `${siteUrl}#${view.link}`;
     this.#root.dataset.shown = `${view.value} ${view.step}`;
   }
@@ -97,7 +105,12 @@ export class LiveFigure {
       this.#stop();
       this.#show({ step: Math.max(0, (this.#view?.step ?? 0) + by) });
     }), { ariaLabel: by < 0 ? "Previous step" : "Next step" });
-    fill(this.#controls, this.#control(view), element("div", { className: "transport" }, arrow(-1), this.#replay, arrow(1), this.#dots, this.#walkthrough));
+    this.#time.oninput = () => {
+      this.#stop();
+      this.#show({ step: this.#time.valueAsNumber });
+    };
+    const control = view.actions ? actionControls(view.actions, (actions) => this.#play({ actions, step: 1 })) : this.#control(view);
+    fill(this.#controls, element("div", { className: "transport" }, arrow(-1), this.#replay, arrow(1), this.#time, !view.actions && this.#walkthrough), control);
     fill(this.#root, this.#caption, this.#panels, this.#question && this.#quiz, this.#controls);
     this.#controls.hidden = Boolean(this.#question);
     const choices = view.choices.map(([text], index) => button(text, () => this.#answer(view, index)));
@@ -134,29 +147,44 @@ export class LiveFigure {
    * @param {FigureView} view
    * @param {number} index the choice, or -1 if the question was skipped
    */
-  #answer({ choices }, index) {
+  #answer({ choices, explanations }, index) {
     const [chosen, right] = [choices[index], choices.find(([, isRight]) => isRight)?.[0]];
-    const text = !chosen ? `Answer: ${right}` : chosen[1] ? `✓ Right: ${right}` : `✗ You chose: ${chosen[0]}. Answer: ${right}`;
-    const verdict = element("span", { className: `verdict ${TONES[text[0] ?? ""] ?? ""}`, tabIndex: -1 }, text);
-    fill(this.#quiz, element("span", {}, this.#question), verdict);
+    const [text, tone] = !chosen ? [`Answer: ${right}`, ""] : chosen[1] ? [`✓ Right: ${right}`, "good"] : [`✗ You chose: ${chosen[0]}. Answer: ${right}`, "bad"];
+    const verdict = element("span", { className: `verdict ${tone}`, tabIndex: -1 }, text);
+    const reason = tone === "bad" && element("span", { className: "reason" }, explanations[index]);
+    fill(this.#quiz, element("span", {}, this.#question), verdict, reason);
     verdict.focus({ preventScroll: true });
     this.#controls.hidden = false;
     this.isAsking = false;
-    this.#show({});
+    this.#play({ step: 1 });
     this.#onAnswer();
   }
 
   #stop() {
-    clearInterval(this.#timer);
+    clearTimeout(this.#timer);
     this.#timer = 0;
     setText(this.#replay, "Replay");
   }
 
   #toggleReplay() {
     if (this.#timer) return this.#stop();
-    const next = () => ((this.#view?.step ?? 0) + 1) % (this.#view?.steps ?? 1);
-    this.#timer = setInterval(() => (next() === 0 ? this.#stop() : this.#show({ step: next() })), STEP_MS);
+    return this.#play({ step: ((this.#view?.step ?? 0) + 1) % (this.#view?.steps ?? 1) }, true);
+  }
+
+  /**
+   * Shows a step, and then the following ones. With reduced motion, only the Replay button does that.
+   * @param {{ step: number, actions?: FigureAction[] }} change
+   */
+  async #play(change, continues = !prefersStill.matches) {
+    this.#stop();
+    const loading = this.#show(change);
+    const wanted = this.#wanted;
+    await loading;
+    const view = this.#view;
+    // The reader may have chosen something else in the meantime.
+    if (!continues || !view || wanted !== this.#wanted || change.step + 1 >= view.steps) return;
     setText(this.#replay, "Pause");
-    return this.#show({ step: next() });
+    const delay = STEP_MS + CHARACTER_MS * view.caption.length;
+    this.#timer = setTimeout(() => this.#play({ step: change.step + 1 }, true), delay);
   }
 }

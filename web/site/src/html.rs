@@ -55,6 +55,7 @@ const CHAPTER_MODULES: &[(&str, &str)] = &files![
     "engine.js",
     "storage.js",
     "stage.js",
+    "figure-actions.js",
     "figure.js",
     "grades.js",
     "answer-form.js",

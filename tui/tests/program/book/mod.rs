@@ -566,8 +566,9 @@ fn code(name: &str) -> Option<String> {
             lines.skip(first.checked_sub(1)?).take(last - first + 1).collect()
         }
         (Some(anchor), None) => {
-            let begin = format!("// ANCHOR: {anchor}");
-            let end = format!("// ANCHOR_END: {anchor}");
+            let comment = if name.contains(".py:") { "#" } else { "//" };
+            let begin = format!("{comment} ANCHOR: {anchor}");
+            let end = format!("{comment} ANCHOR_END: {anchor}");
             let inside = lines
                 .skip_while(|line| line.trim() != begin)
                 .skip(1)

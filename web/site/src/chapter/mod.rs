@@ -13,13 +13,16 @@
 //! **How many parcels will Alice get?**
 //! ```
 //!
-//! `spec` lists the keys, `run` simulates one value of the control, `query` measures that run,
-//! `view` draws it for a browser, and `still` for a file or a terminal.
-//! `cargo run --release -p tribunal-site --example figures -- PAGE` writes the images of a page, and
-//! prints the result for each value of each control.
+//! `spec` lists the keys, `run` simulates one value of the control or the reader's `actions`,
+//! `direction` finds the author's steps, and `query` measures the run. `view` draws it for a
+//! browser, `still` for a file or a terminal, and `markdown` writes its answer into the page.
 //!
 //! Invariant: only the run decides which answer is right and which result is shown.
 
+mod actions;
+mod direction;
+#[cfg(not(target_family = "wasm"))]
+mod markdown;
 mod parts;
 mod query;
 mod run;
@@ -32,6 +35,8 @@ mod view;
 
 use std::ops::Range;
 
+#[cfg(not(target_family = "wasm"))]
+pub use markdown::{GeneratedChapter, generate};
 pub use run::FigureRun;
 pub use spec::FigureSpec;
 pub(crate) use view::{FigureRequest, FigureView};
@@ -44,7 +49,7 @@ pub(crate) const EXERCISE: &str = "<!-- exercise ";
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Declaration<'a> {
-    /// The position of the comment, the image and the question in the page.
+    /// The position of the comment, the image, the question and its answer in the page.
     pub range: Range<usize>,
     pub toml: &'a str,
     pub caption: &'a str,
@@ -63,6 +68,10 @@ pub fn declarations(page: &str) -> Vec<Declaration<'_>> {
         let asked = rest.strip_prefix("\n**").and_then(|it| it.split_once("**\n"));
         let (question, rest) =
             asked.filter(|(it, _)| it.ends_with('?') && !it.contains('\n')).unwrap_or(("", rest));
+        let rest = rest
+            .strip_prefix("\n<!-- answer -->\n")
+            .and_then(|it| it.split_once("<!-- /answer -->\n"))
+            .map_or(rest, |it| it.1);
         Some(Declaration {
             range: start..page.len() - rest.len(),
             toml,
@@ -72,6 +81,22 @@ pub fn declarations(page: &str) -> Vec<Declaration<'_>> {
         })
     };
     page.match_indices(FIGURE).filter_map(read).collect()
+}
+
+/// Returns a chapter without the parts that are generated for readers of its Markdown.
+#[must_use]
+pub fn without_parts(page: &str) -> String {
+    let mut text = page.to_owned();
+    for name in ["answer", "task", "next"] {
+        let (start, end) = (format!("\n<!-- {name} -->\n"), format!("<!-- /{name} -->\n"));
+        while let Some((before, after)) = text
+            .split_once(&start)
+            .and_then(|(before, rest)| Some((before, rest.split_once(&end)?.1)))
+        {
+            text = [before, after].concat();
+        }
+    }
+    text
 }
 
 /// Returns a page in which `render` has replaced each figure.

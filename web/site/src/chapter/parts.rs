@@ -12,21 +12,24 @@ use super::spec::{FigureSpec, Part};
 /// Removes what the chapter does not talk about.
 pub(super) fn simplify(figure: &mut Figure, hidden: &[Part]) {
     let shows = |part| !hidden.contains(&part);
-    (figure.strip, figure.partitions) = (Vec::new(), 0);
+    // The strip has no row, but the boxes of the brokers take their problems from it.
+    figure.partitions = 0;
     let is_quorum = figure.kind == tribunal_core::scenario::FigureKind::Quorum;
     figure.middle.retain(|it| {
-        is_quorum
-            || (shows(Part::Cards) && it.details.iter().any(|it| matches!(it, Detail::Timer(_))))
+        let part = if it.name == "controller" { Part::Controller } else { Part::Coordinators };
+        it.is_voter || (!is_quorum && shows(Part::Cards) && shows(part))
     });
     figure.panels.retain(|_| !is_quorum);
     for cards in [&mut figure.above, &mut figure.below] {
-        cards.retain(|card| {
-            let has_timer = card.details.iter().any(|it| matches!(it, Detail::Timer(_)));
-            shows(Part::Cards) && (card.is_named() || has_timer)
-        });
+        cards.retain(|_| shows(Part::Cards));
         cards.sort_unstable_by_key(|card| card.process);
         for card in cards {
             card.details.retain(|it| !matches!(it, Detail::Text(Label { tone: Tone::Dim, .. })));
+            for detail in card.details.iter_mut().filter(|_| !shows(Part::Colors)) {
+                if let Detail::Record(record) = detail {
+                    record.color = 0;
+                }
+            }
         }
     }
     for panel in &mut figure.panels {

@@ -1,5 +1,8 @@
 //! Simulates a figure for one value of its control.
 
+use super::actions::Action;
+use super::direction::direct;
+use crate::scene::storyboard::with_quotes;
 use std::sync::Arc;
 
 use tribunal_core::guide::Guide;
@@ -14,7 +17,7 @@ use tribunal_screen::flow::{Flow, FlowInput, FlowOptions, FlowStep, StepKind, al
 
 use super::parts::{add_rows, conceal, remove_blank_rows, rename, simplify};
 use super::query::{self, Reading};
-use super::spec::{FigureSpec, VALUE, Variant, first_match};
+use super::spec::{FigureSpec, Part, VALUE, Variant, first_match};
 use crate::page::PageError;
 use crate::page::run::ScenarioSources;
 
@@ -27,6 +30,8 @@ pub struct FigureRun {
     pub(super) sides: Vec<Side>,
     /// The index into each side's `steps`, from the question to the result.
     pub(super) rows: Vec<Vec<(usize, bool)>>,
+    /// Whether the rows are the author's steps, which describe only the run of the question.
+    pub(super) is_directed: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -37,9 +42,9 @@ pub(super) struct Side {
     /// The step of the question.
     pub question: Step,
     answer: String,
-    outcome: Arc<Outcome>,
-    flow: Flow,
-    steps: Vec<FlowStep>,
+    pub outcome: Arc<Outcome>,
+    pub flow: Flow,
+    pub steps: Vec<FlowStep>,
 }
 
 impl FigureRun {
@@ -50,30 +55,89 @@ impl FigureRun {
         value: Option<usize>,
         sources: &ScenarioSources,
     ) -> Result<Self, PageError> {
+        let start = spec.actions.as_ref().map(|it| it.start.as_slice()).unwrap_or_default();
+        Self::with_actions(spec, (value, start), sources)
+    }
+
+    /// Like [`FigureRun::new`], after the reader's actions.
+    pub(super) fn with_actions(
+        spec: &FigureSpec,
+        (value, actions): (Option<usize>, &[Action]),
+        sources: &ScenarioSources,
+    ) -> Result<Self, PageError> {
+        let spec = &spec.after(actions)?;
         let chosen =
             value.or(spec.start()).and_then(|index| Some((index, spec.control.values.get(index)?)));
         let (value, chosen) =
             chosen.ok_or_else(|| PageError::new("the control has no such value"))?;
-        let text = sources
-            .get(&spec.scenario)
-            .map(String::as_str)
-            .or(embedded(&spec.scenario).map(|it| it.1));
-        let text = text.ok_or_else(|| format!("there is no scenario `{}`", spec.scenario))?;
+        let text = source(spec, sources)?;
         let mut variants = spec.sides.clone();
         variants.resize_with(variants.len().max(1), Variant::default);
         let sides = variants.iter().map(|side| Side::new(spec, text, &chosen.variant(), side));
-        let sides = sides.collect::<Result<Vec<_>, _>>()?;
-        let steps = sides.iter().map(|side| side.steps.iter().map(|it| (it.at, it.kind)).collect());
-        Ok(Self { spec: spec.clone(), value, rows: align(&Vec::from_iter(steps)), sides })
+        let mut sides = sides.collect::<Result<Vec<_>, _>>()?;
+        let is_directed = !spec.steps.is_empty() && Some(value) == spec.start();
+        let rows = if is_directed {
+            direct(&mut sides, spec.steps.iter().map(|(moment, _)| moment))?;
+            (0..spec.steps.len() + 2).map(|index| vec![(index, true); sides.len()]).collect()
+        } else {
+            let steps =
+                sides.iter().map(|side| side.steps.iter().map(|it| (it.at, it.kind)).collect());
+            align(&Vec::from_iter(steps))
+        };
+        Ok(Self { spec: spec.clone(), value, rows, sides, is_directed })
+    }
+
+    /// Runs the figure's question with random latencies from a seed, and with the generated steps.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the figure cannot be run.
+    pub fn with_seed(
+        spec: &FigureSpec,
+        seed: u64,
+        sources: &ScenarioSources,
+    ) -> Result<Self, PageError> {
+        let lines = source(spec, sources)?.lines();
+        let kept =
+            lines.filter(|line| !line.starts_with("randomness =") && !line.starts_with("seed ="));
+        let text = format!("seed = {seed}\n{}", Vec::from_iter(kept).join("\n"));
+        Self::new(
+            &spec.without_steps(),
+            None,
+            &[(spec.scenario.clone(), text)].into_iter().collect(),
+        )
     }
 
     /// Returns each choice of the question, and whether it is right.
     #[must_use]
     pub fn choices(&self) -> Vec<(String, bool)> {
-        let right =
-            self.sides.last().and_then(|side| first_match(&self.spec.choices, &side.answer));
+        let right = self
+            .sides
+            .last()
+            .and_then(|side| first_match(self.spec.choices.iter().map(|it| &it.0), &side.answer));
         let choices = self.spec.choices.iter().enumerate();
-        choices.map(|(index, (_, text))| (text.clone(), Some(index) == right)).collect()
+        choices.map(|(index, it)| (it.1.clone(), Some(index) == right)).collect()
+    }
+
+    /// Returns the reason why each choice is wrong, or an empty string if it has none.
+    #[must_use]
+    pub fn explanations(&self) -> Vec<&str> {
+        self.spec.choices.iter().map(|it| it.2.as_str()).collect()
+    }
+
+    /// Lists the times and the generated captions from which an author chooses the steps.
+    #[must_use]
+    pub fn candidates(&self) -> Vec<String> {
+        let lines = self.sides.iter().flat_map(|side| {
+            side.candidates().map(|(step, caption)| format!("{} {} {caption}", side.name, step.at))
+        });
+        lines.collect()
+    }
+
+    /// Returns the author's caption of a row between the question and the result.
+    pub(super) fn caption(&self, row: usize) -> Option<&str> {
+        let step = self.spec.steps.get(row.checked_sub(1)?).filter(|_| self.is_directed);
+        step.map(|(_, caption)| caption.as_str())
     }
 
     /// Returns the result of each outcome.
@@ -98,6 +162,12 @@ impl FigureRun {
     }
 }
 
+fn source<'a>(spec: &FigureSpec, sources: &'a ScenarioSources) -> Result<&'a str, PageError> {
+    let own = sources.get(&spec.scenario).map(String::as_str);
+    let text = own.or(embedded(&spec.scenario).map(|it| it.1));
+    Ok(text.ok_or_else(|| format!("there is no scenario `{}`", spec.scenario))?)
+}
+
 /// Returns the stops of the guide: the question, the result, and one for each query.
 fn guide_text(spec: &FigureSpec, end: &str, queries: &[&str]) -> String {
     let literal = |text: &str| toml::Value::from(text);
@@ -113,7 +183,11 @@ fn guide_text(spec: &FigureSpec, end: &str, queries: &[&str]) -> String {
     subject.extend(
         spec.partitions.clone().map(|it| format!("partitions = {}\n", toml::Value::from(it))),
     );
-    let mut text = [stop(&spec.at), subject.clone(), stop(end), subject].concat();
+    let cast = match spec.cast.as_slice() {
+        [] => String::new(),
+        cast => format!("[lesson]\ncast = {}\n", toml::Value::from(cast.to_vec())),
+    };
+    let mut text = [cast, stop(&spec.at), subject.clone(), stop(end), subject].concat();
     for query in queries.iter().filter(|it| query::is_for_guide(it)) {
         text +=
             &format!("{}text = {query}\nask = {query}\n", stop(&spec.at), query = literal(query));
@@ -140,7 +214,7 @@ impl Side {
         queries.dedup();
 
         let file = format!("{}.toml", spec.scenario);
-        let mut scenario = Scenario::read(text, &file)?;
+        let mut scenario = Scenario::read(&format!("{text}\n{}", spec.tables), &file)?;
         if !scenario.guide.is_empty() {
             return Err(PageError::new("the scenario of a figure cannot have a guide"));
         }
@@ -178,11 +252,14 @@ impl Side {
                 .or_else(|| query::measure(&query, &outcome))
                 .ok_or_else(|| format!("`{query}` has no value after `at` in this run"))
         };
-        let answer = read("")?.value;
-        let template = first_match(&results, &answer).and_then(|index| results.get(index));
-        let (_, template) =
-            template.ok_or_else(|| format!("no result is declared for the value `{answer}`"))?;
-        let mut result = template.clone();
+        let answer = if spec.ask.is_empty() { String::new() } else { read("")?.value };
+        let index_of_result = first_match(results.iter().map(|it| &it.0), &answer);
+        let template = match index_of_result.and_then(|index| results.get(index)) {
+            Some((_, template)) => template.as_str(),
+            None if spec.actions.is_some() => "",
+            None => return Err(format!("no result is declared for the value `{answer}`").into()),
+        };
+        let mut result = template.to_owned();
         for placeholder in query::placeholders(template) {
             let phrase = query::phrase(placeholder, &read(query::query_of(placeholder))?);
             let phrase =
@@ -193,16 +270,13 @@ impl Side {
         scenario.guide.truncate(2);
         let (flow, steps) = index(&scenario, &outcome)?;
         let question = steps.first().map_or(Step(0), |it| it.step);
-        Ok(Self {
-            name: fill(&side.name),
-            result: fill(&result),
-            run,
-            question,
-            answer,
-            outcome: outcome.into(),
-            flow,
-            steps,
-        })
+        let (name, result, outcome) = (fill(&side.name), fill(&result), outcome.into());
+        let mut side = Self { name, result, run, question, answer, outcome, flow, steps };
+        if side.result.is_empty() {
+            let last = side.candidates().filter(|(it, _)| it.kind != StepKind::Result).last();
+            side.result = last.map(|(_, caption)| with_quotes(&caption)).unwrap_or_default();
+        }
+        Ok(side)
     }
 
     /// Returns the diagram and the generated caption of a step. The question and the result have
@@ -220,7 +294,7 @@ impl Side {
         let mut diagram = self.flow.snapshot(events, &view, step.step).diagram(options, selection);
         if let Some(figure) = &mut diagram.figure {
             simplify(figure, &spec.hide);
-            if self.steps.first().is_some_and(|it| it.step == step.step) {
+            if step.stop == Some(0) {
                 if spec.conceal {
                     conceal(figure);
                 }
@@ -232,6 +306,10 @@ impl Side {
                 events.split_at(events.partition_point(|it| it.step <= step.shown)).0,
             );
             rename(figure, &spec.rename);
+        }
+        let messages = diagram.links.iter_mut().flat_map(|link| &mut link.messages);
+        for message in messages.filter(|_| spec.hide.contains(&Part::Colors)) {
+            message.color = message.color.and(Some(0));
         }
         let index = self.flow.index_of(step.step).filter(|_| step.stop.is_none());
         (diagram, index.map(|index| self.flow.caption(events, &view, index)).unwrap_or_default())

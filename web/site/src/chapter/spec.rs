@@ -1,5 +1,6 @@
 //! The keys of a figure's declaration.
 
+use super::actions::Actions;
 use serde::Deserialize;
 use tribunal_core::scenario::FigureKind;
 use tribunal_course::learn::condition;
@@ -22,6 +23,9 @@ pub struct FigureSpec {
     pub(super) partitions: Option<Vec<String>>,
     #[serde(default)]
     pub(super) refers_to: Vec<String>,
+    /// The clients, groups and partitions on the stage, as in `[lesson]`.
+    #[serde(default)]
+    pub(super) cast: Vec<String>,
     /// The parts that the chapter has not explained, or does not need.
     #[serde(default)]
     pub(super) hide: Vec<Part>,
@@ -42,19 +46,35 @@ pub struct FigureSpec {
     pub(super) at: String,
     /// The time of the result, at which the run ends. The default is the scenario's duration.
     pub(super) until: Option<String>,
-    /// The query whose value answers the question (see `query`).
-    pub(super) ask: String,
-    /// The conditions on that value, each with the text of a choice. The first that holds is right.
+    /// The steps between the question and the result, each with its caption. A step is a time, or
+    /// a part of the generated caption of an event, which is then drawn with its messages.
     #[serde(default)]
-    pub(super) choices: Vec<(String, String)>,
-    /// Like `choices`, for the sentence below the figure. An empty condition always holds. A
+    pub(super) steps: Vec<(String, String)>,
+    /// What the reader can do on the stage. Such a figure has no question and no control.
+    pub(super) actions: Option<Actions>,
+    /// The tables that the reader's actions add to the scenario.
+    #[serde(skip)]
+    pub(super) tables: String,
+    /// The query whose value answers the question (see `query`).
+    #[serde(default)]
+    pub(super) ask: String,
+    /// The first choice whose condition holds for that value is right.
+    #[serde(default)]
+    pub(super) choices: Vec<Choice>,
+    /// The conditions for the sentence below the figure. An empty condition always holds. A
     /// sentence can start with `✓` or `✗`, and can contain `{}` for the value or `{QUERY}`.
+    #[serde(default)]
     pub(super) results: Vec<(String, String)>,
+    #[serde(default)]
     pub(super) control: Control,
     /// The two outcomes that are shown side by side, if any. The question is about the last one.
     #[serde(default)]
     pub(super) sides: Vec<Variant>,
 }
+
+/// A condition, the text of a choice, and the reason why that choice is wrong.
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct Choice(pub String, pub String, #[serde(default)] pub String);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -80,8 +100,11 @@ pub(super) enum Part {
     Skips,
     /// The remarks after the rows.
     Notes,
-    /// The cards of the processes in `refers-to`, and those with a timer.
+    /// All boxes other than those of the logs and the voters.
     Cards,
+    Controller,
+    /// The coordinators of groups and transactions.
+    Coordinators,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -92,6 +115,12 @@ pub(super) struct Control {
     pub values: Vec<Value>,
     /// The value that the question is about. The default is the first one.
     pub start: Option<Value>,
+}
+
+impl Default for Control {
+    fn default() -> Self {
+        Self { label: String::new(), values: vec![Value::Text(String::new())], start: None }
+    }
 }
 
 /// A value, which replaces `$value` in the settings, the faults, the times and the texts.
@@ -131,7 +160,8 @@ impl FigureSpec {
         let spec: Self = serde_json::to_value(table)
             .and_then(serde_json::from_value)
             .map_err(|error| error.to_string())?;
-        let conditions = spec.choices.iter().chain(&spec.results).map(|(condition, _)| condition);
+        let conditions =
+            spec.choices.iter().map(|it| &it.0).chain(spec.results.iter().map(|it| &it.0));
         conditions.filter(|it| !it.is_empty()).try_for_each(|it| condition::validate(it))?;
         if !matches!(spec.sides.len(), 0 | 2) {
             return Err("a figure has no `sides`, or two".to_owned());
@@ -145,6 +175,18 @@ impl FigureSpec {
         self.control.values.iter().map(|value| value.variant().name).collect()
     }
 
+    /// Returns the number of steps after the question, if the author has chosen them.
+    #[must_use]
+    pub fn authored_steps(&self) -> Option<usize> {
+        (!self.steps.is_empty()).then_some(self.steps.len() + 1)
+    }
+
+    /// Returns the figure with the generated steps instead of the author's.
+    #[must_use]
+    pub fn without_steps(&self) -> Self {
+        Self { steps: Vec::new(), ..self.clone() }
+    }
+
     pub(super) fn start(&self) -> Option<usize> {
         let Some(start) = &self.control.start else { return Some(0) };
         self.values().iter().position(|name| *name == start.variant().name)
@@ -155,9 +197,12 @@ impl FigureSpec {
     }
 }
 
-/// Returns the index of the first entry whose condition holds for a value.
-pub(super) fn first_match(entries: &[(String, String)], value: &str) -> Option<usize> {
-    entries.iter().position(|(it, _)| {
+/// Returns the index of the first condition that holds for a value.
+pub(super) fn first_match<'a>(
+    mut conditions: impl Iterator<Item = &'a String>,
+    value: &str,
+) -> Option<usize> {
+    conditions.position(|it| {
         let is_comparable = !it.starts_with(['<', '>']) || value.parse::<u64>().is_ok();
         it.is_empty() || (is_comparable && condition::is_met(it, value))
     })

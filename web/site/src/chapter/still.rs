@@ -10,9 +10,11 @@ use super::view::GAP;
 use super::{Declaration, FigureRun, FigureSpec};
 use crate::page::PageError;
 use crate::page::run::ScenarioSources;
-use crate::scene::animation::still;
+use crate::scene::animation::{TimedShot, animated, still};
 use crate::scene::drawing::{Drawing, Pen};
 use crate::scene::font::Font;
+use crate::scene::storyboard::Shot;
+use tribunal_core::sorted::StableSort;
 
 const WIDTH: i64 = 880;
 const LINE: i64 = 26;
@@ -28,32 +30,83 @@ fn write(page: &mut Drawing, (x, mut y): (i64, i64), width: i64, class: &str, te
     y
 }
 
+/// Returns the color of a result, and its text without the sign. A cross would suggest that the
+/// reader's answer was wrong.
+pub(super) fn outcome(result: &str) -> (&'static str, &str) {
+    match (result.strip_prefix("✓ "), result.strip_prefix("✗ ")) {
+        (Some(text), _) => ("good", text),
+        (_, Some(text)) => ("leader", text),
+        _ => ("plain", result),
+    }
+}
+
 impl FigureRun {
     /// Returns an SVG file of the question's moment, or of the result.
     #[must_use]
     pub fn svg(&self, caption: &str, shows_result: bool) -> String {
+        self.frame_svg(caption, if shows_result { usize::MAX } else { 0 })
+    }
+
+    /// Returns an SVG file of the step with the given number after the question.
+    #[must_use]
+    pub fn frame_svg(&self, caption: &str, row: usize) -> String {
+        still(caption, &self.page(caption, row))
+    }
+
+    /// Returns the number of frames from the question to the result.
+    #[must_use]
+    pub fn frame_count(&self) -> usize {
+        self.rows.len()
+    }
+
+    /// Returns an SVG file that plays the steps after the question. Its still frame is the result.
+    #[must_use]
+    pub fn animation(&self, title: &str) -> String {
+        let shot = |row: usize| {
+            let (_, step) = self.row(row).last()?;
+            let caption = self.caption(row).unwrap_or(if row == 0 { title } else { "The result" });
+            let drawing = self.page("", row);
+            Some(Shot {
+                step: step.step,
+                at: step.at,
+                kind: step.kind,
+                is_guide_stop: false,
+                caption: caption.to_owned(),
+                drawing,
+            })
+        };
+        let last = self.rows.len().saturating_sub(1);
+        let rows = (0..=last).filter(|row| self.is_directed || [0, last].contains(row));
+        let shots = Vec::from_iter(rows.filter_map(shot));
+        let mut until = 0;
+        let timed = shots.iter().map(|shot| {
+            let from = until;
+            until += shot.length();
+            TimedShot { shot, from, until }
+        });
+        animated(title, &Vec::from_iter(timed), true)
+    }
+
+    /// Draws the outcomes of one row below a caption.
+    fn page(&self, caption: &str, row: usize) -> Drawing {
         let mut page = Drawing::default();
         let mut bottom = write(&mut page, (0, 0), WIDTH, "plain", caption);
         let (mut x, mut top) = (WIDTH, 0);
-        let drawings = self.draw(if shows_result { usize::MAX } else { 0 }, WIDTH);
-        for (side, (drawing, text)) in self.sides.iter().zip(drawings) {
+        for (side, (drawing, text)) in self.sides.iter().zip(self.draw(row, WIDTH)) {
             let (width, height) = drawing.size;
             if x + width > WIDTH {
                 (x, top) = (0, bottom + 10);
             }
             let y = write(&mut page, (x, top), width, "dim", &side.name);
-            let group = format!("<g transform=\"translate({x} {y})\">{}</g>\n", drawing.svg());
-            page.add(crate::scene::drawing::Layer::Record, group);
-            let class = match text.chars().next() {
-                Some('✓') => "good",
-                Some('✗') => "bad",
-                _ => "plain",
-            };
-            bottom = bottom.max(write(&mut page, (x, y + height), width, class, &text));
-            x += width + GAP;
+            page.insert(drawing, (x, y));
+            let (class, text) = outcome(&text);
+            // The next outcome must not move when this one gets its result.
+            let end = write(&mut Drawing::default(), (x, y + height), width, class, &side.result);
+            write(&mut page, (x, y + height), width, class, text);
+            (bottom, x) = (bottom.max(end), x + width + GAP);
         }
-        page.size = (WIDTH, bottom);
-        still(caption, &page)
+        page.parts.stable_sort_by_key(|part| part.layer);
+        Drawing { size: (WIDTH, bottom), ..page }
     }
 
     /// Returns the frame of each outcome as Markdown, with the command that opens its walkthrough.
@@ -67,8 +120,8 @@ impl FigureRun {
             let (diagram, _) = side.diagram(&self.spec, step, &options);
             flow::draw(&diagram.frame(&options), None, &mut Pane::new(&mut buffer, area));
             text += &format!("{}\n\n```text\n", side.name);
-            // The last row has only the time or the legend.
-            for row in buffer.content.chunks(columns.into()).take(usize::from(ROWS) - 1) {
+
+            for row in buffer.content.chunks(columns.into()) {
                 let line: String = row.iter().map(Cell::symbol).collect();
                 text.extend(
                     Some(line.trim_end()).filter(|it| !it.is_empty()).map(|it| format!("{it}\n")),
@@ -104,7 +157,8 @@ impl Declaration<'_> {
         if !question.is_empty() {
             let choices =
                 Vec::from_iter(run.choices().into_iter().map(|(choice, _)| choice)).join(" / ");
-            let result = run.results().pop().unwrap_or_default();
+            let steps = run.spec.steps.iter().map(|(_, caption)| format!("1. {caption}\n"));
+            let result = format!("{}\n{}", String::from_iter(steps), run.answer());
             text += &format!(
                 "{question} ({choices})\n\n<details><summary>Answer</summary>\n\n{result}\n\n</details>\n"
             );

@@ -1,7 +1,10 @@
 //! Draws a figure for `web/site/page/figure.js`.
 
+use super::actions::{Action, Actions};
 use serde::{Deserialize, Serialize};
 use tribunal_screen::flow::FlowOptions;
+use tribunal_screen::flow::diagram::Diagram;
+use tribunal_screen::flow::stage::share_room;
 
 use super::{FigureRun, FigureSpec};
 use crate::page::PageError;
@@ -27,6 +30,8 @@ pub(crate) struct FigureRequest {
     /// The number of steps after the question. The default is the result.
     step: Option<usize>,
     width: i64,
+    /// What the reader has done on the stage. The default is the figure's own start.
+    actions: Option<Vec<Action>>,
 }
 
 #[derive(Debug, Serialize)]
@@ -34,7 +39,11 @@ pub(crate) struct FigureView {
     #[serde(flatten)]
     table: PictureTable,
     panels: Vec<FigurePanel>,
+    /// The author's caption of the step, if it has one.
+    caption: String,
     choices: Vec<(String, bool)>,
+    explanations: Vec<String>,
+    actions: Option<Actions>,
     label: String,
     values: Vec<String>,
     value: usize,
@@ -54,7 +63,11 @@ struct FigurePanel {
 
 impl FigureRequest {
     pub fn handle(&self, sources: &ScenarioSources) -> Result<FigureView, PageError> {
-        let run = FigureRun::new(&FigureSpec::read(&self.toml)?, self.value, sources)?;
+        let spec = FigureSpec::read(&self.toml)?;
+        let run = match &self.actions {
+            Some(actions) => FigureRun::with_actions(&spec, (self.value, actions), sources)?,
+            None => FigureRun::new(&spec, self.value, sources)?,
+        };
         let last = run.rows.len().saturating_sub(1);
         let (step, mut table) =
             (self.step.map_or(last, |step| step.min(last)), PictureTable::default());
@@ -69,7 +82,10 @@ impl FigureRequest {
         Ok(FigureView {
             panels: panels.collect(),
             table,
+            caption: run.caption(step).unwrap_or_default().to_owned(),
             choices: run.choices(),
+            explanations: run.explanations().into_iter().map(str::to_owned).collect(),
+            actions: spec.actions,
             label: run.spec.control.label.clone(),
             values: run.spec.values(),
             value: run.value,
@@ -81,13 +97,31 @@ impl FigureRequest {
 }
 
 impl FigureRun {
+    /// Returns the diagram and the generated caption of each outcome in some rows. All of them have
+    /// the same places.
+    pub(super) fn diagrams(
+        &self,
+        rows: &[usize],
+        options: &FlowOptions,
+    ) -> Vec<Vec<(Diagram, String)>> {
+        let of_row = |row: &usize| {
+            self.row(*row).map(|(side, step)| side.diagram(&self.spec, step, options)).collect()
+        };
+        let mut all: Vec<Vec<_>> = rows.iter().map(of_row).collect();
+        share_room(all.iter_mut().flatten().map(|(diagram, _)| diagram));
+        all
+    }
+
     /// Draws each outcome with its text. Two outcomes share the width if their logs are short.
     pub(super) fn draw(&self, row: usize, width: i64) -> Vec<(Drawing, String)> {
         let whole = Viewport { width, height: 900 }.bounded();
         let options = layout::flow_options(whole, FlowOptions::default());
-        let diagrams = Vec::from_iter(
-            self.row(row).map(|(side, step)| side.diagram(&self.spec, step, &options)),
-        );
+        let last = self.rows.len().saturating_sub(1);
+        let row = row.min(last);
+        let mut rows = if self.is_directed { Vec::from_iter(0..=last) } else { vec![0, last] };
+        rows.retain(|it| *it != row);
+        rows.push(row);
+        let diagrams = self.diagrams(&rows, &options).pop().unwrap_or_default();
         let is_short = diagrams.iter().all(|(diagram, _)| {
             diagram.figure.as_ref().is_some_and(|figure| {
                 figure.panels.iter().all(|it| !it.columns.is_empty() && it.extent <= HALF_OFFSETS)
@@ -97,15 +131,14 @@ impl FigureRun {
         let width = if is_pair { (whole.width - GAP) / 2 } else { whole.width };
         let mut drawings = Vec::new();
         for (side, (diagram, caption)) in self.sides.iter().zip(diagrams) {
-            // The figure of the cluster fills its viewport.
-            let height = if diagram.figure.is_some() { whole.height } else { 440 };
-            let mut drawing = layout::draw(&diagram, Viewport { width, height }, Purpose::Chapter);
+            let mut drawing = layout::draw(&diagram, Viewport { width, ..whole }, Purpose::Chapter);
             drawing.hotspots.clear();
-            let is_result = row >= self.rows.len().saturating_sub(1);
-            drawings.push((
-                drawing,
-                if is_result { side.result.clone() } else { with_quotes(&caption) },
-            ));
+            let text = match self.is_directed {
+                _ if row == last => side.result.clone(),
+                true => String::new(),
+                false => with_quotes(&caption),
+            };
+            drawings.push((drawing, text));
         }
         drawings
     }

@@ -24,7 +24,7 @@ const MOVE_KEYFRAMES: i64 = 12;
 const MARGIN: i64 = 12;
 
 /// A step and the time in which it is shown, in milliseconds from the start of the animation.
-pub(super) struct TimedShot<'a> {
+pub(crate) struct TimedShot<'a> {
     pub shot: &'a Shot,
     pub from: i64,
     pub until: i64,
@@ -126,7 +126,7 @@ fn captions(shots: &[TimedShot<'_>], width: i64) -> (Vec<(String, Vec<Keyframe>)
 
 /// Returns an animation. A file has a background and its captions, and honors
 /// `prefers-reduced-motion`.
-pub(super) fn animated(title: &str, shots: &[TimedShot<'_>], is_file: bool) -> String {
+pub(crate) fn animated(title: &str, shots: &[TimedShot<'_>], is_file: bool) -> String {
     let size = shots
         .iter()
         .map(|timed| timed.shot.drawing.size)

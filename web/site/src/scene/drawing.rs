@@ -232,6 +232,20 @@ impl Drawing {
         width
     }
 
+    /// Adds another drawing at a position.
+    #[cfg(not(target_family = "wasm"))]
+    pub fn insert(&mut self, other: Self, (x, y): Point) {
+        let moved = |svg| match (x, y) {
+            (0, 0) => svg,
+            _ => format!("<g transform=\"translate({x} {y})\">{svg}</g>"),
+        };
+        self.parts.extend(other.parts.into_iter().map(|it| Part { svg: moved(it.svg), ..it }));
+        for mut movement in other.moves {
+            movement.points.iter_mut().for_each(|point| *point = (point.0 + x, point.1 + y));
+            self.moves.push(movement);
+        }
+    }
+
     /// Returns all parts as SVG elements.
     pub fn svg(&self) -> String {
         self.parts.iter().map(|part| part.svg.as_str()).collect()

@@ -16,7 +16,10 @@ pub(super) fn with_elements(markdown: &str) -> String {
             ),
             None => line.to_owned(),
         };
-    replace_figures(markdown, figure).split_inclusive('\n').map(line).collect()
+    replace_figures(&crate::chapter::without_parts(markdown), figure)
+        .split_inclusive('\n')
+        .map(line)
+        .collect()
 }
 
 fn figure(figure: &Declaration<'_>) -> String {

@@ -130,7 +130,7 @@ mod tests {
     #[test]
     fn lists_each_page_once_and_expands_current_group() {
         for (current, open) in [
-            ("06-acknowledgments", ["Course"].as_slice()),
+            ("06-acknowledgments", ["Course: the basics"].as_slice()),
             ("serve", &["Manual", "4 subpages"]),
             ("control-api", &["Manual", "4 subpages"]),
             ("introduction", &[]),

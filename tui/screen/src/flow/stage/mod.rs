@@ -33,6 +33,7 @@ use tribunal_core::ids::{Offset, ProcessId, TopicPartition};
 pub(crate) use cells::to_cells;
 pub(crate) use footer::axis_columns;
 pub(crate) use room::Room;
+pub use room::share_room;
 
 use super::diagram::figure::Figure;
 use super::diagram::{Diagram, Label, ObjectId, Record};

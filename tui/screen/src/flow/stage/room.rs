@@ -2,9 +2,11 @@
 
 use super::actors::{self, Actor, Kind, is_replica};
 use super::{count, details};
+use crate::flow::diagram::Diagram;
 use crate::flow::diagram::figure::{Content, Figure, Row};
 use crate::flow::diagram::{Detail, Label};
 use crate::panes::canvas::width;
+use std::sync::Arc;
 
 /// The number of records, and the widths, for which the clients join the stack.
 const LOG_RECORDS: u64 = 10;
@@ -150,6 +152,15 @@ impl Reservation {
             },
         );
     }
+}
+
+/// Gives the diagrams of a chapter's figure one room, so that their actors stand still.
+pub fn share_room<'a>(diagrams: impl Iterator<Item = &'a mut Diagram>) {
+    let mut diagrams = Vec::from_iter(diagrams);
+    let mut room = Room { wraps: true, ..Room::default() };
+    diagrams.iter().filter_map(|it| it.figure.as_ref()).for_each(|it| room.include(Room::of(it)));
+    let room = Arc::new(Room { has_strip: false, ..room });
+    diagrams.iter_mut().for_each(|it| it.room = Some(Arc::clone(&room)));
 }
 
 impl Room {
