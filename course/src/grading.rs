@@ -15,7 +15,7 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_core::sorted::{SortedMap, StableSort};
 use tribunal_core::trial::explore::{Plan, explore};
 
-use crate::learn::submission::{SUFFIX, Submission, Submissions, is_name};
+use crate::learn::submission::{SUFFIX, Submission, Submissions, is_full_name};
 use crate::learn::{Exercise, Pack, answer_files, rust};
 use marks::{Grader, Mark, Status};
 
@@ -175,6 +175,17 @@ impl GradingOptions {
                 unknown.join(", ")
             )));
         }
+        let is_graded =
+            |key: &&String| exercises.iter().any(|it| it.id == *key || it.file() == **key);
+        let ignored = submission.answers.keys().filter(|key| is_known(key) && !is_graded(key));
+        let ignored = Vec::from_iter(ignored.cloned());
+        if let Some(assignment) = self.assignment.as_ref().filter(|_| !ignored.is_empty()) {
+            output::note(&output::escape_line(&format!(
+                "{name} has {} outside the assignment `{assignment}`, which earned no points: {}",
+                tribunal_core::event::counted(ignored.len(), "answer"),
+                ignored.join(", ")
+            )));
+        }
         let marks = exercises.into_iter().map(mark).collect();
         Ok(Student { name: name.to_owned(), salt, submission, marks })
     }
@@ -234,10 +245,10 @@ fn shared_salts(files: &[(String, PathBuf)]) -> Vec<String> {
 
 /// Returns `name` if it is safe to use in a file name, or an error otherwise.
 pub fn checked_name(name: &str) -> Result<&str, Problem> {
-    if is_name(name) {
+    if is_full_name(name) {
         return Ok(name);
     }
-    let help = "use only letters, digits, `-`, `_` and `.`";
+    let help = "use only words of letters, digits, `-`, `_` and `.`";
     Err(Problem::with_help(format!("`{}` is not valid in a file name", output::shown(name)), help))
 }
 

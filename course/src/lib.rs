@@ -17,7 +17,13 @@ pub mod grading;
 #[cfg(not(target_family = "wasm"))]
 mod lab;
 pub mod learn;
+#[cfg(not(target_family = "wasm"))]
+#[doc(hidden)]
+pub mod lesson_progress;
 pub mod lessons;
+#[cfg(not(target_family = "wasm"))]
+#[doc(hidden)]
+pub mod shared_work;
 #[cfg(not(target_family = "wasm"))]
 pub mod student;
 #[cfg(not(target_family = "wasm"))]

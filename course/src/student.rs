@@ -52,7 +52,9 @@ pub fn read_pack(name: &Path) -> Result<Pack, PackError> {
 }
 
 /// Returns the message of an error, without its help.
-pub(crate) fn message(problem: &Problem) -> String {
+#[doc(hidden)]
+#[must_use]
+pub fn message(problem: &Problem) -> String {
     match problem {
         Problem::Scenario { message, .. } | Problem::Other { message, .. } => message.clone(),
         Problem::Several(problems) => problems.first().map(message).unwrap_or_default(),
@@ -228,15 +230,21 @@ impl StudentCourse {
                 !exercise.is_lab() && (exercise.rust.is_none() || rust::is_available());
             let (file, seed) =
                 (self.directory.join(exercise.file()), first_seed(self.progress.salt()));
-            let result = match self.answer(&exercise).ok().filter(|_| is_gradable) {
-                None => format!("needs another check: tribunal learn check {id}"),
-                Some(text)
-                    if grade_file(&exercise, &file, &text, seed).is_ok_and(|it| it.is_passed()) =>
-                {
-                    self.mark_passed(&exercise)?;
+            let answers = self.answer(&exercise).into_iter().chain(self.progress.any_best(id));
+            let answers = Vec::from_iter(answers.filter(|_| is_gradable));
+            let passes = |text: &&String| {
+                grade_file(&exercise, &file, text, seed).is_ok_and(|it| it.is_passed())
+            };
+            let result = match answers.iter().find(passes) {
+                _ if answers.is_empty() => {
+                    format!("needs another check: tribunal learn check {id}")
+                }
+                Some(text) => {
+                    record_pass(&mut self.progress, &exercise, text);
+                    self.save()?;
                     "passes".to_owned()
                 }
-                Some(_) => {
+                None => {
                     self.mark_failed(&exercise)?;
                     format!("does not pass; to see the new task, run: tribunal learn next {id}")
                 }
@@ -294,7 +302,8 @@ impl StudentCourse {
     }
 
     /// Reads the student's current answer to an exercise.
-    pub(crate) fn answer(&self, exercise: &Exercise) -> Result<String, UnreadableFile> {
+    #[doc(hidden)]
+    pub fn answer(&self, exercise: &Exercise) -> Result<String, UnreadableFile> {
         answer_files::read_answer(&self.directory, exercise)
     }
 
@@ -373,6 +382,9 @@ impl StudentCourse {
     pub fn finish(&mut self, exercise: &Exercise, report: &Report) -> Result<ExitVerdict, Problem> {
         output::line(&text::report(exercise, report))?;
         if !report.is_passed() {
+            if self.progress.best(exercise.id).is_some() {
+                output::line("Your earlier answer has passed, and it still counts.")?;
+            }
             return self.mark_failed(exercise).map(|()| ExitVerdict::NotMet);
         }
         self.mark_passed(exercise)?;
@@ -380,11 +392,19 @@ impl StudentCourse {
         Ok(ExitVerdict::Met)
     }
 
+    /// Records the result of an answer without printing it.
+    #[doc(hidden)]
+    pub fn record(&mut self, exercise: &Exercise, report: &Report) -> Result<(), Problem> {
+        if report.is_passed() { self.mark_passed(exercise) } else { self.mark_failed(exercise) }
+    }
+
     /// Marks an exercise as passed.
     fn mark_passed(&mut self, exercise: &Exercise) -> Result<(), Problem> {
-        let hash = self.answer_hash(exercise);
-        let has_changed = hash.is_some_and(|hash| self.progress.set_answer(exercise.id, &hash));
-        if self.progress.pass(exercise.id, &today()) || has_changed { self.save() } else { Ok(()) }
+        match self.answer(exercise) {
+            Ok(text) => record_pass(&mut self.progress, exercise, &text),
+            Err(_) => _ = self.progress.pass(exercise.id, &today()),
+        }
+        self.save()
     }
 
     /// Returns the hash of the student's answer file.
@@ -399,6 +419,19 @@ impl StudentCourse {
         let mut is_reported = false;
         for exercise in self.exercises.clone().into_iter().filter(|exercise| !exercise.is_lab()) {
             let is_passed = self.progress.is_passed(exercise.id);
+            if self.progress.best(exercise.id).is_some() {
+                continue;
+            }
+            // An earlier release stored only the hash of an answer that passed.
+            if is_passed
+                && self
+                    .answer_hash(&exercise)
+                    .as_deref()
+                    .is_some_and(|it| self.progress.answer(exercise.id) == Some(it))
+            {
+                self.mark_passed(&exercise)?;
+                continue;
+            }
             // All exercises of the shop project share `shop.toml`. A single error in that file
             // fails every one of these exercises, so they must all be regraded once the error is
             // fixed.
@@ -519,14 +552,23 @@ impl StudentCourse {
         output::print(&format!("Reset {}.", file.display()))
     }
 
-    fn save(&self) -> Result<(), Problem> {
+    fn save(&mut self) -> Result<(), Problem> {
         match &self.read_error {
             Some(_) => Ok(()),
             None => self
                 .progress
-                .write(&self.directory)
+                .save(&self.directory)
                 .map_err(|error| cannot_write(&self.directory.join(progress::FILE), &error)),
         }
+    }
+}
+
+/// Stores a passing answer. A lab's project is too large for that, so only its latest grade counts.
+pub(crate) fn record_pass(progress: &mut CourseProgress, exercise: &Exercise, text: &str) {
+    progress.pass(exercise.id, &today());
+    progress.set_answer(exercise.id, &hash_text(text));
+    if !exercise.is_lab() {
+        progress.set_best(exercise.id, text);
     }
 }
 

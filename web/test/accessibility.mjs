@@ -79,6 +79,7 @@ export default {
       await click("b1");
       await check("a menu");
       await go("learn/00-who-leads");
+      await click("Crash b2");
       await shows("Show me");
       await check("an exercise");
       await go("learn/15-on-call-broker");
@@ -91,6 +92,8 @@ export default {
 
   async "the keyboard alone finishes a lesson, an exercise and an action in the playground"() {
     await visit("");
+    await activate("Course");
+    await shows("Exercises and your receipt");
     await activate("Lessons");
     await activate("Start:");
     for (let left = 80; left > 0 && (await run("document.getElementById('ending').hidden")); left -= 1) {

@@ -40,6 +40,7 @@ async function solvePack(base) {
   await run(`localStorage["tribunal-learn"] = '{"hasChosenName":true}'`);
   await shows("Waiting time");
   assert.equal(await textOf(".exercise-panel h1"), MARKUP);
+  await click("Run it unchanged");
   await visit(await until("document.querySelector('.feedback a')?.hash"), base);
   await shows("till");
   await go("learn/my-shop-sale");
@@ -52,20 +53,33 @@ async function solvePack(base) {
 }
 
 export default {
-  async "the panel in a chapter previews the starter, regrades and links to the run"() {
+  async "the panel in a chapter opens with the task, and then shows the student's own run"() {
     await run("localStorage.clear()");
     await visit("", new URL("book/03-offset-commits.html", address).href);
     await click("Show the whole chapter");
     await until("document.querySelector('.goals li')");
-    assert.equal(await run("document.querySelector('.gauge')"), null);
     await run("document.querySelector('.task').scrollIntoView()");
-    await until("document.querySelector('.gauge')");
-    assert.deepEqual(await stored(), {});
+    await until("document.querySelector('.moment svg text')");
+    assert.equal(await run("document.querySelector('.gauge, .goals .missed')"), null);
+    await picture("task");
+    await click("Run it unchanged");
+    await shows("Your run at");
+    assert.ok(await run("Boolean(document.querySelector('.goals .missed'))"));
+    assert.deepEqual((await stored()).answers ?? {}, {});
+    await picture("own-run");
     await slide(9, 8, 7, 6);
     await click("Continue without a name");
     assert.match((await stored()).answers["03-parcels.toml"], /= 6/);
     await visit("", await until("document.querySelector('.feedback a')?.href"));
     await until("document.querySelector('#panels svg text') && document.getElementById('notice').hidden");
+  },
+
+  async "a prediction is graded only when it is submitted"() {
+    await visit("#learn/21-go-east");
+    await slide(3);
+    assert.equal(await run("document.querySelector('.goals .missed, .goals .met')"), null);
+    await click("Submit the prediction");
+    await until("document.querySelector('.goals .missed, .goals .met')");
   },
 
   async "the panel of an on-call exercise shows a run only after the diagnosis"() {

@@ -8,13 +8,13 @@ import { browser, click, directory, go, json, picture, program, run, shows, unti
 
 const learn = (...words) => spawnSync(program, ["learn", ...words], { cwd: directory, encoding: "utf8" }).stdout;
 
-async function setName(name) {
+export async function setName(name) {
   await run("document.querySelector('form input').select()");
   await browser.call("Input.insertText", { text: name });
   await click("Save the name");
 }
 
-async function solve() {
+export async function solve() {
   for (let left = 9; left > 0 && (await run("!document.querySelector('.hints pre')")); left -= 1) await click("Hint");
   await run("document.querySelector('#exercise textarea').value = document.querySelector('.hints pre').textContent");
   await click("Edit as TOML");

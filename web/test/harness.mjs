@@ -1,6 +1,6 @@
 // The browser that all tests share, and the things that a user does in it.
 
-import { mkdtempSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { start } from "./chromium.mjs";
@@ -47,6 +47,13 @@ export async function visit(fragment, base = address) {
   await open(`${base}${fragment}`);
   await until("document.readyState === 'complete' && document.querySelector('main')");
   await idle();
+}
+
+/** Deletes what the browser has stored, and the files in `SERVER_DIRECTORY`, in which the served page's program runs. */
+export async function forget() {
+  await run(isSingleFile ? "localStorage.clear()" : "navigator.locks.request('tribunal-work', () => localStorage.clear())");
+  const files = isSingleFile ? undefined : process.env.SERVER_DIRECTORY;
+  for (const name of files ? readdirSync(files) : []) rmSync(join(files, name), { recursive: true });
 }
 
 /** Follows a link within the page. */

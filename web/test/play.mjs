@@ -69,7 +69,7 @@ export default {
     await until("/^1 of/.test(document.querySelector('#play-goal .eyebrow').textContent)", 60_000);
     await picture("play-solved");
     const hasFourth = "document.querySelector('#play-panels [aria-label=c4]')";
-    await choose("Lessons", "Playground");
+    await choose("Museum", "Playground");
     await until(hasFourth);
     await visit("#play");
     await until(`${hasFourth} && /^1 of/.test(document.querySelector('#play-goal .eyebrow').textContent)`);

@@ -1,7 +1,7 @@
 // Tests the start page, the lessons and the exercises.
 
 import assert from "node:assert/strict";
-import { DESKTOP, PHONE, address, browser, click, control, finish, go, hasHash, idle, isSingleFile, json, key, open, picture, run, shows, textOf, until, visit } from "./harness.mjs";
+import { DESKTOP, PHONE, address, browser, click, control, finish, forget, go, hasHash, idle, isSingleFile, json, key, open, picture, run, shows, textOf, until, visit } from "./harness.mjs";
 
 const caption = () => textOf("#panels .caption");
 const isMoving = "document.querySelector('#panels svg').getAnimations({ subtree: true }).length > 0";
@@ -130,7 +130,7 @@ export default {
     await hasHash(/^#learn\/06-durable/);
     await click("Read:");
     await until("location.pathname.endsWith('06-acknowledgments.html') && document.readyState === 'complete'");
-    await click("Lessons");
+    await go("lessons");
     await shows("✓ finished");
   },
 
@@ -163,6 +163,7 @@ export default {
 
   async "the answers of an earlier release open, and damaged storage is kept"() {
     const answer = '# My notes\n[set]\n"producer.p1.acks" = "all"\n"topic.orders.min.insync.replicas" = 2\n';
+    await forget();
     await run(`localStorage.setItem("tribunal-learn", ${json(json({ name: "", answers: { "06-durable.toml": answer }, passed: [], hints: {} }))})`);
     await run("localStorage.setItem('tribunal-progress', '{\"finished\": 3')");
     await visit("#learn/06-durable");

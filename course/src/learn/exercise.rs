@@ -85,6 +85,9 @@ pub struct Exercise {
     #[serde(skip)]
     pub(crate) earlier_stages: Vec<(String, String)>,
     pub(crate) on_call: Option<OnCallTask>,
+    /// The conditions on which servers the answer stops.
+    #[serde(default)]
+    pub(crate) stops: Vec<super::grade::StopRule>,
     pub(crate) lab: Option<LabTask>,
     /// The initial contents of the student's file. If the exercise replaces a Kafka function, both
     /// the starter and the solution are generated from the library's source.

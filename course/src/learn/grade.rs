@@ -4,6 +4,9 @@ mod gauge;
 pub(crate) mod incident;
 mod limits;
 mod report;
+mod stops;
+
+pub(crate) use stops::StopRule;
 
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
@@ -256,6 +259,9 @@ fn measure_goal(
         why: reason.to_owned(),
         ..GoalFailure::default()
     };
+    if let Some(found) = stops::violation(exercise, goal, answer) {
+        return Ok(goal_result(Some(without_run(found, &goal.why)), None));
+    }
     if goal.faults_at_most.is_some() || !goal.same_value.is_empty() || goal.acls.is_some() {
         return Ok(goal_result(
             check_static_goal(exercise, goal, answer)?.map(|found| without_run(found, &goal.why)),

@@ -4,7 +4,9 @@
 //! passed 06-durable 2026-12-20
 //! missed 06-durable 2026-12-21
 //! answer 06-durable 8f3c21d09be4a716
+//! best 06-durable ["alice","acks = \"all\""]
 //! salted 06-durable alice
+//! answered 03-offset-commits/0
 //! hint 07-old-rule 2
 //! chosen 09-slow-or-stuck
 //! salt alice
@@ -28,6 +30,14 @@ const HEADER: &str = "# Your progress in `tribunal learn`. You can edit this fil
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CourseProgress {
     lines: Vec<String>,
+    /// The lines that the file had when it was last read.
+    base: Vec<String>,
+}
+
+/// Returns the rest of a text that starts with `word`.
+fn after_word<'a>(text: &'a str, word: &str) -> Option<&'a str> {
+    let rest = text.trim().strip_prefix(word)?;
+    (rest.is_empty() || rest.starts_with(char::is_whitespace)).then(|| rest.trim())
 }
 
 impl CourseProgress {
@@ -35,7 +45,7 @@ impl CourseProgress {
     /// case the caller must not overwrite it.
     pub fn read(directory: &Path) -> Result<Self, UnreadableFile> {
         match answer_files::read(&directory.join(FILE)) {
-            Ok(text) => Ok(Self { lines: text.lines().map(str::to_owned).collect() }),
+            Ok(text) => Ok(Self::parse(&text)),
             Err(UnreadableFile::Missing(_)) => Ok(Self::default()),
             Err(other) => Err(other),
         }
@@ -46,13 +56,71 @@ impl CourseProgress {
         files::replace(&directory.join(FILE), &format!("{}\n", self.lines.join("\n")))
     }
 
-    /// Returns the value from the last line that starts with `word id`.
+    pub(crate) fn parse(text: &str) -> Self {
+        let lines = Vec::from_iter(text.lines().map(str::to_owned));
+        Self { base: lines.clone(), lines }
+    }
+
+    /// Writes this process's changes, and keeps those that another terminal or a browser has made
+    /// since the file was read.
+    pub(crate) fn save(&mut self, directory: &Path) -> io::Result<()> {
+        if self.lines == self.base {
+            return Ok(());
+        }
+        std::fs::create_dir_all(directory)?;
+        // The file itself is replaced, so its directory has the lock. Windows cannot lock one.
+        let lock = std::fs::File::open(directory.join("."));
+        let _ = lock.as_ref().map(std::fs::File::lock);
+        let mut merged = Self::read(directory).map_err(io::Error::other)?;
+        merged.lines.retain(|line| self.lines.contains(line) || !self.base.contains(line));
+        for line in self.lines.iter().filter(|line| !self.base.contains(line)) {
+            merged.lines.retain(|other| other != line);
+            merged.lines.push(line.clone());
+        }
+        merged.write(directory)?;
+        *self = Self { base: merged.lines.clone(), ..merged };
+        Ok(())
+    }
+
+    /// Returns the salt and the text of the last answer that passed.
+    fn stored_best(&self, id: &str) -> Option<(String, String)> {
+        serde_json::from_str(self.value("best", id)?).ok()
+    }
+
+    /// Returns the last answer that passed with any salt.
+    pub(crate) fn any_best(&self, id: &str) -> Option<String> {
+        Some(self.stored_best(id)?.1)
+    }
+
+    /// Returns the last answer that passed with the current salt. It counts whatever the student has
+    /// tried since.
+    #[must_use]
+    pub fn best(&self, id: &str) -> Option<String> {
+        let (salt, text) = self.stored_best(id)?;
+        (salt == self.salt().unwrap_or_default()).then_some(text)
+    }
+
+    pub(crate) fn set_best(&mut self, id: &str, text: &str) {
+        let entry = serde_json::json!([self.salt().unwrap_or_default(), text]).to_string();
+        if self.value("best", id) != Some(&entry) {
+            self.set("best", id, &entry);
+        }
+    }
+
+    /// Returns the questions of the chapters that the student has answered.
+    pub(crate) fn answered(&self) -> impl Iterator<Item = &str> {
+        self.lines.iter().filter_map(|line| Some(line.strip_prefix("answered ")?.trim()))
+    }
+
+    pub(crate) fn set_answered(&mut self, question: &str) {
+        if self.value("answered", question).is_none() {
+            self.set("answered", question, "");
+        }
+    }
+
+    /// Returns the rest of the last line that starts with `key id`.
     fn value(&self, key: &str, id: &str) -> Option<&str> {
-        self.lines.iter().rev().find_map(|line| {
-            let mut tokens = line.split_whitespace();
-            (tokens.next() == Some(key) && tokens.next() == Some(id))
-                .then(|| tokens.next().unwrap_or_default())
-        })
+        self.lines.iter().rev().find_map(|line| after_word(after_word(line, key)?, id))
     }
 
     fn set(&mut self, key: &str, id: &str, value: &str) {
@@ -60,7 +128,7 @@ impl CourseProgress {
             self.lines.push(HEADER.to_owned());
         }
         self.remove(key, id);
-        self.lines.push(format!("{key} {id} {value}"));
+        self.lines.push(format!("{key} {id} {value}").trim_end().to_owned());
     }
 
     fn remove(&mut self, key: &str, id: &str) {
@@ -72,12 +140,16 @@ impl CourseProgress {
 
     #[must_use]
     pub fn is_passed(&self, id: &str) -> bool {
-        self.value("passed", id).is_some() && !self.has_regressed(id) && !self.has_other_salt(id)
+        self.best(id).is_some()
+            || (self.value("passed", id).is_some()
+                && !self.has_regressed(id)
+                && !self.has_other_salt(id))
     }
 
     /// Returns whether the answer was last graded with another salt, and therefore for another task.
     pub(crate) fn has_other_salt(&self, id: &str) -> bool {
         self.value("salted", id).is_some_and(|salt| salt != self.salt().unwrap_or_default())
+            && self.best(id).is_none()
     }
 
     fn record_salt(&mut self, id: &str) {
@@ -90,7 +162,7 @@ impl CourseProgress {
     /// Returns whether an answer that once passed has since been changed and now fails.
     #[must_use]
     pub fn has_regressed(&self, id: &str) -> bool {
-        self.value("missed", id).is_some()
+        self.value("missed", id).is_some() && self.best(id).is_none()
     }
 
     /// Marks an exercise as passed, and returns whether its status changed. The date of the first
@@ -105,9 +177,10 @@ impl CourseProgress {
         is_new
     }
 
-    /// Marks a previously passing answer as failed. Returns whether the exercise had passed before.
+    /// Marks a previously passing answer as failed, unless that answer is stored. Returns whether the
+    /// exercise has lost its pass.
     pub fn mark_failed(&mut self, id: &str, date: &str) -> bool {
-        let was_passed = self.is_passed(id) || self.has_other_salt(id);
+        let was_passed = (self.is_passed(id) || self.has_other_salt(id)) && self.best(id).is_none();
         if was_passed {
             self.record_salt(id);
             self.set("missed", id, date);
@@ -133,7 +206,9 @@ impl CourseProgress {
     /// Returns the number of hints that the student has seen.
     #[must_use]
     pub fn hints(&self, id: &str) -> usize {
-        self.value("hint", id).and_then(|number| number.parse().ok()).unwrap_or(0)
+        self.value("hint", id)
+            .and_then(|rest| rest.split_whitespace().next()?.parse().ok())
+            .unwrap_or(0)
     }
 
     pub fn set_hints(&mut self, id: &str, number: usize) {
@@ -181,9 +256,7 @@ impl CourseProgress {
 
     /// Returns the value of a key that appears only once in the file.
     fn global_value(&self, key: &str) -> Option<&str> {
-        let line =
-            self.lines.iter().rev().find(|line| line.split_whitespace().next() == Some(key))?;
-        line.split_whitespace().nth(1)
+        self.lines.iter().rev().find_map(|line| after_word(line, key)).filter(|it| !it.is_empty())
     }
 
     fn set_global_value(&mut self, key: &str, value: &str) {
@@ -191,7 +264,7 @@ impl CourseProgress {
             self.lines.push(HEADER.to_owned());
         }
         self.lines.retain(|line| line.split_whitespace().next() != Some(key));
-        self.lines.push(format!("{key} {value}"));
+        self.lines.push(format!("{key} {value}").trim_end().to_owned());
     }
 
     /// Removes all progress for an exercise.
@@ -199,6 +272,7 @@ impl CourseProgress {
         self.remove("passed", id);
         self.remove("missed", id);
         self.remove("answer", id);
+        self.remove("best", id);
         self.remove("hint", id);
         self.remove("salted", id);
     }

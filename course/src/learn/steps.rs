@@ -1,6 +1,7 @@
 //! Selects up to two steps of a run that explain a failed goal.
 
 use tribunal_core::check::CheckResult;
+use tribunal_core::event::NetworkFact;
 use tribunal_core::event::{ClientFact, Event, Fact, FaultFact, GroupFact};
 use tribunal_core::ids::{ProcessId, Step};
 use tribunal_core::scenario::Scenario;
@@ -119,6 +120,14 @@ pub(super) fn for_missing_event(trace: &Trace) -> Vec<Step> {
         steps.reverse();
         steps
     };
+    // A client that is refused explains more than a fault that the student has not chosen.
+    let is_refusal =
+        |it: &&Event| matches!(it.fact, Fact::Network(NetworkFact::AccessDenied { .. }));
+    let is_fault = |it: &&Event| matches!(it.fact, Fact::Fault(FaultFact::FaultStruck { .. }));
+    let first = trace.events.iter().find(|it| is_refusal(it) || is_fault(it));
+    if let Some(refusal) = first.filter(is_refusal) {
+        return vec![refusal.step];
+    }
     // In a run with random faults, no single fault is more relevant than the others.
     if trace
         .events

@@ -39,6 +39,12 @@ pub fn is_name(name: &str) -> bool {
     !name.is_empty() && name.len() <= 100 && !name.starts_with('.') && name.chars().all(is_plain)
 }
 
+/// Returns whether `name` can be a student's name. Unlike in [`is_name`], it can have several words.
+#[must_use]
+pub fn is_full_name(name: &str) -> bool {
+    name.len() <= 100 && name.split([' ', '\'', '’']).all(is_name)
+}
+
 fn answer_key(exercise: &Exercise) -> String {
     if exercise.is_lab() { exercise.file() } else { exercise.id.to_owned() }
 }
@@ -62,7 +68,8 @@ impl Submission {
         self.answers.get(&answer_key(exercise)).map(String::as_str)
     }
 
-    /// Creates a [`Submission`] from all readable answers in a directory.
+    /// Creates a [`Submission`] from the answers that have passed, and else from the readable
+    /// answers in a directory.
     #[must_use]
     pub fn from_directory(
         directory: &Path,
@@ -70,7 +77,9 @@ impl Submission {
         progress: &CourseProgress,
     ) -> Self {
         let answer = |exercise: &Exercise| {
-            Some((answer_key(exercise), answer_files::read_answer(directory, exercise).ok()?))
+            let best = progress.best(exercise.id);
+            let text = best.or_else(|| answer_files::read_answer(directory, exercise).ok())?;
+            Some((answer_key(exercise), text))
         };
         // All exercises of the shop project share one file, so the file's existence does not show
         // which exercises the student has started.

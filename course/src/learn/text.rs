@@ -125,7 +125,7 @@ pub fn task(exercise: &Exercise, file: &str) -> String {
         exercise.page().map(|page| (format!("book {}", quoted(page)), "opens the related chapter")),
         watch_command(exercise, file),
         Some((format!("learn check {id}"), "grades your answer")),
-        Some((format!("learn watch {id}"), "grades your answer each time you save")),
+        Some((format!("learn watch {id}"), "grades each change at once")),
         (exercise.hint_count() > 0).then(|| (format!("learn hint {id}"), "prints the next hint")),
     ];
     for (command, description) in commands.into_iter().flatten() {

@@ -38,6 +38,12 @@ pub(crate) struct Book {
     /// access is required.
     #[arg(long)]
     open: bool,
+    /// With --open, the port of the local web server. The default is any free port.
+    #[arg(long, value_name = "PORT", requires = "open")]
+    port: Option<u16>,
+    /// With --open, only print the address.
+    #[arg(long, requires = "open")]
+    no_browser: bool,
     /// Write the book as HTML to this directory, which is created if necessary.
     #[arg(long, value_name = "DIRECTORY", conflicts_with = "open")]
     html: Option<PathBuf>,
@@ -69,7 +75,9 @@ impl Book {
     /// for text.
     fn open_site(&self, first: &str) -> Option<Result<ExitVerdict, Problem>> {
         let Some(directory) = &self.html else {
-            return self.open.then(|| tribunal_site::server::book(first));
+            return self.open.then(|| {
+                tribunal_site::server::book_at(first, self.port.unwrap_or(0), self.no_browser)
+            });
         };
         let path = directory.join(first.split('#').next().unwrap_or(first));
         Some(

@@ -46,7 +46,7 @@ enum LearnAction {
         #[arg(long)]
         json: bool,
     },
-    /// Grade an answer each time you save it. Press Enter to open the failing run.
+    /// Change an answer's values on a screen or in its file, and see each result at once.
     Watch(ExerciseArg),
     /// Print an exercise's next hint.
     Hint(ExerciseArg),
@@ -204,9 +204,11 @@ impl Learn {
             }
             Some(LearnAction::Watch(arg)) => {
                 let exercise = course.exercise(arg.exercise.as_deref())?;
-                watching::watch(&mut course, &exercise, |run| {
-                    super::watch::Watch::for_run(run).execute().map(drop)
-                })
+                let open = |run: &_| super::watch::Watch::for_run(run).execute().map(drop);
+                if super::learn_screen::suits(&exercise) {
+                    return super::learn_screen::run(&mut course, &exercise, open);
+                }
+                watching::watch(&mut course, &exercise, open)
             }
             Some(LearnAction::Hint(arg)) => {
                 let exercise = course.exercise(arg.exercise.as_deref())?;

@@ -12,6 +12,7 @@ mod help;
 mod home;
 mod import;
 mod learn;
+mod learn_screen;
 mod merge;
 mod museum;
 mod new;

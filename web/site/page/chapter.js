@@ -3,6 +3,8 @@
 import { button, element } from "./dom.js";
 import { LiveFigure } from "./figure.js";
 import { mountExercise } from "./chapter-exercise.js";
+import { showProgress } from "./course-progress.js";
+import { workLoaded } from "./shared-work.js";
 import { chapters } from "./storage.js";
 
 const name = location.pathname.replace(/^.*\/|\.html$/g, "");
@@ -48,16 +50,20 @@ function showTarget() {
   target?.scrollIntoView();
 }
 
-parts.filter((part) => part.matches("figure.live")).forEach((part, index) => {
-  const id = `${name}/${index}`;
-  figures.set(part, new LiveFigure(part, chapters.read().answered.includes(id), () => {
-    chapters.change((stored) => (stored.answered = [...new Set([...stored.answered, id])]));
-    reveal();
-  }));
+workLoaded.then(() => {
+  parts.filter((part) => part.matches("figure.live")).forEach((part, index) => {
+    const id = `${name}/${index}`;
+    figures.set(part, new LiveFigure(part, chapters.read().answered.includes(id), () => {
+      chapters.change((stored) => (stored.answered = [...new Set([...stored.answered, id])]));
+      reveal();
+      showProgress();
+    }));
+  });
+  for (const term of document.querySelectorAll("strong")) term.dataset.term = term.textContent ?? "";
+  reveal();
+  showTarget();
+  showProgress();
 });
-for (const term of document.querySelectorAll("strong")) term.dataset.term = term.textContent ?? "";
-reveal();
-showTarget();
 
 let width = innerWidth;
 addEventListener("hashchange", showTarget);

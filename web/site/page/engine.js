@@ -163,11 +163,15 @@ export const pageLoaded = new Promise((resolve) => {
 /** Resolves to whether the page is a single file, rather than served by `tribunal open`. */
 export const isSingleFile = pageLoaded.then(() => Boolean(document.getElementById("module")));
 
-const engine = isSingleFile.then((isEmbedded) => {
-  if (siteUrl && !document.querySelector("script[src$='stay.js']")) return framedSite();
+/** Resolves to whether the program serves this page or chapter. */
+export const isServed = isSingleFile.then((isEmbedded) => (siteUrl ? Boolean(document.querySelector("script[src$='stay.js']")) : !isEmbedded));
+
+const engine = isServed.then((hasProgram) => {
+  if (hasProgram) return servingProgram();
+  if (siteUrl) return framedSite();
   const packed = document.getElementById("module");
   packed?.remove();
-  return isEmbedded ? embeddedModule(packed?.textContent?.trim() ?? "") : servingProgram();
+  return embeddedModule(packed?.textContent?.trim() ?? "");
 });
 engine.catch(showError);
 

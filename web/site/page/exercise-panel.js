@@ -3,7 +3,9 @@
 import { AnswerControls } from "./answer-form.js";
 import { button, element, fill, link, linkList, update } from "./dom.js";
 import { request, siteUrl, tryRequest } from "./engine.js";
-import { NAME_CHANGED, SHOP_FILE, gradeAnswer, nameForm, needsName } from "./grades.js";
+import { NAME_CHANGED, SHOP_FILE, bestAnswer, gradeAnswer, nameForm, needsName } from "./grades.js";
+import { WORK_CHANGED, workLoaded } from "./shared-work.js";
+import { Stage } from "./stage.js";
 import { course } from "./storage.js";
 import { drawSymptoms } from "./symptoms.js";
 
@@ -49,13 +51,19 @@ export class ExercisePanel {
   #controls = new AnswerControls((edit) => this.#edit(edit));
   #goals = element("ul", { className: "goals", ariaLabel: "Goals" });
   #feedback = element("div", { className: "feedback", role: "status" });
+  /** The run as a picture, unless a player is next to the panel. */
+  #stage = new Stage(() => {});
+  #picture = element("div", { className: "moment", hidden: true }, this.#stage.root);
+  /** The link to the run that is shown or being loaded. */
+  #shownRun = "";
+  #submit = button("Run", () => this.#submitAnswer(), "primary");
   #passed = element("div");
   #askName = element("div", { className: "ask-name" });
   #hints = element("div", { className: "hints", role: "status" });
   /** The fixed hint of the goal that the answer misses. */
   #goalHint = "";
   #text = element("textarea", { wrap: "off", spellcheck: false, autocapitalize: "off", ariaLabel: "Your answer, in TOML" });
-  #source = element("div", {}, this.#text, button("Check", () => this.#edit(null), "primary"));
+  #source = element("div", {}, this.#text, button("Check", () => this.#submitAnswer(), "primary"));
   #toggle = button("Edit as TOML", () => this.#showSource(this.#toggle.ariaExpanded !== "true"), "quiet");
   /**
    * The edits that wait for the simulator. `null` only rereads the text.
@@ -66,11 +74,13 @@ export class ExercisePanel {
   #isOutdated = false;
   /** Whether the text is the student's own. The grade of an untouched starter is not stored. */
   #isBegun = false;
+  /** Whether the student wants a grade. An exercise opens with its task, and a prediction waits until it is submitted. */
+  #isSubmitted = false;
 
   /**
    * @param {HTMLElement} root
    * @param {string} id
-   * @param {(fragment: string) => unknown} [play] shows a run next to the panel
+   * @param {(fragment: string, plays?: boolean, isGraded?: boolean) => unknown} [play] shows a run next to the panel
    */
   constructor(root, id, play) {
     this.#root = root;
@@ -80,10 +90,16 @@ export class ExercisePanel {
     this.#text.oninput = () => this.#store();
     this.#text.onchange = () => this.#edit(null);
     addEventListener(NAME_CHANGED, () => root.checkVisibility() && this.load());
+    addEventListener(WORK_CHANGED, () => {
+      const { name, answers } = course.read();
+      const isChanged = name !== this.#name || (answers[this.#page?.task.file ?? ""] ?? this.#text.value) !== this.#text.value;
+      if (this.#page && isChanged && !this.#isWorking && root.checkVisibility()) this.load();
+    });
   }
 
-  /** Shows the task with the stored answer, which is graded once the panel is in view. */
+  /** Shows the task with the stored answer. Once the panel is in view, it shows the run, and grades that answer. */
   async load() {
+    await workLoaded;
     const [id, { name, answers }] = [this.#id, course.read()];
     let reply = await tryRequest({ site: "exercise", id, name });
     const text = answers[reply.exercise?.task.file ?? ""];
@@ -92,18 +108,22 @@ export class ExercisePanel {
     const { task, form, chapter, scenario, related } = reply.exercise;
     const symptoms = scenario === null && (await request({ site: "symptoms", id, name })).symptoms;
     [this.#page, this.#name, this.#isBegun] = [reply.exercise, name, text !== undefined];
+    this.#isSubmitted = this.#isBegun && (!reply.exercise.is_prediction || text === bestAnswer(id));
     const hadFocus = this.#root.contains(document.activeElement);
     const heading = element(siteUrl ? "h3" : "h1", { tabIndex: -1 }, task.title);
     this.#drawForm(form);
     this.#drawGoals();
     // The starter of an on-call exercise lists the available actions in its comments.
     this.#showSource(form.fields.length === 0 || scenario === null);
-    [this.#askName, this.#hints].forEach((part) => fill(part));
+    [this.#askName, this.#hints, this.#passed].forEach((part) => fill(part));
+    update(this.#feedback, [], () => []);
+    this.#submit.textContent = reply.exercise.is_prediction ? "Submit the prediction" : "Run it unchanged";
+    this.#submit.hidden = this.#isSubmitted;
     fill(
       this.#root,
       !siteUrl && element("p", { className: "eyebrow" }, `${chapter ?? "Exercise"} · ${task.minutes} minutes`),
       heading, ...task.paragraphs.map(paragraph), symptoms && drawSymptoms(symptoms),
-      this.#goals, this.#feedback, this.#controls.root, this.#source, this.#askName, this.#passed,
+      this.#goals, this.#feedback, this.#controls.root, this.#source, this.#submit, this.#askName, this.#passed, this.#picture,
       element("div", { className: "extras" }, button("Hint", () => this.#hint(), "quiet"), this.#toggle, button("Start over", () => this.#reset(), "quiet")),
       this.#hints,
       !siteUrl && linkList(related),
@@ -112,7 +132,8 @@ export class ExercisePanel {
     const observer = new IntersectionObserver((entries) => {
       if (!entries.some((entry) => entry.isIntersecting)) return;
       observer.disconnect();
-      this.#regrade();
+      if (this.#isSubmitted) this.#regrade();
+      else if (scenario && !this.#play) this.#drawRun(scenario, false);
     });
     observer.observe(this.#root);
     return reply;
@@ -129,8 +150,17 @@ export class ExercisePanel {
     course.change((stored) => (stored.answers[this.#page?.task.file ?? ""] = this.#text.value));
   }
 
+  #submitAnswer() {
+    // A button that disappears must not take the focus with it.
+    if (document.activeElement === this.#submit) Object.assign(this.#feedback, { tabIndex: -1 }).focus({ preventScroll: true });
+    this.#isSubmitted = true;
+    if (this.#page?.is_prediction || !this.#source.hidden) this.#edits.push(null);
+    this.#regrade();
+  }
+
   /** @param {FormEdit | null} edit */
   #edit(edit) {
+    this.#isSubmitted = !this.#page?.is_prediction;
     // Only the latest position of a slider matters.
     if (edit?.set && edit.set[0] === this.#edits.at(-1)?.set?.[0]) this.#edits.pop();
     this.#edits.push(edit);
@@ -147,8 +177,9 @@ export class ExercisePanel {
       while (this.#edits.length > 0) await this.#apply(this.#edits.shift());
       this.#isOutdated = false;
       // Another tab can change the name, and thereby the task.
-      if (course.read().name === this.#name) await this.#grade();
-      else await this.load();
+      if (course.read().name !== this.#name) await this.load();
+      else if (this.#isSubmitted) await this.#grade();
+      this.#submit.hidden = this.#isSubmitted;
     }
     this.#goals.ariaBusy = null;
     this.#isWorking = false;
@@ -191,13 +222,35 @@ export class ExercisePanel {
     }
     // The controls below must not move up while the student drags one.
     this.#feedback.style.minHeight = `${this.#feedback.offsetHeight}px`;
+    const stillCounts = !isPassed && bestAnswer(this.#id) !== undefined && element("p", { className: "good" }, "Your earlier answer has passed, and it still counts.");
     update(this.#feedback, [grade?.graded, error, isStored], () => {
-      if (error) return this.#explainError(error);
+      if (error) return [...this.#explainError(error), stillCounts];
       const verdict = isPassed && element("b", { className: "good" }, isStored ? "Passed." : "The goals are met, but the grade is not saved yet.");
-      return [element("p", {}, verdict || labeled(sentence(found)), cause && ` ${cause}`, " ", run && this.#showMe(run))];
+      return [element("p", {}, verdict || labeled(sentence(found)), cause && ` ${cause}`, " ", run && this.#showMe(run)), stillCounts];
     });
+    // The picture must not delay the next grade.
+    if (run && !this.#isOutdated) this.#drawRun(run, true);
     const next = isPassed && isStored && !siteUrl ? (this.#page?.next ?? []) : [];
     fill(this.#passed, note && paragraph(note), next.length > 0 && element("div", { className: "buttons" }, ...next.map((it) => link(it, "button"))));
+  }
+
+  /**
+   * Shows the exercise's run at its start, or the student's own run where it misses a goal.
+   * @param {string} run
+   * @param {boolean} isGraded
+   */
+  async #drawRun(run, isGraded) {
+    if (this.#shownRun === `${run} ${isGraded}`) return;
+    const shown = (this.#shownRun = `${run} ${isGraded}`);
+    if (this.#play && this.#page?.scenario) return void this.#play(run, false, isGraded);
+    const { paddingLeft } = getComputedStyle(this.#root);
+    const width = Math.floor(this.#root.clientWidth - 2 * parseFloat(paddingLeft));
+    const { moment } = await tryRequest({ site: "moment", link: run, is_graded: isGraded, width });
+    if (shown !== this.#shownRun) return;
+    this.#picture.hidden = !moment;
+    if (!moment) return;
+    this.#stage.setCaption(moment.caption, false);
+    this.#stage.draw(moment.picture, moment, Infinity);
   }
 
   /** @param {PageError} error */

@@ -1,4 +1,4 @@
-// The student's name and grades. The name determines the tasks, so a grade holds only for one name and one answer.
+// The student's name and grades. The name determines the tasks, so a grade holds only for one name.
 
 import { button, element, setText } from "./dom.js";
 import { tryRequest } from "./engine.js";
@@ -8,6 +8,8 @@ export const SHOP_FILE = "shop.toml";
 
 /** The event that the window receives when the student has saved a name. */
 export const NAME_CHANGED = "tribunal-name";
+/** The event that the window receives when an answer has been graded. */
+export const GRADED = "tribunal-graded";
 
 /** Returns whether the student has to be asked for a name before a grade is stored. */
 export function needsName() {
@@ -15,20 +17,26 @@ export function needsName() {
   return !name && !hasChosenName && passed.length === 0;
 }
 
-/** @param {ExerciseEntry} exercise */
-function isUpToDate({ id, file }) {
-  const { name, answers, graded } = course.read();
-  return graded[id]?.[0] === name && graded[id]?.[1] === (answers[file] ?? "");
+/**
+ * Returns the answer with which an exercise has passed under the current name. It counts whatever the student has tried since.
+ * @param {string} id
+ */
+export function bestAnswer(id) {
+  const { name, passed, graded } = course.read();
+  return passed.includes(id) && graded[id]?.[0] === name ? graded[id][1] : undefined;
 }
 
 /** @param {ExerciseEntry} exercise */
-export const isPassed = (exercise) => course.read().passed.includes(exercise.id) && isUpToDate(exercise);
+export const isPassed = ({ id }) => bestAnswer(id) !== undefined;
 
 /**
- * Returns whether an exercise has passed before, but its answer or the name has changed since it was last graded.
+ * Returns whether an exercise has passed before, but has not been graded under the current name.
  * @param {ExerciseEntry} exercise
  */
-export const needsRegrading = (exercise) => (course.read().passed.includes(exercise.id) || exercise.id in course.read().graded) && !isUpToDate(exercise);
+export function needsRegrading({ id }) {
+  const { name, passed, graded } = course.read();
+  return (passed.includes(id) || id in graded) && graded[id]?.[0] !== name;
+}
 
 /**
  * @param {string} id
@@ -39,10 +47,11 @@ export async function gradeAnswer(id, text, isStored) {
   const { name } = course.read();
   const { grade, error } = await tryRequest({ site: "grade", id, text, name });
   // After an error, the earlier grade remains out of date.
-  if (grade && isStored) course.change((stored) => {
+  if (grade && isStored && (grade.graded.is_passed || bestAnswer(id) === undefined)) course.change((stored) => {
     if (grade.graded.is_passed || stored.passed.includes(id) || id in stored.graded) stored.graded[id] = [name, text];
     stored.passed = stored.passed.filter((other) => other !== id).concat(grade.graded.is_passed ? [id] : []);
   });
+  dispatchEvent(new Event(GRADED));
   return { grade, error };
 }
 

@@ -13,6 +13,7 @@ import { pause } from "./player.js";
 import { PLAY, openPlayground } from "./playground.js";
 import { openRun } from "./runs.js";
 import { setShareEntries } from "./share.js";
+import { workLoaded } from "./shared-work.js";
 import { isTerminalLink, openTerminal } from "./terminal.js";
 
 /**
@@ -72,4 +73,4 @@ addEventListener("hashchange", route);
 acceptFiles(navigate);
 isSingleFile.then((isSingle) => isSingle && lookForBook());
 if (location.hash === `#${FOR_CHAPTER}` && parent !== window) serveChapter();
-else route();
+else workLoaded.then(() => route());

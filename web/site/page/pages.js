@@ -3,6 +3,7 @@
 import { byId } from "./dom.js";
 
 const PAGES = ["wait", "run", "playground", "list", "terminal", "editor"];
+const COURSE_SECTIONS = ["lessons", "learn"];
 /** The time for which a changed URL is held back, because browsers reject hundreds of changes per minute. */
 const URL_DELAY_MS = 200;
 
@@ -31,7 +32,8 @@ export function showPage(id, title, section = "") {
   for (const page of PAGES) byId(page).hidden = page !== id;
   document.title = `${title} · Tribunal`;
   for (const anchor of document.querySelectorAll("header.site .sections a")) {
-    anchor.ariaCurrent = anchor.getAttribute("href") === `#${section}` ? "true" : null;
+    const href = anchor.getAttribute("href");
+    anchor.ariaCurrent = href === `#${section}` || (href === "book/course.html" && COURSE_SECTIONS.includes(section)) ? "true" : null;
   }
   if (isNew) scrollTo({ top: 0 });
 }

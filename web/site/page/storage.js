@@ -20,6 +20,11 @@ class Store {
    * @type {Value | undefined}
    */
   #unsaved;
+  /**
+   * Called after the user has changed the value.
+   * @type {((before: Value, after: Value) => void) | undefined}
+   */
+  onChange;
 
   /**
    * @param {string} key
@@ -51,6 +56,16 @@ class Store {
 
   /** @param {(value: Value) => void} change */
   change(change) {
+    const before = this.onChange && this.read();
+    const after = this.update(change);
+    if (before) this.onChange?.(before, after);
+  }
+
+  /**
+   * Like `change`, for a change that was made elsewhere. Returns the new value.
+   * @param {(value: Value) => void} change
+   */
+  update(change) {
     const value = this.read();
     change(value);
     try {
@@ -61,6 +76,7 @@ class Store {
       if (!hasWarned) showError({ message: "This browser cannot save your work. Download what you need before you close the page." });
       hasWarned = true;
     }
+    return value;
   }
 
   /**
@@ -93,7 +109,7 @@ export const course = new Store("tribunal-learn", {
   name: "",
   answers: /** @type {Record<string, string>} */ ({}),
   passed: /** @type {string[]} */ ([]),
-  /** The name and the answer with which each exercise that has ever passed was last graded. */
+  /** The name and the answer with which each exercise in `passed` has passed, or any other was last graded. */
   graded: /** @type {Record<string, [name: string, answer: string]>} */ ({}),
   hasChosenName: false,
   hints: /** @type {Record<string, number>} */ ({}),
@@ -111,6 +127,9 @@ export const sessions = new Store("tribunal-playground", {
 
 /** The unfinished texts of the scenario editor, by the link of the run that is being edited. */
 export const drafts = new Store("tribunal-drafts", { texts: /** @type {Record<string, string>} */ ({}) });
+
+/** The changes that the program which serves the page has not stored yet, and whether it has the browser's earlier work. */
+export const unsent = new Store("tribunal-unsent", { changes: /** @type {Partial<Work>[]} */ ([]), isImported: false });
 
 /** The figures of the chapters whose questions the reader has answered or skipped. */
 export const chapters = new Store("tribunal-chapters", { answered: /** @type {string[]} */ ([]) });

@@ -107,9 +107,22 @@ interface ExercisePage {
   chapter: string | null;
   goals: string[];
   has_solution: boolean;
+  is_prediction: boolean;
   scenario: string | null;
   related: Anchor[];
   next: Anchor[];
+}
+interface MomentView extends PictureTable { picture: Picture; caption: string }
+interface Work {
+  name: string | null;
+  answers: Record<string, string | null>;
+  best: Record<string, string>;
+  graded_for?: string;
+  hints: Record<string, number>;
+  answered: string[];
+  finished: string[];
+  is_import: boolean;
+  notices: string[];
 }
 interface MetricChart { name: string; series: [process: string, values: (number | null)[]][] }
 interface Symptoms { times: number[]; metrics: MetricChart[]; errors: string[] }
@@ -142,6 +155,7 @@ interface Reply {
   exercise?: ExercisePage;
   exercises?: ExerciseEntry[];
   grade?: MeasuredGrade;
+  moment?: MomentView;
   symptoms?: Symptoms | null;
   playground?: PlaygroundView;
   course?: CourseReply;

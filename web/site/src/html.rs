@@ -29,10 +29,11 @@ const PLAYER: &str = include_str!("../page/player.html");
 const PLAYER_MODULES: [(&str, &str); 5] =
     files!["dom.js", "menu.js", "panel.js", "stage.js", "player.js"];
 const EXPORTED_MODULE: [(&str, &str); 1] = files!["exported.js"];
-const SITE_MODULES: [(&str, &str); 17] = files![
+const SITE_MODULES: [(&str, &str); 18] = files![
     "notice.js",
     "engine.js",
     "storage.js",
+    "shared-work.js",
     "pages.js",
     "files.js",
     "share.js",
@@ -54,6 +55,7 @@ const CHAPTER_MODULES: &[(&str, &str)] = &files![
     "notice.js",
     "engine.js",
     "storage.js",
+    "shared-work.js",
     "stage.js",
     "figure-actions.js",
     "figure.js",
@@ -62,6 +64,7 @@ const CHAPTER_MODULES: &[(&str, &str)] = &files![
     "symptoms.js",
     "exercise-panel.js",
     "chapter-exercise.js",
+    "course-progress.js",
     "chapter.js"
 ];
 const CHAPTER_STYLES: &[(&str, &str)] = &files!["scene.css", "chapter.css", "exercise.css"];
@@ -69,8 +72,9 @@ const STYLE_SHEETS: [(&str, &str); 6] =
     files!["colors.css", "header.css", "scene.css", "page.css", "exercise.css", "terminal.css"];
 
 /// The parts of the site, with the URL fragment of each. The book is a separate set of files.
-const SECTIONS: [(&str, &str); 4] =
-    [("Lessons", "lessons"), ("Playground", "play"), ("Exercises", "learn"), ("Museum", "museum")];
+const SECTIONS: [(&str, &str); 2] = [("Playground", "play"), ("Museum", "museum")];
+/// The parts that stand in for the course if the page is passed on without the book.
+const WITHOUT_BOOK: [(&str, &str); 2] = [("Lessons", "lessons"), ("Exercises", "learn")];
 
 /// Returns the media type and the contents of a file that the served page loads.
 #[cfg(not(target_family = "wasm"))]
@@ -87,11 +91,13 @@ pub(crate) fn asset(name: &str) -> Option<(&'static str, &'static str)> {
 /// URLs, and `page` is empty on the web page itself.
 pub(crate) fn header(page: &str, book: &str, actions: &str) -> String {
     let link = |(name, fragment): (&str, &str)| format!("<a href=\"{page}#{fragment}\">{name}</a>");
-    let current = if page.is_empty() { "" } else { " aria-current=\"true\"" };
+    let substitutes = WITHOUT_BOOK.map(link).concat().replace("<a ", "<a class=\"substitute\" ");
+    let directory = book.trim_end_matches("index.html");
     format!(
         "<header class=\"site\"><a class=\"brand\" href=\"{page}#\">Tribunal</a>\n\
-         <div class=\"sections\" role=\"navigation\" aria-label=\"Site\">{}<a \
-         href=\"{book}\"{current}>Book</a></div>{actions}</header>\n",
+         <div class=\"sections\" role=\"navigation\" aria-label=\"Site\">\
+         <a href=\"{directory}course.html\">Course</a>{substitutes}{}\
+         <a href=\"{directory}manual.html\">Manual</a></div>{actions}</header>\n",
         SECTIONS.map(link).concat()
     )
 }

@@ -2,3 +2,5 @@
 //! in any release.
 
 pub use crate::export::single_run::{animation, walkthrough};
+pub use crate::page::answer_form::{AnswerForm, Field, FormEdit};
+pub use crate::page::course::exercise_run;

@@ -1,6 +1,7 @@
 //! The local web server of `tribunal open`.
 //!
-//! The server is reachable only from this computer, and only its own page may request runs. The
+//! The server is reachable only from this computer, and only its own page may request runs or
+//! change the student's files. The
 //! `Host` header of every request must match the server's address. This check rejects other domain
 //! names that resolve to the same address. The `Origin` header of a request for a run must also
 //! match the page's origin.
@@ -10,6 +11,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
+use tribunal_course::shared_work::synchronize;
 
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
@@ -25,6 +27,8 @@ use crate::site;
 const IDLE_MINUTES: u64 = 5;
 /// The path under which the book is served.
 const BOOK: &str = "book/";
+/// The name under which a page stores the student's work, in place of the ID of a tab.
+const WORK: &str = "work";
 /// A script that keeps the server alive, so that a user who reads a chapter for a long time can
 /// still run its scenarios.
 const KEEP_ALIVE_SCRIPT: &str = "setInterval(() => fetch('/book/stay.js'), 60000);\n";
@@ -34,7 +38,13 @@ const TABS_MAX: usize = 20;
 /// Opens a page of the book in the browser. Commands shown on the page are links that open the
 /// corresponding run.
 pub fn book(page: &str) -> Result<ExitVerdict, Problem> {
-    show(&Page::default(), &format!("{BOOK}{page}"), 0, false, None)
+    book_at(page, 0, false)
+}
+
+/// Like [`book`], with a port, and optionally without a browser.
+#[doc(hidden)]
+pub fn book_at(page: &str, port: u16, no_browser: bool) -> Result<ExitVerdict, Problem> {
+    show(&Page::default(), &format!("{BOOK}{page}"), port, no_browser, None)
 }
 
 /// Validates the public URL of the page. The URL is embedded in the HTML and is the prefix of every
@@ -72,6 +82,9 @@ pub fn show(
         "The server stops when you press Ctrl-C, or after {IDLE_MINUTES} minutes without a \
          request."
     ))?;
+    output::line(
+        "Your work is saved in the current directory, where `tribunal learn` finds it too.",
+    )?;
     if !no_browser && open::that_detached(&address).is_err() {
         output::line("Could not start a browser. Open the URL above manually.")?;
     }
@@ -90,9 +103,24 @@ struct Tabs {
     /// The open tabs, keyed by the ID that each tab chose.
     open: Mutex<SortedMap<String, Tab>>,
     requests: AtomicU64,
+    /// Held while a request changes the student's files.
+    files: Mutex<()>,
 }
 
 impl Tabs {
+    /// Stores a change of the student's work, and returns all of that work or an error.
+    fn synchronize(&self, text: &str) -> String {
+        let _guard = lock(&self.files);
+        let work = serde_json::from_str(text).map_err(std::io::Error::other).and_then(|change| {
+            synchronize(std::path::Path::new(""), &change, &|name| self.page.exercises(name))
+        });
+        match work {
+            Ok(work) => serde_json::json!({ "work": work }),
+            Err(error) => serde_json::json!({ "error": { "message": error.to_string() } }),
+        }
+        .to_string()
+    }
+
     fn handle(&self, tab: &str, text: &str) -> Option<String> {
         let number = self.requests.fetch_add(1, Ordering::SeqCst);
         let page = {
@@ -130,12 +158,16 @@ fn serve(listener: TcpListener, site: Site, page: &Page) -> std::io::Result<()> 
         page: page.clone(),
         open: Mutex::new(SortedMap::new()),
         requests: AtomicU64::new(0),
+        files: Mutex::new(()),
     };
     let (activity, requests) = mpsc::sync_channel(1);
     http::spawn(listener, move |request| {
         // If the channel is full, an earlier request is about to restart the idle time.
         let _ = activity.try_send(());
-        handle(request, &site, |tab, text| tabs.handle(tab, text))
+        handle(request, &site, |tab, text| match tab {
+            WORK => Some(tabs.synchronize(text)),
+            _ => tabs.handle(tab, text),
+        })
     })?;
     while requests.recv_timeout(Duration::from_secs(IDLE_MINUTES * 60)).is_ok() {}
     Ok(())

@@ -9,7 +9,7 @@ use tribunal_course::learn::progress::CourseProgress;
 use tribunal_course::learn::{Exercise, Pack};
 use tribunal_screen::home::{Destination, Entry};
 
-use super::progress::Progress;
+use tribunal_course::lesson_progress::Progress;
 use tribunal_course::lessons::{LESSONS, Lesson};
 
 static APPLICATIONS: LazyLock<Vec<Entry>> = LazyLock::new(|| scenarios("Use cases", USE_CASES));

@@ -2,7 +2,6 @@
 //! the way.
 
 mod entries;
-mod progress;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -25,7 +24,7 @@ use tribunal_screen::screen::model::Exit;
 use tribunal_screen::screen::terminal::{run_observed, with_terminal};
 use tribunal_screen::screen::{Appearance, Model};
 
-use progress::Progress;
+use tribunal_course::lesson_progress::{self as progress, Progress};
 
 pub(super) struct Application {
     appearance: Appearance,

@@ -4,7 +4,7 @@
 //! Each part stands between comments such as `<!-- answer -->` and `<!-- /answer -->`.
 
 use tribunal_book::PAGES;
-use tribunal_course::learn::Exercise;
+use tribunal_course::learn::{Exercise, Pack};
 
 use super::still::outcome;
 use super::{EXERCISE, FigureRun, declarations, without_parts};
@@ -42,7 +42,7 @@ impl FigureRun {
 }
 
 fn task(id: &str) -> Result<String, PageError> {
-    let all = Exercise::all();
+    let all = Pack::built_in().exercises(None).map_err(|error| error.to_string())?;
     let exercise = Exercise::find(&all, id)?;
     let goals = String::from_iter(exercise.goals.iter().map(|it| format!("* {}\n", it.text)));
     let task = exercise.task.trim();

@@ -183,16 +183,22 @@ fn guide_text(spec: &FigureSpec, end: &str, queries: &[&str]) -> String {
     subject.extend(
         spec.partitions.clone().map(|it| format!("partitions = {}\n", toml::Value::from(it))),
     );
-    let cast = match spec.cast.as_slice() {
-        [] => String::new(),
-        cast => format!("[lesson]\ncast = {}\n", toml::Value::from(cast.to_vec())),
-    };
-    let mut text = [cast, stop(&spec.at), subject.clone(), stop(end), subject].concat();
+    let mut text = [stop(&spec.at), subject.clone(), stop(end), subject].concat();
     for query in queries.iter().filter(|it| query::is_for_guide(it)) {
         text +=
             &format!("{}text = {query}\nask = {query}\n", stop(&spec.at), query = literal(query));
     }
     text
+}
+
+/// Returns a scenario's text with a figure's cast, if the figure names one.
+fn with_cast(text: &str, cast: &[String]) -> String {
+    let table = format!("\n[lesson]\ncast = {}\n", toml::Value::from(cast.to_vec()));
+    match text.split_once("\n[lesson]\n") {
+        _ if cast.is_empty() => text.to_owned(),
+        Some((before, after)) => [before, &table, after].concat(),
+        None => [text, &table].concat(),
+    }
 }
 
 impl Side {
@@ -231,7 +237,11 @@ impl Side {
             .until
             .clone()
             .unwrap_or_else(|| format!("{}us", scenario.duration.0.saturating_sub(1)));
-        let text = format!("{}\n{}", scenario.text, fill(&guide_text(spec, &end, &queries)));
+        let text = format!(
+            "{}\n{}",
+            with_cast(&scenario.text, &spec.cast),
+            fill(&guide_text(spec, &end, &queries))
+        );
         scenario = Scenario::read(&text, &file)?.with_settings(&run.settings)?;
         if let Some(end) = scenario.guide.get(1).and_then(|stop| stop.when.time()) {
             scenario.duration.0 = end.0 + 1;

@@ -118,7 +118,8 @@ impl FigureRun {
         let options = layout::flow_options(whole, FlowOptions::default());
         let last = self.rows.len().saturating_sub(1);
         let row = row.min(last);
-        let mut rows = if self.is_directed { Vec::from_iter(0..=last) } else { vec![0, last] };
+        let is_short = self.is_directed || self.spec.actions.is_some();
+        let mut rows = if is_short { Vec::from_iter(0..=last) } else { vec![0, last] };
         rows.retain(|it| *it != row);
         rows.push(row);
         let diagrams = self.diagrams(&rows, &options).pop().unwrap_or_default();

@@ -39,7 +39,7 @@ const FAULT_KEYS: [(&str, &str, bool); 6] = [
 ];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub(crate) struct AnswerForm {
+pub struct AnswerForm {
     pub text: String,
     /// The fields, which are missing if the text is not valid TOML or is a whole scenario.
     pub fields: Vec<Field>,
@@ -50,7 +50,7 @@ pub(crate) struct AnswerForm {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub(crate) struct Field {
+pub struct Field {
     /// The 0-based index of the fault to which the field belongs, if any.
     pub fault: Option<usize>,
     pub label: String,
@@ -86,7 +86,7 @@ enum ValueKind {
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum FormEdit {
+pub enum FormEdit {
     /// Gives the field with this index a value.
     Set(usize, String),
     AddFault(String),

@@ -65,6 +65,12 @@ pub(super) enum SiteRequest {
     Exercises {
         name: String,
     },
+    /// Draws the run of an exercise, at its start unless it has been graded.
+    Moment {
+        link: String,
+        is_graded: bool,
+        width: i64,
+    },
     Grade {
         id: String,
         name: String,
@@ -98,6 +104,7 @@ pub(crate) enum SiteReply {
     Exercise(Box<ExercisePage>),
     Exercises(Vec<ExerciseEntry>),
     Grade(Box<MeasuredGrade>),
+    Moment(Box<super::moment::MomentView>),
     Symptoms(Option<Symptoms>),
     Playground(Box<PlaygroundView>),
     Error(PageError),
@@ -110,6 +117,8 @@ pub(crate) struct ExercisePage {
     pub chapter: Option<&'static str>,
     pub goals: Vec<String>,
     pub has_solution: bool,
+    /// Whether the answer is a prediction, which must be submitted before its result is shown.
+    pub is_prediction: bool,
     /// The link to the run that is shown first. An on-call exercise shows only its symptoms.
     pub scenario: Option<String>,
     pub related: Vec<Anchor>,
@@ -130,6 +139,14 @@ impl Page {
         Ok(match request {
             SiteRequest::Figure { request } => {
                 SiteReply::Figure(request.handle(&self.files.scenarios)?.into())
+            }
+            SiteRequest::Moment { link, is_graded, width } => {
+                let model = super::moment::open(
+                    &parse(&link)?,
+                    is_graded,
+                    &mut self.files.scenarios.clone(),
+                )?;
+                SiteReply::Moment(super::moment::draw(&model, is_graded, width).into())
             }
             SiteRequest::Catalog => SiteReply::Catalog(catalog::catalog()),
             SiteRequest::Walkthrough { link, viewport } => {
@@ -211,6 +228,7 @@ impl Page {
                     chapter: exercise.chapter_heading(),
                     goals: exercise.goal_texts(),
                     has_solution: !solution.is_empty(),
+                    is_prediction: exercise.may.say.is_some(),
                     scenario,
                     related,
                     next,

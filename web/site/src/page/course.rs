@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use tribunal_core::ids::Step;
 use tribunal_core::trace::internal::RunReference;
 use tribunal_course::learn::grade::{Gauge, first_seed, grade_with_gauges};
-use tribunal_course::learn::submission::{SUFFIX, Submission, is_name};
+use tribunal_course::learn::submission::{SUFFIX, Submission, is_full_name};
 use tribunal_course::learn::text::failure_rows;
 use tribunal_course::learn::{Exercise, Pack, Report, RunSpec, StudentAnswer, shop};
 
@@ -140,7 +140,7 @@ impl Course {
         Self { pack: Some(pack), loaded: None }
     }
 
-    fn exercises(&mut self, name: &str) -> Result<Arc<Vec<Exercise>>, PageError> {
+    pub(super) fn exercises(&mut self, name: &str) -> Result<Arc<Vec<Exercise>>, PageError> {
         if let Some((_, all)) = self.loaded.as_ref().filter(|(loaded, _)| loaded == name) {
             return Ok(Arc::clone(all));
         }
@@ -239,9 +239,9 @@ pub(super) fn handle(
             CourseReply::Words(shop_solution.unwrap_or_else(|| exercise.solution.trim().to_owned()))
         }),
         CourseRequest::Receipt { name, answers } => {
-            if !salt(&name).is_none_or(is_name) {
+            if !salt(&name).is_none_or(is_full_name) {
                 return Err(PageError::new(
-                    "a name may contain only letters, digits, `-`, `_` and `.`",
+                    "a name may contain only words of letters, digits, `-`, `_` and `.`",
                 ));
             }
             let mut submission = Submission::new(salt(&name).map(str::to_owned), answers);
@@ -338,6 +338,29 @@ pub(super) fn opening_link(exercise: &Exercise, text: &str, texts: &mut Scenario
         .is_ok();
     let scenario = Some(if is_valid { text.to_owned() } else { stage.initial_file() });
     answer_link(exercise, StudentAnswer { scenario, ..StudentAnswer::default() }, texts)
+}
+
+/// Returns the student's own run at the step where it misses a goal. Without a report, returns the
+/// exercise's run at its start.
+#[cfg(not(target_family = "wasm"))]
+pub fn exercise_run(
+    exercise: &Exercise,
+    text: &str,
+    report: Option<&Report>,
+) -> Option<tribunal_screen::screen::Model> {
+    let mut texts = ScenarioSources::new();
+    let fragment = match report.map(Report::run) {
+        Some(Some(run)) => link(run, &mut texts),
+        _ if exercise.is_on_call() => return None,
+        Some(None) => {
+            let answer =
+                StudentAnswer::read(exercise, &exercise.scenario().ok()?, &exercise.file(), text)
+                    .ok()?;
+            answer_link(exercise, answer, &mut texts)
+        }
+        None => opening_link(exercise, text, &mut texts),
+    };
+    super::moment::open(&FrameLink::parse(&fragment).ok()?, report.is_some(), &mut texts).ok()
 }
 
 /// Returns the link to a run that the grader performed.

@@ -17,13 +17,14 @@
 
 pub mod alt_text;
 pub mod animation;
-mod answer_form;
+pub(crate) mod answer_form;
 mod api;
 pub(crate) mod catalog;
 pub mod course;
 mod files;
 pub mod link;
 pub(crate) mod menu;
+mod moment;
 pub(crate) mod pictures;
 pub mod play;
 pub mod rows;
@@ -239,6 +240,14 @@ pub struct Page {
     /// The run of the latest walkthrough.
     run: Option<Arc<OpenRun>>,
     size: Size,
+}
+
+#[cfg(not(target_family = "wasm"))]
+impl Page {
+    /// Returns the exercises that the page offers to a student.
+    pub(crate) fn exercises(&self, name: &str) -> Vec<tribunal_course::learn::Exercise> {
+        self.course.clone().exercises(name).map(|all| all.to_vec()).unwrap_or_default()
+    }
 }
 
 impl Default for Page {

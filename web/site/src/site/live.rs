@@ -1,10 +1,12 @@
 //! Renders the parts of a chapter that `web/site/page/chapter.js` brings to life. Without that
 //! script or without a simulator, a figure remains its image and its question.
 
-use tribunal_book::PICTURES;
+use std::sync::LazyLock;
+
+use tribunal_book::{PAGES, PICTURES};
 use tribunal_console::markup::{attribute, content};
 
-use crate::chapter::{Declaration, EXERCISE, replace_figures};
+use crate::chapter::{Declaration, EXERCISE, declarations, replace_figures};
 
 /// Returns a chapter's Markdown with HTML in place of its figures and its exercise.
 pub(super) fn with_elements(markdown: &str) -> String {
@@ -32,6 +34,27 @@ fn figure(figure: &Declaration<'_>) -> String {
         attribute(figure.caption),
         content(figure.question)
     )
+}
+
+/// Returns the attributes that tell the script what a reader must do to finish a page.
+pub(super) fn tasks(page: &str) -> &'static str {
+    static TASKS: LazyLock<Vec<(&str, String)>> = LazyLock::new(|| {
+        let attributes = |markdown: &str| {
+            let figures = declarations(markdown).into_iter().enumerate();
+            let asking = figures
+                .filter(|(_, it)| !it.question.is_empty())
+                .map(|(index, _)| index.to_string());
+            let questions = Vec::from_iter(asking).join(" ");
+            let exercise =
+                markdown.lines().find_map(|line| line.strip_prefix(EXERCISE)?.strip_suffix(" -->"));
+            let exercise = exercise
+                .map(|id| format!(" data-exercise=\"{}\"", attribute(id)))
+                .unwrap_or_default();
+            (!questions.is_empty()).then(|| format!(" data-questions=\"{questions}\"{exercise}"))
+        };
+        PAGES.iter().filter_map(|(name, markdown)| Some((*name, attributes(markdown)?))).collect()
+    });
+    TASKS.iter().find(|(name, _)| *name == page).map_or("", |(_, attributes)| attributes)
 }
 
 /// Returns the script of a chapter. `page` is the escaped URL of the page that has the simulator.

@@ -19,7 +19,7 @@ mod sidebar;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use pulldown_cmark::{
-    CodeBlockKind, CowStr, Event, HeadingLevel, Options, Parser, Tag, TagEnd, TextMergeStream, html,
+    CodeBlockKind, CowStr, Event, Options, Parser, Tag, TagEnd, TextMergeStream, html,
 };
 use tribunal_book::{Entry, MovedPage, PAGES, PICTURES, contents, redirects};
 use tribunal_console::markup;
@@ -116,13 +116,10 @@ fn page(name: &str, markdown: &str, extras: SiteExtras<'_>) -> String {
     let title = title_of(name);
     let mut body = String::new();
     let runs = extras.page.map(|page| markup::attribute(&format!("{root}{page}")));
-    let is_chapter = !crate::chapter::declarations(markdown).is_empty();
+    let is_chapter = name == "course" || !crate::chapter::declarations(markdown).is_empty();
     let markdown = &live::with_elements(markdown);
-    let (events, mut headings) = events(markdown, runs.as_deref());
-    if let Some((main, _)) = markdown.split_once("\n<details>").filter(|_| is_chapter) {
-        // The outline omits the folded sections.
-        headings.truncate(main.lines().filter(|line| line.starts_with("##")).count() + 1);
-    }
+    let (events, headings) = events(markdown, runs.as_deref());
+
     html::push_html(&mut body, events.into_iter());
     let header = runs
         .as_deref()
@@ -238,8 +235,7 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> (Vec<Event<'a>>, Vec<Hea
             }
             Event::End(TagEnd::CodeBlock) => {
                 let (language, text) = code.take().expect("a code block is open");
-                let section = headings.iter().rfind(|heading| heading.level == HeadingLevel::H2);
-                let may_fold = section.is_none_or(|section| section.text != SOURCE);
+                let may_fold = headings.first().is_none_or(|title| title.text != SOURCE);
                 events.push(Event::Html(
                     blocks::block(&language, &text, frame.as_ref(), may_fold).into(),
                 ));
@@ -337,9 +333,8 @@ impl TableColumns {
 /// command that produces the frame.
 const FRAME: &str = "<!-- shows watch ";
 
-/// The heading of the section that explains listings line by line. Those listings are always shown
-/// in full.
-const SOURCE: &str = "The source code";
+/// The title of the page that explains listings line by line. Those listings are always shown in full.
+const SOURCE: &str = "A tour of the source code";
 
 /// Finds the first command that watches, runs or plays a scenario, and returns its link.
 fn link_to_run(text: &str) -> Option<FrameLink> {

@@ -81,9 +81,10 @@ impl Sidebar<'_> {
         };
         let title = markup::content(title_of(name));
         format!(
-            "<li><a href=\"{}{}\"{current_attribute}>{title}</a>{outline}{nested}</li>\n",
+            "<li><a href=\"{}{}\"{current_attribute}{}>{title}</a>{outline}{nested}</li>\n",
             self.root,
-            path_of(name)
+            path_of(name),
+            super::live::tasks(name)
         )
     }
 

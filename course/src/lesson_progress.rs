@@ -11,12 +11,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use crate::learn::answer_files::{self, UnreadableFile};
 use tribunal_console::{files, output};
 use tribunal_core::ids::Step;
-use tribunal_course::learn::answer_files::{self, UnreadableFile};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Progress {
+pub struct Progress {
     pub finished: BTreeSet<String>,
     /// The latest lesson, and the step at which the user left it. A lesson that was left at its end
     /// has no step.
@@ -40,7 +40,7 @@ fn path() -> io::Result<PathBuf> {
 }
 
 /// Describes an error of [`Progress::load`] or [`Progress::record`] for the user.
-pub(super) fn warning(error: &io::Error) -> String {
+pub fn warning(error: &io::Error) -> String {
     output::shown(&format!(
         "Progress is not saved: {error}. Repair or remove the file, or set TRIBUNAL_PROGRESS to \
          another file."
@@ -81,12 +81,24 @@ impl Progress {
         self.latest = Some((lesson.to_owned(), step));
         // The user may have finished lessons in another terminal in the meantime.
         self.finished.extend(Self::load()?.finished);
+        self.save()
+    }
+
+    /// Marks lessons as finished, and keeps the place at which to continue.
+    pub fn finish(&mut self, lessons: impl Iterator<Item = String>) -> io::Result<()> {
+        self.finished.extend(lessons);
+        self.save()
+    }
+
+    fn save(&self) -> io::Result<()> {
         let mut lines: Vec<String> =
             self.finished.iter().map(|lesson| format!("finished {lesson}\n")).collect();
-        lines.push(format!(
-            "continue {lesson} {}\n",
-            step.map_or_else(|| "end".to_owned(), |step| step.0.to_string())
-        ));
+        lines.extend(self.latest.iter().map(|(lesson, step)| {
+            format!(
+                "continue {lesson} {}\n",
+                step.map_or_else(|| "end".to_owned(), |step| step.0.to_string())
+            )
+        }));
         let path = path()?;
         write(&path, &lines.concat())
             .map_err(|error| io::Error::other(format!("cannot write {}: {error}", path.display())))
