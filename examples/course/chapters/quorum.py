@@ -11,14 +11,14 @@ PROBE = unique("probe")
 admin = AdminClient({"bootstrap.servers": SERVERS})
 brokers = admin.list_topics(timeout=5).brokers  # A broker responds from its own metadata.
 
-# The broker forwards this request to the active controller, which creates nothing.
-requests = admin.create_topics([NewTopic(PROBE, 1, 1)], validate_only=True, request_timeout=5)
+# The broker forwards this request to the active controller.
+requests = admin.create_topics([NewTopic(PROBE, 1, 1)], request_timeout=5)
 try:
     requests[PROBE].result()
+    admin.delete_topics([PROBE], request_timeout=5)[PROBE].result()
     problem = None
 except KafkaException as error:  # Without an active controller, the request times out.
     problem = error
 # ANCHOR_END: listing
 
 assert len(brokers) == 3 and problem is None, problem
-assert PROBE not in admin.list_topics(timeout=5).topics
