@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { activate, seriousFindings } from "./accessibility.mjs";
-import { DESKTOP, PHONE, address, browser, click, idle, picture, run, shows, textOf, until, visit, withReducedMotion } from "./harness.mjs";
+import { DESKTOP, PHONE, address, browser, click, idle, key, open, picture, run, shows, textOf, until, visit, withReducedMotion } from "./harness.mjs";
 
 const isShown = (words) => run(`document.body.innerText.includes(${JSON.stringify(words)})`);
 
@@ -18,10 +18,13 @@ export default {
       await openChapter("03-offset-commits.html");
       assert.ok(!(await isShown("packed twice")) && !(await isShown("Commit before or after")));
       await activate("1");
+      await shows("Kafka knows only what was committed");
+      assert.ok(!(await isShown("packed twice")), "the figure jumps to its result");
+      for (let step = 0; step < 3; step += 1) await click("Next step");
       await shows("7 orders are packed twice");
       assert.match(await textOf(".verdict"), /✗.*Answer: 2/);
       assert.ok(await isShown("Commit before or after"));
-      for (const [key, windowsVirtualKeyCode] of [["Tab", 9], ["ArrowLeft", 37]]) {
+      for (const [key, windowsVirtualKeyCode] of [["Tab", 9], ["Tab", 9], ["Tab", 9], ["ArrowLeft", 37]]) {
         for (const type of ["rawKeyDown", "keyUp"]) await browser.call("Input.dispatchKeyEvent", { type, key, windowsVirtualKeyCode });
       }
       await shows("6 orders are packed twice");
@@ -36,9 +39,24 @@ export default {
     });
   },
 
-  async "a link opens a folded section of a chapter"() {
-    await openChapter("03-offset-commits.html#the-source-code");
-    assert.ok(await isShown("fn commit_after_processing"));
+  async "the former address of a listing leads to the tour of the source code"() {
+    await open(new URL("book/03-offset-commits.html#the-source-code", address).href);
+    await shows("fn commit_after_processing");
+  },
+
+  async "the reader types a key, and the course marks the begun chapter"() {
+    await openChapter("02-keys-and-partitions.html");
+    await click("Skip");
+    await click("Show the whole chapter");
+    await run("document.querySelector('.live input[type=text]').select()");
+    await browser.call("Input.insertText", { text: "<i>Zoë" });
+    await key("Enter");
+    await until("[...document.querySelectorAll('.live svg')].some((it) => it.ariaLabel.includes('<i>Zoë'))");
+    await picture("typed-key");
+    await visit("", new URL("book/course.html", address).href);
+    await shows("Continue: What is Kafka?");
+    assert.equal(await run("document.querySelector('#chapters .mark').parentElement.firstChild.textContent"), "2. Keys and partitions");
+    await picture("course");
   },
 
   async "every chapter fits a phone and has no serious finding"() {

@@ -152,7 +152,7 @@ export default {
 
   async "former addresses of the book lead to the current pages and sections"() {
     for (const [former, current] of [
-      ["06-lost-ack.html#the-verdict", "06-acknowledgments.html#the-verdict"],
+      ["06-lost-ack.html#the-verdict", "06-acknowledgments.html#a-power-failure"],
       ["glossary.html#partition-logs", "events.html#partition-logs"],
       ["found.html#3-two-members-process-one-partition", "findings/recreated-topic-two-owners.html"],
     ]) {
@@ -185,7 +185,7 @@ export default {
     try {
       for (const isDisabled of [false, true]) {
         await browser.call("Emulation.setScriptExecutionDisabled", { value: isDisabled });
-        await read("06-acknowledgments.html#the-verdict");
+        await read("06-acknowledgments.html#summary");
         assert.equal(await run("document.getElementById('search').hidden"), isDisabled);
         assert.equal(await run("document.getElementById('chapters').checkVisibility()"), false);
         assert.ok(await run("document.documentElement.scrollWidth <= innerWidth"), "the page does not scroll sideways");
@@ -196,12 +196,6 @@ export default {
           await browser.call("Input.dispatchMouseEvent", { type, x: 350, y: 800, button: "left", clickCount: 1 });
         }
         await until(`!document.getElementById("chapters").checkVisibility() && ${inView("#a-power-failure")}`);
-        const answer = "#predict-first ~ details:not(.rest)";
-        const visible = () => run(`["${answer} li", "#the-trace + p"].map((part) => document.querySelector(part).checkVisibility())`);
-        assert.deepEqual(await visible(), [false, true], "only the answer is hidden");
-        await run(`document.querySelector("${answer}").scrollIntoView({ block: "center", behavior: "instant" })`);
-        await tap(`${answer} summary`);
-        assert.deepEqual(await visible(), [true, true]);
       }
     } finally {
       await browser.call("Emulation.setScriptExecutionDisabled", { value: false });

@@ -2,7 +2,13 @@
 
 from cluster import SERVERS, TIMEOUT, new_topic, unique
 from confluent_kafka import AcknowledgeType, ShareConsumer
-from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
+from confluent_kafka.admin import (  # type: ignore[attr-defined]
+    AdminClient,
+    AlterConfigOpType,
+    ConfigEntry,
+    ConfigResource,
+    ResourceType,
+)
 
 TOPIC, GROUP = new_topic("orders", keys=["Alice", "Bob", "corrupt", "Dave", "Erin", "Frank"]), unique("packers")
 parcels: list[bytes | None] = []

@@ -3,17 +3,9 @@
 
 use std::borrow::Cow;
 
-mod applications;
-mod groups;
 mod kafka_bugs;
-mod learn;
-mod one_log;
-mod practice;
+mod manual;
 mod questions;
-mod regions;
-mod replication;
-mod time_and_keys;
-mod transactions;
 mod use_cases;
 
 /// The ranges of output lines to keep, each given as a pair of patterns. A range starts at the line
@@ -33,20 +25,8 @@ pub struct Excerpt {
 }
 
 /// The excerpts of all chapters, grouped by part of the book.
-pub const CHAPTERS: &[&[Excerpt]] = &[
-    one_log::ONE_LOG,
-    replication::REPLICATION,
-    groups::GROUPS,
-    time_and_keys::TIME_AND_KEYS,
-    transactions::TRANSACTIONS,
-    practice::PRACTICE,
-    use_cases::USE_CASES,
-    learn::LEARN,
-    applications::APPLICATIONS,
-    regions::REGIONS,
-    kafka_bugs::KAFKA_BUGS,
-    questions::QUESTIONS,
-];
+pub const CHAPTERS: &[&[Excerpt]] =
+    &[manual::MANUAL, use_cases::USE_CASES, kafka_bugs::KAFKA_BUGS, questions::QUESTIONS];
 
 pub const fn excerpt(file: &'static str, command: &'static str, keep: LineRanges) -> Excerpt {
     Excerpt {

@@ -1,73 +1,70 @@
-//! Tests the form of the chapters, and generates the images of their live figures.
+//! Tests the live figures of the chapters, and generates their images.
 
 use std::collections::BTreeSet;
 
 use tribunal_course::learn::Pack;
 use tribunal_course::lessons::LESSONS;
-use tribunal_site::chapter::{FigureRun, FigureSpec, declarations};
+use tribunal_site::chapter::{FigureRun, FigureSpec, declarations, generate};
 use tribunal_site::page::{chapter_number, run::ScenarioSources};
 use tribunal_site::site::title_of;
 
+use super::chapters::chapters;
 use super::{between, book, compare, pages, report, sample};
 
-const WORDS_MAX: usize = 1_200;
-const TERMS_MAX: usize = 5;
 /// The size of a run that a browser can repeat while a slider moves.
 const EVENTS_MAX: usize = 10_000;
-
-fn chapters() -> impl Iterator<Item = (String, String)> {
-    pages().into_iter().filter(|(page, _)| {
-        page == "what-is-kafka.md" || page.starts_with(|it: char| it.is_ascii_digit())
-    })
-}
+const ANIMATION_BYTES_MAX: usize = 60_000;
 
 #[test]
-fn main_text_is_short_and_opens_with_a_question() {
-    for (page, text) in chapters() {
-        assert_eq!(
-            text.lines().next(),
-            Some(&*format!("# {}", title_of(page.trim_end_matches(".md"))))
-        );
-        let main = text.split("\n<details>").next().unwrap_or_default();
-        let (figures, mut prose) = (declarations(main), main.to_owned());
-        assert_eq!(
-            figures.len(),
-            text.matches("<!-- figure").count(),
-            "{page} has a misplaced figure"
-        );
-        assert!(
-            figures.len() >= 3 && figures.first().is_some_and(|it| !it.question.is_empty()),
-            "{page}"
-        );
-        for figure in figures.iter().rev() {
-            prose.replace_range(
-                figure.range.clone(),
-                &format!("{} {}", figure.caption, figure.question),
-            );
+fn question_has_authored_steps_and_explains_each_wrong_choice() {
+    let sources = ScenarioSources::new();
+    for (_, text) in sample(chapters()) {
+        for figure in declarations(&text).into_iter().filter(|it| !it.question.is_empty()) {
+            let (name, spec) =
+                (figure.picture, FigureSpec::read(figure.toml).expect(figure.picture));
+            assert!(spec.authored_steps().is_some_and(|it| (3..=6).contains(&it)), "{name}");
+            let run = figure.run(&sources).expect(name);
+            let choices = run.choices();
+            assert_eq!(choices.iter().filter(|it| it.1).count(), 1, "{name}");
+            for ((choice, is_right), explanation) in choices.iter().zip(run.explanations()) {
+                assert_eq!(explanation.is_empty(), *is_right, "{name}: {choice}");
+            }
+            for seed in 1..=5 {
+                let other =
+                    FigureRun::with_seed(&spec.without_steps(), seed, &sources).expect(name);
+                assert_eq!(
+                    other.choices(),
+                    choices,
+                    "the answer of {name} changes with seed {seed}"
+                );
+            }
         }
-        let terms = BTreeSet::from_iter(prose.split("**").skip(1).step_by(2));
-        assert!(terms.len() <= TERMS_MAX, "{page} introduces {terms:?}");
-        assert!(
-            prose.split_whitespace().count() <= WORDS_MAX && !prose.contains("```rust"),
-            "{page}"
-        );
     }
 }
 
 #[test]
-fn every_value_of_a_control_has_a_result_and_images_match_their_runs() {
+fn generated_parts_and_images_match_their_runs() {
     let (sources, mut problems) = (ScenarioSources::new(), Vec::new());
+    for (page, text) in sample(chapters()) {
+        let generated = generate(page.trim_end_matches(".md"), &text, &sources).expect(&page);
+        // Another test writes the listings of the same page, so the example `figures` writes this text.
+        assert!(generated.text == text, "run `cargo run --example figures book/src/{page}`");
+        for (path, svg) in generated.images {
+            assert!(svg.len() <= ANIMATION_BYTES_MAX, "{path} has {} bytes", svg.len());
+            compare(&book().join(path), &svg, &mut problems);
+        }
+    }
+    report(&problems);
+}
+
+#[test]
+fn every_control_changes_its_figure() {
+    let sources = ScenarioSources::new();
     for (_, text) in sample(chapters()) {
-        for figure in declarations(&text) {
-            let name = figure.picture;
-            let (spec, run) =
-                (FigureSpec::read(figure.toml).expect(name), figure.run(&sources).expect(name));
-            assert_eq!(run.choices().iter().any(|it| it.1), !figure.question.is_empty(), "{name}");
-            compare(
-                &book().join(name),
-                &run.svg(figure.caption, figure.question.is_empty()),
-                &mut problems,
-            );
+        for figure in declarations(&text).into_iter().filter(|it| !it.toml.contains("\nactions ="))
+        {
+            let (name, spec) =
+                (figure.picture, FigureSpec::read(figure.toml).expect(figure.picture));
             let results = BTreeSet::from_iter((0..spec.values().len()).map(|value| {
                 let run = FigureRun::new(&spec, Some(value), &sources).expect(name);
                 assert!(run.events() <= EVENTS_MAX, "{name} has {} events", run.events());
@@ -76,7 +73,6 @@ fn every_value_of_a_control_has_a_result_and_images_match_their_runs() {
             assert!(results.len() > 1, "the control of {name} changes nothing");
         }
     }
-    report(&problems);
 }
 
 #[test]
@@ -86,6 +82,10 @@ fn every_picture_and_every_scenario_of_a_figure_is_used() {
     let all: String = pages().into_values().chain([readme]).collect();
     for (name, _) in tribunal_book::PICTURES.iter().chain(tribunal_core::scenario::FIGURES) {
         assert!(all.contains(name), "no page uses {name}");
+    }
+    for file in tribunal_tests::files_below(&book().join("answers"), "svg") {
+        let name = file.file_name().unwrap_or_default().display();
+        assert!(all.contains(&format!("(answers/{name})")), "no page uses {name}");
     }
 }
 

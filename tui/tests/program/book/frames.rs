@@ -53,7 +53,7 @@ fn figure(run: &str) -> String {
 #[test]
 #[ignore = "slow"]
 fn every_picture_has_a_frame_that_matches_its_run() {
-    let stills = [("pictures/kafka.svg", OVERVIEW), ("pictures/lost-ack.svg", "06-lost-ack")];
+    let stills = [("pictures/kafka.svg", OVERVIEW)];
 
     let frames =
         Vec::from_iter(stills.map(|(picture, run)| format!("== {picture}\n{}\n", figure(run))));

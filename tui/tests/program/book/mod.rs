@@ -33,7 +33,7 @@ use crate::support::directory::Directory;
 use crate::support::environment::program;
 use crate::support::process::stdout as text;
 
-const LINES_PER_CHAPTER: usize = 250;
+const LINES_PER_PAGE: usize = 250;
 const LINES_PER_EXCERPT: usize = 64;
 const ANCHORS: usize = 40;
 const SOURCE_DIRECTORIES: [&str; 8] =
@@ -111,11 +111,6 @@ fn keys_page_matches_key_table() {
     report(&problems);
 }
 
-/// The command for the animation in chapter 6, which shows the loss of an acknowledged record in
-/// ten seconds. Unlike the other outputs, the animation needs colors.
-const ANIMATION: &str = "export 06-lost-ack --view logs --format svg --color always --seconds 10 \
-                         --only 1.19s,1.204s,1.284s,2.009s,2.019s,2.517s";
-
 #[test]
 fn readme_starts_with_a_recording_of_the_terminal() {
     let command = "export 06-lost-ack --format svg --color always --seconds 18 \
@@ -130,16 +125,6 @@ fn readme_picture_matches_both_outcomes() {
     let (mut problems, picture) =
         (Vec::new(), text(&tribunal("export 06-lost-ack --compare --scene")));
     compare(&book().join("pictures/two-outcomes.svg"), &picture, &mut problems);
-    report(&problems);
-}
-
-#[test]
-fn terminal_animation_matches_run() {
-    let page =
-        fs::read_to_string(book().join("06-acknowledgments.md")).expect("the page is readable");
-    assert!(page.contains("pictures/lost-ack.svg)"), "chapter 6 does not show the picture");
-    let mut problems = Vec::new();
-    compare(&book().join("pictures/lost-ack.svg"), &text(&tribunal(ANIMATION)), &mut problems);
     report(&problems);
 }
 
@@ -332,21 +317,22 @@ fn referenced_files_and_functions_exist() {
 }
 
 #[test]
-fn chapters_are_short() {
-    for (page, text) in pages() {
+fn pages_of_the_manual_are_short() {
+    for (page, text) in pages().into_iter().filter(|(_, text)| !text.contains("<!-- figure\n")) {
         // Generated blocks do not count. Also exclude each block's `generated_blocks` comment, its
         // two fence lines and any introductory line.
-        let mut prose = fill_blocks(&text, |_, _| String::new());
-        // `figures` limits the main text of a chapter, so only its folded sections count here.
-        if let Some(folds) = prose.find("\n<details>").filter(|_| prose.contains("<!-- figure\n")) {
-            prose.drain(..folds);
-        }
+        let prose = fill_blocks(&text, |_, _| String::new());
         let lines = prose.lines().filter(|line| *line != quotes::EXCERPT_NOTICE).count()
             - 3 * generated_blocks(&text).len();
-        let is_reference =
-            ["events.md", "scenario-format.md", "settings.md", "terminal-ui-keys.md"]
-                .contains(&page.as_str());
-        assert!(is_reference || lines <= LINES_PER_CHAPTER, "{page} has {lines} lines");
+        let is_reference = [
+            "events.md",
+            "scenario-format.md",
+            "settings.md",
+            "source-tour.md",
+            "terminal-ui-keys.md",
+        ]
+        .contains(&page.as_str());
+        assert!(is_reference || lines <= LINES_PER_PAGE, "{page} has {lines} lines");
     }
 }
 

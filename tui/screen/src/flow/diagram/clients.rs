@@ -186,7 +186,7 @@ impl Builder<'_> {
             let good = |text: &str| Label::new(text, Tone::Good);
             let (label, status) = match status {
                 RecordStatus::Sent => {
-                    (plain(format!("{key} sent")).or(&key), plain("waiting").or("sent"))
+                    (plain(format!("{key} sent")).or(&key), plain("waiting").or("…"))
                 }
                 RecordStatus::Retried => {
                     (bad(format!("{key} retry")).or(&key), bad("retrying").or("retry"))

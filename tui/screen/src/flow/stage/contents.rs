@@ -45,7 +45,11 @@ impl Painter<'_> {
         let area = Area { height: area.height + extension, ..area };
         let look = match actor {
             _ if !has_border => CardLook::Flat,
-            None | Some(Actor { is_down: true, .. }) => CardLook::Down,
+            None
+            | Some(Actor { is_down: true, state: Some(Label { tone: Tone::Dim, .. }), .. }) => {
+                CardLook::Absent
+            }
+            Some(Actor { is_down: true, .. }) => CardLook::Down,
             Some(Actor {
                 kind: Kind::Replica | Kind::Server,
                 state: Some(Label { tone: Tone::Leader, .. }),

@@ -123,6 +123,8 @@ pub enum CardLook {
     Plain,
     Leader,
     Down,
+    /// An actor that has not started, or does not exist at this step.
+    Absent,
     /// An actor without a border, because there is no room for one.
     Flat,
 }

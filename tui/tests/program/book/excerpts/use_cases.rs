@@ -21,19 +21,6 @@ pub const USE_CASES: &[Excerpt] = &[
             line("PASSED: two-groups"),
         ],
     ),
-    // Share groups
-    excerpt(
-        "share-release.txt",
-        "run 22-share-groups --all",
-        &[
-            line("locks offset 2 (delivery 1)"),
-            line("fails to process offset 2"),
-            line("fails to process offset 2"),
-            line("marks offset 2 as available"),
-            line("locks offset 2 (delivery 5)"),
-            line("marks offset 2 as archived"),
-        ],
-    ),
     // Outdated Kafka advice
     excerpt(
         "now-28.txt",

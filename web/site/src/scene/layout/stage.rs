@@ -132,6 +132,7 @@ impl Painter<'_> {
                     CardLook::Plain => "card",
                     CardLook::Leader => "card leading",
                     CardLook::Down => "card down",
+                    CardLook::Absent => "card absent",
                     CardLook::Flat => "cluster",
                 };
                 self.drawing.rect(Layer::Card, class, cells.area(*area).inset(2, 1), 10);

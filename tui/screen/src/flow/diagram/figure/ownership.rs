@@ -125,8 +125,18 @@ impl Builder<'_> {
             .members
             .iter()
             .filter(|it| it.target.is_empty() && group.state == Some(GroupState::Stable));
-        idle.filter_map(|it| self.flow.participants.clients.get(&it.member)).take(READERS_MAX).map(
-            move |name| {
+        // A static member that has returned keeps its partitions without a new assignment.
+        let owns = move |name: &str| {
+            group
+                .owned
+                .iter()
+                .flat_map(|lane| owners(lane, self.view.at()))
+                .any(|it| self.name(it.process) == name)
+        };
+        idle.filter_map(|it| self.flow.participants.clients.get(&it.member))
+            .filter(move |name| !owns(&name.to_string()))
+            .take(READERS_MAX)
+            .map(move |name| {
                 let name = name.to_string();
                 let color = subscriber
                     .members
@@ -135,8 +145,7 @@ impl Builder<'_> {
                     .and_then(|it| member_color(subscriber, *it));
                 Row::new(1, Content::Band(vec![Span::new(present, plain(name), color)]))
                     .named(dim("idle"))
-            },
-        )
+            })
     }
 
     fn lane(
