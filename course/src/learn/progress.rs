@@ -285,7 +285,7 @@ mod tests {
     #[test]
     fn preserves_unknown_lines() {
         let text = "my notes\npassed 06-durable 2026-12-20\nhint 07-old-rule many\nhint\n";
-        let mut progress = CourseProgress { lines: text.lines().map(str::to_owned).collect() };
+        let mut progress = CourseProgress::parse(text);
         assert!(progress.is_passed("06-durable") && !progress.is_passed("06"));
         assert_eq!(progress.hints("07-old-rule"), 0);
         assert!(!progress.pass("06-durable", "2027-01-01"), "passing again keeps the first date");

@@ -29,17 +29,36 @@ fn question_has_authored_steps_and_explains_each_wrong_choice() {
             for ((choice, is_right), explanation) in choices.iter().zip(run.explanations()) {
                 assert_eq!(explanation.is_empty(), *is_right, "{name}: {choice}");
             }
-            for seed in 1..=5 {
-                let other =
-                    FigureRun::with_seed(&spec.without_steps(), seed, &sources).expect(name);
-                assert_eq!(
-                    other.choices(),
-                    choices,
-                    "the answer of {name} changes with seed {seed}"
-                );
+        }
+    }
+}
+
+#[test]
+fn answer_about_times_holds_across_seeds() {
+    let (sources, mut problems) = (ScenarioSources::new(), Vec::new());
+    for (_, text) in sample(chapters()) {
+        for figure in declarations(&text).into_iter().filter(|it| !it.question.is_empty()) {
+            let run = figure.run(&sources).expect(figure.picture);
+            let choices = run.choices();
+            let texts = choices
+                .iter()
+                .map(|it| it.0.clone())
+                .chain(run.results().into_iter().map(str::to_owned))
+                .chain([figure.question.to_owned()]);
+            let is_unit = |word: &str| ["s", "ms", "second", "seconds", "minutes"].contains(&word);
+            if !texts.into_iter().any(|it| it.split([' ', '.', ',', '?']).any(is_unit)) {
+                continue;
+            }
+            let spec = FigureSpec::read(figure.toml).expect(figure.picture);
+            for seed in 1..=10 {
+                let other = FigureRun::with_seed(&spec, seed, &sources).map(|it| it.choices());
+                if other.as_ref().ok() != Some(&choices) {
+                    problems.push(format!("{} with seed {seed}: {other:?}", figure.picture));
+                }
             }
         }
     }
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
 #[test]

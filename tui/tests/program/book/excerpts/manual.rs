@@ -7,11 +7,10 @@ pub const MANUAL: &[Excerpt] = &[
     excerpt(
         "streams-counts.txt",
         "watch book/src/traces/word-count.trace.gz --at 9.04s --partition \
-     streams-wordcount-KSTREAM-AGGREGATE-STATE-STORE-0000000003-changelog-0 --view logs \
-     --snapshot 96x24",
+         streams-wordcount-KSTREAM-AGGREGATE-STATE-STORE-0000000003-changelog-0 --view logs \
+         --snapshot 96x24",
         &[("changelog-0 (", "b2 follower"), line("open transaction")],
     ),
-    // Checks and verdicts
     excerpt("checks-short.txt", "run 06-lost-ack", &[]),
     excerpt(
         "mirror-copied.txt",
@@ -25,10 +24,3 @@ pub const MANUAL: &[Excerpt] = &[
         &[("violated ", "value 2"), line("FAILED: ")],
     ),
 ];
-
-/// Keeps the line that counts the consumer's fetch requests after 10 s.
-const FETCHES: super::LineRanges =
-    &[line("10000.000,\"b1\" … RequestsPerSec,request=FetchConsumer\"")];
-
-/// Keeps the line that counts the produce requests that one broker has received after 10 s.
-const REQUESTS: super::LineRanges = &[line("10000.000,\"b3\" … RequestsPerSec,request=Produce\"")];
