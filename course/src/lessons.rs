@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::sync::LazyLock;
+use tribunal_core::scenario::internal::Listing;
 
 use crate::learn::Exercise;
 use crate::learn::progress::CourseProgress;
@@ -35,12 +36,16 @@ pub static LESSONS: LazyLock<Vec<Lesson>> = LazyLock::new(|| {
 /// Returns the built-in scenario that the `next` key of a lesson names, so that the key press and
 /// the lesson's ending agree.
 pub fn successor(lesson: &Scenario) -> Option<&'static str> {
+    named_lesson(&lesson.lesson().next)
+}
+
+fn named_lesson(next: &str) -> Option<&'static str> {
     let full_name = |word: &str| {
         scenario::embedded(word)
             .map(|(name, _)| name)
             .filter(|name| *name == word && name.contains('-'))
     };
-    lesson.lesson().next.rsplit([' ', '.', '`']).find_map(full_name)
+    next.rsplit([' ', '.', '`']).find_map(full_name)
 }
 
 /// Returns the name of the built-in lesson with the same text as `scenario`.
@@ -65,14 +70,8 @@ impl Lesson {
     }
 
     fn read(name: &'static str, text: &str) -> Option<Self> {
-        let scenario = Scenario::read(text, name).ok()?;
+        let Listing { story, title, next, .. } = Listing::read(text);
         let chapter = name.split('-').next()?.parse().ok()?;
-        Some(Self {
-            name,
-            chapter,
-            title: scenario.lesson().title,
-            next: successor(&scenario),
-            description: scenario.story,
-        })
+        Some(Self { name, chapter, title, next: named_lesson(&next), description: story })
     }
 }

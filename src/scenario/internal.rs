@@ -13,6 +13,7 @@ pub use crate::fault::{
 };
 pub use crate::former::{former_versions, shipped_text};
 pub use crate::former_names::resolved_with_edits;
+pub use crate::listing::Listing;
 pub use crate::model::expectation::{demands_predictions, nearest_expectation};
 pub use crate::model::unsafe_settings::unsafe_setting;
 pub use crate::parser::vary::sampled_keys;

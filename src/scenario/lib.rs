@@ -36,6 +36,7 @@ mod former;
 mod former_names;
 #[doc(hidden)]
 pub mod internal;
+mod listing;
 mod model;
 mod parser;
 mod resolved;

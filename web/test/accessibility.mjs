@@ -110,7 +110,7 @@ export default {
     await activate("Crash b2");
     await shows("b2 crashes");
     await until(`${focused} === "b2"`);
-    await activate("Link between");
+    await activate("The link between");
     await activate("Close");
     await activate("Undo");
     await shows("Undone: Crash b2");

@@ -54,7 +54,7 @@ export default {
     await isSaved();
     // Another port has another storage in the browser.
     base = await start();
-    writeFileSync(join(cwd, "00-who-leads.toml"), 'faults = [{ at = "3s", crash = "b1" }]');
+    writeFileSync(join(cwd, "00-who-leads.toml"), 'faults = [{ at = "6s", crash = "b2" }, { at = "8s", crash = "b1" }]');
     assert.equal(learn("check", "00-who-leads").status, 0);
     await visit("#learn", base);
     assert.deepEqual(await passedCards(), ["00-who-leads", "06-durable"]);
@@ -64,7 +64,7 @@ export default {
   "two tabs keep each other's passes, also those that were earned before the files existed": () => asStudent(async ({ start, passes }) => {
     const base = await start();
     await visit("#learn", base);
-    const answer = 'faults = [{ at = "3s", crash = "b1" }]';
+    const answer = 'faults = [{ at = "6s", crash = "b2" }, { at = "8s", crash = "b1" }]';
     const earlier = { hasChosenName: true, passed: ["00-who-leads"], graded: { "00-who-leads": ["", answer] }, answers: { "00-who-leads.toml": answer } };
     await run(`localStorage.clear(); localStorage["tribunal-learn"] = ${json(json(earlier))}`);
     await visit("#learn/06-durable", base);

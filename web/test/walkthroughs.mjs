@@ -9,6 +9,7 @@ const isMoving = "document.querySelector('#panels svg').getAnimations({ subtree:
 async function stepTo(number) {
   await key("Home");
   for (let step = 0; step < number; step += 1) await key("ArrowRight");
+  await idle();
 }
 
 export default {
@@ -130,12 +131,13 @@ export default {
     await hasHash(/^#learn\/06-durable/);
     await click("Read:");
     await until("location.pathname.endsWith('06-acknowledgments.html') && document.readyState === 'complete'");
-    await go("lessons");
+    await visit("#lessons");
     await shows("✓ finished");
   },
 
   async "a wrong answer plays the run that refutes it, and a right answer stays"() {
     await visit("#learn/00-who-leads");
+    await click("Run it unchanged");
     await click("Show me");
     await until("document.getElementById('play').innerText === 'Pause'");
     await picture("exercise");
@@ -155,6 +157,7 @@ export default {
     await visit("#06-lost-ack");
     await finish();
     await click("Exercise:");
+    await click("Run it unchanged");
     await click("Show me");
     const [position, step] = await run("[scrollY, document.getElementById('position').value]");
     await until(`document.getElementById("position").value > ${step}`);
@@ -171,7 +174,8 @@ export default {
     await click("Continue without a name");
     await shows("Passed.");
     assert.equal(await run("JSON.parse(localStorage['tribunal-learn']).answers['06-durable.toml']"), answer);
-    await go("lessons");
+    // The served page reads all stored work at once, to import it.
+    if (isSingleFile) await go("lessons");
     await shows("could not be read");
     assert.ok(await run("Object.values(localStorage).includes('{\"finished\": 3')"));
   },

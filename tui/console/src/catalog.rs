@@ -1,10 +1,8 @@
 //! Groups the embedded scenarios by category for the home screen and the web page.
 
-use std::sync::LazyLock;
-
 use tribunal_core::config::nearest;
-use tribunal_core::scenario::{self, CHAOS, LESSONS, MUSEUM, Scenario, USE_CASES};
-use tribunal_core::sorted::SortedMap;
+use tribunal_core::scenario::internal::Listing;
+use tribunal_core::scenario::{self, CHAOS, LESSONS, MUSEUM, USE_CASES};
 
 /// The first step for a newcomer.
 pub const GETTING_STARTED: &str = "\
@@ -33,7 +31,10 @@ pub fn groups() -> Vec<ScenarioCategory> {
         about,
         choices: scenarios
             .iter()
-            .map(|(name, text)| Choice { name: (*name).to_owned(), story: description(name, text) })
+            .map(|(name, text)| Choice {
+                name: (*name).to_owned(),
+                story: Listing::read(text).story,
+            })
             .collect(),
     };
     vec![
@@ -44,23 +45,12 @@ pub fn groups() -> Vec<ScenarioCategory> {
     ]
 }
 
-fn description(name: &str, text: &str) -> String {
-    Scenario::read(text, name).map(|scenario| scenario.story).unwrap_or_default()
-}
-
 /// Returns the line that describes a built-in scenario in a list: the lesson's title, if it has
 /// one, and the first sentence of its description.
 #[must_use]
 pub fn summary(choice: &Choice) -> String {
-    static TITLES: LazyLock<SortedMap<&str, String>> = LazyLock::new(|| {
-        LESSONS
-            .iter()
-            .filter_map(|(name, text)| {
-                Some((*name, Scenario::read(text, name).ok()?.lesson().title))
-            })
-            .collect()
-    });
-    match TITLES.get(choice.name.as_str()).filter(|title| !title.is_empty()) {
+    let lesson = LESSONS.iter().find(|(name, _)| *name == choice.name);
+    match lesson.map(|(_, text)| Listing::read(text).title).filter(|title| !title.is_empty()) {
         Some(title) => format!("{title}: {}", first_sentence(&choice.story)),
         None => first_sentence(&choice.story).to_owned(),
     }

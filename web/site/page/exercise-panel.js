@@ -63,7 +63,7 @@ export class ExercisePanel {
   /** The fixed hint of the goal that the answer misses. */
   #goalHint = "";
   #text = element("textarea", { wrap: "off", spellcheck: false, autocapitalize: "off", ariaLabel: "Your answer, in TOML" });
-  #source = element("div", {}, this.#text, button("Check", () => this.#submitAnswer(), "primary"));
+  #source = element("div", {}, this.#text, button("Check", () => this.#submitAnswer(true), "primary"));
   #toggle = button("Edit as TOML", () => this.#showSource(this.#toggle.ariaExpanded !== "true"), "quiet");
   /**
    * The edits that wait for the simulator. `null` only rereads the text.
@@ -150,11 +150,12 @@ export class ExercisePanel {
     course.change((stored) => (stored.answers[this.#page?.task.file ?? ""] = this.#text.value));
   }
 
-  #submitAnswer() {
+  /** @param {boolean} [isOwn] whether the text becomes the student's stored answer */
+  #submitAnswer(isOwn = this.#page?.is_prediction) {
     // A button that disappears must not take the focus with it.
     if (document.activeElement === this.#submit) Object.assign(this.#feedback, { tabIndex: -1 }).focus({ preventScroll: true });
     this.#isSubmitted = true;
-    if (this.#page?.is_prediction || !this.#source.hidden) this.#edits.push(null);
+    if (isOwn) this.#edits.push(null);
     this.#regrade();
   }
 

@@ -3,7 +3,8 @@
 use std::sync::LazyLock;
 
 use tribunal_book as book;
-use tribunal_core::scenario::{CHAOS, Scenario, USE_CASES};
+use tribunal_core::scenario::internal::Listing;
+use tribunal_core::scenario::{CHAOS, USE_CASES, embedded};
 use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_course::learn::progress::CourseProgress;
 use tribunal_course::learn::{Exercise, Pack};
@@ -15,7 +16,7 @@ use tribunal_course::lessons::{LESSONS, Lesson};
 static APPLICATIONS: LazyLock<Vec<Entry>> = LazyLock::new(|| scenarios("Use cases", USE_CASES));
 static EXHIBITS: LazyLock<Vec<Entry>> = LazyLock::new(|| {
     let entry = |exhibit: book::Exhibit| {
-        let story = Scenario::embedded(exhibit.name)?.ok()?.story;
+        let story = Listing::read(embedded(exhibit.name)?.1).story;
         let mut entry = run(
             exhibit.name,
             exhibit.title,
@@ -149,14 +150,14 @@ fn continuation(progress: &Progress) -> Option<Entry> {
 
 fn scenarios(group: &'static str, files: &[(&str, &str)]) -> Vec<Entry> {
     let entry = |(name, text): &(&str, &str)| {
-        let scenario = Scenario::read(text, name).ok()?;
+        let scenario = Listing::read(text);
         let mut entry = run(name, name, &scenario.story);
         entry.group = group;
         // A run with random faults takes too long for a preview.
-        entry.diagram.take_if(|_| scenario.chaos.is_some());
-        Some(entry)
+        entry.diagram.take_if(|_| scenario.has_chaos);
+        entry
     };
-    files.iter().filter_map(entry).collect()
+    files.iter().map(entry).collect()
 }
 
 fn exercise(exercise: &Exercise, course: &CourseProgress) -> Entry {

@@ -85,10 +85,10 @@ fn ui_shows_regions_and_failed_links_between_them() {
     let has_line = |screen: &str, parts: &[&str]| {
         screen.lines().any(|line| parts.iter().all(|part| line.contains(part)))
     };
-    for size in ["60x16", "80x24", "140x40"] {
+    for (size, state) in [("60x16", "fenced"), ("80x24", "not in ISR"), ("140x40", "not in ISR")] {
         let screen = frame("10s", size);
         assert!(
-            has_line(&screen, &["b1 ", "west"]) && has_line(&screen, &["b3 ", "fenced"]),
+            has_line(&screen, &["b1 ", "west"]) && has_line(&screen, &["b3 ", state]),
             "{screen}"
         );
     }
@@ -101,8 +101,7 @@ fn ui_shows_regions_and_failed_links_between_them() {
     );
     let screen = frame("20s", "100x30");
     assert!(
-        has_line(&screen, &["b1 ", "west, lost power"])
-            && has_line(&screen, &["b3 ", "east, broker"]),
+        has_line(&screen, &["b1 ", "west ✖ lost power"]) && has_line(&screen, &["b3 ", "east"]),
         "{screen}"
     );
 }

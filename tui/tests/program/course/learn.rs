@@ -562,9 +562,8 @@ fn grade_command_finds_renamed_nested_and_utf16_submissions() {
     assert!(table.contains("skipped files that are not receipts: notes.txt"), "{table}");
 }
 
-/// If an answer changes after it has passed, it is graded again before its status is shown.
 #[test]
-fn changed_answer_is_regraded() {
+fn best_answer_counts_until_the_exercise_is_reset() {
     let student = Directory::empty();
     let answer = |ms: &str| {
         student
@@ -582,7 +581,14 @@ fn changed_answer_is_regraded() {
     };
     assert!(state().is_some_and(|line| line.starts_with("passed")));
     answer("8900");
-    assert!(state().is_some_and(|line| line.starts_with("failed")));
+    assert_eq!(student.learn(&["check", "01"]).0, 1);
+    assert!(state().is_some_and(|line| line.starts_with("passed")));
+    assert_eq!(student.learn(&["receipt", "sam"]).0, 0);
+    assert!(student.read("sam.receipt.toml").contains("7000"));
+    let (_, table) = student.learn(&["grade", "sam.receipt.toml", "--assignment", "shop"]);
+    assert!(table.contains("outside the assignment `shop`"), "{table}");
+    assert_eq!(student.learn(&["reset", "01-how-long", "--yes"]).0, 0);
+    assert!(state().is_some_and(|line| !line.starts_with("passed")));
     answer("7000");
     assert_eq!(student.learn(&["check", "01"]).0, 0);
     assert!(state().is_some_and(|line| line.starts_with("passed")));

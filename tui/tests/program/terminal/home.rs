@@ -100,3 +100,18 @@ fn museum_lists_every_exhibit_once_and_starts_each_symptom_with_current_kafka() 
     assert!(position("s8-clock-jump") < position("r1-truncate-hw"));
     assert_eq!(["05-pull", "05-two-seconds"].map(tribunal_site::page::chapter_number), ["5", "5b"]);
 }
+
+#[test]
+fn exercise_is_solved_on_its_screen_and_an_experiment_keeps_the_pass() {
+    let directory = Directory::empty();
+    let mut terminal = start(&directory, &["learn", "watch", "06-durable"]);
+    let task = press_and_wait(&mut terminal, "", "Enter to grade");
+    assert!(!task.contains('✗'), "{task}");
+    let missed = press_and_wait(&mut terminal, "\r", "✗");
+    assert!(missed.contains("★ leader"), "{missed}");
+    press_and_wait(&mut terminal, "\x1b[C\x1b[B\x1b[C", "Passed.");
+    press_and_wait(&mut terminal, "\x1b[C", "still counts");
+    terminal.press("q");
+    assert_eq!(terminal.wait_for_exit(), 0);
+    assert!(directory.read("tribunal-learn.txt").contains("passed 06-durable"));
+}

@@ -77,12 +77,8 @@ fn real(count: usize) -> f64 {
 fn prominence(section: &Section) -> f64 {
     let page = section.page;
     match page {
-        // The details of one run answer no general question.
-        _ if section.is_folded => match section.heading.as_str() {
-            "The run" | "The trace" | "The source code" | "Predict first" | "Exercises"
-            | "Experiments" => 0.6,
-            _ => 0.9,
-        },
+        // The details of one run or of the source code answer no general question.
+        "class-questions" | "source-tour" => 0.5,
         _ if section.heading == "Your turn" => 0.3,
         // An explanation of Kafka ranks above the tables that use the same words.
         "what-is-kafka" | "questions" | "short-answers" => 1.15,

@@ -23,8 +23,7 @@ pub struct Section {
     pub(super) row_names: String,
     /// The headings of the tables' columns, which are searched but are never an excerpt.
     pub(super) column_names: String,
-    /// Whether the section is among the details at the end of a chapter.
-    pub(super) is_folded: bool,
+
     level: Option<HeadingLevel>,
     start: usize,
 }
@@ -45,7 +44,7 @@ pub(super) fn sections(page: &'static str, markdown: &str) -> Vec<Section> {
     let mut column = "";
     let mut table_start = 0;
     let figures = crate::chapter::declarations(markdown);
-    let folds = markdown.find("\n<details>").filter(|_| !figures.is_empty());
+
     for (event, range) in Parser::new_ext(markdown, Options::ENABLE_TABLES).into_offset_iter() {
         if figures.iter().any(|figure| figure.range.contains(&range.start)) {
             continue;
@@ -57,7 +56,7 @@ pub(super) fn sections(page: &'static str, markdown: &str) -> Vec<Section> {
                         page,
                         level: Some(level),
                         start: range.start,
-                        is_folded: folds.is_some_and(|start| start < range.start),
+
                         ..Section::default()
                     };
                     done.push(std::mem::replace(&mut open, next));
@@ -130,15 +129,7 @@ pub fn section_range(markdown: &str, anchor: &str) -> Option<Range<usize>> {
     let first = rest.next()?;
     let end =
         rest.find(|section| section.level <= first.level).map_or(markdown.len(), |it| it.start);
-    // The line that opens the next fold belongs to the next section.
-    let last_line = markdown.get(..end)?.trim_end().rfind('\n').unwrap_or(end);
-    Some(
-        first.start..if markdown.get(last_line..)?.starts_with("\n<details>") {
-            last_line
-        } else {
-            end
-        },
-    )
+    Some(first.start..end)
 }
 
 #[cfg(test)]

@@ -62,7 +62,7 @@ fn make_room_for_reason(spans: &mut Vec<Span>, x: &dyn Fn(u64) -> i32) {
 impl Painter<'_> {
     pub(super) fn footer(&mut self, seated: &[Option<&Actor<'_>>]) {
         let mut y = self.places.footer;
-        if self.room.has_strip {
+        if self.places.has_strip {
             self.strip(seated, y);
             y += 1;
         }

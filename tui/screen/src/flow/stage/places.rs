@@ -95,6 +95,8 @@ pub(super) struct Places {
     pub lanes: i32,
     /// The first row of the lanes and the strip.
     pub footer: i32,
+    /// Whether a line lists the processes that have no box.
+    pub has_strip: bool,
 }
 
 impl Size {
@@ -251,6 +253,7 @@ impl Places {
             names: room.row_names,
             lanes,
             footer: 0,
+            has_strip: room.has_strip,
         };
         places.choose_columns(room);
         if room.wraps && grid.record_rows > 1 && grid.columns < NARROW {
@@ -265,8 +268,13 @@ impl Places {
         );
         stack.stable_sort_by_key(|(_, it)| (it.kind != Kind::Producer, it.kind == Kind::Consumer));
         // Before an actor is hidden, the stack takes the rows that a text can cover.
-        let most = grid.rows - i32::from(room.has_strip);
-        let height = places.choose_size(&mut stack, (available, most), room);
+        let all = stack.len();
+        let mut most = grid.rows - i32::from(room.has_strip);
+        let mut height = places.choose_size(&mut stack, (available, most), room);
+        if room.is_whole && stack.len() < all && !room.has_strip {
+            (places.has_strip, most) = (true, most - 1);
+            height = places.choose_size(&mut stack, (available - 1, most), room);
+        }
         let lanes = lanes.min(most - height).max(0);
         places.lanes = lanes;
         let side = |kind| {
@@ -285,8 +293,11 @@ impl Places {
         let top =
             if grid.record_rows > 1 || room.is_whole { 0 } else { (available - used).max(0) / 2 };
         (places.center.y, places.center.height) = (top, used);
-        places.footer =
-            if grid.record_rows > 1 { used } else { grid.rows - lanes - i32::from(room.has_strip) };
+        places.footer = if grid.record_rows > 1 {
+            used
+        } else {
+            grid.rows - lanes - i32::from(places.has_strip)
+        };
 
         let mut y = top + (used - height) / 2;
         for (index, actor) in stack {

@@ -171,12 +171,16 @@ impl Painter<'_> {
                     (None, _) => "record removed".to_owned(),
                 };
                 self.drawing.rect(Layer::Record, &class, area.inset(1, 2), 3);
-                self.toned(
-                    Area { y: area.center().1 - ROW / 2, height: ROW, ..area },
-                    text,
-                    *tone,
-                    true,
-                );
+                // The color identifies an owner whose name is wider than its band.
+                if color.is_none() || SMALL.width(text) <= area.width - 2 {
+                    let line = Area { y: area.center().1 - ROW / 2, height: ROW, ..area };
+                    self.toned(
+                        line.inset(if color.is_some() { 3 } else { 0 }, 0),
+                        text,
+                        *tone,
+                        true,
+                    );
+                }
             }
             Piece::Bracket { area, text, tone } => {
                 let area = cells.area(*area);

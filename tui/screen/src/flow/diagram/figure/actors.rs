@@ -164,7 +164,9 @@ impl Builder<'_> {
             let timers =
                 Vec::from_iter(details.filter(|it| matches!(it, Detail::Timer(_))).cloned());
             object.details.extend(timers);
+            let shows_distances = self.is_whole() && !self.flow.regions.is_empty();
             object.details.retain(|detail| match detail {
+                Detail::Text(Label { tone: Tone::Dim, .. }) => shows_distances,
                 Detail::Text(label) => matches!(label.tone, Tone::Bad | Tone::Leader),
                 other => matches!(other, Detail::Timer(_)),
             });
