@@ -1,5 +1,7 @@
 //! Embeds the book's pages, so that `tribunal book 06-acknowledgments` works in any directory.
 
+use std::sync::LazyLock;
+
 /// Embeds the text of a file in `book/src`.
 macro_rules! book_file {
     ($path:literal) => {
@@ -33,6 +35,11 @@ pub enum Entry {
 
 /// Returns the entries in the table of contents.
 pub fn contents() -> impl Iterator<Item = Entry> {
+    static ENTRIES: LazyLock<Vec<Entry>> = LazyLock::new(|| parse_contents().collect());
+    ENTRIES.iter().copied()
+}
+
+fn parse_contents() -> impl Iterator<Item = Entry> {
     SUMMARY.lines().skip(1).filter_map(|line| match line.strip_prefix("# ") {
         Some(part) => Some(Entry::Part(part)),
         None => {
@@ -123,7 +130,9 @@ pub struct MovedPage {
 
 /// Returns the redirects for whole pages that are listed in `book/src/moved.tsv`.
 pub fn redirects() -> impl Iterator<Item = MovedPage> {
-    redirect_table().filter(|moved| !moved.old.contains('#'))
+    static MOVED: LazyLock<Vec<MovedPage>> =
+        LazyLock::new(|| redirect_table().filter(|moved| !moved.old.contains('#')).collect());
+    MOVED.iter().copied()
 }
 
 /// Returns the redirects for sections, each with the section's former anchor.
