@@ -11,7 +11,7 @@ cd "$directory"
 export TRIBUNAL_PROGRESS=$directory/progress TIMEFORMAT='%U %S'
 
 # The home screen needs a terminal. It uses no CPU while it waits to be stopped.
-home() { script --quiet --command "stty rows 24 cols 80; timeout --foreground -s KILL 2 $(printf %q "$1")" /dev/null < <(sleep 3); }
+home() { script --quiet --command "stty rows 24 cols 80; timeout --foreground -s KILL 2 $(printf %q "$1")" /dev/null </dev/null; }
 list() { "$1" --list scenarios; }
 book() { "$1" book --search lag; }
 lesson() { "$1" watch 06-lost-ack --snapshot 80x24; }

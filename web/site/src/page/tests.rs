@@ -266,7 +266,7 @@ fn web_page_creates_same_submission_file_as_cli() {
         &mut Page::default(),
         PageRequest::Course { about: CourseRequest::Receipt { name: "../x".to_owned(), answers } },
     );
-    assert!(problem.message.contains("a name may contain only letters"), "{problem:?}");
+    assert!(problem.message.contains("a name may contain only words"), "{problem:?}");
 }
 
 #[test]

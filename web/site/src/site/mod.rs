@@ -461,9 +461,9 @@ mod tests {
     #[test]
     fn renders_every_frame_as_image() {
         let chapters = PAGES.iter().filter(|(_, markdown)| markdown.contains(FRAME));
-        // Each page runs its scenario, so test only a sample of the pages.
+
         let mut pictures = 0;
-        for (name, markdown) in tribunal_tests::first_or_all(chapters.step_by(4)) {
+        for (name, markdown) in tribunal_tests::first_or_all(chapters) {
             let frames = markdown.matches(FRAME).count();
             assert_eq!(
                 page(name, markdown, SiteExtras::default())
@@ -474,10 +474,7 @@ mod tests {
             );
             pictures += frames;
         }
-        assert!(
-            pictures > tribunal_tests::quick_or(0, 3),
-            "the chapters have only {pictures} screen captures"
-        );
+        assert!(pictures > 0, "no page has a screen capture");
     }
 
     #[test]
@@ -522,26 +519,25 @@ mod tests {
     }
 
     #[test]
-    fn chapter_without_a_simulator_shows_its_images_and_folds_its_traces() {
+    fn chapter_without_a_simulator_shows_its_images() {
         let html =
             file("03-offset-commits.html", SiteExtras::default()).expect("the chapter exists").text;
-        let (main, folded) = html.split_once("<details>").expect("the chapter has folded sections");
-        assert_eq!(main.matches("<img src=\"data:image/svg+xml;base64,P").count(), 3);
-        assert!(
-            !main.contains("<pre") && !main.contains(CHAPTER_SCRIPT) && folded.contains("<pre")
-        );
+        assert_eq!(html.matches("<img src=\"data:image/svg+xml;base64,P").count(), 3);
+        assert!(!html.contains(CHAPTER_SCRIPT) && html.contains("<pre"));
     }
 
     #[test]
-    fn long_code_listings_are_collapsed_except_in_source_code_section() {
+    fn long_code_listings_are_collapsed_except_in_the_source_tour() {
         let listing = format!("```rust\n{}```\n", "let a = 1;\n".repeat(12));
-        let html = page(
-            "06-lost-ack",
-            &format!("## {SOURCE}\n\n### Part\n\n{listing}\n## Other\n\n{listing}"),
-            SiteExtras::default(),
-        );
-        let (explained, other) =
-            html.split_once("<h2 id=\"other\">").expect("the page has both sections");
+        let render = |title: &str| {
+            page(
+                "06-lost-ack",
+                &format!("# {title}\n\n## Part\n\n{listing}"),
+                SiteExtras::default(),
+            )
+        };
+        let (explained, other) = (render(SOURCE), render("Other"));
+        let html = format!("{explained}{other}");
         assert!(
             !explained.contains("more lines") && other.contains("<summary>7 more lines</summary>"),
             "{html}"

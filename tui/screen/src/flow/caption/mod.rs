@@ -421,7 +421,21 @@ impl CaptionWriter<'_> {
                 text += &format!(" An acknowledgment takes {}.", join_names(&latencies));
             }
         }
+        if text.len() == writes {
+            text.extend(self.skew());
+        }
         text
+    }
+
+    /// Names a partition that has far more than its share of many records.
+    fn skew(&self) -> Option<String> {
+        let rows = self.flow.participants.partition_rows.iter().filter(|it| !it.is_internal);
+        let ends = Vec::from_iter(
+            rows.filter_map(|row| Some(self.view.partition(row.id)?.leader()?.end.0)),
+        );
+        let (total, most) = (ends.iter().sum::<u64>(), ends.iter().max()?);
+        (self.flow.history.written.len() == 1 && ends.len() > 2 && total >= 100 && 2 * most > total)
+            .then(|| format!(" The fullest partition has {most} of all {total} records."))
     }
 
     /// Says what retention has done, if the run is about that.

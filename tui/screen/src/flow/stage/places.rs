@@ -147,6 +147,10 @@ impl Size {
 /// Keeps the `limit` actors that the captions name most often, in their order.
 fn keep_mentioned(actors: &mut Vec<(usize, &Reservation)>, limit: usize) {
     actors.stable_sort_by_key(|(_, it)| Reverse(it.mentions));
+    // The clients of a crowded stage must not displace its last log.
+    let log =
+        actors.iter().find(|(_, it)| matches!(it.kind, Kind::Replica | Kind::Log)).map(|it| it.0);
+    actors.stable_sort_by_key(|(index, _)| Some(*index) != log);
     actors.truncate(limit);
     actors.stable_sort_by_key(|(index, _)| *index);
 }

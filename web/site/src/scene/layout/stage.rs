@@ -79,8 +79,19 @@ impl Painter<'_> {
         }
         // A box has precedence over a name.
         let (boxes, names): (Vec<_>, Vec<_>) = objects.into_iter().partition(|it| it.1.height > 1);
-        for (id, area) in boxes.into_iter().chain(names) {
-            self.object_hotspot(id, cells.area(area));
+        for (id, area) in boxes.iter().chain(&names) {
+            self.object_hotspot(*id, cells.area(*area));
+        }
+        // A broker without a box of its own is named at the top of the log that it leads.
+        let panels = self.diagram.figure.iter().flat_map(|it| &it.panels);
+        for (partition, process) in
+            panels.flat_map(|it| &it.rows).filter_map(|it| it.partition.zip(it.process))
+        {
+            let has = |wanted| boxes.iter().chain(&names).find(|(id, _)| *id == wanted);
+            let own = ObjectId::Process(process);
+            if let (Some((_, area)), None) = (has(ObjectId::Partition(partition)), has(own)) {
+                self.object_hotspot(own, cells.area(stage::Area { height: 1, ..*area }));
+            }
         }
         for movement in moves {
             let class =
@@ -286,8 +297,9 @@ impl Painter<'_> {
         );
         // Names in adjacent rows cannot each have a target of that size.
         let is_process = |it: &&Hotspot| matches!(it.subject, Subject::Process(_));
-        if self.drawing.hotspots.iter().filter(is_process).any(|it| it.area.overlaps(hotspot.area))
-        {
+        let is_in_the_way =
+            |it: &Hotspot| it.subject == hotspot.subject || it.area.overlaps(hotspot.area);
+        if self.drawing.hotspots.iter().filter(is_process).any(is_in_the_way) {
             return;
         }
         // The records and the wires of a box lie on top of it.
