@@ -295,13 +295,9 @@ fn measure_goal(
         meter.observe(goal, scenario, &outcome);
         outcome
     };
-    let needs_events = !goal.values.is_empty()
-        || !goal.keys_in_order.is_empty()
-        || !goal.orders.is_empty()
-        || !goal.tallies.is_empty()
-        || goal.counts.contains_key(REBALANCES);
+
     let fails = |scenario: &Scenario, seed| {
-        first_violation(goal, scenario, &run_trial(scenario, seed, needs_events)).is_some()
+        first_violation(goal, scenario, &run_trial(scenario, seed, needs_events(goal))).is_some()
     };
     if goal.seeds == 0 {
         run.seed = answer.seed.unwrap_or(scenario.seed);
@@ -391,6 +387,14 @@ fn measure_goal(
         incident::explain(&mut failure, &found.evidence, &scenario, &outcome);
     }
     Ok(goal_result(Some(failure), None))
+}
+
+fn needs_events(goal: &Goal) -> bool {
+    !goal.values.is_empty()
+        || !goal.keys_in_order.is_empty()
+        || !goal.orders.is_empty()
+        || !goal.tallies.is_empty()
+        || goal.counts.contains_key(REBALANCES)
 }
 
 /// Evaluates a goal that needs no run, and describes how the answer fails it.

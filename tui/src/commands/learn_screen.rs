@@ -137,8 +137,8 @@ impl ExerciseScreen<'_> {
         pane.put(1, 0, &self.exercise.title, theme::strong());
         let mut y = 1;
         for (index, goal) in self.exercise.goal_texts().iter().enumerate() {
-            let results = self.report.iter().flatten().flat_map(|it| it.goals.get(index));
-            let (sign, style) = match results.filter(|it| !it.is_skipped()).last() {
+            let mut results = self.report.iter().flatten().flat_map(|it| it.goals.get(index));
+            let (sign, style) = match results.rfind(|it| !it.is_skipped()) {
                 None => ("○", theme::text()),
                 Some(result) if result.miss.is_none() => ("✓", theme::text().fg(theme::GOOD)),
                 Some(_) => ("✗", theme::fault()),

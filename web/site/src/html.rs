@@ -73,7 +73,7 @@ const STYLE_SHEETS: [(&str, &str); 6] =
 
 /// The parts of the site, with the URL fragment of each. The book is a separate set of files.
 const SECTIONS: [(&str, &str); 2] = [("Playground", "play"), ("Museum", "museum")];
-/// The parts that stand in for the course if the page is passed on without the book.
+/// The parts that replace the course if the page is passed on without the book.
 const WITHOUT_BOOK: [(&str, &str); 2] = [("Lessons", "lessons"), ("Exercises", "learn")];
 
 /// Returns the media type and the contents of a file that the served page loads.

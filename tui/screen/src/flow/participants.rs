@@ -173,7 +173,7 @@ impl Participants {
             match &event.fact {
                 Fact::Log(fact) => self.observe_log(fact, names),
                 Fact::Replica(tribunal_core::event::ReplicaFact::ReadReplicaChosen { .. }) => {
-                    self.has_read_replicas = true
+                    self.has_read_replicas = true;
                 }
                 Fact::Client(ClientFact::ServiceLogged { .. }) => self.output.push(event.step),
                 _ if is_final_read(event) => {}

@@ -36,7 +36,7 @@ fn figure(figure: &Declaration<'_>) -> String {
     )
 }
 
-/// Returns the attributes that tell the script what a reader must do to finish a page.
+/// Returns the attributes from which the script reads what a reader must do to finish a page.
 pub(super) fn tasks(page: &str) -> &'static str {
     static TASKS: LazyLock<Vec<(&str, String)>> = LazyLock::new(|| {
         let attributes = |markdown: &str| {

@@ -451,7 +451,7 @@ impl Builder<'_> {
     }
 
     /// Names a record by its key. If a short run repeats a generated key, the record's number among
-    /// those of its key tells them apart.
+    /// those of its key distinguishes them.
     pub(super) fn key_label(&self, key: &bytes::Bytes, digest: Digest) -> String {
         let (history, text) = (&self.flow.history, label(key));
         let is_ambiguous = self.flow.is_low_traffic

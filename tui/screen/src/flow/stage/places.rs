@@ -146,7 +146,7 @@ impl Size {
 
 /// Keeps the `limit` actors that the captions name most often, in their order.
 fn keep_mentioned(actors: &mut Vec<(usize, &Reservation)>, limit: usize) {
-    actors.stable_sort_by_key(|(_, it)| Reverse(it.mentions));
+    actors.stable_sort_by_key(|(_, it)| Reverse((it.is_main, it.mentions)));
     // The clients of a crowded stage must not displace its last log.
     let log =
         actors.iter().find(|(_, it)| matches!(it.kind, Kind::Replica | Kind::Log)).map(|it| it.0);

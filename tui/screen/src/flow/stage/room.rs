@@ -53,6 +53,8 @@ pub(super) struct Reservation {
     pub min_width: i32,
     /// The number of steps whose caption names the actor.
     pub mentions: usize,
+    /// Whether the actor is the log of the main partition in the whole cluster.
+    pub is_main: bool,
     pub has_buttons: bool,
 }
 
@@ -129,6 +131,7 @@ impl Reservation {
             packed_width: actor.details.iter().map(|it| details::full_width(it) + 2).sum(),
             min_width: actor.details.iter().map(details::min_width).max().unwrap_or(0),
             mentions: actor.is_named.into(),
+            is_main: false,
             has_buttons: false,
         }
     }
@@ -217,6 +220,7 @@ impl Room {
             (reserved.lines, reserved.min_width) = (WHOLE_LINES, WHOLE_WIDTH);
             reserved.packed_width = if actor.process.is_some() { VOTER_WIDTH } else { 0 };
             reserved.mentions += usize::from(actor.is_down);
+            reserved.is_main = actor.kind == Kind::Log && actor.partition == figure.main;
             reserved.has_buttons =
                 figure.is_live && actor.process.is_some() && actor.kind != Kind::Log;
         }

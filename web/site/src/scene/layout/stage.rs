@@ -82,7 +82,7 @@ impl Painter<'_> {
         for (id, area) in boxes.iter().chain(&names) {
             self.object_hotspot(*id, cells.area(*area));
         }
-        // A broker without a box of its own is named at the top of the log that it leads.
+        // A broker without a separate box is named at the top of the log that it leads.
         let panels = self.diagram.figure.iter().flat_map(|it| &it.panels);
         for (partition, process) in
             panels.flat_map(|it| &it.rows).filter_map(|it| it.partition.zip(it.process))

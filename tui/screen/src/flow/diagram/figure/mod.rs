@@ -92,6 +92,7 @@ impl Builder<'_> {
             partitions: internal + sizes.sum::<u32>() as usize,
             has_replicas: cast.logs == Logs::Replicas,
             has_several_logs: cast.logs == Logs::Several,
+            main: sources.iter().find(|it| it.index == self.focus.main).map(|it| it.row.id),
             named_partitions: self
                 .focus
                 .subject

@@ -31,6 +31,8 @@ pub struct Figure {
     pub(crate) has_replicas: bool,
     /// Whether each partition has a separate box, instead of one box for that of each step.
     pub(crate) has_several_logs: bool,
+    /// The partition that the step is about, or that the user has selected.
+    pub(crate) main: Option<TopicPartition>,
     /// The partitions that the caption names, each with its name and its leader.
     pub(crate) named_partitions: Vec<(TopicPartition, Label)>,
     pub(crate) lanes: Vec<crate::flow::lanes::Lane>,
