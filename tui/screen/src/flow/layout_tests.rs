@@ -224,6 +224,7 @@ fn every_step_of_every_exhibit_is_complete_and_has_no_overlap() {
 #[test]
 #[ignore = "slow"]
 fn random_faults_cause_no_overlap_in_any_arrangement_or_size() {
+    let mut found = Vec::new();
     for name in ["shares", "transactions", "quorum"] {
         let mut model =
             read(tribunal_core::scenario::embedded(name).expect("the scenario is built in").1);
@@ -233,11 +234,8 @@ fn random_faults_cause_no_overlap_in_any_arrangement_or_size() {
             for arrangement in [Arrangement::Brokers, Arrangement::Topics, Arrangement::Quorum] {
                 model.selection.arrangement = Some(arrangement);
                 let size = (48 + index * 37 % 110, 8 + index * 7 % 30);
-                assert_eq!(
-                    problems(&model, size),
-                    [""; 0],
-                    "{name} at {step}, {arrangement:?}, {size:?}"
-                );
+                let place = |it| format!("{name} at {step}, {arrangement:?}, {size:?}: {it}");
+                found.extend(problems(&model, size).into_iter().map(place));
             }
             model.selection.arrangement = None;
             for figure in FigureKind::ALL {
@@ -254,6 +252,7 @@ fn random_faults_cause_no_overlap_in_any_arrangement_or_size() {
             model.selection.figure = None;
         }
     }
+    assert!(found.is_empty(), "{}", found.join("\n"));
 }
 
 #[test]

@@ -18,6 +18,8 @@ use crate::panes::canvas::width;
 
 /// The width below which the actors form one stack.
 const NARROW: i32 = 66;
+/// The columns that the logs of the whole cluster need between the clients.
+const WHOLE_LOGS_MIN: i32 = 24;
 const LANES_MAX: i32 = 4;
 const NODE_WIDTH: i32 = 13;
 const NODE_WIDTH_MAX: i32 = 30;
@@ -198,6 +200,9 @@ impl Places {
             return Self::arranged(room, grid, [true; 2]);
         }
         let mut best = Self::arranged(room, grid, [false; 2]);
+        if room.is_whole && best.center.width < WHOLE_LOGS_MIN {
+            return Self::arranged(room, grid, [true; 2]);
+        }
         for stacks in [[true, false], [true; 2]] {
             if room.is_whole || best.center.width - best.names >= room.log_width() {
                 break;

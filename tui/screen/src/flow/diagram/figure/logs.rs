@@ -275,6 +275,14 @@ impl Builder<'_> {
                 .to_owned(),
             );
         }
+        // Among all partitions, no marker below the log says that it lacks a leader.
+        if self.is_whole() && source.view.leader().is_none() && replica.broker == source.main.broker
+        {
+            let sign = if replica.is_up { "" } else { "✖ " };
+            role = bad(format!("{}, no leader", role.text()))
+                .or(format!("{sign}no leader"))
+                .or("no ★");
+        }
         let region = self.flow.regions.iter().find(|region| region.machines.contains(&process));
         let name = region.map_or_else(
             || strong(&log.broker),
