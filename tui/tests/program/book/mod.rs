@@ -326,6 +326,7 @@ fn pages_of_the_manual_are_short() {
             - 3 * generated_blocks(&text).len();
         let is_reference = [
             "events.md",
+            "glossary.md",
             "scenario-format.md",
             "settings.md",
             "source-tour.md",

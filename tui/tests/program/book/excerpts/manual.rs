@@ -23,4 +23,60 @@ pub const MANUAL: &[Excerpt] = &[
         "check book/scenarios/lost-write.edn",
         &[("violated ", "value 2"), line("FAILED: ")],
     ),
+    excerpt("manual-fixed.txt", "run 06-lost-ack --set producer.shop.acks=all", &[]),
+    excerpt(
+        "manual-wait.txt",
+        "explain shop.toml --seed 0x4e",
+        &[("received no acknowledgment", "  Note ")],
+    ),
+    excerpt(
+        "manual-verdict.txt",
+        "run shop.toml --seed 0x4e --set producer.checkout.acks=1",
+        &[("Records  ", "LOSS ALLOWED: ")],
+    ),
+    excerpt(
+        "manual-first-pass.txt",
+        "explore shop.toml --require acknowledged-records-survive --require order-per-key",
+        &[("✓ acknowledged", "✓ order-per-key"), ("shop: 100 seeds", "PASSED: ")],
+    ),
+    excerpt(
+        "manual-first-fail.txt",
+        "explore shop.toml --require acknowledged-records-survive --set \
+         producer.checkout.acks=1",
+        &[],
+    ),
+    excerpt(
+        "manual-first-run.txt",
+        "run shop.toml --seed 0x4e --require acknowledged-records-survive --set \
+         producer.checkout.acks=1",
+        &[("Violation of", "  Cost "), line("FAILED: ")],
+    ),
+    excerpt("manual-guarantees.txt", "--list guarantees", &[]),
+    excerpt(
+        "manual-search.txt",
+        "explore safe-settings --seeds 0..30 --set producer.shop.acks=1",
+        &[],
+    ),
+    excerpt(
+        "manual-shrink.txt",
+        "shrink shop.toml --seed 0x4e --require acknowledged-records-survive --set \
+         producer.checkout.acks=1",
+        &[],
+    ),
+    excerpt(
+        "manual-exhaustive.txt",
+        "explore examples/exhaustive/replicas.toml --exhaustive 1",
+        &[line("PASSED: ")],
+    ),
+    excerpt(
+        "manual-import.txt",
+        "import book/scenarios/server.properties book/scenarios/shop.properties \
+         book/scenarios/topics.txt",
+        &[("# Used", "Use --kafka"), ("[cluster]", "assignment = ")],
+    ),
+    excerpt(
+        "manual-week.txt",
+        "run tests/data/long-runs/week.toml",
+        &[line("sends \"Bob\""), ("hours later", "deletes a segment"), ("Records  ", "PASSED: ")],
+    ),
 ];
