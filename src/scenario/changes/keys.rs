@@ -3,11 +3,12 @@
 
 use std::sync::Arc;
 
-use crate::error::ScenarioError;
+use crate::changes::paths::write_setting;
+use crate::error::{ScenarioError, SourceText};
 use crate::model::types::{Expectation, Scenario, ScenarioKind};
 use crate::parser::expect::CHECKS;
 use crate::parser::read::{DEFAULT_SEED, Reader};
-use crate::value::{Document, seed_literal};
+use crate::value::{Document, Key, Literal, seed_literal};
 use tribunal_model::protocol::NewTopic;
 
 /// Returns the keys of a scenario, with its current seed but without its `--set` overrides. Returns
@@ -32,6 +33,15 @@ pub fn resolve(
 ) -> Result<Scenario, ScenarioError> {
     let reader = Reader { context: original.resolved().context, ..Reader::new("small.toml") };
     reader.read(&Arc::new(keys.compact(topics)))
+}
+
+/// Writes a setting in the syntax of `--set` into the table that it names. Returns `None` if no
+/// table has that name.
+#[must_use]
+pub fn with_setting(keys: &Document, setting: &str, value: &Literal) -> Option<Document> {
+    let mut root = keys.root().clone();
+    write_setting(SourceText::new("--set", setting), &mut root, &Key::new(setting), value).ok()?;
+    Some(Document::from_entries(root.iter()))
 }
 
 /// Replaces the `[expect]` table, or removes it if the expectation is not stated.

@@ -58,7 +58,7 @@ pub(crate) struct Key {
 }
 
 impl Key {
-    pub(super) fn new(name: impl Into<Arc<str>>) -> Self {
+    pub(crate) fn new(name: impl Into<Arc<str>>) -> Self {
         Self { name: name.into(), spelling: None, span: 0..0 }
     }
 }

@@ -82,8 +82,9 @@ pub fn shrink_by(
     let Some(kind) = original.kind else {
         return Err(ShrinkError::NotShown { seed, shows: Vec::new() });
     };
-    let evaluate = |candidate: &Scenario, limit: u64| {
-        let outcome = test(candidate);
+    let evaluate = |candidate: &Scenario, seed: u64, limit: u64| {
+        let reseeded = (seed != candidate.seed).then(|| candidate.with_seed(seed).ok()).flatten();
+        let outcome = test(reseeded.as_ref().unwrap_or(candidate));
         let is_same = outcome.kind.as_ref() == Some(&kind) && outcome.events <= limit;
         (
             is_same.then(|| Measurement { events: outcome.events, ..Measurement::default() }),

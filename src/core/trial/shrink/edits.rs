@@ -2,7 +2,7 @@
 //! The search runs the candidates to see which ones still fail.
 
 use crate::scenario::fault_kinds::{Bounds, Ending, FaultKind};
-use crate::scenario::internal::as_integer;
+use crate::scenario::internal::{as_integer, with_setting};
 use crate::scenario::{Document, Literal, read_time};
 use crate::time::Duration;
 
@@ -23,6 +23,9 @@ pub(super) const LISTS: [&str; 10] = [
 
 /// The units to which times are rounded, in microseconds, largest first.
 const ROUNDING_UNITS: [u64; 4] = [1_000_000, 100_000, 10_000, 1_000];
+
+/// The largest number that is also reduced in steps of one.
+const SMALL_NUMBER: i64 = 8;
 
 /// Returns candidate scenarios that each omit `size` consecutive elements of `list`, along with
 /// everything that refers to those elements.
@@ -87,6 +90,18 @@ pub(super) fn without_bounds(keys: &Document) -> Document {
         }
     });
     plain
+}
+
+/// Returns candidate scenarios that each move a `[[vary]]` entry with a single value into the table
+/// that it sets, where a reader expects it.
+pub(super) fn with_settings_in_tables(keys: &Document) -> Vec<Document> {
+    let moved = keys.tables("vary").enumerate().filter_map(|(index, entry)| {
+        let [value]: [Literal; 1] = entry.list("values").try_into().ok()?;
+        let mut moved = with_setting(keys, entry.string("setting")?, &value)?;
+        moved.set_list("vary", without_indexes(&keys.list("vary"), &[index]));
+        Some(moved)
+    });
+    moved.collect()
 }
 
 /// Returns a topic's name or a client's ID.
@@ -179,7 +194,9 @@ fn value_variations(value: &Literal, removes: bool, simplify: &Simplify) -> Vec<
 
 fn simpler_values(value: &Literal) -> Vec<Literal> {
     if let Some(number @ 2..) = as_integer(value) {
-        let mut smaller = vec![1, number / 2, number - 1];
+        // Steps of one would take a run for each of a setting's bytes or milliseconds.
+        let mut smaller = vec![1, number / 2];
+        smaller.extend((number <= SMALL_NUMBER).then_some(number - 1));
         smaller.dedup();
         return smaller.into_iter().map(Literal::from).collect();
     }
@@ -194,11 +211,32 @@ fn simpler_values(value: &Literal) -> Vec<Literal> {
 }
 
 /// Returns candidate scenarios that end sooner, shortest first. Faults and admin commands that
-/// would start after the new end are removed.
-pub(super) fn with_shorter_duration(keys: &Document) -> Vec<Document> {
+/// would start after the new end are removed. No candidate ends before `failed_at`, because its run
+/// would be the same up to its end.
+pub(super) fn with_shorter_duration(keys: &Document, failed_at: Option<Duration>) -> Vec<Document> {
     let Some(duration) = time_of(keys, "duration") else { return Vec::new() };
-    let parts = [1, 2, 4, 6, 8, 9].map(|tenths| Duration(duration.0 * tenths / 10));
-    parts.into_iter().map(|end| truncate_at(keys, end)).collect()
+    let mut ends = Vec::from([1, 2, 4, 6, 8, 9].map(|tenths| duration.0 * tenths / 10));
+    if let Some(Duration(failed_at)) = failed_at {
+        // After another edit, the failure may come a little later.
+        let first = (failed_at + failed_at / 32).next_multiple_of(100_000);
+        ends.retain(|end| *end > first);
+        ends.splice(..0, (first <= duration.0 / 20 * 19).then_some(first));
+    }
+    ends.into_iter().map(|end| truncate_at(keys, Duration(end))).collect()
+}
+
+/// Returns a scenario with only the faults of the last `window` of the run. They begin when the first
+/// fault did, so that the cluster has as much time to start.
+pub(super) fn with_last_faults(keys: &Document, window: Duration) -> Option<Document> {
+    let start = Duration(time_of(keys, "duration")?.0.checked_sub(window.0)?);
+    let times = Vec::from_iter(keys.tables("faults").filter_map(|fault| time_of(&fault, "at")));
+    let first = *times.iter().min()?;
+    let first_kept = times.into_iter().filter(|at| *at >= start).min()?;
+    let shift = (first_kept.0 - first.0) / 100_000 * 100_000;
+    let mut later = keys.clone();
+    later.retain_tables("faults", |fault| time_of(fault, "at").is_none_or(|at| at >= start));
+    shift_after(&mut later, first, Duration(shift));
+    (shift > 0).then_some(later)
 }
 
 pub(super) fn time_of(table: &Document, key: &str) -> Option<Duration> {

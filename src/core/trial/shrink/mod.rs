@@ -48,7 +48,7 @@ pub(super) use self::schedule::{
 };
 #[doc(hidden)]
 pub use self::scripted::scripted as fault_document;
-use self::search::{BUDGET, Measurement, Search};
+use self::search::{BUDGET, Search};
 use self::start::keys_for_seed;
 use self::symptom::{RunConfig, Symptom};
 pub(super) use self::workload::shrink_workload;
@@ -271,17 +271,16 @@ pub fn shrink_until(
             Duration::from_millis(wait.as_millis())
         ));
     }
-    let evaluate = |candidate: &Scenario, limit: u64| {
+    let evaluate = |candidate: &Scenario, seed: u64, limit: u64| {
         // An earlier edition has other rules and defaults, so its failure could need another fix.
         if followed_check(scenario).is_some() && candidate.edition != scenario.edition {
             return (None, 0);
         }
-        let (summary, cost) = symptom.test(candidate, limit);
-        (summary.map(|summary| Measurement::from_run(candidate, &summary)), cost)
+        symptom.test(candidate, seed, limit)
     };
     let measurement = resolve(&keys, scenario, &[])
         .ok()
-        .and_then(|candidate| evaluate(&candidate, u64::MAX).0)
+        .and_then(|candidate| evaluate(&candidate, seed, u64::MAX).0)
         .ok_or(ShrinkError::NotInText)?;
     let mut runner = Runner::new(jobs, BUDGET);
     runner.is_canceled = is_canceled;

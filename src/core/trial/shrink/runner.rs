@@ -3,6 +3,7 @@
 //! Invariant: the result does not depend on the number of threads.
 
 use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::sorted::SortedMap;
 use crate::trial::explore::{Plan, explore};
@@ -42,11 +43,16 @@ impl Runner<'_> {
             self.is_stopped = true;
             return None;
         }
+        // A thread does not wait for the results of the others, so it must not run further ahead.
+        let first_found = AtomicU64::new(u64::MAX);
         let run_candidate = |index: u64| {
-            usize::try_from(index)
-                .ok()
-                .and_then(|index| candidates.get(index))
-                .map_or((None, 0), run)
+            let is_needed = index < first_found.load(Ordering::Relaxed);
+            let candidate = usize::try_from(index).ok().and_then(|index| candidates.get(index));
+            let (result, cost) = candidate.filter(|_| is_needed).map_or((None, 0), run);
+            if result.is_some() {
+                first_found.fetch_min(index, Ordering::Relaxed);
+            }
+            (result, cost)
         };
         let plan = Plan { jobs: self.jobs, ..Plan::from_seeds(0..candidates.len() as u64) };
         let mut results = SortedMap::new();

@@ -2,15 +2,17 @@
 //! preserves the failure.
 
 use std::ops::ControlFlow;
+use std::sync::OnceLock;
 
 use super::runner::Runner;
 use super::scripted::with_scripted_faults;
 use super::{Size, edits};
 use crate::choice::Pin;
-use crate::scenario::internal::{resolve, same_values};
+use crate::scenario::internal::{resolve, same_values, seed_literal};
 use crate::scenario::{Document, Scenario};
 use crate::sim::host::RunSummary;
 use crate::sim::world::World;
+use crate::time::Duration;
 use crate::trial::Trial;
 use crate::trial::verdict::RecoveryStatus;
 
@@ -23,6 +25,10 @@ const PINS_MAX: usize = 8;
 /// The number of alternative seeds to try for each edit. A fault that is needed with one seed may
 /// be unnecessary with another seed.
 const OTHER_SEEDS: usize = 12;
+/// The number of alternative seeds for the edits that are many, or whose runs are long.
+const FEW_SEEDS: usize = 3;
+/// The number of faults that are cheaper to test one by one than to select by their time.
+const FEW_FAULTS: usize = 6;
 /// The total number of events that the search may simulate. Simulating this many events takes about
 /// 30 seconds on two fast cores.
 pub(super) const BUDGET: u64 = 40_000_000;
@@ -31,6 +37,8 @@ pub(super) const BUDGET: u64 = 40_000_000;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Measurement {
     pub(super) events: u64,
+    /// The time of the violation, if the failure has one.
+    pub(super) failed_at: Option<Duration>,
     pub(super) random_faults: usize,
     /// The indexes of the scripted faults that never fired, matched no process or had no effect.
     pub(super) unused_faults: Vec<usize>,
@@ -47,6 +55,7 @@ impl Measurement {
             scenario.pins.iter().enumerate().filter(|(_, pin)| summary.unmet_pins.contains(pin));
         Self {
             events: summary.events,
+            failed_at: None,
             random_faults: summary.faults.iter().filter(|fault| fault.is_random).count(),
             unused_faults: unused_faults.map(|(index, _)| index).collect(),
             unused_pins: unused_pins.map(|(index, _)| index).collect(),
@@ -58,10 +67,11 @@ impl Measurement {
     }
 }
 
-/// A function that runs a candidate scenario, and measures the run if it reproduces the failure
-/// within the given number of events. The function also returns the number of events that it
+/// A function that runs a candidate scenario with a seed, and measures the run if it reproduces the
+/// failure within the given number of events. The function also returns the number of events that it
 /// simulated.
-pub(super) type Evaluate<'a> = dyn Fn(&Scenario, u64) -> (Option<Measurement>, u64) + Sync + 'a;
+pub(super) type Evaluate<'a> =
+    dyn Fn(&Scenario, u64, u64) -> (Option<Measurement>, u64) + Sync + 'a;
 
 pub(super) struct Search<'a> {
     /// The scenario from which the candidates inherit the revision of the simulator.
@@ -104,31 +114,47 @@ impl<'a> Search<'a> {
         self.accept(self.best.clone(), self.measurement.clone());
         self.script_faults();
         let initial_events = self.measurement.events;
-        for _ in 0..ROUNDS {
+        self.end_sooner();
+        while self.best.count("faults") > FEW_FAULTS && self.start_later() {
+            self.end_sooner();
+        }
+        self.sweep(&edits::with_settings_in_tables);
+        for round in 0..ROUNDS {
             let previous = self.best.clone();
             self.remove();
             if self.measurement.events > initial_events / 4 {
                 // A failure that depends on random choices can usually be reproduced with fewer
                 // clients, but only with a different seed.
-                self.other_seeds = OTHER_SEEDS / 4;
-                self.remove();
-                self.other_seeds = 0;
+                self.with_other_seeds(FEW_SEEDS, Self::remove);
             }
-            self.simplify();
             // The scripted faults may reproduce the failure of a smaller run even if they did not
             // reproduce the original failure.
             self.script_faults();
-            if same_values(&self.best, &previous) || self.runner.is_stopped {
+            if (round > 0 && same_values(&self.best, &previous)) || self.runner.is_stopped {
                 break;
             }
+            self.simplify();
         }
-        // The scenario is now small and fast to run, so try each edit with more seeds.
-        self.other_seeds = OTHER_SEEDS;
-        self.remove();
-        self.sweep(&edits::without_values);
-        self.other_seeds = 0;
+        // The scenario is now small and fast to run, so try each removal with more seeds.
+        self.with_other_seeds(OTHER_SEEDS, |search| {
+            let previous = search.best.clone();
+            for list in edits::LISTS {
+                search.sweep(&|keys| edits::without_chunks(keys, list, 1));
+            }
+            if !same_values(&search.best, &previous) {
+                search.with_other_seeds(0, Self::remove);
+            }
+        });
+        self.with_other_seeds(FEW_SEEDS, |search| search.sweep(&edits::without_values));
         self.disable_randomness();
         self.remove_unused_faults();
+    }
+
+    /// Tries each edit of `search` with `count` further seeds.
+    fn with_other_seeds(&mut self, count: usize, search: impl FnOnce(&mut Self)) {
+        let before = std::mem::replace(&mut self.other_seeds, count);
+        search(self);
+        self.other_seeds = before;
     }
 
     /// Removes the scripted faults, pinned choices and `[chaos]` table if they do nothing, because
@@ -152,12 +178,12 @@ impl<'a> Search<'a> {
             );
             // Removing a fault renumbers the later faults, which changes their random choices.
             // Another seed may then be needed.
-            let mut candidates = edits::with_other_seeds(smaller, OTHER_SEEDS / 4)
+            let mut candidates = edits::with_other_seeds(smaller, FEW_SEEDS)
                 .filter(|keys| !same_values(keys, &self.best));
             let found = candidates.find_map(|keys| {
                 self.runner.runs += 1;
-                let measurement =
-                    (self.evaluate)(&resolve(&keys, self.original, &[]).ok()?, u64::MAX).0?;
+                let scenario = resolve(&keys, self.original, &[]).ok()?;
+                let measurement = (self.evaluate)(&scenario, scenario.seed, u64::MAX).0?;
                 Some((keys, measurement))
             });
             let entries = |keys: &Document| {
@@ -193,7 +219,7 @@ impl<'a> Search<'a> {
         if is_stuck(&candidate) && current.is_ok_and(|current| !is_stuck(&current)) {
             return;
         }
-        let (measurement, _) = (self.evaluate)(&candidate, u64::MAX);
+        let (measurement, _) = (self.evaluate)(&candidate, candidate.seed, u64::MAX);
         let unused = self.measurement.unused_count();
         if let Some(measurement) = measurement.filter(|it| it.unused_count() <= unused) {
             (self.best, self.measurement) = (ended, measurement);
@@ -202,7 +228,7 @@ impl<'a> Search<'a> {
 
     fn remove(&mut self) {
         // Shorten the run first, because that makes every later candidate cheaper to test.
-        self.accept_first(&edits::with_shorter_duration(&self.best));
+        self.end_sooner();
         for list in edits::LISTS {
             // Remove large chunks first, because most of a chaos scenario is irrelevant to the
             // failure.
@@ -211,10 +237,26 @@ impl<'a> Search<'a> {
                 self.sweep_halves(list, &edits::with_disabled_clients);
             }
         }
-        while !self.runner.is_stopped
-            && self.accept_first(&edits::with_shorter_duration(&self.best))
-        {}
+        while !self.runner.is_stopped && self.end_sooner() {}
         self.shorten();
+    }
+
+    fn end_sooner(&mut self) -> bool {
+        self.accept_first(&edits::with_shorter_duration(&self.best, self.measurement.failed_at))
+    }
+
+    /// Keeps only the faults shortly before the failure. The shorter run makes other random choices,
+    /// so it is tried with as many seeds as cost about the same as two runs of the current length.
+    fn start_later(&mut self) -> bool {
+        let duration = edits::time_of(&self.best, "duration").unwrap_or_default();
+        self.may_grow = false;
+        let is_shorter = [16, 8, 4, 2].into_iter().any(|part| {
+            let later = edits::with_last_faults(&self.best, Duration(duration.0 / part as u64));
+            let found = self.first_reproducing(later.as_slice(), OTHER_SEEDS.min(2 * part));
+            found.map(|(_, keys, measurement)| self.accept(keys, measurement)).is_some()
+        });
+        self.may_grow = true;
+        is_shorter
     }
 
     /// Applies an edit to the whole list, then to halves, quarters and so on down to single
@@ -243,6 +285,7 @@ impl<'a> Search<'a> {
 
     fn simplify(&mut self) {
         self.accept_first(&[edits::without_bounds(&self.best)]);
+
         self.sweep(&edits::without_values);
         self.sweep(&edits::with_simpler_values);
     }
@@ -252,28 +295,19 @@ impl<'a> Search<'a> {
     pub(super) fn sweep(&mut self, changes: &dyn Fn(&Document) -> Vec<Document>) {
         let mut done = 0;
         while !self.runner.is_stopped {
-            let candidates = changes(&self.best).into_iter().skip(done);
-            let candidates: Vec<Document> = candidates
-                .flat_map(|keys| edits::with_other_seeds(keys, self.other_seeds))
-                .collect();
-            match self.first_reproducing(&candidates) {
-                Some((index, keys, measurement)) => {
-                    // An edit that changes nothing, such as disabling a disabled client, would
-                    // alternate between two seeds forever.
-                    let edit = candidates.get(index - index % (self.other_seeds + 1));
-                    done += usize::from(edit.is_some_and(|edit| same_values(edit, &self.best)));
-                    self.accept(keys, measurement);
-                    // Each edit appears once for each seed, so convert the candidate's index back
-                    // to the edit's index.
-                    done += index / (self.other_seeds + 1);
-                }
-                None => break,
-            }
+            let candidates = Vec::from_iter(changes(&self.best).into_iter().skip(done));
+            let Some((index, keys, measurement)) =
+                self.first_reproducing(&candidates, self.other_seeds)
+            else {
+                break;
+            };
+            self.accept(keys, measurement);
+            done += index;
         }
     }
 
     pub(super) fn accept_first(&mut self, candidates: &[Document]) -> bool {
-        let found = self.first_reproducing(candidates);
+        let found = self.first_reproducing(candidates, 0);
         found.map(|(_, keys, measurement)| self.accept(keys, measurement)).is_some()
     }
 
@@ -298,12 +332,13 @@ impl<'a> Search<'a> {
         Size { events, faults, random_faults, pins, clients, runs: self.runner.runs }
     }
 
-    /// Runs the candidate scenarios in parallel, and returns the first one that reproduces the
-    /// failure within the event limit. The result also includes that candidate's index and
-    /// measurements.
+    /// Runs the candidate scenarios in parallel, each with its own seed and then with `other_seeds`
+    /// more. Returns the first one that reproduces the failure within the event limit, with its
+    /// index and its measurements.
     fn first_reproducing(
         &mut self,
         candidates: &[Document],
+        other_seeds: usize,
     ) -> Option<(usize, Document, Measurement)> {
         // A simpler scenario is accepted even if its run has up to 5% more events than the best run
         // so far.
@@ -316,13 +351,23 @@ impl<'a> Search<'a> {
             self.measurement.events - margin
         };
         let Self { original, evaluate, best, runner, .. } = self;
-        let (index, measurement) = runner.find_first(candidates, &|keys| {
-            if same_values(keys, best) {
-                return (None, 0);
-            }
-            resolve(keys, original, &[]).map_or((None, 0), |scenario| evaluate(&scenario, limit))
+        let resolved = Vec::from_iter(candidates.iter().map(|keys| (keys, OnceLock::new())));
+        let seeds = || std::iter::once(None).chain((1..=other_seeds as u64).map(Some));
+        let runs =
+            Vec::from_iter(resolved.iter().flat_map(|it| seeds().map(move |seed| (it, seed))));
+        let (run, measurement) = runner.find_first(&runs, &|((keys, scenario), seed)| {
+            // An edit can change nothing, as disabling a disabled client does.
+            let scenario = scenario.get_or_init(|| {
+                (!same_values(keys, best)).then(|| resolve(keys, original, &[]).ok()).flatten()
+            });
+            scenario.as_ref().map_or((None, 0), |it| evaluate(it, seed.unwrap_or(it.seed), limit))
         })?;
-        Some((index, candidates.get(index)?.clone(), measurement))
+        let ((keys, _), seed) = runs.get(run)?;
+        Some((
+            run / (other_seeds + 1),
+            (*keys).clone().with_some("seed", seed.map(seed_literal)),
+            measurement,
+        ))
     }
 
     /// Replaces the run's random faults with equivalent scripted faults.
@@ -361,7 +406,13 @@ impl<'a> Search<'a> {
         if !self.accept_first(&[without_randomness]) {
             return;
         }
-        self.sweep_halves("choices", &edits::without_chunks);
+        let mut size = self.best.count("choices") / 2;
+        while size > 0 {
+            self.sweep(&|keys| edits::without_chunks(keys, "choices", size));
+            // Each remaining chunk contains a choice that the failure needs.
+            let is_hopeless = self.best.count("choices").div_ceil(size) > PINS_MAX;
+            size = if is_hopeless { 0 } else { size / 2 };
+        }
         if self.best.count("choices") > PINS_MAX {
             (self.best, self.measurement) = with_randomness;
         } else {

@@ -5,11 +5,13 @@
 //! failure that happens to be smaller.
 
 use super::Goal;
+use super::search::Measurement;
 use crate::check::client_summary::{SkipCause, Span};
 use crate::check::loss::LossCause;
 use crate::check::{
     CheckResult, Checks, ClientSummary, Harm, KnownKafkaBug, Status, ViolationKind,
 };
+use crate::ids::Step;
 use crate::scenario::Scenario;
 use crate::scenario::internal::{followed_check, resolved};
 use crate::sim::host::{RunOptions, RunSummary, Session};
@@ -27,12 +29,16 @@ const TURNS_PER_EVENT: u64 = 50;
 /// The shortest wait that the client summary reports.
 const WAIT_MIN: Duration = Duration::from_secs(1);
 
+const TIME_RESOLUTION: Duration = Duration::from_millis(20);
+
 /// The results of a run that are needed to recognize a [`Symptom`].
 pub(super) struct RunResult {
     pub(super) checks: Vec<CheckResult>,
     pub(super) summary: RunSummary,
     /// The number of simulated events, including those of the recovery phase.
     cost: u64,
+    /// Some steps of the scripted part in order, each with the time of the step before it.
+    times: Vec<(Step, Instant)>,
     duplicates: u64,
     /// The client summary, which is empty if the run did not collect one.
     client_summary: ClientSummary,
@@ -77,10 +83,13 @@ impl RunConfig<'_> {
             checks.enable_client_summary();
         }
         let mut session = Session::new(scenario, &RunOptions::from_seed(seed));
-        let mut is_running = true;
+        let (mut is_running, mut times) = (true, Vec::<(Step, Instant)>::new());
         while is_running {
             is_running = session.turn(&mut |event, _| checks.observe(event));
             let world = session.world();
+            if times.last().is_none_or(|(_, at)| world.now().since(*at) >= TIME_RESOLUTION) {
+                times.push((world.next_step(), world.now()));
+            }
             if u64::from(world.next_step().0) > limit
                 || world.turns() > limit.saturating_mul(TURNS_PER_EVENT)
             {
@@ -99,6 +108,7 @@ impl RunConfig<'_> {
                 checks: checks.finish(),
                 summary,
                 cost,
+                times,
                 duplicates,
                 client_summary,
                 verdict,
@@ -111,6 +121,7 @@ impl RunConfig<'_> {
             checks,
             summary,
             cost,
+            times,
             duplicates,
             client_summary: account.unwrap_or_default(),
             verdict,
@@ -121,6 +132,12 @@ impl RunConfig<'_> {
 impl RunResult {
     pub(super) fn violation(&self, check: &str) -> Option<&CheckResult> {
         self.checks.iter().find(|result| result.name == check && result.status == Status::Violated)
+    }
+
+    /// Returns a time soon after a step of the scripted part.
+    fn time_after(&self, step: Step) -> Option<Duration> {
+        let later = self.times.iter().find(|(next, _)| *next > step);
+        Some(later.map_or(self.summary.simulated, |(_, at)| at.since(Instant::ZERO)))
     }
 
     /// Returns the failure of the rule `skipped` or `leaderless`.
@@ -317,9 +334,14 @@ impl Symptom {
             .then_some((Self { violation, impact, recovers }, run_result.summary.events))
     }
 
-    /// Runs a candidate scenario. Returns the run's summary if the run shows the symptom within
+    /// Runs a candidate scenario. Returns the run's measurements if the run shows the symptom within
     /// `limit` events. Also returns the number of events that were simulated.
-    pub(super) fn test(&self, scenario: &Scenario, limit: u64) -> (Option<RunSummary>, u64) {
+    pub(super) fn test(
+        &self,
+        scenario: &Scenario,
+        seed: u64,
+        limit: u64,
+    ) -> (Option<Measurement>, u64) {
         let forced_check = self
             .violation
             .as_ref()
@@ -330,7 +352,7 @@ impl Symptom {
             keeps_client_summary: self.impact.is_some(),
             recovers: self.recovers,
         };
-        let Some(run_result) = run.run_with_limit(scenario, scenario.seed, limit) else {
+        let Some(run_result) = run.run_with_limit(scenario, seed, limit) else {
             return (None, limit);
         };
         let mut cost = run_result.cost;
@@ -340,11 +362,16 @@ impl Symptom {
         // An edit such as removing a producer can itself make a client wait, so a second run
         // verifies that the faults are the cause.
         if let Some(wait) = self.wait().filter(|wait| is_reproduced && wait.needs_faults()) {
-            let control = run_without_faults(scenario, scenario.seed);
+            let control = run_without_faults(scenario, seed);
             cost += control.summary.events;
             is_reproduced = wait.is_absent_from(&control);
         }
-        (is_reproduced.then_some(run_result.summary), cost)
+        let violation = self.violation.as_ref().and_then(|it| run_result.violation(&it.check));
+        let measurement = || Measurement {
+            failed_at: violation.and_then(|it| run_result.time_after(it.step?)),
+            ..Measurement::from_run(scenario, &run_result.summary)
+        };
+        (is_reproduced.then(measurement), cost)
     }
 
     fn wait(&self) -> Option<&ObservedWait> {

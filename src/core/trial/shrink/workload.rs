@@ -23,13 +23,14 @@ pub(in crate::trial) fn shrink_workload(
     scenario: &Scenario,
     test: &(dyn Fn(&Scenario) -> (bool, u64) + Sync),
 ) -> Option<Scenario> {
-    let evaluate = |candidate: &Scenario, _: u64| {
+    // This search tries no other seeds.
+    let evaluate = |candidate: &Scenario, _: u64, _: u64| {
         let (has_failed, events) =
             test(&Scenario { functions: scenario.functions, ..candidate.clone() });
         (has_failed.then(Measurement::default), events)
     };
     let keys = internal::keys(scenario)?;
-    let start = evaluate(&resolve(&keys, scenario, &[]).ok()?, 0).0?;
+    let start = evaluate(&resolve(&keys, scenario, &[]).ok()?, scenario.seed, 0).0?;
     let mut progress = |_: &Size| ControlFlow::Continue(());
     let runner = Runner::with_all_cores(EVENTS_MAX);
     let mut search = Search::new(scenario, (keys, start), &evaluate, runner, &mut progress);
