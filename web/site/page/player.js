@@ -56,7 +56,8 @@ function createStages(names) {
 export function viewport() {
   if (stages.length === 0) createStages([]);
   const { width = 0, height = 0 } = stages[0]?.viewport() ?? {};
-  return { width: stages.length > 1 ? byId("panels").clientWidth : width, height };
+  const scrollbar = (stages[0]?.root.clientWidth ?? 0) - width;
+  return { width: stages.length > 1 ? byId("panels").clientWidth - scrollbar : width, height };
 }
 
 /** @param {number} [speed] */

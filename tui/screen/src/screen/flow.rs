@@ -243,6 +243,7 @@ impl Model {
     }
 
     /// Starts to play the step that a key has just reached, if it has a message.
+    #[cfg(not(target_family = "wasm"))]
     pub(super) fn start_motion(&mut self) {
         let has_message = || {
             let options = FlowOptions::default();
@@ -254,6 +255,7 @@ impl Model {
                 .then_some(Duration::ZERO);
     }
 
+    #[cfg(not(target_family = "wasm"))]
     pub(super) fn advance_motion(&mut self, span: Duration) {
         self.motion = self.motion.map(|time| time.plus(span)).filter(|time| *time < MOTION);
     }

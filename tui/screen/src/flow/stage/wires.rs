@@ -34,7 +34,7 @@ fn message_label(link: &Link) -> Option<Label> {
     };
     let first_word = text.split(' ').next().unwrap_or_default();
     Some(match first.color {
-        Some(_) if total > 1 => Label::new("records", tone).or("■■■"),
+        Some(_) if total > 1 => Label::new("records", tone).or("■■"),
         Some(_) if text.is_empty() => Label::new("record", tone).or("■"),
         Some(_) => Label::new(text, tone).or("■"),
         None if tone == Tone::Good && total > 1 => Label::new("✓ acks", tone).or("✓"),
