@@ -17,6 +17,7 @@ const PROGRAM: &[&str] = &[
     "../tui/play/src",
     "../tui/screen/src",
     "../tui/shell/src",
+    "../web/search/src",
     "../web/site/src",
 ];
 

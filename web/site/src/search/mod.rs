@@ -11,17 +11,19 @@
 
 mod messages;
 mod sections;
-mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 use tribunal_book::PAGES;
 use tribunal_core::sorted::StableSort;
+use tribunal_search::internal::{
+    Field, Occurrence, Occurrences, QUESTION_WORDS, SYNONYMS, Term, Vocabulary,
+};
 
 pub use self::messages::{explanations, is_log_line, nearest_entries};
 pub use self::sections::{Section, section_range};
-use self::words::{QUESTION_WORDS, SYNONYMS, Term, Vocabulary};
+
 use crate::site::{path_of, title_of};
 
 /// The questions that each section answers, in readers' words. A line has the section's address, a
@@ -35,33 +37,13 @@ const SYNONYM_SHARE: f64 = 0.6;
 /// The share of a term's weight that a pair of adjacent terms gets.
 const PAIR_SHARE: f64 = 0.5;
 
-/// The places of a section in which a term can occur.
-#[derive(Clone, Copy)]
-enum Field {
-    Text,
-    RowName,
-    Keyword,
-    Heading,
-    Title,
-}
-
-#[derive(Clone, Copy)]
-struct Occurrence {
-    section: usize,
-    field: Field,
-    /// The number of terms in the field.
-    length: usize,
-    /// The term that follows in the same field.
-    next: Option<Term>,
-}
-
 /// The weight of a term in each section that has it.
 type Weights = BTreeMap<usize, u64>;
 
 pub struct Index {
     sections: Vec<Section>,
     vocabulary: Vocabulary,
-    occurrences: Vec<Vec<Occurrence>>,
+    occurrences: Occurrences,
     synonyms: Vec<Vec<Term>>,
     question_words: Vec<Term>,
     mean_length: f64,
@@ -85,7 +67,7 @@ fn prominence(section: &Section) -> f64 {
         _ if page.starts_with(|it: char| it.is_ascii_digit()) => 1.15,
         "settings" | "scenario-format" | "commands" | "checks" | "terminal-ui-keys" => 0.8,
         // These pages mention every subject of the book.
-        "events" | "upgrading" | "performance" | "architecture" => 0.7,
+        "events" | "upgrading" | "performance" | "trust" | "architecture" => 0.7,
         // Readers reach these pages with a pasted message, which `explanations` finds.
         "protocol-errors" => 0.3,
         _ if page.ends_with("-errors") => 0.6,
@@ -102,43 +84,20 @@ impl Index {
     pub fn of_book() -> Self {
         let sections: Vec<Section> =
             PAGES.iter().flat_map(|(name, markdown)| sections::sections(name, markdown)).collect();
-        let (mut vocabulary, mut occurrences, mut total) =
-            (Vocabulary::new(), Vec::<Vec<Occurrence>>::new(), 0);
+        let (mut vocabulary, mut occurrences) = (Vocabulary::default(), Occurrences::default());
         let synonyms = SYNONYMS.iter().map(|words| vocabulary.add(words)).collect();
         let question_words = vocabulary.add(QUESTION_WORDS);
         let keywords: BTreeMap<&str, &str> =
             KEYWORDS.lines().filter_map(|line| line.split_once('\t')).collect();
         let titles: BTreeMap<&str, &str> =
             PAGES.iter().map(|(name, _)| (*name, title_of(name))).collect();
-        for (section, it @ Section { page, heading, text, row_names, .. }) in
-            sections.iter().enumerate()
-        {
-            let keywords = keywords.get(&*format!("{page}{}", it.fragment())).unwrap_or(&"");
-            let title = titles.get(page).copied().unwrap_or_default();
-            let text = format!("{text}{}", it.column_names);
-            let fields = [(Field::Text, &*text), (Field::Heading, heading), (Field::Title, title)]
-                .into_iter();
-            let rows = row_names.split(',').map(|name| (Field::RowName, name));
-            for (field, text) in
-                fields.chain(rows).chain(keywords.split(',').map(|words| (Field::Keyword, words)))
-            {
-                let terms = vocabulary.add(text);
-                occurrences.resize_with(vocabulary.len(), Vec::new);
-                total += terms.len();
-                for (position, term) in terms.iter().enumerate() {
-                    if let Some(list) = occurrences.get_mut(*term) {
-                        list.push(Occurrence {
-                            section,
-                            field,
-                            length: terms.len(),
-                            next: terms.get(position + 1).copied(),
-                        });
-                    }
-                }
-            }
+        for it in &sections {
+            let keywords = keywords.get(&*format!("{}{}", it.page, it.fragment())).unwrap_or(&"");
+            let title = titles.get(it.page).copied().unwrap_or_default();
+            occurrences.add(&mut vocabulary, it, title, keywords);
         }
         Self {
-            mean_length: real(total) / real(sections.len()),
+            mean_length: real(occurrences.total) / real(sections.len()),
             sections,
             vocabulary,
             occurrences,
@@ -148,7 +107,7 @@ impl Index {
     }
 
     fn occurrences(&self, term: Term) -> &[Occurrence] {
-        self.occurrences.get(term).map_or(&[], Vec::as_slice)
+        self.occurrences.by_term().get(term).map_or(&[], Vec::as_slice)
     }
 
     /// Weighs the occurrences of one term or pair, which are ordered by section.
@@ -295,7 +254,7 @@ impl Index {
                 .collect::<Vec<u64>>()
         };
         let mut weights = BTreeMap::new();
-        for (term, occurrences) in self.occurrences.iter().enumerate() {
+        for (term, occurrences) in self.occurrences.by_term().iter().enumerate() {
             weights.insert(term.to_string(), flat(self.term_weights(term)));
             let mut by_next = occurrences.clone();
             by_next.stable_sort_by_key(|occurrence| occurrence.next);

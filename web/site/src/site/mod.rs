@@ -31,6 +31,7 @@ use crate::page::menu::Anchor;
 use crate::page::play::PLAY;
 use crate::search::Index;
 use sidebar::{Heading, Sidebar};
+pub(crate) use tribunal_search::internal::anchor;
 
 /// Encodes an SVG image as a data URL.
 fn data_url(svg: &str) -> String {
@@ -378,16 +379,6 @@ fn rewrite_link(link: &str) -> CowStr<'static> {
         Some(name) if !file.contains("://") => format!("{}{anchor}", path_of(name)).into(),
         _ => link.to_owned().into(),
     }
-}
-
-/// Returns the anchor for a heading, using the same rules as mdBook and code hosting sites.
-pub(crate) fn anchor(heading: &str) -> String {
-    let letter = |letter: char| match letter {
-        _ if letter.is_whitespace() => Some('-'),
-        '-' | '_' => Some(letter),
-        _ => letter.is_alphanumeric().then(|| letter.to_ascii_lowercase()),
-    };
-    heading.trim().chars().filter_map(letter).collect()
 }
 
 crate::former_names::aliases!(site);

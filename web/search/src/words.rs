@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rust_stemmers::{Algorithm, Stemmer};
 
 /// The words of a question that say nothing about its subject.
-pub(super) const STOP_WORDS: &str = "a about actually after am an and anyway are as at be between \
+const STOP_WORDS: &str = "a about actually after am an and anyway are as at be between \
     by can could did difference differences do does doesn don even ever for from get gets getting \
     goes got has have i if in into is isn it its just me mean meaning means my need of on or \
     our please really s should so something still t that the their there this to use using versus \
@@ -13,11 +13,11 @@ pub(super) const STOP_WORDS: &str = "a about actually after am an and anyway are
 
 /// The words that distinguish two questions about one subject, such as "what is a broker" and "what
 /// happens to a broker". They count only in a pair.
-pub(super) const QUESTION_WORDS: &str = "happen how keep make what where";
+pub const QUESTION_WORDS: &str = "happen how keep make what where";
 
 /// Words that readers use for the same thing. A synonym counts for less than the word that the
 /// reader typed.
-pub(super) const SYNONYMS: &[&str] = &[
+pub const SYNONYMS: &[&str] = &[
     "duplicate twice double repeated redelivered",
     "setting config configuration property",
     "option flag argument",
@@ -59,10 +59,10 @@ pub(super) const SYNONYMS: &[&str] = &[
 const PREFIX_MIN: usize = 5;
 
 /// The index of a stem in a [`Vocabulary`].
-pub(super) type Term = usize;
+pub type Term = usize;
 
 /// Returns the runs of letters and digits in a text.
-pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
+fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty())
 }
 
@@ -81,7 +81,7 @@ fn parts(word: &str) -> Vec<&str> {
         .collect()
 }
 
-pub(super) struct Vocabulary {
+pub struct Vocabulary {
     stemmer: Stemmer,
     /// The term of each lowercase word and of each stem, or `None` for a stop word.
     pub terms: BTreeMap<String, Option<Term>>,
@@ -91,8 +91,8 @@ pub(super) struct Vocabulary {
     spellings: BTreeMap<String, Vec<Term>>,
 }
 
-impl Vocabulary {
-    pub fn new() -> Self {
+impl Default for Vocabulary {
+    fn default() -> Self {
         let terms = words(STOP_WORDS).map(|word| (word.to_owned(), None)).collect();
         Self {
             stemmer: Stemmer::create(Algorithm::English),
@@ -101,7 +101,9 @@ impl Vocabulary {
             spellings: BTreeMap::new(),
         }
     }
+}
 
+impl Vocabulary {
     /// Adds the words of a text, and returns their terms. A name in camel case also yields the
     /// terms of its parts.
     pub fn add(&mut self, text: &str) -> Vec<Term> {
@@ -134,7 +136,7 @@ impl Vocabulary {
         Some(term)
     }
 
-    pub fn len(&self) -> usize {
+    pub fn term_count(&self) -> usize {
         self.stems.len()
     }
 
