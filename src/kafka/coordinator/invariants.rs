@@ -13,6 +13,9 @@ use tribunal_model::event::{GroupId, GroupState};
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::time::Instant;
 
+/// The average number of members that are verified for each epoch of a larger group.
+const MEMBERS_PER_EPOCH: usize = 100;
+
 impl GroupCoordinator {
     pub(super) fn assert_invariants(&self, shard_id: TopicPartition, id: &GroupId, now: Instant) {
         match self.runtime.shards.get(&shard_id.partition).and_then(|it| it.groups.get(id)) {
@@ -20,6 +23,20 @@ impl GroupCoordinator {
             Some(Group::Consumer(group)) => self.assert_consumer_group(group),
             Some(Group::Share(_)) | None => {}
         }
+    }
+
+    /// Returns whether a new epoch without a new state is verified. Each member that joins bumps the
+    /// epoch, so verifying every epoch of a large group would take quadratic time.
+    pub(super) fn is_epoch_verified(
+        &self,
+        shard_id: TopicPartition,
+        id: &GroupId,
+        epoch: i32,
+    ) -> bool {
+        let group = self.runtime.shards.get(&shard_id.partition).and_then(|it| it.groups.get(id));
+        let Some(Group::Consumer(group)) = group else { return true };
+        (epoch.unsigned_abs() as usize)
+            .is_multiple_of(1 + group.members().len() / MEMBERS_PER_EPOCH)
     }
 
     fn assert_classic_group(&self, group: &ClassicGroup, now: Instant) {

@@ -536,7 +536,11 @@ impl GroupCoordinator {
         let after = self.shard_mut(shard_id).groups.get(id).map(Group::status);
         if let Some((kind, state, epoch)) = after.filter(|after| before != Some(*after)) {
             ctx.emit(GroupFact::GroupStateChanged { group: id.clone(), kind, state, epoch });
-            self.assert_invariants(shard_id, id, ctx.mono());
+            if before.is_none_or(|(_, before, _)| before != state)
+                || self.is_epoch_verified(shard_id, id, epoch)
+            {
+                self.assert_invariants(shard_id, id, ctx.mono());
+            }
         }
         Ok(end)
     }

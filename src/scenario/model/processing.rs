@@ -41,14 +41,11 @@ impl Scenario {
             .enumerate()
             .filter(|(_, consumer)| consumer.start.0 <= self.duration.0)
         {
-            let connected: Vec<_> = sets
-                .extract_if(.., |_, set| set.iter().any(|other| shares_work(consumer, other)))
-                .collect();
-            let first = connected.first().map_or(index, |(first, _)| *first);
-            sets.insert(
-                first,
-                connected.into_iter().flat_map(|(_, set)| set).chain([consumer]).collect(),
-            );
+            let mut connected =
+                sets.extract_if(.., |_, set| set.iter().any(|other| shares_work(consumer, other)));
+            let (first, mut set) = connected.next().unwrap_or((index, Vec::new()));
+            set.extend(connected.flat_map(|(_, other)| other).chain([consumer]));
+            sets.insert(first, set);
         }
         sets
     }

@@ -112,8 +112,15 @@ pub(super) fn check_group(
             .map(|share| share.group.clone())
             .filter(|group| other.setup.config.group_id.as_ref() == Some(group))
     };
+    // The members of a large group have the same conflicts as the first of them.
+    let groups = |it: &ConsumerSpec| {
+        (it.setup.config.group_id.clone(), it.setup.share.as_ref().map(|it| it.group.clone()))
+    };
+    let is_repeated =
+        earlier.last().is_some_and(|it| groups(it) == groups(new) && conflict(it, new).is_none());
+    let others = if is_repeated { &[] } else { earlier };
     if let Some(group) =
-        earlier.iter().find_map(|other| conflict(new, other).or_else(|| conflict(other, new)))
+        others.iter().find_map(|other| conflict(new, other).or_else(|| conflict(other, new)))
     {
         return Err(table
             .error(format!("`{group}` is the ID of both a consumer group and a share group"))

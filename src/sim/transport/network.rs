@@ -422,21 +422,22 @@ impl Network {
         let is_unread = |message: &BoxedMessage| {
             message.to == server && number.is_none_or(|number| number == message.connection)
         };
-        let (unread, rest) = std::mem::take(&mut self.waiting).into_iter().partition(is_unread);
-        self.waiting = rest;
+        let unread = self.waiting.extract_if(.., |message| is_unread(message)).collect();
         // The server will never respond to the requests that it was processing on these
         // connections.
-        let is_served = |connection: &&mut Connection| {
-            connection.server == server
-                && connection.is_serving
-                && number.is_none_or(|number| number == connection.number)
+        let is_served = |it: &&Connection| it.server == server && it.is_serving;
+        let served: Vec<_> = match number {
+            Some(number) => {
+                self.get(number).filter(is_served).map(|it| it.number).into_iter().collect()
+            }
+            None => self.connections.iter().filter(is_served).map(|it| it.number).collect(),
         };
-        let mut ended = Vec::new();
-        for connection in self.connections.iter_mut().filter(is_served) {
-            connection.is_serving = false;
-            ended.push(connection.number);
+        for number in served {
+            if let Some(connection) = self.get_mut(number) {
+                connection.is_serving = false;
+            }
+            self.prune(number);
         }
-        ended.into_iter().for_each(|number| self.prune(number));
         unread
     }
 

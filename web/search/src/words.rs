@@ -81,6 +81,9 @@ fn parts(word: &str) -> Vec<&str> {
         .collect()
 }
 
+#[allow(clippy::disallowed_types, reason = "nothing iterates over the spellings")]
+type Spellings = std::collections::HashMap<String, Vec<Term>>;
+
 pub struct Vocabulary {
     stemmer: Stemmer,
     /// The term of each lowercase word and of each stem, or `None` for a stop word.
@@ -88,7 +91,7 @@ pub struct Vocabulary {
     stems: BTreeMap<String, Term>,
     /// The terms of each word as the book spells it, which saves most of the work for a word that
     /// occurs again.
-    spellings: BTreeMap<String, Vec<Term>>,
+    spellings: Spellings,
 }
 
 impl Default for Vocabulary {
@@ -98,7 +101,7 @@ impl Default for Vocabulary {
             stemmer: Stemmer::create(Algorithm::English),
             terms,
             stems: BTreeMap::new(),
-            spellings: BTreeMap::new(),
+            spellings: Spellings::new(),
         }
     }
 }

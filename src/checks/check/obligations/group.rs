@@ -162,6 +162,10 @@ pub(super) struct CoordinatedGroup {
     /// The time of the last change of state, or `None` if the state was loaded.
     pub(super) changed: Option<Instant>,
     members: SortedMap<MemberId, MemberTimers>,
+    /// The members by [`MemberProfile::owner`], so that a request does not visit a whole group.
+    by_owner: SortedMap<Option<Requester>, Vec<MemberId>>,
+    /// The member that was last known to be waiting with each request.
+    waiters: SortedMap<Step, MemberId>,
     phase: Option<Phase>,
     last_join: Instant,
     /// The longest rebalance timeout that any member has had.
@@ -186,6 +190,8 @@ impl CoordinatedGroup {
             emptied: None,
             changed: Some(Instant::ZERO),
             members: SortedMap::new(),
+            by_owner: SortedMap::new(),
+            waiters: SortedMap::new(),
             phase: None,
             last_join: Instant::ZERO,
             longest_timeout: Duration::ZERO,
@@ -211,8 +217,21 @@ impl CoordinatedGroup {
             member.is_loaded = kind == GroupKind::Consumer;
             member.owned.clone_from(owned);
             self.longest_timeout = self.longest_timeout.max(member.profile.rebalance.max);
-            self.members.insert(id.clone(), member);
+            self.insert(id, member);
         }
+    }
+
+    fn insert(&mut self, id: &MemberId, member: MemberTimers) {
+        self.remove(id);
+        self.by_owner.entry(member.profile.owner).or_default().push(id.clone());
+        self.waiters.extend(member.waiting.map(|request| (request, id.clone())));
+        self.members.insert(id.clone(), member);
+    }
+
+    fn remove(&mut self, id: &MemberId) -> Option<MemberTimers> {
+        let member = self.members.remove(id)?;
+        self.by_owner.get_mut(&member.profile.owner)?.retain(|other| other != id);
+        Some(member)
     }
 
     pub(super) fn is_rebalancing(&self) -> bool {
@@ -252,12 +271,12 @@ impl CoordinatedGroup {
         self.longest_timeout = self.longest_timeout.max(profile.rebalance.max);
         let waiting =
             request.filter(|it| profile.owner.is_some() && !it.is_duplicated).map(|it| it.step);
-        self.members
-            .insert(id.clone(), MemberTimers { waiting, ..MemberTimers::new(profile, scope.now) });
+        self.insert(id, MemberTimers { waiting, ..MemberTimers::new(profile, scope.now) });
     }
 
     fn end_wait(&mut self, request: Step) -> Option<&mut MemberTimers> {
-        let member = self.members.values_mut().find(|member| member.waiting == Some(request))?;
+        let id = self.waiters.remove(&request)?;
+        let member = self.members.get_mut(&id).filter(|member| member.waiting == Some(request))?;
         member.waiting = None;
         Some(member)
     }
@@ -293,18 +312,15 @@ impl CoordinatedGroup {
         if request.is_commit() && self.kind != GroupKind::Classic {
             return;
         }
-        let is_sender = |member: &MemberTimers| member.profile.owner == Some(request.sender);
-        let is_attributable = is_rebalance
-            && !request.is_duplicated
-            && self
-                .members
-                .values()
-                .filter(|it| is_sender(it) || it.profile.owner.is_none())
-                .count()
-                == 1;
-        for member in self.members.values_mut().filter(|member| is_sender(member)) {
+        let owned_by = |owner| self.by_owner.get(&owner).map_or(&[][..], Vec::as_slice);
+        let senders = owned_by(Some(request.sender));
+        let is_attributable =
+            is_rebalance && !request.is_duplicated && senders.len() + owned_by(None).len() == 1;
+        for id in senders {
+            let Some(member) = self.members.get_mut(id) else { continue };
             member.session.latest = now;
             if is_rebalance {
+                self.waiters.extend(is_attributable.then(|| (request.step, id.clone())));
                 member.requested = now;
                 member.waiting = is_attributable.then_some(request.step);
                 member.may_have_synced |= request.api == ApiKey::SyncGroup;
@@ -400,6 +416,7 @@ impl CoordinatedGroup {
         let now = scope.now;
         if state == GroupState::CompletingRebalance {
             self.complete_join(scope);
+            self.waiters = SortedMap::new();
         }
         let waits_since = self.changed.filter(|_| self.is_rebalancing());
         for member in self.members.values_mut() {
@@ -465,7 +482,7 @@ impl CoordinatedGroup {
 
     fn remove_member(&mut self, scope: &mut Scope<'_>, id: &MemberId, reason: LeaveReason) {
         self.has_lost_member |= reason != LeaveReason::Replaced;
-        let Some(member) = self.members.remove(id).filter(|it| it.profile.owner.is_some()) else {
+        let Some(member) = self.remove(id).filter(|it| it.profile.owner.is_some()) else {
             return;
         };
         let is_waiting = self.is_rebalancing() && member.waiting.is_some();

@@ -9,7 +9,7 @@ use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::Instant;
 
 /// One incarnation of a process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Requester {
     pub(super) process: ProcessId,
     restarts: u32,

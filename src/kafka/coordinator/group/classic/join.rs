@@ -18,7 +18,7 @@ use tribunal_model::context::ReplyTo;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupState, LeaveReason, MemberFacts, MemberId};
 use tribunal_model::internal::{Rule, hash_map_order};
-use tribunal_model::protocol::{JoinGroupRequest, JoinGroupResponse, Subscription};
+use tribunal_model::protocol::{JoinGroupRequest, JoinGroupResponse};
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Duration;
 
@@ -55,11 +55,11 @@ impl ClassicGroup {
         }
         // The group needs at least one assignor that every member supports
         // (`ClassicGroup.supportsProtocols`).
-        let is_common = |(name, _): &(String, Subscription)| {
-            self.members.values().all(|member| member.supports(name))
-        };
-        if !request.protocols.iter().any(is_common) {
-            return Err(ErrorCode::InconsistentGroupProtocol);
+        let names = || request.protocols.iter().map(|(name, _)| name);
+        if !names().any(|name| self.common_protocol.as_ref() == Some(name)) {
+            let common = names().find(|name| self.is_supported_by_all(name));
+            self.common_protocol =
+                Some(common.ok_or(ErrorCode::InconsistentGroupProtocol)?.clone());
         }
         if !request.member.is_empty() {
             return self.join_with_id(
@@ -131,10 +131,10 @@ impl ClassicGroup {
             | GroupState::Assigning
             | GroupState::Reconciling => true,
             GroupState::PreparingRebalance => {
-                let joined =
-                    self.members.values().filter(|member| member.awaiting_join.is_some()).count();
+                let joined = self.members.values().filter(|member| member.awaiting_join.is_some());
                 existing.is_some_and(|member| member.awaiting_join.is_some())
-                    || is_below_max(joined)
+                    || is_below_max(self.members.len())
+                    || is_below_max(joined.count())
             }
             GroupState::CompletingRebalance | GroupState::Stable => {
                 existing.is_some() || is_below_max(self.members.len())
@@ -328,6 +328,7 @@ impl ClassicGroup {
             member: id.clone(),
             why: LeaveReason::Replaced,
         });
+        self.common_protocol = None;
         self.insert_successor(id, &old, replaced, out);
     }
 
@@ -420,8 +421,8 @@ impl ClassicGroup {
         out: &mut ClassicOutcome,
     ) {
         let is_preparing = self.state == GroupState::PreparingRebalance;
-        let have_all_joined = self.members.values().all(|member| member.awaiting_join.is_some());
-        if is_preparing && self.pending_members.is_empty() && have_all_joined {
+        let have_all_joined = || self.members.values().all(|member| member.awaiting_join.is_some());
+        if is_preparing && self.pending_members.is_empty() && have_all_joined() {
             self.complete_join(rules, out);
         }
     }
@@ -501,17 +502,26 @@ impl ClassicGroup {
     /// those that all members support. In a tie, the order of Kafka's hash map decides, in which
     /// `range` precedes `cooperative-sticky`.
     fn select_protocol(&self) -> Option<String> {
-        let is_common = |name: &str| self.members.values().all(|member| member.supports(name));
-        let vote = |member: &ClassicMember| {
-            member.protocols.iter().map(|(name, _)| name.clone()).find(|name| is_common(name))
-        };
-        let mut votes: Vec<String> = self.members.values().filter_map(vote).collect();
-        if self.followed.contains(Rule::HashOrderBreaksTiedVote) {
-            votes.stable_sort_by_key(|name| hash_map_order(name));
+        let first = self.members.values().next()?.protocols.iter().map(|(name, _)| name);
+        let common = Vec::from_iter(first.filter(|name| self.is_supported_by_all(name)));
+        // The assignors are in the order of their first votes.
+        let mut votes: Vec<(&String, usize)> = Vec::new();
+        for member in self.members.values() {
+            let (name, _) = member.protocols.iter().find(|(name, _)| common.contains(&name))?;
+            match votes.iter_mut().find(|(known, _)| *known == name) {
+                Some((_, count)) => *count += 1,
+                None => votes.push((name, 1)),
+            }
         }
-        let count = |name: &String| votes.iter().filter(|vote| *vote == name).count();
-        let max_votes = votes.iter().map(count).max()?;
-        votes.iter().find(|name| count(name) == max_votes).cloned()
+        if self.followed.contains(Rule::HashOrderBreaksTiedVote) {
+            votes.stable_sort_by_key(|(name, _)| hash_map_order(name));
+        }
+        let max_votes = votes.iter().map(|(_, count)| *count).max()?;
+        votes.into_iter().find(|(_, count)| *count == max_votes).map(|(name, _)| name.clone())
+    }
+
+    fn is_supported_by_all(&self, protocol: &str) -> bool {
+        self.members.values().all(|member| member.supports(protocol))
     }
 
     fn max_rebalance_timeout(&self) -> Duration {

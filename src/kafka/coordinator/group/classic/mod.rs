@@ -72,6 +72,8 @@ pub struct ClassicGroup {
     pub(super) state: GroupState,
     pub(super) generation: i32,
     pub(super) protocol: Option<String>,
+    /// An assignor that every member is known to support, which saves asking each of them.
+    pub(super) common_protocol: Option<String>,
     pub(super) leader: Option<MemberId>,
     pub(super) members: SortedMap<MemberId, ClassicMember>,
     pub(super) static_members: SortedMap<InstanceId, MemberId>,
@@ -164,6 +166,7 @@ impl ClassicGroup {
             static_members: SortedMap::new(),
             pending_members: SortedSet::new(),
             has_new_member: false,
+            common_protocol: None,
             is_in_initial_delay: false,
             has_uncommitted_assignment: false,
             remaining_delay: Duration::ZERO,

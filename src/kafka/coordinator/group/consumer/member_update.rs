@@ -171,8 +171,10 @@ impl<'a> UpdateDraft<'a> {
             return;
         }
         let subscribed = self.subscribed();
-        let metadata_hash =
-            compute_metadata_hash(&subscribed.partitions(self.members().into_values()));
+        let stays = |id: &MemberId| *id != self.id && !self.replaced.contains(id);
+        let others = self.group.members.iter().filter(|(id, _)| stays(id));
+        let members = others.map(|(_, member)| &*member.metadata).chain([&*self.metadata]);
+        let metadata_hash = compute_metadata_hash(&subscribed.partitions(members));
         self.decision.metadata_seen = Some(version);
         if bumps || is_first || metadata_hash != self.group.epoch.metadata_hash {
             self.epoch = GroupEpoch { epoch: self.group.epoch.epoch + 1, metadata_hash };

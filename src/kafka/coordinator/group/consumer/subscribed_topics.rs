@@ -104,9 +104,12 @@ impl<'a> SubscribedTopics<'a> {
     ) -> SortedMap<TopicId, u32> {
         let mut partitions = SortedMap::new();
         let mut patterns = SortedSet::new();
+        let mut previous = None;
         for metadata in members {
-            for name in &metadata.topics {
-                partitions.extend(self.topics.topic(name));
+            // Most members have the same subscription.
+            if previous.replace(&metadata.topics) != Some(&metadata.topics) {
+                partitions
+                    .extend(metadata.topics.iter().filter_map(|name| self.topics.topic(name)));
             }
             // Process each pattern only once, because the members often share the same pattern.
             patterns.extend(
