@@ -127,8 +127,24 @@ impl KnownKafkaBug {
         Self::SkippedMarker,
     ];
 
+    /// Returns the current name of the scenario that demonstrates the bug.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn example(self) -> &'static str {
+        match self {
+            Self::HalfAssigned => "found/static-member-crash",
+            Self::TwoOwners => "found/recreated-topic-two-owners",
+            Self::SkippedAtFirst => "found/recreated-topic-skipped",
+            Self::AnyFirstSequence => "found/sixth-batch-first",
+            Self::StoredTwice => "found/idempotent-duplicates",
+            Self::LostDowngradeRebalance => "found/group-downgrade",
+            _ => self.scenario_name(),
+        }
+    }
+
     /// Returns the name of the scenario that demonstrates the bug, in the form that `tribunal run`
-    /// accepts.
+    /// accepts. The name identifies the bug in JSON and in results files, so it does not change if
+    /// the scenario is renamed.
     #[must_use]
     pub fn scenario_name(self) -> &'static str {
         match self {
@@ -271,7 +287,7 @@ impl Display for KnownKafkaBug {
             f,
             "known {noun} in Apache Kafka: {} (tribunal run {})",
             self.description(),
-            self.scenario_name()
+            self.example()
         )
     }
 }

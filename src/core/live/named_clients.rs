@@ -126,7 +126,7 @@ fn unsupported_reason(
         (When::After(Trigger::Done { .. } | Trigger::Given { .. }, _), _) => Some((
             "waits for an event inside a client, which the cluster cannot observe in an external \
              application",
-            "use a trigger such as \"100 records in orders\" or \"group packers is Stable\", or \
+            "use a condition such as \"100 records in orders\" or \"group packers is Stable\", or \
              an outage such as `--inject application-killed,at=after-commit`",
         )),
         (_, Effect::ClockJump { .. } | Effect::ClockDrift { .. }) if has_client => Some((

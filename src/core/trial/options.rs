@@ -175,7 +175,7 @@ impl<'a> Trial<'a> {
         self.with_named(required.name, CheckDefinition::Guarantee(required))
     }
 
-    /// Accepts the violations that a known bug of Apache Kafka causes, such as `stored-twice`. A
+    /// Accepts the violations that a known bug of Apache Kafka causes, such as `idempotent-duplicates`. A
     /// failure names the bug if this method would accept it.
     ///
     /// The bug must explain all [`Offenders`](super::Offenders) of a property, so a closure that returns
@@ -186,10 +186,11 @@ impl<'a> Trial<'a> {
     /// Panics if no known bug has this name.
     #[track_caller]
     pub fn accept_known_bug(mut self, name: &str) -> Self {
-        let short = |bug: &KnownKafkaBug| bug.scenario_name().trim_start_matches("found/");
-        let Some(bug) =
-            KnownKafkaBug::ALL.iter().find(|bug| short(bug) == name.trim_start_matches("found/"))
-        else {
+        let short = |bug: &KnownKafkaBug| bug.example().trim_start_matches("found/");
+        let wanted = format!("found/{}", name.trim_start_matches("found/"));
+        let is_named =
+            |bug: &&KnownKafkaBug| [bug.example(), bug.scenario_name()].contains(&&*wanted);
+        let Some(bug) = KnownKafkaBug::ALL.iter().find(is_named) else {
             let names = Vec::from_iter(KnownKafkaBug::ALL.iter().map(short)).join(", ");
             panic!("`{name}` is not a known Kafka bug: expected one of {names}");
         };

@@ -11,7 +11,7 @@ pub(crate) const TIMES_MAX: i64 = 1_000_000;
 
 pub(crate) const FAULT: TableSpec = TableSpec {
     title: "[[faults]]",
-    doc: "A fault, which consists of a trigger, exactly one action and an optional duration.",
+    doc: "A fault, which consists of a time or a condition, exactly one action and an optional duration.",
     keys: FAULT_KEYS.keys.split_at(FAULT_KEYS.len).0,
 };
 

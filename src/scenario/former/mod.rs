@@ -3,7 +3,7 @@
 //! A command names a built-in scenario without containing its text. Before a released scenario
 //! changes, its file is therefore copied to `REVISION/NAME.toml` in this directory. `REVISION` is the
 //! last simulator revision that shipped the text, and `NAME` is the scenario's full name, such as
-//! `06-lost-ack` or `found/sixth-first`.
+//! `06-lost-ack` or `found/sixth-batch-first`.
 //!
 //! Tests: `tests/runs/replay/by_revision.rs`.
 

@@ -9,7 +9,7 @@ use tribunal_model::event::GroupState;
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId};
 
 /// The description of the supported triggers, for the schema.
-pub(crate) const FORMS: &str = "The event that acts as the trigger, in one of these forms: \"p1 ack 2\", \"c1 poll 3\", \"c1 \
+pub(crate) const FORMS: &str = "The condition after which the fault fires, in one of these forms: \"p1 ack 2\", \"c1 poll 3\", \"c1 \
      processed 10\", \"c1 commit 2\", \"c1 assigned orders-0\", \"c1 revoked orders-0\", \"g1 \
      stable\", \"g1 generation 3\", \"b2 leads orders-0\", \"isr of orders-0 is 1,2\", \"k2 leads \
      the quorum\", \"b1 fenced\" or \"b1 unfenced\". The forms \"100 records in orders\" and \
@@ -65,7 +65,7 @@ pub(crate) fn trigger(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<T
             Ok(Trigger::Fenced { broker: broker(item, scope, name)?, is_fenced: token == "fenced" })
         }
         _ => {
-            let error = item.error(format!("unknown trigger event `{}`", item.raw_text()));
+            let error = item.error(format!("unknown condition `{}`", item.raw_text()));
             Err(error.help(
                 "use one of these forms: \"p1 ack 2\", \"c1 poll 3\", \"c1 processed 10\", \"c1 \
                  commit 2\", \"c1 assigned orders-0\", \"c1 revoked orders-0\", \"g1 stable\", \
@@ -154,7 +154,7 @@ fn isr(item: &KeyItem<'_>, scope: &NamesInScope, members: &str) -> ParseResult<B
         let digits = member.strip_prefix('b').unwrap_or(member);
         let broker = digits.parse().map(BrokerId).map_err(|_| {
             item.error(format!("`{member}` is not a broker ID"))
-                .help("use a trigger such as \"isr of orders-0 is 1,2\"")
+                .help("use a condition such as \"isr of orders-0 is 1,2\"")
         })?;
         if !scope.broker_ids().contains(&broker) {
             return Err(item

@@ -86,8 +86,8 @@ fn report_on_group_failure_omits_replica_fetches() {
         ("c11-coordinator-forgot", "fetched-offset"),
         ("c1-auto-commit", "processed-at-least-once"),
         ("c3-rebalance-duplicates", "processed-at-most-once"),
-        ("made-again-two-owners", "one-owner-per-partition"),
-        ("static-half-way", "converges"),
+        ("recreated-topic-two-owners", "one-owner-per-partition"),
+        ("static-member-crash", "converges"),
         ("t8-zombie-in-transaction", "exactly-once"),
         ("09-slow-poll", "healthy"),
     ] {

@@ -60,18 +60,23 @@ fn run_ends_soon_after_an_invariant_is_violated() {
 #[test]
 fn known_bug_is_accepted_only_by_its_name_and_for_its_records() {
     let (_, text) =
-        tribunal::scenario::embedded("found/stored-twice").expect("the scenario exists");
+        tribunal::scenario::embedded("found/idempotent-duplicates").expect("the scenario exists");
     let scenario = parse_valid(&without_expectations(text).to_string());
     let topic = &scenario.topics.first().expect("the scenario has a topic").name;
     let trial = || Trial::new(&scenario).require(Property::no_duplicates(topic));
     let result =
         |trial: Trial<'_>| trial.start(scenario.seed).finish().map_err(|it| it.to_string());
-    assert!(result(trial()).is_err_and(|text| text.contains("accept_known_bug(\"stored-twice\")")));
-    assert_eq!(result(trial().accept_known_bug("stored-twice")), Ok(()));
-    assert!(result(trial().accept_known_bug("sixth-first")).is_err());
+    assert!(
+        result(trial())
+            .is_err_and(|text| text.contains("accept_known_bug(\"idempotent-duplicates\")"))
+    );
+    for name in ["idempotent-duplicates", "stored-twice"] {
+        assert_eq!(result(trial().accept_known_bug(name)), Ok(()));
+    }
+    assert!(result(trial().accept_known_bug("sixth-batch-first")).is_err());
     let all = trial().at_end("empty", |run| Offenders::records("exists", run.stored(topic)));
-    assert!(result(all.accept_known_bug("stored-twice")).is_err());
-    assert!(panic_message(|| trial().accept_known_bug("typo")).contains("stored-twice"));
+    assert!(result(all.accept_known_bug("idempotent-duplicates")).is_err());
+    assert!(panic_message(|| trial().accept_known_bug("typo")).contains("idempotent-duplicates"));
 }
 
 #[test]

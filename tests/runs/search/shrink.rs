@@ -140,7 +140,7 @@ fn violation_can_be_shrunk_if_only_expect_table_enables_its_check() {
 #[test]
 #[ignore = "slow"]
 fn known_kafka_bug_is_still_cause_after_shrinking() {
-    let scenario = embedded("sixth-first");
+    let scenario = embedded("sixth-batch-first");
     let known_bug =
         |outcome: &Outcome| outcome.check("producer-sequences").and_then(|check| check.known);
     let (shrunk, outcome) =

@@ -47,7 +47,7 @@ fn last_line_names_excused_violations() {
         conclusion(&text_of("wrong-bug-named")),
         "STALL ALLOWED: wrong-bug had no unexpected violation; allowed: \
          the violation of the check converges; \
-         known in Kafka: found/downgrade-loses-one; some work stays stuck"
+         known in Kafka: found/group-downgrade; some work stays stuck"
     );
 }
 

@@ -240,15 +240,19 @@ fn ignored_claim_fails_unless_its_join_request_was_late() {
 
 #[test]
 fn recreated_topic_does_not_excuse_assigning_a_partition_twice() {
-    assert_fails_after(&unexpecting("found/made-again-two-owners"), "assigned-twice", |event| {
-        if let Fact::Group(GroupFact::AssignmentDecided { assignment, .. }) = &mut event.fact
-            && event.at.0 > 20_000_000
-            && let [(_, first), (_, second)] = Arc::make_mut(assignment).members.as_mut_slice()
-        {
-            second.clone_from(first);
-        }
-        true
-    });
+    assert_fails_after(
+        &unexpecting("found/recreated-topic-two-owners"),
+        "assigned-twice",
+        |event| {
+            if let Fact::Group(GroupFact::AssignmentDecided { assignment, .. }) = &mut event.fact
+                && event.at.0 > 20_000_000
+                && let [(_, first), (_, second)] = Arc::make_mut(assignment).members.as_mut_slice()
+            {
+                second.clone_from(first);
+            }
+            true
+        },
+    );
 }
 
 #[test]

@@ -29,7 +29,7 @@ pub(crate) struct Explore {
     #[arg(long, value_name = "A..B", value_parser = seeds)]
     seeds: Option<std::ops::Range<u64>>,
     /// Instead of running many seeds, inject every combination of up to this many faults at the
-    /// protocol steps of one run.
+    /// protocol events of one run.
     #[arg(long, value_name = "FAULTS", conflicts_with_all = ["seeds", "marks"])]
     exhaustive: Option<u32>,
     /// The kinds of fault for `--exhaustive`, such as crash,power-off. Defaults to the scenario's

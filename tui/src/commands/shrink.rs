@@ -35,7 +35,7 @@ pub(crate) struct Shrink {
     /// The seed of the failing run. Defaults to the scenario's seed.
     #[arg(long, value_parser = seed)]
     seed: Option<u64>,
-    /// The check or rule that must still fail after shrinking. Defaults to that of the finding that
+    /// The check, guarantee or problem that must still fail after shrinking. Defaults to that of the finding that
     /// the fingerprint names or that decides the verdict, or else to the first violated check.
     #[arg(long, value_name = "NAME", group = "goal")]
     check: Option<String>,

@@ -35,7 +35,7 @@ export function drawQuestion(question, answer, onAnswer, onContinue) {
 /** @param {[string, string][]} paragraphs */
 export function drawWhy(paragraphs) {
   const paragraph = (/** @type {[string, string]} */ [label, text]) =>
-    element("p", { className: label && label !== "After" ? "" : "soft" }, label && label !== "Rule" && element("b", {}, `${label}: `), text);
+    element("p", { className: label && label !== "After" ? "" : "soft" }, label && label !== "Kafka" && element("b", {}, `${label}: `), text);
   update(byId("why"), paragraphs, () => (paragraphs.length > 0 ? [element("h2", {}, "Why"), ...paragraphs.map(paragraph)] : []));
 }
 

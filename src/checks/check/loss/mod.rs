@@ -401,7 +401,7 @@ impl<'a> VerdictWriter<'a> {
             loss.candidates(&self.names).into_iter().map(|(suggestion, _)| suggestion).collect();
         let advice = match loss.advice() {
             Some(advice) => format!("No setting prevents this loss. {advice}"),
-            None => "No fix is known, because no rule explains this loss.".to_owned(),
+            None => "No fix is known, because the cause of this loss is unknown.".to_owned(),
         };
         Explanation {
             lines,

@@ -19,7 +19,7 @@ impl Incident {
     pub fn cause(&self) -> &str {
         self.mechanism
             .as_ref()
-            .map_or("The cause is unknown, because no rule matches the events.", |found| {
+            .map_or("The cause is unknown, because no known cause fits the events.", |found| {
                 &found.explanation
             })
     }

@@ -61,7 +61,7 @@ pub enum SearchError {
     #[error("the number of faults must be from 1 to {DEPTH_MAX}, but it is {0}")]
     InvalidDepth(u32),
     #[error(
-        "the run has {0} protocol steps, but an exhaustive search allows at most {STEPS_MAX}; \
+        "the run has {0} protocol events, but an exhaustive search allows at most {STEPS_MAX}; \
          send only a few records"
     )]
     TooManySteps(usize),

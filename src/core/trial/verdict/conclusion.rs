@@ -51,7 +51,7 @@ impl Verdict {
             clauses.extend(clause.map(|clause| format!("{also}{clause}")));
         }
         let bugs = self.excused().into_iter().filter_map(|(reason, _)| reason.known_bug());
-        clauses.extend(bugs.map(|bug| format!("known in Kafka: {}", bug.scenario_name())));
+        clauses.extend(bugs.map(|bug| format!("known in Kafka: {}", bug.example())));
         if status == VerdictStatus::Passed && self.stall_label.is_some() {
             clauses.push("some work stays stuck".to_owned());
         }

@@ -72,9 +72,7 @@ impl Verdict {
             let bugs: Vec<String> = batch
                 .known
                 .iter()
-                .map(|(bug, (_, runs))| {
-                    format!("{} in {}", bug.scenario_name(), counted(runs, "run"))
-                })
+                .map(|(bug, (_, runs))| format!("{} in {}", bug.example(), counted(runs, "run")))
                 .collect();
             verdict.confirmed.push(format!("known Kafka bugs occurred ({})", bugs.join(", ")));
         }

@@ -171,7 +171,7 @@ impl SearchReport<'_> {
                 None | Some(FailureKind::Violation(_) | FailureKind::WrongCount(_)) => {
                     format!("{check} was violated with {count}")
                 }
-                Some(_) => format!("{count} failed the rule `{check}`"),
+                Some(_) => format!("{count} had the problem `{check}`"),
             };
             page.row(Rank::Required, Color::Bad, "✗ ", &format!("{heading}: {detail}"));
             incident

@@ -146,7 +146,7 @@ fn why_begins_with_a_rule_at_every_step_of_every_lesson() {
         {
             let why = why::text(&model);
             assert!(
-                why.starts_with("Rule: ") || caption.contains("the cluster was idle"),
+                why.starts_with("Kafka: ") || caption.contains("the cluster was idle"),
                 "{name}: {caption}\n{why}"
             );
         }

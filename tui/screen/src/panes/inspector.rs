@@ -52,7 +52,7 @@ pub(super) fn draw(
         .current()
         .and_then(|step| crate::rules::for_step(step, run.events))
         .filter(|_| footer.is_empty());
-    for text in rule.map(|rule| format!("Rule: {rule}")).iter().chain(footer) {
+    for text in rule.map(|rule| format!("Kafka: {rule}")).iter().chain(footer) {
         paragraphs.extend([(String::new(), theme::dim()), (text.clone(), theme::dim())]);
     }
     let (mut pane, mut y) = (pane.panel(&title, "inspector"), 0);

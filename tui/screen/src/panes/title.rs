@@ -80,8 +80,8 @@ pub fn differences(scenario: &Scenario) -> String {
     let rules = match (scenario.cluster.release, changed.as_slice()) {
         (_, []) => None,
         (Some(release), _) => Some(format!("Kafka {release}")),
-        (None, [(name, word)]) => Some(format!("changed rule: {name}={word}")),
-        (None, all) => Some(format!("{} rules differ from current Kafka", all.len())),
+        (None, [(name, word)]) => Some(format!("variant: {name}={word}")),
+        (None, all) => Some(format!("{} variants differ from current Kafka", all.len())),
     };
     is_fast
         .then(|| "short timeouts".to_owned())

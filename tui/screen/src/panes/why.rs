@@ -24,7 +24,7 @@ const TEXT_COLUMN: i32 = 10;
 const CAUSES_MAX: usize = 4;
 /// The label of the rule that Kafka follows, which is the only paragraph that reveals nothing about
 /// the run.
-pub const RULE: &str = "Rule";
+pub const RULE: &str = "Kafka";
 const CAPTION: &str = "Here";
 const STEPS: &str = "Steps";
 

@@ -24,7 +24,7 @@ pub const KAFKA_BUGS: &[Excerpt] = &[
     ),
     excerpt(
         "found-skipped.txt",
-        "run found/made-again-skipped --long",
+        "run found/recreated-topic-skipped --long",
         &[
             line("k1   ⇤ deletes topic orders"),
             line("b1   ⇤ deletes the committed offset of orders-0"),
@@ -38,7 +38,7 @@ pub const KAFKA_BUGS: &[Excerpt] = &[
     ),
     excerpt(
         "found-two-owners.txt",
-        "run found/made-again-two-owners --all",
+        "run found/recreated-topic-two-owners --all",
         &[
             line("assignment 2 of group g1"),
             line("k1   ⇤ deletes topic orders"),
@@ -52,7 +52,7 @@ pub const KAFKA_BUGS: &[Excerpt] = &[
     ),
     excerpt(
         "found-rolling.txt",
-        "run found/rolling-restart-loses-one --all",
+        "run found/static-member-restart --all",
         &[
             line("c-1  ≠ is paused"),
             line("adds c-3-b1.1.6 to group g1"),
@@ -66,7 +66,7 @@ pub const KAFKA_BUGS: &[Excerpt] = &[
     ),
     excerpt(
         "found-half-way.txt",
-        "run found/static-half-way --all",
+        "run found/static-member-crash --all",
         &[
             line("assignment 2 of group g1"),
             line("c-1  · revokes orders-1"),
@@ -78,7 +78,7 @@ pub const KAFKA_BUGS: &[Excerpt] = &[
     ),
     excerpt(
         "found-sixth.txt",
-        "run found/sixth-first --all",
+        "run found/sixth-batch-first --all",
         &[
             line("b1   ≠ is paused"),
             line("shop ⇒ sends \"Alice\" to orders-0"),
@@ -92,7 +92,7 @@ pub const KAFKA_BUGS: &[Excerpt] = &[
     ),
     excerpt(
         "found-twice.txt",
-        "dump found/stored-twice --at 140s --log orders-1@b2",
+        "dump found/idempotent-duplicates --at 140s --log orders-1@b2",
         &[
             line("| offset: 0 "),
             line("| offset: 1 "),
@@ -143,7 +143,7 @@ pub const KAFKA_BUGS: &[Excerpt] = &[
     ),
     excerpt(
         "found-returned.txt",
-        "run found/returned-record --all",
+        "run found/compacted-replicas-diverge --all",
         &[
             line("b1   · appends offset 1 to status-0 in epoch 0 (Bob)"),
             line("old  ╳ does not know whether"),
@@ -158,7 +158,7 @@ pub const KAFKA_BUGS: &[Excerpt] = &[
     ),
     excerpt(
         "found-downgrade.txt",
-        "run found/downgrade-loses-one --all",
+        "run found/group-downgrade --all",
         &[
             line("new  · revokes orders-1"),
             line("b1   ╳ removes new-1.1 from group g"),
