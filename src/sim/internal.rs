@@ -1,6 +1,7 @@
 //! The items that this crate shares with Tribunal's other crates. This module is not an API, and
 //! any release may change it.
 
+pub use crate::host::forks::Forks;
 use crate::host::{Observer, Session};
 pub use crate::recovery::{RECOVERY_EVENTS_MAX, RECOVERY_TIME_MAX, recover};
 pub use crate::world::waits::record_waits;

@@ -21,6 +21,7 @@ mod final_read;
 mod observe;
 mod recovery;
 mod report;
+mod resume;
 mod service;
 mod skipping;
 mod turns;

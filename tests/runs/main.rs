@@ -7,6 +7,7 @@ mod clients;
 mod cluster;
 mod diagnosis;
 mod faults;
+mod forks;
 mod history;
 mod idle_time;
 mod parity;

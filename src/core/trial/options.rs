@@ -21,6 +21,7 @@ use crate::sim::host::{self, HostKind, Observer, RunOptions, Session};
 use crate::trace::Recorder;
 use crate::trace::fingerprint::RunDigest;
 use tribunal_checks::internal::{RequiredGuarantee, requiring};
+use tribunal_sim::internal::Forks;
 
 /// The definition of a custom check, from which each run creates an instance.
 enum CheckDefinition<'a> {
@@ -139,6 +140,8 @@ pub struct Trial<'a> {
     keeps_client_summary: bool,
     is_condensed: bool,
     pub(crate) recovers: bool,
+    /// The forks of earlier runs that differ from this trial's runs only in their faults.
+    forks: Option<&'a Forks>,
     checks: Vec<CheckDefinition<'a>>,
     pub(super) search: SearchOptions,
     accepted_bugs: Vec<KnownKafkaBug>,
@@ -154,6 +157,7 @@ impl<'a> Trial<'a> {
             keeps_client_summary: false,
             is_condensed: false,
             recovers: true,
+            forks: None,
             checks: Vec::new(),
             search: SearchOptions::default(),
             accepted_bugs: Vec::new(),
@@ -211,6 +215,10 @@ impl<'a> Trial<'a> {
     /// [`HostKind::Plain`].
     pub fn host(self, host: HostKind) -> Self {
         Self { host, ..self }
+    }
+
+    pub(super) fn with_forks(self, forks: Option<&'a Forks>) -> Self {
+        Self { forks, ..self }
     }
 
     /// Sets whether [`Trial::run`] records the events in its outcome. The default is `true`. Batch
@@ -560,7 +568,12 @@ impl<'a> Trial<'a> {
         let mut checks = sampled.checks();
         checks.enable_client_summary();
         let options = RunOptions { host: self.host, ..RunOptions::from_seed(seed) };
-        let mut session = Session::new(scenario, &options);
+        let mut session = match self.forks.filter(|_| self.host == HostKind::Plain) {
+            Some(forks) => {
+                forks.start(scenario, seed, &mut *custom_checks.observer(&mut checks, record))
+            }
+            None => Session::new(scenario, &options),
+        };
         let summary = if self.host == HostKind::Plain {
             session.run_to_end(&mut *custom_checks.observer(&mut checks, record))
         } else {

@@ -119,6 +119,11 @@ impl QuorumMember {
     ) -> Result<bool, StorageError> {
         let local_end = self.log.end();
         let RoleState::Leader(leader) = &mut self.role else { return Ok(false) };
+        let committed = leader.high_watermark.unwrap_or(self.high_watermark);
+        // Most fetches find nothing to commit.
+        if local_end <= committed {
+            return Ok(false);
+        }
         let Some(end) = leader.committed_end(&self.log.voters().voters, self.local_key, local_end)
         else {
             return Ok(false);
@@ -126,7 +131,7 @@ impl QuorumMember {
         // The offset replicated to a majority can decrease if the voter set changes or a voter
         // loses its disk. Once a record has been reported as committed, it must stay committed
         // (`LeaderState.maybeUpdateHighWatermark`).
-        if end <= leader.high_watermark.unwrap_or(self.high_watermark) {
+        if end <= committed {
             return Ok(false);
         }
         leader.high_watermark = Some(end);

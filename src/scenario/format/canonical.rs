@@ -13,7 +13,8 @@ pub(crate) fn normalized(text: &str) -> Cow<'_, str> {
 /// Returns the part of a scenario's text that affects its runs.
 #[doc(hidden)]
 pub fn run_text(text: &str) -> String {
-    without_guide(&without_comments(text))
+    let text = without_comments(text);
+    if text.contains("guide") || text.contains("lesson") { without_guide(&text) } else { text }
 }
 
 /// Removes `[lesson]` and the `[[guide]]` tables from scenario text. The text must contain no

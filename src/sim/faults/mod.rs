@@ -213,10 +213,39 @@ impl Faults {
     }
 
     pub(super) fn scripted(&self) -> Vec<FaultSpec> {
-        self.records
-            .range(..FaultIndex::FIRST_RANDOM)
-            .map(|(_, record)| record.spec.to_spec())
-            .collect()
+        self.scripted_specs().map(Fault::to_spec).collect()
+    }
+
+    pub(super) fn scripted_specs(&self) -> impl Iterator<Item = &Fault> {
+        self.records.range(..FaultIndex::FIRST_RANDOM).map(|(_, record)| &*record.spec)
+    }
+
+    /// Returns the number of scripted faults before the first one that differs in `other`.
+    pub(super) fn common_prefix(&self, other: &Self) -> usize {
+        let pairs = self.scripted_specs().zip(other.scripted_specs());
+        pairs
+            .take_while(|(a, b)| a.when == b.when && a.lasts == b.lasts && a.action == b.action)
+            .count()
+    }
+
+    /// Switches to the scripted faults of `other`. The faults after the common prefix must have
+    /// times in the future.
+    pub(super) fn replace_pending(&mut self, other: &Self, env: &mut SimEnv) {
+        let common = self.common_prefix(other);
+        let is_kept = |fault: FaultIndex| usize::from(fault.0) < common || is_random(fault);
+        self.records.retain(|fault, _| is_kept(*fault));
+        env.bounded.retain(|fault| is_kept(*fault));
+        env.queue.reschedule_faults(|task, at| match task {
+            FaultTask::Inject(fault) | FaultTask::InjectBounded(fault) if !is_kept(fault) => None,
+            _ => Some(at),
+        });
+        for (fault, record) in other.records.iter() {
+            match self.records.get_mut(fault) {
+                // The same fault can have another notation.
+                Some(own) => own.spec = Arc::clone(&record.spec),
+                None => _ = self.add(Fault::clone(&record.spec), env),
+            }
+        }
     }
 
     /// Returns the random faults that were injected, in order.

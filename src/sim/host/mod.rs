@@ -13,6 +13,7 @@
 //! The `inline` and `nodes` hosts require `--cfg madsim` and the `madsim` feature. In other builds,
 //! [`HostKind::available`] returns an error for those hosts.
 
+pub(crate) mod forks;
 #[cfg(all(madsim, feature = "madsim"))]
 mod inline;
 #[cfg(all(madsim, feature = "madsim"))]

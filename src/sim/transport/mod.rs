@@ -131,6 +131,11 @@ impl Transport {
         Self { network, handshakes: Handshakes::new(scenario, env), ..Self::default() }
     }
 
+    /// Returns whether the scenario enables security, which one of its faults can also do.
+    pub fn has_handshakes(&self) -> bool {
+        self.handshakes.is_some()
+    }
+
     /// Extends the network to the given number of processes.
     pub fn grow(&mut self, processes: usize) {
         self.network.grow(processes);

@@ -22,6 +22,7 @@ use crate::trial::remedies::search::{Confirmed, RemedySearch, Reruns};
 use crate::trial::remedies::{CONFIRMING_SEEDS, Change, Target};
 use crate::trial::verdict::Standing;
 use crate::trial::{Trial, shrink};
+use tribunal_sim::internal::Forks;
 
 /// The number of runs that are kept for the cause and the fix before a trigger is searched for.
 const RESERVED_RUNS: u64 = 2 * CONFIRMING_SEEDS as u64;
@@ -105,11 +106,17 @@ impl Reruns for IncidentReruns<'_> {
     }
 }
 
-fn observe(scenario: &Scenario, faults: &[FaultSpec], seed: u64, of: &Original<'_>) -> Observation {
+fn observe(
+    scenario: &Scenario,
+    faults: &[FaultSpec],
+    seed: u64,
+    forks: Option<&Forks>,
+    of: &Original<'_>,
+) -> Observation {
     // Without randomness, every seed would produce the same run.
     let luck = if seed == scenario.seed { scenario.luck } else { Randomness::Seeded };
     let drawn = scenario.for_seed(scenario.seed).into_owned();
-    Observation::new(&Scenario { faults: faults.to_vec(), luck, ..drawn }, seed, of)
+    Observation::new(&Scenario { faults: faults.to_vec(), luck, ..drawn }, seed, forks, of)
 }
 
 fn with_remedy(scenario: &Scenario, remedy: &Remedy) -> Option<Scenario> {
@@ -160,8 +167,9 @@ impl Experiments {
         self.is_exhausted = false;
         // A run without a change proves nothing by itself.
         if self.affords(2) {
-            let rerun =
-                |it: &Scenario, seed| Trial::new(it).run_with_excerpt(seed, Selection::default()).0;
+            let rerun = |it: &Scenario, seed, forks: Option<&Forks>| {
+                Trial::new(it).with_forks(forks).run_with_excerpt(seed, Selection::default()).0
+            };
             self.test_cause_and_fix(&scenario, incident, &rerun, search);
         }
         if incident.repair.is_some() && self.affords(1) {
@@ -386,8 +394,10 @@ impl Experiments {
         let guesses = [unrelated(&|at| !is_shown(at)), unrelated(&|at| at > incident.period.to)];
         let suspects = scenario.faults.iter().filter(|it| it.when.time().is_none_or(is_shown));
         let suspects = Vec::from_iter(suspects.map(|fault| &fault.text));
+        let forks = Forks::default();
         let test = |faults: &[FaultSpec]| {
-            let first = observe(scenario, faults, scenario.seed, original);
+            let observe = |seed| observe(scenario, faults, seed, Some(&forks), original);
+            let first = observe(scenario.seed);
             let has_suspects = suspects.iter().all(|it| faults.iter().any(|f| f.text == **it));
             // If no fault is among its steps, the faults only decide when the incident occurs.
             let is_found = first.harm.is_reproduced
@@ -402,8 +412,7 @@ impl Experiments {
             // A fault that only shifts the timing of this seed is no cause, and other seeds do not
             // need it.
             let seeds = (1..=2).map(|offset| scenario.seed.wrapping_add(offset));
-            let recurs = |seed: &u64| observe(scenario, faults, *seed, original).harm.is_reproduced;
-            let recurrences = seeds.take_while(recurs).count();
+            let recurrences = seeds.take_while(|seed| observe(*seed).harm.is_reproduced).count();
             (recurrences == 2, first.events * if recurrences == 0 { 2 } else { 3 })
         };
         let reserve = (self.budget / self.cost_per_run / 2).clamp(RESERVED_RUNS, SEEDS_MAX);
@@ -457,7 +466,8 @@ impl Experiments {
         seed: u64,
         original: &Original<'_>,
     ) -> Option<Observation> {
-        let observation = self.affords(1).then(|| observe(scenario, faults, seed, original))?;
+        let observation =
+            self.affords(1).then(|| observe(scenario, faults, seed, None, original))?;
         self.cost_per_run = observation.events.max(1);
         self.charge(observation.events);
         self.claims.extend(observation.harm.claims.iter().cloned());

@@ -15,9 +15,11 @@ use super::measure::{Measure, Reading};
 use super::rules::CauseRule;
 use crate::trial::Outcome;
 use crate::trial::verdict::{Finding, Standing, damage_phrase};
+use tribunal_sim::internal::Forks;
 
-/// Runs a scenario with a seed, and keeps its events and its client summary.
-pub(in crate::trial) type Rerun<'a> = dyn Fn(&Scenario, u64) -> Outcome + Sync + 'a;
+/// Runs a scenario with a seed, and keeps its events and its client summary. The run may start from
+/// one of the forks.
+pub(in crate::trial) type Rerun<'a> = dyn Fn(&Scenario, u64, Option<&Forks>) -> Outcome + Sync + 'a;
 
 /// The measure of the incident that is being tested, and the way to repeat its run.
 pub(super) struct Original<'a> {
@@ -40,8 +42,9 @@ pub(super) struct Observation {
 }
 
 impl Observation {
-    pub fn new(scenario: &Scenario, seed: u64, Original { measure, rerun }: &Original<'_>) -> Self {
-        let mut outcome = rerun(scenario, seed);
+    pub fn new(scenario: &Scenario, seed: u64, forks: Option<&Forks>, of: &Original<'_>) -> Self {
+        let Original { measure, rerun } = of;
+        let mut outcome = rerun(scenario, seed, forks);
         let summary = outcome.account.take().unwrap_or_default();
         let results = (&outcome.verdict, outcome.checks.as_slice(), &summary);
         let trace = outcome.trace.as_ref().expect("a rerun keeps its events");

@@ -140,7 +140,7 @@ impl Trial<'_> {
         }
         report.with_experiments(
             &causes.unwrap_or(scenario),
-            &|scenario, seed| match self.services {
+            &|scenario, seed, _| match self.services {
                 Some(_) => settled::replay(scenario, seed, source),
                 None => settled::replay(&settled::extended(scenario, seed).0, seed, source),
             },

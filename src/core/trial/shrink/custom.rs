@@ -6,7 +6,7 @@
 use std::ops::ControlFlow;
 
 use super::runner::Runner;
-use super::search::{BUDGET, Measurement, RandomEvents, Search};
+use super::search::{Attempt, BUDGET, Measurement, RandomEvents, Search};
 use super::start::keys_for_seed;
 use super::{ShrinkError, Shrunk, Size};
 use crate::scenario::Scenario;
@@ -82,7 +82,7 @@ pub fn shrink_by(
     let Some(kind) = original.kind else {
         return Err(ShrinkError::NotShown { seed, shows: Vec::new() });
     };
-    let evaluate = |candidate: &Scenario, seed: u64, limit: u64| {
+    let evaluate = |Attempt { scenario: candidate, seed, limit, .. }: Attempt<'_>| {
         let reseeded = (seed != candidate.seed).then(|| candidate.with_seed(seed).ok()).flatten();
         let outcome = test(reseeded.as_ref().unwrap_or(candidate));
         let is_same = outcome.kind.as_ref() == Some(&kind) && outcome.events <= limit;

@@ -4,7 +4,7 @@
 //! randomness that the failure does not need.
 //!
 //! A candidate is a [`Document`], which shares its unchanged values with the best scenario so far.
-//! No candidate is parsed.
+//! No candidate is parsed, and one that changes only the faults or the duration starts from a fork.
 //!
 //! Invariant: a candidate scenario is accepted only after it has been run and has failed in the
 //! same way as the original.
@@ -48,7 +48,7 @@ pub(super) use self::schedule::{
 };
 #[doc(hidden)]
 pub use self::scripted::scripted as fault_document;
-use self::search::{BUDGET, Search};
+use self::search::{Attempt, BUDGET, Search};
 use self::start::keys_for_seed;
 use self::symptom::{RunConfig, Symptom};
 pub(super) use self::workload::shrink_workload;
@@ -271,16 +271,16 @@ pub fn shrink_until(
             Duration::from_millis(wait.as_millis())
         ));
     }
-    let evaluate = |candidate: &Scenario, seed: u64, limit: u64| {
+    let evaluate = |attempt: Attempt<'_>| {
         // An earlier edition has other rules and defaults, so its failure could need another fix.
-        if followed_check(scenario).is_some() && candidate.edition != scenario.edition {
+        if followed_check(scenario).is_some() && attempt.scenario.edition != scenario.edition {
             return (None, 0);
         }
-        symptom.test(candidate, seed, limit)
+        symptom.test(attempt)
     };
     let measurement = resolve(&keys, scenario, &[])
         .ok()
-        .and_then(|candidate| evaluate(&candidate, seed, u64::MAX).0)
+        .and_then(|candidate| evaluate(Attempt { seed, ..Attempt::new(&candidate) }).0)
         .ok_or(ShrinkError::NotInText)?;
     let mut runner = Runner::new(jobs, BUDGET);
     runner.is_canceled = is_canceled;

@@ -10,11 +10,12 @@ use super::{Size, edits};
 use crate::choice::Pin;
 use crate::scenario::internal::{resolve, same_values, seed_literal};
 use crate::scenario::{Document, Scenario};
-use crate::sim::host::RunSummary;
-use crate::sim::world::World;
+use crate::sim::host::{RunOptions, RunSummary, Session};
+use crate::sorted::SortedMap;
 use crate::time::Duration;
 use crate::trial::Trial;
 use crate::trial::verdict::RecoveryStatus;
+use tribunal_sim::internal::Forks;
 
 /// The maximum number of passes over all edits. One successful edit can make another edit possible.
 const ROUNDS: usize = 5;
@@ -67,11 +68,27 @@ impl Measurement {
     }
 }
 
-/// A function that runs a candidate scenario with a seed, and measures the run if it reproduces the
-/// failure within the given number of events. The function also returns the number of events that it
-/// simulated.
-pub(super) type Evaluate<'a> =
-    dyn Fn(&Scenario, u64, u64) -> (Option<Measurement>, u64) + Sync + 'a;
+/// One run of a candidate scenario.
+#[derive(Clone, Copy)]
+pub(super) struct Attempt<'a> {
+    pub(super) scenario: &'a Scenario,
+    pub(super) seed: u64,
+    /// The number of events within which the run must reproduce the failure.
+    pub(super) limit: u64,
+    /// The forks of earlier runs, if they differ from this one only in their faults and duration.
+    pub(super) forks: Option<&'a Forks>,
+}
+
+impl<'a> Attempt<'a> {
+    /// Returns a run from time zero, with the scenario's own seed and without a limit.
+    pub(super) fn new(scenario: &'a Scenario) -> Self {
+        Self { scenario, seed: scenario.seed, limit: u64::MAX, forks: None }
+    }
+}
+
+/// A function that runs a candidate, and measures the run if it reproduces the failure. The function
+/// also returns the number of the run's events.
+pub(super) type Evaluate<'a> = dyn Fn(Attempt<'_>) -> (Option<Measurement>, u64) + Sync + 'a;
 
 pub(super) struct Search<'a> {
     /// The scenario from which the candidates inherit the revision of the simulator.
@@ -81,6 +98,11 @@ pub(super) struct Search<'a> {
     pub(super) measurement: Measurement,
     /// The latest accepted scenario in which every scripted fault had an effect.
     effective: Option<(Document, Measurement)>,
+    /// The forks of the runs that have the same setup as the best scenario.
+    forks: Forks,
+    /// The text and the seed of each rejected run, with its limit. Different edits often lead to
+    /// the same scenario.
+    rejected: SortedMap<(String, u64), u64>,
     runner: Runner<'a>,
     may_grow: bool,
     /// The number of alternative seeds to try for each edit.
@@ -102,6 +124,8 @@ impl<'a> Search<'a> {
             best,
             measurement,
             effective: None,
+            forks: Forks::default(),
+            rejected: SortedMap::new(),
             original,
             runner,
             may_grow: true,
@@ -183,7 +207,7 @@ impl<'a> Search<'a> {
             let found = candidates.find_map(|keys| {
                 self.runner.runs += 1;
                 let scenario = resolve(&keys, self.original, &[]).ok()?;
-                let measurement = (self.evaluate)(&scenario, scenario.seed, u64::MAX).0?;
+                let measurement = (self.evaluate)(Attempt::new(&scenario)).0?;
                 Some((keys, measurement))
             });
             let entries = |keys: &Document| {
@@ -201,7 +225,7 @@ impl<'a> Search<'a> {
             .take()
             .filter(|_| !self.measurement.unused_faults.is_empty() && !(self.runner.is_canceled)())
         {
-            (self.best, self.measurement) = effective;
+            self.set_best(effective);
         }
     }
 
@@ -219,10 +243,10 @@ impl<'a> Search<'a> {
         if is_stuck(&candidate) && current.is_ok_and(|current| !is_stuck(&current)) {
             return;
         }
-        let (measurement, _) = (self.evaluate)(&candidate, candidate.seed, u64::MAX);
+        let (measurement, _) = (self.evaluate)(Attempt::new(&candidate));
         let unused = self.measurement.unused_count();
         if let Some(measurement) = measurement.filter(|it| it.unused_count() <= unused) {
-            (self.best, self.measurement) = (ended, measurement);
+            self.set_best((ended, measurement));
         }
     }
 
@@ -315,9 +339,16 @@ impl<'a> Search<'a> {
         if measurement.unused_faults.is_empty() {
             self.effective = Some((keys.clone(), measurement.clone()));
         }
-        (self.best, self.measurement) = (keys, measurement);
+        self.set_best((keys, measurement));
         let size = self.size();
         self.runner.is_stopped |= (self.progress)(&size).is_break();
+    }
+
+    fn set_best(&mut self, (keys, measurement): (Document, Measurement)) {
+        if !same_values(&setup_of(&keys), &setup_of(&self.best)) {
+            self.forks = Forks::default();
+        }
+        (self.best, self.measurement) = (keys, measurement);
     }
 
     pub(super) fn best_scenario(&self) -> Option<Scenario> {
@@ -350,18 +381,33 @@ impl<'a> Search<'a> {
         } else {
             self.measurement.events - margin
         };
-        let Self { original, evaluate, best, runner, .. } = self;
+        let Self { original, evaluate, best, runner, forks, rejected, .. } = self;
+        let setup = setup_of(best);
         let resolved = Vec::from_iter(candidates.iter().map(|keys| (keys, OnceLock::new())));
         let seeds = || std::iter::once(None).chain((1..=other_seeds as u64).map(Some));
         let runs =
             Vec::from_iter(resolved.iter().flat_map(|it| seeds().map(move |seed| (it, seed))));
-        let (run, measurement) = runner.find_first(&runs, &|((keys, scenario), seed)| {
+        let identity =
+            |it: &Scenario, seed: Option<u64>| (it.text.clone(), seed.unwrap_or(it.seed));
+        let found = runner.find_first(&runs, &|((keys, scenario), seed)| {
             // An edit can change nothing, as disabling a disabled client does.
             let scenario = scenario.get_or_init(|| {
                 (!same_values(keys, best)).then(|| resolve(keys, original, &[]).ok()).flatten()
             });
-            scenario.as_ref().map_or((None, 0), |it| evaluate(it, seed.unwrap_or(it.seed), limit))
-        })?;
+            let is_new = |it: &&Scenario| rejected.get(&identity(it, *seed)) < Some(&limit);
+            let Some(scenario) = scenario.as_ref().filter(is_new) else { return (None, 0) };
+            let forks = same_values(&setup_of(keys), &setup).then_some(&*forks);
+            evaluate(Attempt { scenario, seed: seed.unwrap_or(scenario.seed), limit, forks })
+        });
+        // Which of the later runs have started depends on the machine, so they are not recorded.
+        let count = found.as_ref().map_or(runs.len(), |(run, _)| *run);
+        for ((_, scenario), seed) in runs.iter().take(count).filter(|_| !runner.is_stopped) {
+            if let Some(Some(scenario)) = scenario.get() {
+                let known = rejected.entry(identity(scenario, *seed)).or_default();
+                *known = limit.max(*known);
+            }
+        }
+        let (run, measurement) = found?;
         let ((keys, _), seed) = runs.get(run)?;
         Some((
             run / (other_seeds + 1),
@@ -414,12 +460,19 @@ impl<'a> Search<'a> {
             size = if is_hopeless { 0 } else { size / 2 };
         }
         if self.best.count("choices") > PINS_MAX {
-            (self.best, self.measurement) = with_randomness;
+            self.set_best(with_randomness);
         } else {
             self.best.remove("seed");
             self.simplify();
         }
     }
+}
+
+/// Returns the keys that two scenarios must have in common to share their forks.
+fn setup_of(keys: &Document) -> Document {
+    let mut setup = keys.clone();
+    setup.retain(|key| !["faults", "duration", "seed"].contains(&key));
+    setup
 }
 
 fn add_choices<'a>(keys: &mut Document, scenario: &Scenario, pins: impl Iterator<Item = &'a Pin>) {
@@ -434,15 +487,10 @@ pub(super) struct RandomEvents {
 
 impl RandomEvents {
     pub(super) fn collect(scenario: &Scenario) -> Self {
-        let mut world = World::new(scenario, scenario.seed, &[], true);
-        world.record_choices();
-        let mut events = Vec::new();
-        while let Some(mut turn) = world.begin() {
-            world.step(&mut turn);
-            world.end(turn);
-            world.take_events(&mut events);
-            events.clear();
-        }
+        let mut session = Session::new(scenario, &RunOptions::from_seed(scenario.seed));
+        session.world_mut().record_choices();
+        session.run_to_end(&mut |_, _| {});
+        let world = session.world();
         Self { faults: world.random_faults(), choices: world.recorded_choices() }
     }
 }

@@ -5,12 +5,13 @@
 //! failure that happens to be smaller.
 
 use super::Goal;
-use super::search::Measurement;
+use super::search::{Attempt, Measurement};
 use crate::check::client_summary::{SkipCause, Span};
 use crate::check::loss::LossCause;
 use crate::check::{
     CheckResult, Checks, ClientSummary, Harm, KnownKafkaBug, Status, ViolationKind,
 };
+use crate::event::Event;
 use crate::ids::Step;
 use crate::scenario::Scenario;
 use crate::scenario::internal::{followed_check, resolved};
@@ -37,7 +38,7 @@ pub(super) struct RunResult {
     pub(super) summary: RunSummary,
     /// The number of simulated events, including those of the recovery phase.
     cost: u64,
-    /// Some steps of the scripted part in order, each with the time of the step before it.
+    /// Some steps of the scripted part in order, each with its time.
     times: Vec<(Step, Instant)>,
     duplicates: u64,
     /// The client summary, which is empty if the run did not collect one.
@@ -61,12 +62,13 @@ pub(super) struct RunConfig<'a> {
 impl RunConfig<'_> {
     /// Runs a scenario to its end on the current thread.
     pub(super) fn run_to_end(self, scenario: &Scenario, seed: u64) -> RunResult {
-        self.run_with_limit(scenario, seed, u64::MAX).expect("no run can exceed u64::MAX events")
+        self.run_with_limit(Attempt { seed, ..Attempt::new(scenario) })
+            .expect("no run can exceed u64::MAX events")
     }
 
-    /// Like [`RunConfig::run_to_end`], but returns `None` as soon as the run exceeds `limit`
-    /// events.
-    fn run_with_limit(mut self, scenario: &Scenario, seed: u64, limit: u64) -> Option<RunResult> {
+    /// Like [`RunConfig::run_to_end`], but returns `None` as soon as the run exceeds its limit.
+    fn run_with_limit(mut self, attempt: Attempt<'_>) -> Option<RunResult> {
+        let Attempt { scenario, seed, limit, forks } = attempt;
         let scenario = &*scenario.for_seed(seed);
         let mut guarantees = scenario.guarantees();
         guarantees.named = self.forced_check.map(str::to_owned).into_iter().collect();
@@ -82,14 +84,22 @@ impl RunConfig<'_> {
         if self.keeps_client_summary {
             checks.enable_client_summary();
         }
-        let mut session = Session::new(scenario, &RunOptions::from_seed(seed));
-        let (mut is_running, mut times) = (true, Vec::<(Step, Instant)>::new());
-        while is_running {
-            is_running = session.turn(&mut |event, _| checks.observe(event));
-            let world = session.world();
-            if times.last().is_none_or(|(_, at)| world.now().since(*at) >= TIME_RESOLUTION) {
-                times.push((world.next_step(), world.now()));
+        let (mut times, mut next_time) = (Vec::new(), 0);
+        let mut observe = |event: &Event, _| {
+            checks.observe(event);
+            if event.at.0 >= next_time {
+                times.push((event.step, event.at));
+                next_time = event.at.0 + TIME_RESOLUTION.0;
             }
+        };
+        let mut session = match forks {
+            Some(forks) => forks.start(scenario, seed, &mut observe),
+            None => Session::new(scenario, &RunOptions::from_seed(seed)),
+        };
+        let mut is_running = true;
+        while is_running {
+            is_running = session.turn(&mut observe);
+            let world = session.world();
             if u64::from(world.next_step().0) > limit
                 || world.turns() > limit.saturating_mul(TURNS_PER_EVENT)
             {
@@ -335,13 +345,9 @@ impl Symptom {
     }
 
     /// Runs a candidate scenario. Returns the run's measurements if the run shows the symptom within
-    /// `limit` events. Also returns the number of events that were simulated.
-    pub(super) fn test(
-        &self,
-        scenario: &Scenario,
-        seed: u64,
-        limit: u64,
-    ) -> (Option<Measurement>, u64) {
+    /// its limit. Also returns the number of the run's events.
+    pub(super) fn test(&self, attempt: Attempt<'_>) -> (Option<Measurement>, u64) {
+        let Attempt { scenario, seed, limit, .. } = attempt;
         let forced_check = self
             .violation
             .as_ref()
@@ -352,7 +358,7 @@ impl Symptom {
             keeps_client_summary: self.impact.is_some(),
             recovers: self.recovers,
         };
-        let Some(run_result) = run.run_with_limit(scenario, seed, limit) else {
+        let Some(run_result) = run.run_with_limit(attempt) else {
             return (None, limit);
         };
         let mut cost = run_result.cost;

@@ -8,7 +8,7 @@ use std::ops::ControlFlow;
 use super::Size;
 use super::edits::{time_of, with_earlier_times, with_simpler_values, without_chunks};
 use super::runner::Runner;
-use super::search::{Measurement, Search};
+use super::search::{Attempt, Measurement, Search};
 use crate::scenario::fault_kinds::Ending;
 use crate::scenario::internal::{self, as_integer, resolve, same_values};
 use crate::scenario::{Document, Literal, Scenario};
@@ -24,13 +24,13 @@ pub(in crate::trial) fn shrink_workload(
     test: &(dyn Fn(&Scenario) -> (bool, u64) + Sync),
 ) -> Option<Scenario> {
     // This search tries no other seeds.
-    let evaluate = |candidate: &Scenario, _: u64, _: u64| {
+    let evaluate = |Attempt { scenario: candidate, .. }: Attempt<'_>| {
         let (has_failed, events) =
             test(&Scenario { functions: scenario.functions, ..candidate.clone() });
         (has_failed.then(Measurement::default), events)
     };
     let keys = internal::keys(scenario)?;
-    let start = evaluate(&resolve(&keys, scenario, &[]).ok()?, scenario.seed, 0).0?;
+    let start = evaluate(Attempt::new(&resolve(&keys, scenario, &[]).ok()?)).0?;
     let mut progress = |_: &Size| ControlFlow::Continue(());
     let runner = Runner::with_all_cores(EVENTS_MAX);
     let mut search = Search::new(scenario, (keys, start), &evaluate, runner, &mut progress);
