@@ -16,6 +16,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_core::escape::quoted;
+use tribunal_core::event::counted;
 use tribunal_core::record::digest;
 use tribunal_core::sorted::StableSort;
 use tribunal_core::trial::verdict::{
@@ -186,14 +187,33 @@ impl Baseline {
             let failure = differences.first().map(|first| {
                 (failure(topic, first, &differences), evidence(topic, comparison, first, run))
             });
-            requirements = requirements.compared(
-                topic,
-                format!("the baseline matches for {}", comparison.expected.description(topic)),
-                failure,
-            );
+            let mut description =
+                format!("the baseline matches for {}", comparison.expected.description(topic));
+            if failure.is_none()
+                && let Some(repetitions) = repetitions(topic, comparison, run.of(topic))
+            {
+                description += &format!(" (allowed: {})", repetitions.summary);
+                requirements = requirements.accepted(repetitions);
+            }
+            requirements = requirements.compared(topic, description, failure);
         }
         (requirements, Hints { option, has_wrong_output })
     }
+}
+
+/// Describes the repeated outputs that the guarantee has accepted, if there are any.
+fn repetitions(
+    topic: &str,
+    comparison: Comparison<'_>,
+    records: &[TopicRecord],
+) -> Option<FailureReason> {
+    let guarantee = Guarantee { is_exactly_once: true, is_ordered: false };
+    let mut repeated = Comparison { guarantee, ..comparison }.differences(records);
+    repeated.retain(|it| it.kind == DifferenceKind::Repeated);
+    let summary = format!("{} in {topic}", counted(repeated.len(), "repeated output"));
+    let detail = format!("{summary}: {}", repeated.first()?.text);
+    let reason = FailureReason::new("baseline", FailureKind::DuplicateOutput, summary);
+    Some(reason.with_detail(detail).with_subject(topic))
 }
 
 fn classify(kind: DifferenceKind) -> (&'static str, FailureKind) {

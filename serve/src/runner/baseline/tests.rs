@@ -61,6 +61,20 @@ fn times_and_counters_are_ignored_and_a_duplicate_hides_no_gap() {
 }
 
 #[test]
+fn accepted_duplicates_are_counted() {
+    let baseline = baseline(EVENTS);
+    let expected = baseline.topics.values().flatten().next().unwrap();
+    let guarantee = Guarantee::default();
+    let comparison =
+        Comparison { expected, inputs: &baseline.inputs, guarantee, has_headers: true };
+    let summary = |order: &[usize]| {
+        repetitions("out", comparison, run(EVENTS, order, 4).of("out")).map(|it| it.summary)
+    };
+    assert_eq!(summary(&[0, 1, 0, 1, 2, 3, 4, 5]).as_deref(), Some("2 repeated outputs in out"));
+    assert_eq!(summary(&[1, 0, 2, 3, 4, 5]), None);
+}
+
+#[test]
 fn stronger_guarantees_reject_duplicates_and_reorderings_within_a_partition() {
     let strict = Guarantee { is_exactly_once: true, is_ordered: true };
     assert!(differences(EVENTS, &[1, 0, 2, 4, 3, 5], strict).is_empty());

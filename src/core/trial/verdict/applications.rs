@@ -233,6 +233,7 @@ impl Verdict {
         allowed: &[Allowance],
     ) {
         self.expected_records = Some(requirements.expected_records(allowed));
+        self.allowed.extend_from_slice(&requirements.accepted);
         self.requirements = requirements.evaluate(applications, names, findings, allowed);
         self.failures
             .extend(self.requirements.iter().filter_map(|requirement| requirement.failure.clone()));
@@ -359,7 +360,7 @@ impl Verdict {
                 has_written && holds(Allowance::Lost),
                 format!("{} acknowledged and none lost", counted(findings.written, "record")),
             ),
-            (has_written && holds(Allowance::Duplicates), "no record was duplicated".to_owned()),
+            (has_written && holds(Allowance::Duplicates), "no send was stored twice".to_owned()),
             (has_written && holds(Allowance::Reordered), "no record was reordered".to_owned()),
             (
                 has_read && holds(Allowance::Unread) && holds(Allowance::Skipped),

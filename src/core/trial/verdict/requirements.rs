@@ -37,6 +37,8 @@ pub struct Requirements {
     /// The topics that the test's runner has compared with a baseline, and the results.
     compared: Vec<(String, Requirement)>,
     differences: Vec<OutputDifference>,
+    /// The differences from the baseline that its guarantee accepts.
+    pub(super) accepted: Vec<FailureReason>,
     within: Option<Duration>,
     pub(super) allowed: Vec<Allowance>,
 }
@@ -125,6 +127,13 @@ impl Requirements {
         let (failure, difference) = failure.unzip();
         self.compared.push((topic.to_owned(), Requirement { description, failure }));
         self.differences.extend(difference);
+        self
+    }
+
+    /// Adds a difference from the baseline that is reported, but that does not fail the test.
+    #[doc(hidden)]
+    pub fn accepted(mut self, difference: FailureReason) -> Self {
+        self.accepted.push(difference);
         self
     }
 

@@ -64,7 +64,7 @@ fn lost_produce_response_causes_duplicate_without_idempotence() {
     assert!(
         status == Some(0)
             && verdict
-                .contains("PASSED: 1 record acknowledged and none lost, no record was duplicated"),
+                .contains("PASSED: 1 record acknowledged and none lost, no send was stored twice"),
         "{verdict}"
     );
     let (status, verdict) = send_until_acknowledged(&["--response-fault", "Produce=drop"]);

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
 
 use serde_json::{Value, json};
 use tribunal_console::output::{self, escape_line, line};
@@ -24,6 +25,7 @@ use tribunal_console::{files, shutdown, source, verdict};
 use tribunal_core::event::counted;
 use tribunal_core::internal::conclusion_with;
 use tribunal_core::scenario::Scenario;
+use tribunal_core::sorted::SortedSet;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::REVISION;
 use tribunal_core::trial::explore::{Plan, Shard, explore};
@@ -53,6 +55,8 @@ struct Search<'a> {
     interrupt: Interrupt,
 
     has_failed: AtomicBool,
+    /// The seeds of the runs that repeated an output, which the test accepts.
+    repeating: Mutex<SortedSet<u64>>,
 }
 
 /// The result of a whole test.
@@ -185,6 +189,7 @@ impl Test {
             combined_seeds,
             interrupt,
             has_failed: AtomicBool::new(false),
+            repeating: Mutex::default(),
         };
         if !search.is_single_run() && self.session.is_some() {
             return Err(Problem::with_help(
@@ -336,6 +341,9 @@ impl Search<'_> {
         bar: &ProgressBar,
     ) -> Result<RunRecord, Problem> {
         let (failure, verdict) = (failure_kind(result), &result.result.verdict);
+        if verdict.allowed.iter().any(|it| it.kind == FailureKind::DuplicateOutput) {
+            self.repeating.lock().unwrap_or_else(PoisonError::into_inner).insert(seed);
+        }
         let mut repeats = None;
         let is_abandoned = self.is_single_run() && shutdown::is_requested();
         let is_first = failure.is_some() && !self.has_failed.swap(true, Ordering::Relaxed);
@@ -534,6 +542,11 @@ impl Search<'_> {
             return line(&json.to_string()).map(|()| String::new());
         }
         summary.print_overview_with(&self.test.comparisons(), control.is_none())?;
+        let repeating = self.repeating.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        if let Some(seed) = repeating.first() {
+            let runs = counted(repeating.len(), "run");
+            line(&format!("  allowed    repeated outputs in {runs}, such as --seed {seed}"))?;
+        }
         let Some((FailureGroup { example, .. }, others)) = groups.split_first() else {
             return Ok(String::new());
         };
