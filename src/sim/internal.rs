@@ -3,7 +3,7 @@
 
 pub use crate::host::forks::Forks;
 use crate::host::{Observer, Session};
-pub use crate::recovery::{RECOVERY_EVENTS_MAX, RECOVERY_TIME_MAX, recover};
+pub use crate::recovery::{RECOVERY_EVENTS_MAX, RECOVERY_TIME_MAX, recover, world_in_recovery};
 pub use crate::world::waits::record_waits;
 use crate::world::{Turn, World};
 use tribunal_model::internal::Recording;

@@ -12,13 +12,13 @@
 //!
 //! Invariant: the phase emits no event before the scripted part's `RunEnded`, so it changes no hash.
 
-use crate::host::{Observer, RunSummary, Session, is_abandoned};
-use crate::world::LocatedEvent;
+use crate::host::{Observer, RunOptions, RunSummary, Session, is_abandoned};
 use crate::world::waits::WaitRecorder;
+use crate::world::{LocatedEvent, World};
 use tribunal_checks::check::{Checks, PROBE_KEY};
 use tribunal_checks::internal::{EvidenceWait, RecoveryState, evidence_wait, recovery_state};
 use tribunal_model::context::NewRecord;
-use tribunal_model::ids::{ProcessId, TopicPartition};
+use tribunal_model::ids::{ProcessId, Step, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 use tribunal_scenario::internal::{Effect, Selector};
 use tribunal_scenario::{FailureTimeouts, Scenario};
@@ -44,6 +44,8 @@ struct Recovery<'a, 'w> {
     checks: &'a mut Checks,
     kept: Option<&'a mut Vec<LocatedEvent>>,
     waits: Option<&'a mut WaitRecorder<'w>>,
+    /// A step whose state is wanted, and that state once the phase has reached the step.
+    snapshot: Option<(Step, Option<World>)>,
     timeouts: FailureTimeouts,
     last_time: Instant,
     last_step: u32,
@@ -64,37 +66,64 @@ pub fn recover(
 
 /// Like [`recover`], but can also record the waits.
 pub(crate) fn recover_with(
-    mut session: Session,
+    session: Session,
     scenario: &Scenario,
     seed: u64,
     checks: &mut Checks,
     kept: Option<&mut Vec<LocatedEvent>>,
     waits: Option<&mut WaitRecorder<'_>>,
 ) -> u64 {
-    let world = session.world_mut();
-    if world.failed_assertion().is_some() || is_abandoned() {
-        return 0;
-    }
-    world.begin_recovery();
-    let events = world.next_step().0;
-    let mut recovery = Recovery {
-        last_time: world.now().plus(RECOVERY_TIME_MAX),
-        last_step: events.saturating_add(events.max(RECOVERY_EVENTS_MAX)),
-        timeouts: scenario.failure_timeouts(),
-        probes: 0,
-        session,
-        checks,
-        kept,
-        waits,
-    };
-    recovery.drain();
-    recovery.begin_outage(seed);
-    recovery.give_new_work();
-    recovery.await_evidence();
-    recovery.finish().events - u64::from(events)
+    let events = u64::from(session.world().next_step().0);
+    let Some(recovery) = Recovery::new(session, scenario, checks) else { return 0 };
+    let mut recovery = Recovery { kept, waits, ..recovery };
+    recovery.run(seed);
+    recovery.stop().events - events
 }
 
-impl Recovery<'_, '_> {
+/// Repeats a run, and returns its state after the turn that emits a step of its recovery phase.
+#[must_use]
+pub fn world_in_recovery(scenario: &Scenario, seed: u64, step: Step) -> Option<World> {
+    let sampled = &*scenario.for_seed(seed);
+    let mut checks = sampled.checks();
+    checks.enable_client_summary();
+    let mut session = Session::new(scenario, &RunOptions::from_seed(seed));
+    session.run_to_end(&mut |event, _| checks.observe(event));
+    let mut recovery = Recovery::new(session, sampled, &mut checks)?;
+    recovery.snapshot = Some((step, None));
+    recovery.run(seed);
+    recovery.snapshot?.1.or_else(|| Some(recovery.session.world().clone()))
+}
+
+impl<'a> Recovery<'a, '_> {
+    /// Begins the phase, unless the run cannot continue.
+    fn new(mut session: Session, scenario: &Scenario, checks: &'a mut Checks) -> Option<Self> {
+        let world = session.world_mut();
+        if world.failed_assertion().is_some() || is_abandoned() {
+            return None;
+        }
+        world.begin_recovery();
+        let events = world.next_step().0;
+        Some(Self {
+            last_time: world.now().plus(RECOVERY_TIME_MAX),
+            last_step: events.saturating_add(events.max(RECOVERY_EVENTS_MAX)),
+            timeouts: scenario.failure_timeouts(),
+            probes: 0,
+            session,
+            checks,
+            kept: None,
+            waits: None,
+            snapshot: None,
+        })
+    }
+
+    fn run(&mut self, seed: u64) {
+        self.drain();
+        self.begin_outage(seed);
+        self.give_new_work();
+        self.await_evidence();
+        self.await_background_work();
+    }
+
     fn now(&self) -> Instant {
         self.session.world().now()
     }
@@ -113,13 +142,18 @@ impl Recovery<'_, '_> {
 
     fn advance(&mut self, time: Duration) {
         let end = self.now().plus(time);
-        let Self { session, checks, kept, waits, .. } = self;
+        let Self { session, checks, kept, waits, snapshot, .. } = self;
         let world = session.world_mut();
         loop {
             let next = match waits {
                 Some(waits) => waits.begin_by(world, end),
                 None => world.begin_by(end),
             };
+            if let Some((step, state @ None)) = snapshot
+                && world.next_step() > *step
+            {
+                *state = Some(world.clone());
+            }
             let is_last = next.is_none();
             if let Some(mut turn) = next {
                 world.step(&mut turn);
@@ -273,7 +307,7 @@ impl Recovery<'_, '_> {
         }
     }
 
-    fn finish(mut self) -> RunSummary {
+    fn await_background_work(&mut self) {
         loop {
             self.wait(&|it| it.owed().first_owed().is_none());
             if self.is_over() || self.session.world().idle_since().is_none() {
@@ -283,6 +317,9 @@ impl Recovery<'_, '_> {
             self.session.world_mut().interrupt_skip();
             self.advance(INTERVAL_MIN);
         }
+    }
+
+    fn stop(mut self) -> RunSummary {
         self.session.world_mut().final_read();
         let Self { session, checks, ref mut kept, .. } = self;
         session.stop(&mut |event, source| {

@@ -16,6 +16,7 @@ use tribunal_console::source::{self, RecordedRun, ScenarioOptions};
 use tribunal_core::ids::{PartitionIndex, ProcessId, Step, TopicPartition};
 use tribunal_core::log::dump::{self, LogDump};
 use tribunal_core::sim::disk::SimDisk;
+use tribunal_core::sim::internal::world_in_recovery;
 use tribunal_core::sim::world::World;
 use tribunal_core::time::Instant;
 use tribunal_core::trace::Names;
@@ -154,6 +155,8 @@ fn world_at(recorded: &RecordedRun, seed: u64, step: Step) -> World {
              external clients. The rerun differs from the recorded run from step {} onward",
             step.0
         ));
+    } else if world.next_step() <= step {
+        return world_in_recovery(&recorded.scenario, seed, step).unwrap_or(world);
     }
     world
 }

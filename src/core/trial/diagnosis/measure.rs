@@ -9,6 +9,7 @@ use super::rules::CauseRule;
 use super::run::{Run, seconds};
 use super::transactions::MIN_OPEN;
 use super::{Incident, IncidentKind, symptoms};
+use crate::check::Harm;
 use crate::client::application::CommitMode;
 use crate::ids::ProcessId;
 use crate::scenario::Scenario;
@@ -130,8 +131,10 @@ impl Measure {
             let found = Vec::from_iter(run.findings.iter().filter(|it| {
                 it.checks.contains(&check) && (it.violation.is_some() || own.is_property())
             }));
-            let is_reproduced =
-                found.iter().any(|it| !is_failure || it.standing < Standing::Expected);
+            // A run that did not test the guarantee shows neither the harm nor its removal.
+            let is_reproduced = found.iter().any(|it| {
+                it.harm != Harm::Unmet && (!is_failure || it.standing < Standing::Expected)
+            });
             return Reading {
                 value: u64::from(!found.is_empty()),
                 claims: Vec::new(),

@@ -472,6 +472,30 @@ fn dumps_disk_at_given_step() {
     );
 }
 
+/// The producer's retries are reordered only after the end of the run.
+const LATE_REORDERING: &str = r#"
+name = "late"
+duration = "2s"
+edition = 3
+randomness = "none"
+require = ["order-per-key"]
+cluster = { brokers = 3 }
+topics = [{ name = "orders", replication-factor = 3 }]
+producers = [{ id = "shop", topic = "orders", config = { "enable.idempotence" = false }, load = { rate = 2 } }]
+faults = [{ at = "0s", cut = ["b1", "b3"], heal = "never" }]
+choices = [{ pin = "workload-time shop #0 = 319120" }]
+"#;
+
+#[test]
+fn failure_in_recovery_phase_has_its_disk_and_its_fix() {
+    let directory = Directory::new();
+    directory.write("late.toml", LATE_REORDERING);
+    let (_, dumped) = directory.run("dump late.toml --at 45.1s --log orders-0@b1");
+    assert!(dumped.contains("| offset: 9 "), "{dumped}");
+    let (_, report) = directory.run("run late.toml");
+    assert!(report.contains("--set producer.shop.enable.idempotence=true"), "{report}");
+}
+
 #[test]
 fn metadata_log_is_dumped_with_its_records_decoded() {
     let dumped =
