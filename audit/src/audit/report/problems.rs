@@ -152,7 +152,7 @@ impl Audit {
                     describe_damage(finding.damage, fix.remaining),
                 );
                 text += &format!(
-                    " You can {changes}. In {} with that change, {result}. {}",
+                    " To reduce it: {changes}. In {} with that change, {result}. {}",
                     finding.failure.name(),
                     fix.costs().join(" ")
                 );
