@@ -181,6 +181,9 @@ impl<'a> Pane<'a> {
 
     /// Repeats a symbol in a range of columns.
     pub(crate) fn fill(&mut self, (from, end): (i32, i32), y: i32, symbol: &str, style: Style) {
+        if end <= from {
+            return;
+        }
         let Some(first) =
             self.cell(from, y).map(|cell| cell.set_symbol(symbol).set_style(style).clone())
         else {
@@ -225,9 +228,7 @@ impl<'a> Pane<'a> {
 
     /// Like [`Pane::heading`], but draws the title in the given style.
     pub fn heading_styled(&mut self, y: i32, title: &str, right: &str, style: Style) {
-        for x in 0..self.width() {
-            self.glyph(x, y, '─', theme::faint());
-        }
+        self.fill((0, self.width()), y, "─", theme::faint());
         let available = self.width() - 4;
         let title = shortened(title, available);
         let end = self.put(1, y, &format!(" {title} "), style);
@@ -261,13 +262,17 @@ impl<'a> Pane<'a> {
         used
     }
 
+    /// Returns a cell of the pane. A frame calls this function thousands of times in unoptimized
+    /// code, so it uses plain arithmetic.
+    #[allow(clippy::cast_sign_loss, clippy::indexing_slicing, reason = "the pane is clipped")]
     fn cell(&mut self, x: i32, y: i32) -> Option<&mut ratatui_core::buffer::Cell> {
-        if x < 0 || y < 0 || x >= self.width() || y >= self.height() {
+        let (own, whole) = (self.area, self.buffer.area);
+        if x < 0 || y < 0 || x >= own.width as i32 || y >= own.height as i32 {
             return None;
         }
-        let x = self.area.x.checked_add(u16::try_from(x).ok()?)?;
-        let y = self.area.y.checked_add(u16::try_from(y).ok()?)?;
-        self.buffer.cell_mut((x, y))
+        let (column, row) = ((own.x - whole.x) as usize, (own.y - whole.y) as usize);
+        let cells: &mut [_] = &mut self.buffer.content;
+        Some(&mut cells[(row + y as usize) * whole.width as usize + column + x as usize])
     }
 }
 

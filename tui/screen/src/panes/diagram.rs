@@ -105,8 +105,7 @@ fn record(
     }
     let text = if label.is_empty() { state.glyph().to_string() } else { label.to_owned() };
     if state.is_filled() && !label.is_empty() {
-        (x..x + available)
-            .for_each(|x| pane.glyph(x, y, ' ', style.remove_modifier(Modifier::UNDERLINED)));
+        pane.fill((x.max(0), x + available), y, " ", style.remove_modifier(Modifier::UNDERLINED));
     }
     pane.put(x + (available - width(&text)) / 2, y, &text, style);
 }

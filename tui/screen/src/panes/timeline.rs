@@ -35,7 +35,7 @@ pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
         } else {
             position
         };
-        slider(model, number, pane);
+        slider(model, (number, total), pane);
         pane.put_left_of(pane.width() - 1, 0, &format!(" {status}"), theme::dim());
         return;
     }
@@ -78,22 +78,29 @@ pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
 }
 
 /// Draws the slider: the time, and a dot for each step on the axis of the lanes.
-fn slider(model: &Model, number: usize, pane: &mut Pane<'_>) {
+fn slider(model: &Model, (number, total): (usize, usize), pane: &mut Pane<'_>) {
     let x = crate::flow::stage::axis_columns(pane.width().max(66));
     let flow = model.flow();
-    let dots: Vec<(i32, ClickTarget)> = match model.paired_steps() {
-        Some(pairs) => {
-            let position = |index: usize| {
-                index as u64 * AXIS_END / pairs.len().saturating_sub(1).max(1) as u64
-            };
-            (0..pairs.len()).map(|index| (x(position(index)), ClickTarget::Row(index))).collect()
+    // Each dot has the index of its step, its column and its target.
+    let mut dots = Vec::new();
+    if let Some(pairs) = model.paired_steps() {
+        let position = |index| index as u64 * AXIS_END / total.saturating_sub(1).max(1) as u64;
+        dots.extend((0..pairs.len()).map(|it| (it, x(position(it)), ClickTarget::Row(it))));
+    } else {
+        // A long run has many steps for each column.
+        let stride = (total / usize::try_from(pane.width()).unwrap_or(1).max(1)).max(1);
+        let mut index = 0;
+        for it in flow.steps() {
+            if it.matters || model.unfolds_all {
+                if index % stride == 0 || index + 1 == number || index + 1 == total {
+                    let column = x(flow.axis_position(it.step, it.at));
+                    dots.push((index, column, ClickTarget::Step(it.step)));
+                }
+                index += 1;
+            }
         }
-        None => model
-            .shown_steps()
-            .map(|(it, _)| (x(flow.axis_position(it.step, it.at)), ClickTarget::Step(it.step)))
-            .collect(),
-    };
-    let current = number.checked_sub(1).and_then(|index| dots.get(index)).map_or(x(0), |dot| dot.0);
+    }
+    let current = dots.iter().find(|dot| dot.0 + 1 == number).map_or(x(0), |dot| dot.1);
     // The introduction and the ending can show the moment of the problem.
     let shown = model.snapshot();
     let is_elsewhere = shown.step != model.cursor() && !model.is_paired();
@@ -103,11 +110,11 @@ fn slider(model: &Model, number: usize, pane: &mut Pane<'_>) {
     pane.fill((x(0), current), 0, "━", theme::dim());
     // Each column belongs to its nearest dot, so that the mouse can drag time.
     let mut start = x(0);
-    for (index, (column, target)) in dots.iter().enumerate() {
-        let end = dots.get(index + 1).map_or(*column, |next| column.midpoint(next.0)) + 1;
+    for (position, (index, column, target)) in dots.iter().enumerate() {
+        let end = dots.get(position + 1).map_or(*column, |next| column.midpoint(next.1)) + 1;
         if end > start {
             let (glyph, style) =
-                if index < number { ('●', theme::dim()) } else { ('○', theme::faint()) };
+                if *index < number { ('●', theme::dim()) } else { ('○', theme::faint()) };
             pane.glyph(*column, 0, glyph, style);
             pane.target(start, 0, end - start, 1, target.clone());
             start = end;

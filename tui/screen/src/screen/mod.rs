@@ -62,8 +62,9 @@ use crate::panes;
 
 #[must_use]
 pub fn frame(model: &Model, area: Rect) -> Buffer {
-    let mut buffer = Buffer::empty(area);
-    buffer.set_style(area, theme::text().bg(theme::BACKGROUND));
+    let mut blank = ratatui_core::buffer::Cell::EMPTY;
+    blank.set_style(theme::text().bg(theme::BACKGROUND));
+    let mut buffer = Buffer::filled(area, blank);
     panes::draw(model, area, &mut buffer, None);
     buffer
 }
