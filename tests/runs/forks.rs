@@ -26,7 +26,8 @@ fn built_in(name: &str) -> Scenario {
 #[test]
 fn removing_or_restoring_a_fault_gives_the_run_from_time_zero() {
     let names = ["safe-settings", "late-commits", "quorum", "operators", "transactions-aimed"];
-    let random = sample(names, 5).map(|name| script_random_faults(&built_in(name), 7).unwrap());
+    let random = sample(names, 5)
+        .map(|name| script_random_faults(&built_in(name), 7).expect("the scenario is text"));
     let scripted =
         sample(builtin_scenarios().chain(MUSEUM.iter().copied()), 25).map(|it| built_in(it.0));
     for scenario in random.chain(scripted.filter(|it| it.faults.len() > 1)) {
@@ -51,7 +52,7 @@ fn two_crashes(duration: &str, second: &str) -> Scenario {
         faults = [{{ at = "2s", crash = "b1", restart-after = "1s" }}, {{ {second}, crash = "b2" }}]
         "#
     );
-    Scenario::read(&text, "forks.toml").unwrap()
+    Scenario::read(&text, "forks.toml").expect("the scenario is valid")
 }
 
 #[test]
