@@ -37,12 +37,13 @@ pub fn fitting(text: &str, max_width: usize) -> &str {
     overflow.map_or(text, |(end, _)| text.split_at(end).0)
 }
 
-/// Wraps text into lines of at most `max_width` columns, breaking at spaces where possible.
+/// Wraps text into lines of at most `max_width` columns, breaking at spaces where possible. A number
+/// stays with its unit of time.
 #[must_use]
 pub fn wrapped(text: &str, max_width: i32) -> Vec<String> {
     let max_width = usize::try_from(max_width).unwrap_or(0).max(1);
     let mut words = Vec::new();
-    for mut word in text.split_whitespace() {
+    for mut word in words_with_units(text, max_width) {
         while fitting(word, max_width).len() < word.len() {
             // A line has at least one character, even if that is too wide.
             let first = word.chars().next().map_or(0, char::len_utf8);
@@ -53,6 +54,30 @@ pub fn wrapped(text: &str, max_width: i32) -> Vec<String> {
         words.extend(Some(word).filter(|it| !it.is_empty()));
     }
     wrap_words(&words, &[max_width], columns)
+}
+
+/// Splits a text at its whitespace, except within a time such as `2.5 s` that fits in a line.
+fn words_with_units(text: &str, max_width: usize) -> Vec<&str> {
+    let (mut words, mut rest) = (Vec::new(), text.trim_start());
+    let word_length = |text: &str| text.find(char::is_whitespace).unwrap_or(text.len());
+    while !rest.is_empty() {
+        let mut length = word_length(rest);
+        let (word, after) = rest.split_at(length);
+        if let Some(next) = after.strip_prefix(' ')
+            && word.ends_with(|it: char| it.is_ascii_digit())
+        {
+            let (unit, _) = next.split_at(word_length(next));
+            let is_unit =
+                matches!(unit.trim_end_matches(['.', ',', ')']), "s" | "ms" | "min" | "h");
+            if is_unit && length + 1 + unit.len() <= max_width {
+                length += 1 + unit.len();
+            }
+        }
+        let (word, after) = rest.split_at(length);
+        words.push(word);
+        rest = after.trim_start();
+    }
+    words
 }
 
 /// Returns the minimum time for which a caption is shown, in milliseconds.

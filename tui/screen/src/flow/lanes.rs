@@ -241,7 +241,8 @@ impl Flow {
             _ => return None,
         };
         let word = state.rsplit(' ').next().unwrap_or(state);
-        Some(Label::new(format!("{name} {state}"), Tone::Bad).or(format!("{name} {word}")).or(name))
+        let label = Label::new(format!("{name} {state}"), Tone::Bad).or(format!("{name} {word}"));
+        Some(label.or(format!("✗{name}")))
     }
 
     fn scope_label(&self, scope: &FaultScope) -> Option<Label> {
@@ -255,7 +256,7 @@ impl Flow {
             None => (scope.disk?.0, "disk fault"),
         };
         let name = self.names.process(process);
-        Some(Label::new(format!("{name} {effect}"), Tone::Bad).or(effect).or(name))
+        Some(Label::new(format!("{name} {effect}"), Tone::Bad).or(effect).or(format!("✗{name}")))
     }
 
     fn wait_lane(&self, events: &[Event]) -> Lane {

@@ -5,7 +5,7 @@ use tribunal_core::time::{Duration, Timestamp};
 use tribunal_core::trace::View;
 use tribunal_core::trace::narration::join_names;
 
-/// Formats a duration as `35 ms`, `1.4 s`, `64 s`, `12 min` or `2 h`.
+/// Formats a duration as `35 ms`, `1.4 s`, `64 s`, `12 min`, `2 h` or `8 days`.
 pub(super) fn format_duration(time: Duration) -> String {
     match time.as_millis() {
         ms @ ..1_000 => format!("{ms} ms"),
@@ -14,7 +14,9 @@ pub(super) fn format_duration(time: Duration) -> String {
         }
         ms @ ..180_000 => format!("{} s", (ms + 500) / 1_000),
         ms @ ..7_170_000 => format!("{} min", (ms + 30_000) / 60_000),
-        ms => format!("{} h", ms.saturating_add(1_800_000) / 3_600_000),
+        ms @ ..259_200_000 => format!("{} h", (ms + 1_800_000) / 3_600_000),
+        ms @ ..94_608_000_000 => format!("{} days", (ms + 43_200_000) / 86_400_000),
+        ms => format!("{} years", ms / 31_557_600_000),
     }
 }
 

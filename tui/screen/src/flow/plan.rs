@@ -67,7 +67,7 @@ impl Flow {
         let is_elsewhere = cast.logs == Logs::Replicas
             && row.is_some_and(|row| row.brokers.iter().any(|it| !cast.brokers.contains(it)));
         let is_empty = self.is_empty() && cast.figure != FigureKind::Quorum;
-        // Whoever follows a record can crash any broker, so each of them needs a box.
+        // A user who follows a record can crash any broker, so each of them needs a box.
         let brokers = self.scenario.as_ref().map_or(0, |it| it.cluster.broker_ids().count());
         let is_partial = self.followed().is_some()
             && (cast.logs != Logs::Replicas || cast.brokers.len() < brokers);

@@ -387,6 +387,7 @@ mod tests {
     fn wraps_at_spaces_and_adds_ellipsis() {
         assert_eq!(wrapped("one two three", 7), ["one two", "three"]);
         assert_eq!(wrapped("incomprehensible", 6), ["incomp", "rehens", "ible"]);
+        assert_eq!(wrapped("waits 2.5 s, so", 9), ["waits", "2.5 s, so"]);
         assert_eq!(shortened("abcdef", 4), "abc…");
         let mut buffer = Buffer::empty(Rect::new(0, 0, 9, 1));
         assert_eq!(

@@ -211,8 +211,13 @@ pub(super) fn draw_conclusion(model: &Model, pane: &mut Pane<'_>) {
         return super::guide::draw_below(model, pane);
     }
     let (mut paragraphs, mut y) = (paragraphs(model, pane.width()), 0);
+    let height = |all: &[(&str, String, u16)]| all.iter().map(|it| i32::from(it.2)).sum::<i32>();
+    // An exhibit ends as expected, so its cause and its fix matter more than its result.
+    if height(&paragraphs) > pane.height() && model.flow().is_directed {
+        paragraphs.retain(|(label, ..)| *label != "Result" || model.has_failed());
+    }
     // If the paragraphs are too long, the longest one gives way. The `w` key shows all of it.
-    while paragraphs.iter().map(|it| i32::from(it.2)).sum::<i32>() > pane.height()
+    while height(&paragraphs) > pane.height()
         && let Some(longest) = paragraphs.iter_mut().map(|it| &mut it.2).max()
     {
         *longest -= 1;

@@ -141,10 +141,8 @@ impl Model {
             return Vec::new();
         }
         // A lesson states its own result, unless another seed or an option has made it fail.
-        let has_failed =
-            |it: &Diagnosis| it.findings.iter().any(|it| it.standing == Standing::Fails);
-        let diagnosis =
-            self.recording.affordable_diagnosis().filter(|it| !self.is_lesson() || has_failed(it));
+        let diagnosis = self.recording.affordable_diagnosis();
+        let diagnosis = diagnosis.filter(|_| !self.is_lesson() || self.has_failed());
         let result = diagnosis.map(|it| ("Result", format!("{}.", it.conclusion)));
         let Some(incident) = self.main_incident() else {
             let failure = diagnosis
@@ -174,5 +172,12 @@ impl Model {
             .chain(fix.or_else(advice))
             .chain(result)
             .collect()
+    }
+
+    /// Returns whether a finding fails the run.
+    pub(crate) fn has_failed(&self) -> bool {
+        let mut findings =
+            self.recording.affordable_diagnosis().into_iter().flat_map(|it| &it.findings);
+        findings.any(|it| it.standing == Standing::Fails)
     }
 }

@@ -59,7 +59,7 @@ fn text(narrator: &CaptionWriter<'_>, index: usize) -> String {
         return one_line(text).into_owned();
     }
     let text = match step.kind {
-        StepKind::Opening if flow.has_walkthrough() => {
+        StepKind::Opening if flow.has_walkthrough() && !flow.is_directed => {
             Some(narrator.intro() + " The figure shows the outcome.")
         }
         StepKind::Opening => Some(narrator.intro()),

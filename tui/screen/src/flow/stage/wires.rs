@@ -101,8 +101,15 @@ impl<'a> Painter<'a> {
 
     pub(super) fn draw_wires(&mut self, wires: &[Wire<'_>]) {
         let (mut taken, mut labeled) = (Vec::new(), Vec::new());
+        let reads = wires.iter().filter(|it| matches!(it.link.kind, LinkKind::Read(_)));
+        let read_rows = Vec::from_iter(reads.filter_map(|it| Some(self.route(it)?.label.0.1)));
         for wire in wires {
-            let Some(Route { mut path, label, fault }) = self.route(wire) else { continue };
+            let Some(route) = self.route(wire) else { continue };
+            let Route { mut path, mut label, fault, other_row } = route;
+            // A message between two servers must not appear to travel on a consumer's wire.
+            if let Some(row) = other_row.filter(|_| read_rows.contains(&label.0.1)) {
+                label.0.1 = row;
+            }
             path.dedup();
             let is_cut = matches!(wire.look, WireLook::Broken | WireLook::Unused);
             if wire.look == WireLook::Broken && !taken.contains(&fault) {
@@ -171,6 +178,7 @@ impl<'a> Painter<'a> {
                 path,
                 label: ((right + INNER_GUTTER, end), room),
                 fault: (bus, end),
+                other_row: Some(start),
             });
         }
         let (client, server) = if is_client(from) { (from, to) } else { (to, from) };
@@ -208,7 +216,7 @@ impl<'a> Painter<'a> {
         if client == to {
             path.reverse();
         }
-        Some(Route { path, label, fault: (bus, own) })
+        Some(Route { path, label, fault: (bus, own), other_row: None })
     }
 }
 
@@ -216,6 +224,8 @@ struct Route {
     path: Vec<GridPoint>,
     /// The start and the width of the room for a label.
     label: (GridPoint, i32),
+    /// A second row that has the same room.
+    other_row: Option<i32>,
     /// The point at which a fault is drawn.
     fault: GridPoint,
 }

@@ -658,7 +658,7 @@ fn active_segment(log: &ReplicaView) -> Option<Row> {
         ),
         Span::new(
             (base.0, end.0),
-            Label::new(active, Tone::Leader).or("active").or("act."),
+            Label::new(active, Tone::Leader).or("active").or("open"),
             Some(0),
         ),
     ];
