@@ -49,7 +49,11 @@ impl EndedRun<'_> {
         let mut steps =
             recovery.guarantees.iter().flat_map(|it| it.evidence.steps.iter().chain(&it.step));
         let is_violated_later = steps.any(|step| u64::from(step.0) >= self.summary.events);
-        if !is_violated_later && !shows_more(&whole.verdict, &scripted.verdict) {
+        let is_duplicated_later = whole.stored_again > 0 && scripted.stored_again == 0;
+        if !is_violated_later
+            && !is_duplicated_later
+            && !shows_more(&whole.verdict, &scripted.verdict)
+        {
             return scripted;
         }
         if let Some(record) = record {

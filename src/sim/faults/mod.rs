@@ -241,7 +241,7 @@ impl Faults {
         });
         for (fault, record) in other.records.iter() {
             match self.records.get_mut(fault) {
-                // The same fault can have another notation.
+                // Equal faults can differ in their notation.
                 Some(own) => own.spec = Arc::clone(&record.spec),
                 None => _ = self.add(Fault::clone(&record.spec), env),
             }

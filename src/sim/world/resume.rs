@@ -31,7 +31,7 @@ impl World {
             && added.all(|fault| is_ahead(fault.when.time()))
     }
 
-    /// Returns the present state of the run that begins with `start`, for which
+    /// Returns the current state of the run that begins with `start`, for which
     /// [`World::is_past_of`] must hold.
     pub(crate) fn with_future_of(&self, start: &Self) -> Self {
         let mut world = self.clone();

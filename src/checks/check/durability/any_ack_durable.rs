@@ -24,7 +24,7 @@ pub(in crate::check) struct AnyAckDurable(pub(in crate::check) AckedRecords<true
 impl Check for AnyAckDurable {
     const INFO: CheckInfo = CheckInfo {
         name: "any-ack-durable",
-        sentence: "No acknowledged record is lost (advisory: acks=1 does not guarantee this).",
+        sentence: "No acknowledged record is lost (advisory: only safe settings guarantee this).",
         needs: "acknowledged records",
         unexercised: "no record was acknowledged",
         advisory: true,

@@ -150,7 +150,10 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
             || exceeds_stalls(lag)
             || (summary.unread > 0 && lag.longest_wait.0 > longest.max(MIN_WAIT.0))
     }) {
-        let Some((partition, offset, period)) = longest_lag(group, lag) else { continue };
+        // The longest wait reaches into the recovery phase only if that phase decides the verdict.
+        let ends = [Instant(run.scenario.duration.0), run.end];
+        let longest = ends.into_iter().find_map(|end| longest_lag(group, lag, end));
+        let Some((partition, offset, period)) = longest else { continue };
         let symptom = lag_statement(group, lag, (partition, offset), period);
         let mut incident =
             Incident::lasting(IncidentKind::Lag, &summary.name, period, symptom, None)
@@ -196,9 +199,8 @@ fn lag_statement(
         topic = Name::from(&lag.topic),
         peak = count_among(appends, lag.peak).of(if has_markers { "offset" } else { "record" }),
         wait = gap_length(of_record(group.counted(Occurrence::Events(handling))), period),
-        // The lag is not measured during the recovery phase.
         scope =
-            if period.to.0 >= run.scenario.duration.0 { " before the recovery phase" } else { "" }
+            if period.to.0 == run.scenario.duration.0 { " before the recovery phase" } else { "" }
     );
     let what = of_record(Occurrence::Appends.into());
     statement.given(Claim::Count {
@@ -209,8 +211,12 @@ fn lag_statement(
     })
 }
 
-/// Finds the position and the period of the record that waited longest.
-fn longest_lag(group: &Group<'_>, lag: &TopicLag) -> Option<(TopicPartition, Offset, Period)> {
+/// Finds the position and the period of the record that waited longest, up to the time `until`.
+fn longest_lag(
+    group: &Group<'_>,
+    lag: &TopicLag,
+    until: Instant,
+) -> Option<(TopicPartition, Offset, Period)> {
     let (run, mut handled, mut starts) = (group.run, SortedMap::new(), SortedMap::new());
     let is_processed = lag.until == LagEndpoint::Processed;
     for event in group.processes.iter().flat_map(|process| run.index.clients.get(*process)) {
@@ -252,8 +258,8 @@ fn longest_lag(group: &Group<'_>, lag: &TopicLag) -> Option<(TopicPartition, Off
                 .get(&(partition, offset))
                 .copied()
                 .or_else(|| is_waiting().then_some(run.end));
-            // A record's wait begins only after its append, and is not measured in the recovery phase.
-            let end = end.map(|end| end.min(Instant(run.scenario.duration.0)));
+            // A record's wait begins only after its append.
+            let end = end.map(|end| end.min(until));
             let excess = end.and_then(|end| end.since(append.at).0.checked_sub(lag.longest_wait.0));
             longest = longest.max(
                 excess.zip(end).map(|(excess, end)| (Reverse(excess), partition, offset, end)),

@@ -494,6 +494,10 @@ fn failure_in_recovery_phase_has_its_disk_and_its_fix() {
     assert!(dumped.contains("| offset: 9 "), "{dumped}");
     let (_, report) = directory.run("run late.toml");
     assert!(report.contains("--set producer.shop.enable.idempotence=true"), "{report}");
+    assert!(report.contains("shop-000003") && report.contains("shop-000005"), "{report}");
+    let (_, ordered) =
+        directory.run("run late.toml --set producer.shop.max.in.flight.requests.per.connection=1");
+    assert!(ordered.contains("allowed: 1 duplicate"), "{ordered}");
 }
 
 #[test]

@@ -66,7 +66,7 @@ pub(super) fn order_per_key(test: Test<'_>, found: &mut Examination) {
         let records = test.logged(topic);
         let mut seen = BTreeSet::new();
         let mut newest = BTreeMap::new();
-        let mut late = Vec::new();
+        let (mut late, mut overtaking) = (Vec::new(), None);
         let mut moved = Vec::new();
         for &record in
             records.iter().filter(|it| it.key_bytes().is_some() && seen.insert(it.number()))
@@ -75,16 +75,16 @@ pub(super) fn order_per_key(test: Test<'_>, found: &mut Examination) {
             if record.partition() != newest.partition() {
                 moved.push(record);
             } else if record.number() < newest.number() {
+                overtaking.get_or_insert(*newest);
                 late.push(record);
             } else {
                 *newest = record;
             }
         }
-        found.reject(
-            REORDERED,
-            "follows a record with its key that was sent later",
-            &mut late.into_iter(),
-        );
+        if let Some(later) = overtaking {
+            let problem = format!("follows {later:?}, which was sent later");
+            found.reject(REORDERED, &problem, &mut late.into_iter());
+        }
         found.reject(
             MOVED_KEY,
             "has a key that is also in another partition",
