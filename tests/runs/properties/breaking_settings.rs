@@ -85,8 +85,13 @@ fn safe_twins_fail_only_for_damage_that_the_checksum_misses() {
         let mut result = search(&scenario, overlap, &FaultModel::DISKS);
         let damage = [("commit-before", "bit-rot"), ("pipeline", "misdirected-write")];
         if let Some((_, fault)) = damage.iter().find(|(name, _)| *name == scenario.name) {
-            let text = result.expect_err("a replica is damaged").to_string();
-            assert!(text.contains("log-matching") && text.contains(fault), "{text}");
+            let failure = result.expect_err("a replica is damaged");
+            // The damaged replica can also be unable to catch up, which the report may name first.
+            let small = failure.scenario();
+            let violated = tribunal::run(small, small.seed).checks.into_iter();
+            let mut violated = violated.filter(|it| it.status == tribunal::check::Status::Violated);
+            assert!(violated.any(|it| it.name == "log-matching"), "{failure}");
+            assert!(small.text.contains(fault), "{failure}");
             result = search(&scenario, overlap, &detectable);
         }
         assert!(result.is_ok(), "{result:?}");

@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 
 use toml::{Table, Value};
+use tribunal::event::{ClientFact, Fact};
 use tribunal::ids::ProcessId;
 use tribunal::scenario::{FOUND, MUSEUM, Target};
 use tribunal::trace::narration::line::line;
@@ -65,6 +66,15 @@ struct FailingRun {
     seed: u64,
     checks: Vec<&'static str>,
     outcomes: BTreeMap<(String, &'static str), usize>,
+    records_read: usize,
+}
+
+fn records_read(outcome: &Outcome) -> usize {
+    let polls = outcome.events().iter().map(|event| match &event.fact {
+        Fact::Client(ClientFact::PollReturned { poll }) => poll.records.len(),
+        _ => 0,
+    });
+    polls.sum()
 }
 
 fn run(scenario: &Scenario, bug: Option<&Bug>, seed: u64) -> Outcome {
@@ -85,6 +95,7 @@ impl FailingRun {
             seed,
             checks,
             outcomes: outcomes(&outcome),
+            records_read: records_read(&outcome),
         })
     }
 }
@@ -406,8 +417,13 @@ fn no_fault_or_setting_turns_the_same_damage_into_a_pass() {
                         .sides()
                         .is_some_and(|(from, to)| is_broker(from) && is_broker(to))
             });
+        // A power failure can erase the unacknowledged record in which two replicas would differ.
+        let is_erased = original.checks == ["log-matching"]
+            && changed.text.contains("power-off")
+            && records_read(&outcome) < original.records_read;
         if outcome.verdict.is_passed()
             && !is_in_time
+            && !is_erased
             && outcomes(&outcome) == original.outcomes
             && !is_obstructed
         {
