@@ -223,7 +223,7 @@ impl Flow {
             flow.history.settle_skips(&flow.participants.subscribers, &summary, end);
         }
         flow.narrate(events, is_as_written);
-        flow.axis = flow.steps.iter().filter(|it| it.matters).map(|it| (it.step, it.at)).collect();
+        flow.update_axis();
         flow
     }
 

@@ -297,6 +297,30 @@ impl Flow {
         }
     }
 
+    /// Hides steps until at most `count` are shown. The steps of the report and the faults stay
+    /// longest.
+    pub(crate) fn limit_steps(&mut self, count: usize) {
+        let excess = self.steps.iter().filter(|it| it.matters).count().saturating_sub(count);
+        let claimed = self.walkthrough.as_ref().map(|it| &it.events);
+        let last = self.steps.last().map(|it| it.step);
+        let ranks = steps::importances(&self.steps);
+        let mut optional = SortedMap::new();
+        for (rank, step) in ranks.into_iter().zip(&mut self.steps) {
+            let is_needed = step.kind == StepKind::Fault
+                || claimed.is_some_and(|all| step.events.iter().any(|it| all.contains(it)));
+            if step.matters && !step.is_always_shown() && Some(step.step) != last {
+                optional.insert((is_needed, rank, step.step), step);
+            }
+        }
+        optional.into_values().take(excess).for_each(|step| step.matters = false);
+        self.update_axis();
+    }
+
+    /// Spreads the steps that are shown evenly over the axis of the lanes.
+    pub(super) fn update_axis(&mut self) {
+        self.axis = self.steps.iter().filter(|it| it.matters).map(|it| (it.step, it.at)).collect();
+    }
+
     /// Returns whether a step is a message of an actor that the author has left out of the cast.
     fn is_off_stage(&self, step: &FlowStep, subject: &Subject) -> bool {
         let cast = &self.script.lesson.direction.cast;

@@ -88,7 +88,7 @@ impl Recording {
         let file = format!("{}.toml", scenario.name);
         let fingerprint = fingerprint(&scenario, seed, RunDigest::from_events(recording.events()))
             .with_check(followed_check(&scenario));
-        Ok(recording.with_source(Source {
+        Ok(recording.no_longer_than(self).with_source(Source {
             run: RunReference::new(&file).with_fingerprint(fingerprint),
             // `tribunal shrink` would continue to a different scenario, so only the saved file has
             // the run of an incomplete search.

@@ -32,6 +32,8 @@ pub(crate) struct CachedValues {
     index: OnceLock<Arc<Flow>>,
     records: OnceLock<Arc<RecordIndex>>,
     theme: Option<crate::flow::Theme>,
+    /// The number of steps of the full run, if this is its small version.
+    steps_max: Option<usize>,
     problem: OnceLock<Option<(Step, Arc<tribunal_core::trace::view::View>)>>,
     /// The value from which [`Recording::command`] was rendered.
     pub(super) source: Option<super::source::Source>,
@@ -60,6 +62,9 @@ impl Recording {
         let input =
             FlowInput { events, names, scenario, violations: &violations, is_as_written, is_brief };
         let mut flow = Flow::with_walkthrough(input, walkthrough, self.flow.0.theme);
+        if let Some(count) = self.flow.0.steps_max.filter(|_| !follows_record) {
+            flow.limit_steps(count);
+        }
         let incident = (!follows_record).then(|| self.measured_incident()).flatten();
         flow.waits =
             incident.map(tribunal_core::internal::wait_periods).unwrap_or_default().to_vec();
@@ -71,6 +76,14 @@ impl Recording {
     #[must_use]
     pub fn drawn_like(mut self, original: &Self) -> Self {
         self.flow.0.theme = original.walkthrough().map(|it| (it.figure, it.partition));
+        self
+    }
+
+    /// Gives the Flow view no more steps than it has for `full`, of which this is the small version.
+    pub(super) fn no_longer_than(mut self, full: &Self) -> Self {
+        let index = full.flow.0.index.get().cloned();
+        let index = index.unwrap_or_else(|| full.index(full.walkthrough(), false, false));
+        self.flow.0.steps_max = Some(index.steps().iter().filter(|it| it.matters).count());
         self
     }
 

@@ -639,7 +639,7 @@ fn book_is_written_as_web_pages() {
         (0, format!("Wrote the book to {}\n", page.display()))
     );
     let text = std::fs::read_to_string(page).expect("the page was written");
-    assert!(text.contains("<h2 id=\"the-run\">The run</h2>"), "{text}");
+    assert!(text.contains("<h2 id=\"summary\">Summary</h2>"), "{text}");
     // The output path is a file instead of a directory.
     let output = tribunal(&["book", "--html", &directory.join("book.css").to_string_lossy()]);
     assert_eq!(status(&output), 2, "{}", combined_output(&output));

@@ -189,6 +189,32 @@ fn failing_seeds_have_a_steady_stage() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn small_version_has_no_more_steps_than_its_run() {
+    let mut counts = Vec::new();
+    for (name, key, value) in [
+        ("safe-settings", "producer.shop.acks", "1"),
+        ("squall", "truncation", "high-watermark"),
+        ("late-commits", "commit-fencing", "off"),
+    ] {
+        let scenario = Scenario::embedded(name).expect("it exists").expect("it is valid");
+        let scenario = scenario.with_settings(&[(key.into(), value.into())]).expect("it is valid");
+        let fails = |seed: &u64| {
+            let outcome = tribunal_core::Trial::new(&scenario).keep_trace(false).run(*seed);
+            !outcome.verdict.failures.is_empty()
+        };
+        for seed in (1..100).filter(fails).take(tribunal_tests::quick_or(1, 3)) {
+            let mut model = model_of(scenario.with_seed(seed).expect("any seed is valid"));
+            let full = model.step_number().1;
+            model.shrink_run(&mut |_| std::ops::ControlFlow::Continue(()));
+            assert!(model.is_shrunk(), "{name} --seed {seed}");
+            counts.push((name, seed, full, model.step_number().1));
+        }
+    }
+    assert!(counts.len() >= 3 && counts.iter().all(|it| it.3 <= it.2), "{counts:?}");
+}
+
+#[test]
 fn whole_cluster_has_a_box_for_every_process_at_every_step() {
     let mut model = RUNS.get("06-lost-ack").expect("the lesson exists").clone();
     let steps = Vec::from_iter(model.shown_steps().map(|(step, _)| step.step));
