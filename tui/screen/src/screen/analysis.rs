@@ -8,6 +8,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use tribunal_core::event::counted;
+use tribunal_core::event::{Fact, WorldFact};
 use tribunal_core::internal::{failure_to_shrink, fingerprint, following_goal};
 use tribunal_core::scenario::internal::followed_check;
 use tribunal_core::trace::fingerprint::RunDigest;
@@ -49,6 +50,15 @@ impl Recording {
         Some(Goal::Violated(deciding.map_or_else(|| first.name.clone(), |it| (*it).to_owned())))
     }
 
+    /// Returns the number of events before the recovery phase, which can be long if work is stuck.
+    fn scripted_length(&self) -> usize {
+        let end = self
+            .events()
+            .iter()
+            .position(|it| matches!(it.fact, Fact::World(WorldFact::RunEnded { .. })));
+        end.map_or(self.events().len(), |index| index + 1)
+    }
+
     /// Returns the smallest run that fails in the same way, or the reason why there is none.
     pub(super) fn small_version(
         &self,
@@ -77,7 +87,7 @@ impl Recording {
             .map_err(|TooLong { most }| {
                 format!("even the smallest run has more than {most} events")
             })?;
-        if recording.events().len() > self.events().len() {
+        if recording.scripted_length() > self.scripted_length() {
             return Err("no smaller run was found".to_owned());
         }
         let shrink = self.source().run.command(Verb::Shrink);
@@ -155,8 +165,8 @@ impl Model {
         self.leave_stop();
         self.notice = Some(format!(
             "shrunk from {} to {} events (S to save, m for the full run)",
-            self.recording.events().len(),
-            small.events().len()
+            self.recording.scripted_length(),
+            small.scripted_length()
         ));
         (self.fork, self.chosen, self.selection) = Default::default();
         self.before_shrink = Some((std::mem::replace(&mut self.recording, small), self.cursor()));

@@ -773,12 +773,9 @@ fn extending_shop_project_keeps_student_edits() {
     let (status, text) = student.learn(&["check", "shop"]);
     assert!(status == 2 && text.contains("shop.toml"), "{text}");
     assert!(student.learn(&[]).1.contains("Your shop file has an error: shop.toml:"));
-    assert!(student.learn(&[]).1.contains("failed  01-shop-office"));
+    assert!(student.learn(&[]).1.contains("passed  01-shop-office"), "the best answer counts");
     student.write("shop.toml", &extended);
-    assert!(
-        student.learn(&[]).1.contains("passed  01-shop-office"),
-        "fixing the error restores the passed status"
-    );
+    assert!(!student.learn(&[]).1.contains("has an error"));
 }
 
 /// The solutions of later chapters do not break the goals of earlier chapters.

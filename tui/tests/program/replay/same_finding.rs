@@ -139,7 +139,9 @@ fn assert_small_version_fails(directory: &Directory, mut model: Model, check: &s
     update(&mut model, ScreenMessage::Shrink);
     assert!(model.effect.take().is_some(), "{:?}", model.notice);
     let message = model.shrink_run(&mut |_| ControlFlow::Continue(()));
-    assert!(model.recording.events().len() < full.events().len(), "{message}");
+    // The recovery phase of a small run is long if its permanent faults leave work stuck.
+    let end = |run: &Recording| run.events().iter().position(|it| it.fact.name() == "RunEnded");
+    assert!(end(&model.recording) < end(&full), "{message}");
     let [_, result] = ending(&mut model);
     let [original, small]: [Finding; 2] =
         [&full, &model.recording].map(|it| verdict(it).findings().remove(0));

@@ -91,7 +91,7 @@ fn ctrl_c_exits() {
 
 #[test]
 #[ignore = "slow"]
-fn saving_exercise_grades_it_and_enter_opens_failing_run() {
+fn saving_exercise_grades_it_and_a_key_opens_failing_run() {
     let directory = Directory::empty();
     let (course_dir, file) = (directory.path("course"), directory.path("course/06-durable.toml"));
     let mut terminal = open(&[
@@ -101,26 +101,27 @@ fn saving_exercise_grades_it_and_enter_opens_failing_run() {
         "watch",
         "06-durable",
     ]);
-    terminal.wait_for("the result of the starter", |screen| {
-        screen.contains("Press Enter to open the run.")
-    });
+    terminal.wait_for("the task", |screen| screen.contains("Enter to grade"));
     terminal.press("\r");
+    terminal.wait_for("the result of the starter", |screen| screen.contains('✗'));
+    terminal.press("o");
+
     terminal.wait_for("the run at its step", |screen| {
         // The starter changes no value, so there is only one outcome.
         screen.contains("A lost acknowledged record")
-            && screen.matches("✗ 1 acknowledged record lost").count() == 1
+            && screen.matches("✗ 1 lost").count() == 1
             && screen.contains("acknowledged but is lost")
     });
     terminal.press("q");
-    terminal.wait_for("the result again", |screen| screen.contains("Press Enter to open the run."));
+    terminal.wait_for("the result again", |screen| screen.contains("o open"));
     std::fs::write(&file, "set = { \"producer.p1.acks\" = ").expect("the file is writable");
     terminal.wait_for("a mistake, and no end", |screen| {
-        screen.contains("invalid TOML") && screen.contains("Ctrl-C to quit")
+        screen.contains("cannot be graded") && screen.contains("q quit")
     });
     let answer =
         "set = { \"producer.p1.acks\" = \"all\", \"topic.orders.min.insync.replicas\" = 2 }";
     std::fs::write(&file, answer).expect("the file is writable");
-    terminal.wait_for("the note after passing", |screen| screen.contains("Next: 01-start"));
+    terminal.wait_for("the pass", |screen| screen.contains("Passed."));
     terminal.press("\u{3}");
     terminal.wait_for_exit();
 }
