@@ -18,6 +18,7 @@ use tribunal_course::student::StudentCourse;
 use tribunal_screen::panes::canvas::{Pane, wrapped};
 use tribunal_screen::panes::flow;
 use tribunal_screen::screen::terminal::{present, with_terminal};
+use tribunal_screen::screen::theme::Appearance;
 use tribunal_screen::screen::{Model, theme};
 use tribunal_site::internal::{AnswerForm, Field, FormEdit, exercise_run};
 
@@ -115,6 +116,34 @@ impl ExerciseScreen<'_> {
         Ok(())
     }
 
+    /// Handles keys and saved answers. Returns `true` if the student opens the run, and `false` if
+    /// the student quits.
+    fn interact(&mut self, appearance: Appearance) -> Result<bool, Problem> {
+        let mut terminal = Terminal::new(CrosstermBackend::new(stdout()))?;
+        loop {
+            present(&mut terminal, appearance, |area| self.frame(area))?;
+            while !event::poll(POLL_INTERVAL)? {
+                // An editor can empty the file before it writes the new text.
+                let saved = self.course.answer(self.exercise).unwrap_or_default();
+                if !saved.is_empty() && saved != self.form.text {
+                    self.set_form(AnswerForm::new(self.exercise, saved));
+                    self.grade()?;
+                    present(&mut terminal, appearance, |area| self.frame(area))?;
+                }
+            }
+            let Event::Key(key) = event::read()? else { continue };
+            match key.code {
+                _ if key.kind != KeyEventKind::Press => {}
+                KeyCode::Char('q') | KeyCode::Esc => return Ok(false),
+                KeyCode::Char('c') if key.modifiers.contains(KeyModifiers::CONTROL) => {
+                    return Ok(false);
+                }
+                KeyCode::Char('o') => return Ok(true),
+                code => self.press(code)?,
+            }
+        }
+    }
+
     fn result(&self) -> String {
         let has_passed = self.course.progress.is_passed(self.exercise.id);
         match &self.report {
@@ -210,32 +239,10 @@ pub(super) fn run(
         shows_task: true,
     };
     let appearance = tribunal_screen::launch::detect_appearance();
-    with_terminal(false, || {
-        let mut terminal = Terminal::new(CrosstermBackend::new(stdout()))?;
-        loop {
-            present(&mut terminal, appearance, |area| screen.frame(area))?;
-            while !event::poll(POLL_INTERVAL)? {
-                // An editor can empty the file before it writes the new text.
-                let saved = screen.course.answer(exercise).unwrap_or_default();
-                if !saved.is_empty() && saved != screen.form.text {
-                    screen.set_form(AnswerForm::new(exercise, saved));
-                    screen.grade()?;
-                    present(&mut terminal, appearance, |area| screen.frame(area))?;
-                }
-            }
-            let Event::Key(key) = event::read()? else { continue };
-            match key.code {
-                _ if key.kind != KeyEventKind::Press => {}
-                KeyCode::Char('q') | KeyCode::Esc => break,
-                KeyCode::Char('c') if key.modifiers.contains(KeyModifiers::CONTROL) => break,
-                KeyCode::Char('o') => {
-                    screen.report.iter().flatten().filter_map(Report::run).try_for_each(&open)?;
-                    terminal.clear()?;
-                }
-                code => screen.press(code)?,
-            }
-        }
-        let has_passed = screen.course.progress.is_passed(exercise.id);
-        Ok(if has_passed { ExitVerdict::Met } else { ExitVerdict::NotMet })
-    })
+    // The run's screen sets up and restores the terminal itself.
+    while with_terminal(false, || screen.interact(appearance))? {
+        screen.report.iter().flatten().filter_map(Report::run).try_for_each(&open)?;
+    }
+    let has_passed = screen.course.progress.is_passed(exercise.id);
+    Ok(if has_passed { ExitVerdict::Met } else { ExitVerdict::NotMet })
 }
