@@ -23,7 +23,7 @@ def test_a_failure_is_shrunk_to_one_outage_and_its_trace_has_the_output():
     screen = tribunal(*result.command("watch"), "--snapshot", "130x40").text
     assert tribunal(*shrunk).status == 1
     assert "app1 | packed b'key-" in screen
-    assert "packers read" in screen
+    assert "packers lag 1" in screen
 
 
 def test_random_faults_begin_when_the_application_is_active_and_are_shrunk_to_a_scenario():

@@ -202,6 +202,23 @@ pub fn draw_caption(model: &Model, caption: &str, pane: &mut Pane<'_>) {
     pane.put_wrapped(1, 0, pane.height(), &text, style);
 }
 
+/// Draws the explanation of an event. In the Flow view, that covers the applications' output, so
+/// the output gets the rows that the explanation does not need.
+pub(super) fn draw_explanation(model: &Model, pane: &mut Pane<'_>) {
+    const EXPLANATION_ROWS: i32 = 5;
+    let (width, spare) = (pane.width(), pane.height() - EXPLANATION_ROWS);
+    let has_room = model.shows.is_flow() && spare >= 3;
+    let lines = if has_room { model.flow().output_until(model.cursor()) } else { &[] };
+    match lines {
+        [] => super::explanation::draw(model, pane),
+        lines => {
+            super::explanation::draw(model, &mut pane.part(0, 0, width, EXPLANATION_ROWS));
+            let below = &mut pane.part(0, EXPLANATION_ROWS, width, spare);
+            super::stage::output(model.snapshot(), lines, below);
+        }
+    }
+}
+
 /// Draws the question, its answer or the ending.
 pub(super) fn draw_conclusion(model: &Model, pane: &mut Pane<'_>) {
     pane.clear();

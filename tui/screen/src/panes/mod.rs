@@ -127,7 +127,7 @@ pub fn draw(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&Tar
             Some(caption) => flow::draw_caption(model, &caption, pane),
             None => {
                 pane.clear();
-                explanation::draw(model, pane);
+                flow::draw_explanation(model, pane);
             }
         },
     });

@@ -56,6 +56,24 @@ fn diagram_size((width, height): (i32, i32)) -> (i32, i32) {
     (width - side, height - graphs)
 }
 
+/// Draws the last of the lines that the applications have printed.
+pub(super) fn output(run: Snapshot<'_>, lines: &[Step], pane: &mut Pane<'_>) {
+    let mut pane = pane.panel("Output", &counted(lines.len(), "line"));
+    let first = lines.len().saturating_sub(usize::try_from(pane.height()).unwrap_or(0));
+    for (y, event) in
+        (0..).zip(lines.iter().skip(first).filter_map(|step| event_at(run.events, *step)))
+    {
+        let Fact::Client(ClientFact::ServiceLogged { line }) = &event.fact else { continue };
+        let text = format!(
+            "{} {} | {}",
+            event.at,
+            run.flow.names.process(event.process),
+            one_line(line.as_str())
+        );
+        pane.put(1, y, &text, theme::text());
+    }
+}
+
 impl Stage<'_> {
     pub fn draw(&self, pane: &mut Pane<'_>) {
         self.draw_boxes(pane);
@@ -99,7 +117,7 @@ impl Stage<'_> {
             let mut below = pane.part(0, rows, columns, height - rows);
             match self.run.flow.output_until(self.run.step) {
                 [] => self.graphs(&model, &mut below),
-                lines => self.output(lines, &mut below),
+                lines => output(self.run, lines, &mut below),
             }
         }
         if columns < width {
@@ -143,24 +161,6 @@ impl Stage<'_> {
             if let Target::Record { partition, offset, digest, at, width } = *target {
                 pane.target(at.0, at.1, width, 1, ClickTarget::Record(partition, offset, digest));
             }
-        }
-    }
-
-    /// Draws the last lines that the applications have printed.
-    fn output(&self, lines: &[Step], pane: &mut Pane<'_>) {
-        let mut pane = pane.panel("Output", &counted(lines.len(), "line"));
-        let first = lines.len().saturating_sub(usize::try_from(pane.height()).unwrap_or(0));
-        for (y, event) in
-            (0..).zip(lines.iter().skip(first).filter_map(|step| event_at(self.run.events, *step)))
-        {
-            let Fact::Client(ClientFact::ServiceLogged { line }) = &event.fact else { continue };
-            let text = format!(
-                "{} {} | {}",
-                event.at,
-                self.run.flow.names.process(event.process),
-                one_line(line.as_str())
-            );
-            pane.put(1, y, &text, theme::text());
         }
     }
 
