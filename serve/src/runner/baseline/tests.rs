@@ -63,7 +63,7 @@ fn times_and_counters_are_ignored_and_a_duplicate_hides_no_gap() {
 #[test]
 fn accepted_duplicates_are_counted() {
     let baseline = baseline(EVENTS);
-    let expected = baseline.topics.values().flatten().next().unwrap();
+    let expected = baseline.topics.values().flatten().next().expect("the topic can be compared");
     let guarantee = Guarantee::default();
     let comparison =
         Comparison { expected, inputs: &baseline.inputs, guarantee, has_headers: true };
