@@ -49,7 +49,7 @@ use super::transport::Transport;
 use tribunal_model::choice::{Choices, Pin};
 use tribunal_model::context::{
     BatchCache, Command, Context, Effect, Input, Machine, Message, Outbox, Outgoing, Payload,
-    StepInfo,
+    SpareLists, StepInfo,
 };
 use tribunal_model::event::{Event, FaultIndex, WorldFact};
 use tribunal_model::ids::{BrokerId, ProcessId};
@@ -127,6 +127,7 @@ struct TurnState {
     input: Option<Input>,
     out: Outbox,
     batch_cache: BatchCache,
+    spare_lists: SpareLists,
     deadline: Option<Instant>,
     heartbeat: Option<Instant>,
     is_for_heartbeat: bool,
@@ -146,6 +147,7 @@ impl TurnState {
             input: None,
             out: Outbox::default(),
             batch_cache: BatchCache::default(),
+            spare_lists: SpareLists::default(),
             deadline: None,
             heartbeat: None,
             is_for_heartbeat: false,
@@ -366,6 +368,7 @@ impl World {
         let mut context = Context::new(turn.step_info, disk, &mut self.env.choices, &mut turn.out);
         context.set_clock_jumps(clock_jumps);
         context.set_batch_cache(&mut turn.batch_cache);
+        context.set_spare_lists(&mut turn.spare_lists);
         context.set_recording(recording);
         match input {
             Input::Message(Message::Request {

@@ -144,8 +144,8 @@ impl Broker {
                 // A fetch never fails with a timeout error. Even an empty response shows the client
                 // that the leader is alive.
                 Expired::Fetch(fetch) => {
-                    let fetch_result = self.read_delayed_fetch(&fetch.request, cx);
-                    cx.reply(fetch.reply_to, fetch_result.response.into());
+                    let response = self.read_delayed_fetch(fetch.request, cx);
+                    cx.reply(fetch.reply_to, response.into());
                 }
                 Expired::Produce(produce) => self.time_out_produce(produce, cx),
                 Expired::Delete(delete) => time_out_delete(delete, cx),
@@ -170,8 +170,8 @@ impl Broker {
                 .purgatory
                 .take_fetch(*id, &mut self.core.partitions)
                 .expect("the request was just found in the purgatory");
-            let fetch_result = self.read_delayed_fetch(&fetch.request, cx);
-            cx.reply_released(fetch.reply_to, fetch_result.response.into(), cause);
+            let response = self.read_delayed_fetch(fetch.request, cx);
+            cx.reply_released(fetch.reply_to, response.into(), cause);
         }
     }
 

@@ -38,8 +38,8 @@ struct Budget {
 }
 
 /// A fetch response, together with the information that determines whether to send it immediately.
-pub(super) struct FetchResult {
-    pub(super) response: FetchResponse,
+struct FetchResult {
+    response: FetchResponse,
     bytes: u64,
     is_urgent: bool,
 }
@@ -53,7 +53,9 @@ impl Handler<FetchRequest> for Broker {
             fetch_result.bytes >= u64::from(request.min_bytes) || fetch_result.is_urgent;
         if is_satisfied || request.max_wait == Duration::ZERO || request.partitions.is_empty() {
             cx.reply(reply_to, fetch_result.response.into());
+            cx.reuse_fetch_request(request);
         } else {
+            cx.reuse_fetch_response(fetch_result.response);
             self.purgatory.delay_fetch(
                 DelayedFetch { reply_to, request },
                 &mut self.core.partitions,
@@ -67,10 +69,12 @@ impl Broker {
     /// Builds the response to a delayed fetch from the current state of the logs.
     pub(super) fn read_delayed_fetch(
         &mut self,
-        request: &FetchRequest,
+        request: FetchRequest,
         cx: &mut Context<'_>,
-    ) -> FetchResult {
-        self.read(request, false, cx)
+    ) -> FetchResponse {
+        let response = self.read(&request, false, cx).response;
+        cx.reuse_fetch_request(request);
+        response
     }
 
     /// Returns whether a delayed fetch can be completed after a change to `partition`.
@@ -111,7 +115,8 @@ impl Broker {
         cx: &mut Context<'_>,
     ) -> FetchResult {
         let mut budget = Budget { remaining: request.max_bytes, may_exceed: true };
-        let mut partitions = Vec::with_capacity(request.partitions.len());
+        let mut partitions = cx.fetch_response_list();
+        partitions.reserve(request.partitions.len());
         let (mut bytes, mut is_urgent) = (0, false);
         // A fetch with a stale broker epoch may have to be rejected (KIP-903), so it is always
         // processed in full.

@@ -19,12 +19,13 @@ use bytes::Bytes;
 use super::position::{AssignedPartition, Buffer, FetchState, RecordBody};
 use super::setup::ConsumerSetup;
 use tribunal_model::config::Switch;
+use tribunal_model::context::Context;
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::{PollFacts, ReadRecord};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, ProducerId, TopicPartition};
 use tribunal_model::protocol::{FetchPartition, FetchRequest, FetchedPartition, LeaderIdAndEpoch};
 use tribunal_model::record::{BatchHeader, decompress_batch, digest, each_record, verify};
-use tribunal_model::time::{CausalContext, Instant};
+use tribunal_model::time::CausalContext;
 
 /// A partition in a Fetch request.
 #[derive(Clone, Copy, Debug)]
@@ -37,7 +38,8 @@ pub(super) struct RequestedPartition {
 }
 
 /// Builds the Fetch request for all partitions that the consumer reads from `broker`, starting with
-/// the partition whose local ID is `first`.
+/// the partition whose local ID is `first`. Replaces the contents of `requested` with those
+/// partitions.
 ///
 /// # Panics
 ///
@@ -48,11 +50,12 @@ pub(super) fn request(
     first: u32,
     broker: BrokerId,
     setup: &ConsumerSetup,
-    now: Instant,
-) -> (Vec<RequestedPartition>, FetchRequest) {
-    let capacity = assigned.len().min(4);
-    let mut requested = Vec::with_capacity(capacity);
-    let mut partitions = Vec::with_capacity(capacity);
+    requested: &mut Vec<RequestedPartition>,
+    cx: &mut Context<'_>,
+) -> FetchRequest {
+    let now = cx.mono();
+    let mut partitions = cx.fetch_request_list();
+    requested.clear();
     let config = &setup.config;
     let sends_epoch = setup.variants.position_validation == Switch::On;
     for (number, assigned) in assigned.range(first..).chain(assigned.range(..first)) {
@@ -87,7 +90,7 @@ pub(super) fn request(
         });
     }
     assert!(!requested.is_empty(), "the broker has at least one fetchable partition");
-    let request = FetchRequest {
+    FetchRequest {
         rack: config.client_rack.clone(),
         isolation: config.isolation_level,
         replica: None,
@@ -95,8 +98,7 @@ pub(super) fn request(
         min_bytes: config.fetch_min_bytes,
         max_bytes: config.fetch_max_bytes,
         partitions,
-    };
-    (requested, request)
+    }
 }
 
 /// Options for decoding Fetch responses.

@@ -48,7 +48,11 @@ impl QuorumMember {
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         match request {
-            Request::Fetch(request) => self.handle_fetch(from, reply_to, &request, cx),
+            Request::Fetch(request) => {
+                let result = self.handle_fetch(from, reply_to, &request, cx);
+                cx.reuse_fetch_request(request);
+                result
+            }
             Request::FetchSnapshot(request) => {
                 self.handle_fetch_snapshot(from, reply_to, request, cx)
             }
@@ -89,7 +93,11 @@ impl QuorumMember {
                 self.handle_epoch_response(from, response.0, cx)
             }
             Response::EndQuorumEpoch(response) => self.handle_epoch_response(from, response.0, cx),
-            Response::Fetch(response) => self.handle_fetch_response(from, response, cx),
+            Response::Fetch(response) => {
+                let result = self.handle_fetch_response(from, &response, cx);
+                cx.reuse_fetch_response(response);
+                result
+            }
             Response::FetchSnapshot(response) => self.handle_snapshot_response(from, &response, cx),
             other => {
                 panic!("unexpected response from {from} to a quorum request: {:?}", other.api())
@@ -123,16 +131,18 @@ impl QuorumMember {
     /// Sends the requests required by the current role to every peer that has no request in flight
     /// and is not in backoff.
     pub(super) fn send_requests(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
+        let mut fetch = None;
         let requests: Vec<(ProcessId, Request)> = match &self.role {
             RoleState::Prospective(tally) => self.vote_requests(tally, true),
             RoleState::Candidate(tally) => self.vote_requests(tally, false),
             RoleState::Leader(leader) => self.begin_quorum_epoch_requests(leader),
             RoleState::Resigned(resigned) => self.end_quorum_epoch_requests(resigned),
             RoleState::Unattached(_) | RoleState::Follower(_) => {
-                self.fetch_request(cx).into_iter().collect()
+                fetch = self.fetch_request(cx);
+                Vec::new()
             }
         };
-        for (peer, request) in requests {
+        for (peer, request) in requests.into_iter().chain(fetch) {
             if self.peers.is_ready(peer) {
                 let timeout = self.setup.config.quorum_request_timeout;
                 // A request that this server sent in an earlier role has timed out on this

@@ -32,7 +32,7 @@ use tribunal_model::protocol::{
 impl QuorumMember {
     /// Builds the next fetch request, which normally goes to the leader. An observer that does not
     /// know or cannot reach the leader fetches from a voter instead.
-    pub(super) fn fetch_request(&self, cx: &Context<'_>) -> Option<(ProcessId, Request)> {
+    pub(super) fn fetch_request(&self, cx: &mut Context<'_>) -> Option<(ProcessId, Request)> {
         let (server, download) = match &self.role {
             // An observer can discover the new leader from any voter. A voter keeps retrying its
             // current leader until the fetch timeout triggers an election.
@@ -102,17 +102,17 @@ impl QuorumMember {
     pub(super) fn handle_fetch_response(
         &mut self,
         from: ProcessId,
-        response: FetchResponse,
+        response: &FetchResponse,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         let item =
-            response.partitions.into_iter().find(|item| item.partition == TopicPartition::METADATA);
+            response.partitions.iter().find(|item| item.partition == TopicPartition::METADATA);
         let Some(item) = item.filter(|_| response.error.is_none()) else {
             self.back_off(from, cx);
             return Ok(());
         };
         if item.error.is_some() {
-            return self.handle_error(from, &item, cx);
+            return self.handle_error(from, item, cx);
         }
         if let RoleState::Unattached(_) = self.role {
             // Only the leader of this epoch responds without an error.
@@ -134,7 +134,7 @@ impl QuorumMember {
             follower.download = Some(SnapshotDownload::new(id));
             return Ok(());
         }
-        self.append_batches(from, &item, cx)
+        self.append_batches(from, item, cx)
     }
 
     /// Handles an error in a fetch response, which may identify the current leader and epoch.

@@ -404,10 +404,9 @@ impl QuorumMember {
             // follower may never receive this response if the connection is lost.
             leader.sent_high_watermarks.insert(replica, (connection, leader.high_watermark));
         }
-        Ok(FetchResponse {
-            error: None,
-            partitions: vec![FetchedPartition { batches, ..self.empty_response(cx) }],
-        })
+        let mut partitions = cx.fetch_response_list();
+        partitions.push(FetchedPartition { batches, ..self.empty_response(cx) });
+        Ok(FetchResponse { error: None, partitions })
     }
 
     fn empty_response(&self, cx: &Context<'_>) -> FetchedPartition {

@@ -204,18 +204,19 @@ impl MetadataLog {
         replica: ReplicaState,
         epoch: LeaderEpoch,
         config: &BrokerConfig,
-        cx: &Context<'_>,
+        cx: &mut Context<'_>,
     ) -> Request {
         let (last_fetched_epoch, fetch_offset) = self.last_epoch_and_end();
         let max_bytes = config.quorum_fetch_max_bytes;
-        let partitions = vec![FetchPartition {
+        let mut partitions = cx.fetch_request_list();
+        partitions.push(FetchPartition {
             partition: TopicPartition::METADATA,
             current_leader_epoch: Some(epoch),
             fetch_offset,
             last_fetched_epoch,
             log_start_offset: self.start,
             partition_max_bytes: max_bytes,
-        }];
+        });
         // Kafka's wait is fixed (`KafkaRaftClient.MAX_FETCH_WAIT_MS`).
         let max_wait = if cx.follows(Rule::FixedQuorumFetchWait) {
             Duration::from_millis(500)

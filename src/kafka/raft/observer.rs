@@ -168,7 +168,11 @@ impl Observer {
         self.in_flight = None;
         self.timers.cancel(ObserverTimer::RequestTimeout);
         let result = match response {
-            Response::Fetch(fetched) => self.handle_fetch_response(from, fetched, cx),
+            Response::Fetch(fetched) => {
+                let result = self.handle_fetch_response(from, &fetched, cx);
+                cx.reuse_fetch_response(fetched);
+                result
+            }
             Response::FetchSnapshot(chunk) => self.add_snapshot_chunk(from, &chunk, cx),
             other => panic!("unexpected response from {from} to a fetch: {:?}", other.api()),
         };
@@ -374,11 +378,11 @@ impl Observer {
     fn handle_fetch_response(
         &mut self,
         from: ProcessId,
-        response: FetchResponse,
+        response: &FetchResponse,
         cx: &mut Context<'_>,
     ) -> Result<NextFetch, StorageError> {
-        let mut partitions = response.partitions.into_iter();
-        let item = partitions.find(|item| item.partition == TopicPartition::METADATA);
+        let item =
+            response.partitions.iter().find(|item| item.partition == TopicPartition::METADATA);
         let Some(item) = item.filter(|_| response.error.is_none()) else {
             return Ok(NextFetch::AfterBackoff);
         };
@@ -396,7 +400,7 @@ impl Observer {
             self.download = Some(SnapshotDownload::new(id));
             return Ok(NextFetch::Immediately);
         }
-        self.append_batches(from, &item, cx)
+        self.append_batches(from, item, cx)
     }
 
     /// Switches to the leader reported in an error response, if that information is newer than the

@@ -117,6 +117,8 @@ pub struct Purgatory {
     fetches: SortedMap<DelayedId, Arc<DelayedFetch>>,
     /// The follower fetches among `fetches`, in arrival order.
     followers: Vec<DelayedId>,
+    /// Completed fetches, whose memory later fetches reuse.
+    spare_fetches: Vec<Arc<DelayedFetch>>,
     produces: SortedMap<DelayedId, Arc<DelayedProduce>>,
     deletes: SortedMap<DelayedId, Arc<DelayedDelete>>,
     timers: Timers<DelayedId>,
@@ -167,7 +169,14 @@ impl Purgatory {
                 }
             }
         }
-        self.fetches.insert(id, Arc::new(fetch));
+        let fetch = match self.spare_fetches.pop() {
+            Some(mut spare) => {
+                *Arc::make_mut(&mut spare) = fetch;
+                spare
+            }
+            None => Arc::new(fetch),
+        };
+        self.fetches.insert(id, fetch);
     }
 
     /// Delays a Produce request for at most `timeout`.
@@ -248,7 +257,11 @@ impl Purgatory {
         id: DelayedId,
         partitions: &mut Partitions,
     ) -> Option<DelayedFetch> {
-        let fetch = Arc::unwrap_or_clone(self.fetches.remove(&id)?);
+        let mut stored = self.fetches.remove(&id)?;
+        let items = std::mem::take(&mut Arc::make_mut(&mut stored).request.partitions);
+        let mut fetch = DelayedFetch::clone(&stored);
+        fetch.request.partitions = items;
+        self.spare_fetches.push(stored);
         self.timers.cancel(id);
         if fetch.request.replica.is_some() {
             remove_watcher(&mut self.followers, id);

@@ -18,6 +18,7 @@ mod quota;
 pub(crate) mod recording;
 pub(crate) mod rules;
 mod service;
+mod spare_lists;
 
 use std::ops::Range;
 use std::panic::Location;
@@ -37,6 +38,7 @@ pub use self::{
     batch_cache::BatchCache,
     clock::{ClockJump, ClockJumps, JumpDetector},
     idle::{IdleSkip, LastActivity},
+    spare_lists::SpareLists,
 };
 pub use crate::former_names::Corrections;
 pub use input::{
@@ -171,6 +173,7 @@ pub struct Context<'a> {
     pub(crate) edition: u32,
     clock_jumps: ClockJumps,
     batch_cache: Option<&'a mut BatchCache>,
+    spare_lists: Option<&'a mut SpareLists>,
     recording: Option<&'a mut recording::Recording>,
 }
 
@@ -196,6 +199,7 @@ impl<'a> Context<'a> {
             edition: 1,
             clock_jumps: ClockJumps::default(),
             batch_cache: None,
+            spare_lists: None,
             recording: None,
         }
     }

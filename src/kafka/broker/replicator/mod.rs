@@ -57,6 +57,8 @@ struct Fetcher {
     /// The number of Fetch responses that this fetcher has processed.
     response_count: u64,
     in_flight: Option<InFlightFetcherRequest>,
+    /// The list of the last completed request, whose memory the next request reuses.
+    spare_requested: Vec<PartitionRequest>,
     /// The time of the next request, if the connection was lost or every partition is backing off.
     next_request_at: Option<(Instant, CausalContext)>,
 }
@@ -112,6 +114,7 @@ struct PartitionRequest {
     /// Whether the fetcher has no error or backoff to clear for this partition when the request
     /// succeeds.
     is_healthy: bool,
+    last_served: u64,
 }
 
 /// The next action for a partition after a response.
@@ -167,6 +170,7 @@ impl Replicator {
                         followed: Vec::new(),
                         response_count: 0,
                         in_flight: None,
+                        spare_requested: Vec::new(),
                         next_request_at: None,
                     },
                 );

@@ -98,19 +98,18 @@ impl Broker {
             fetcher.next_request_at = earliest.map(|at| (at, cx.causal_context()));
             return;
         };
-        let mut ready: Vec<_> =
-            fetcher.ready(now).filter(|followed| followed.kind == kind).collect();
-        // List the partitions that have waited longest first, because the response may fill up
-        // before it reaches the last partitions. `AbstractFetcherThread` likewise moves served
-        // partitions to the end.
-        ready.stable_sort_by_key(|followed| followed.last_served);
-        let mut requested = Vec::with_capacity(ready.len());
-        for followed in ready {
+        let mut requested = std::mem::take(&mut fetcher.spare_requested);
+        requested.clear();
+        for followed in fetcher.ready(now).filter(|followed| followed.kind == kind) {
             if let Some(item) = partition_request(followed, &mut self.core.partitions) {
                 requested.push(item);
             }
         }
-        let request = self.replication_request(kind, &requested);
+        // List the partitions that have waited longest first, because the response may fill up
+        // before it reaches the last partitions. `AbstractFetcherThread` likewise moves served
+        // partitions to the end.
+        requested.stable_sort_by_key(|item| item.last_served);
+        let request = self.replication_request(kind, &requested, cx);
         self.replicator.correlation += 1;
         let correlation = CorrelationId(self.replicator.correlation);
         let deadline = now.plus(self.core.setup.config.replica_socket_timeout);
@@ -130,9 +129,10 @@ impl Broker {
         &mut self,
         kind: RequestKind,
         requested: &[PartitionRequest],
+        cx: &mut Context<'_>,
     ) -> Request {
         match kind {
-            RequestKind::Fetch => self.fetch_request(requested).into(),
+            RequestKind::Fetch => self.fetch_request(requested, cx).into(),
             RequestKind::EndOfEpoch => {
                 let partitions = requested.iter().filter_map(|item| {
                     let (partition, current_leader_epoch) = (item.partition, Some(item.epoch));
@@ -149,8 +149,13 @@ impl Broker {
         }
     }
 
-    fn fetch_request(&mut self, requested: &[PartitionRequest]) -> FetchRequest {
-        let mut partitions = Vec::with_capacity(requested.len());
+    fn fetch_request(
+        &mut self,
+        requested: &[PartitionRequest],
+        cx: &mut Context<'_>,
+    ) -> FetchRequest {
+        let mut partitions = cx.fetch_request_list();
+        partitions.reserve(requested.len());
         for item in requested {
             if let Some(partition) = self.fetch_partition(item) {
                 partitions.push(partition);
@@ -209,6 +214,7 @@ fn partition_request(
         fetch_offset,
         queried_epoch,
         is_healthy,
+        last_served: followed.last_served,
     })
 }
 

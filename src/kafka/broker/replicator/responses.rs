@@ -53,6 +53,7 @@ impl Broker {
         match (in_flight.kind, response) {
             (RequestKind::Fetch, Response::Fetch(body)) => {
                 self.apply_batches(from, requested, &body, cx);
+                cx.reuse_fetch_response(body);
             }
             (RequestKind::EndOfEpoch, Response::OffsetForLeaderEpoch(body)) => {
                 self.apply_epoch_ends(from, requested, &body, cx);
@@ -66,6 +67,9 @@ impl Broker {
             (kind, other) => {
                 panic!("unexpected {:?} response to a request of kind {kind:?}", other.api())
             }
+        }
+        if let Some(fetcher) = self.replicator.fetcher_for(from) {
+            fetcher.spare_requested = in_flight.requested;
         }
         self.request_next(from, cx);
     }

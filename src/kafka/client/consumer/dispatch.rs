@@ -37,6 +37,9 @@ impl KafkaConsumer {
             }
             Message::Response { from, correlation, response, .. } => {
                 self.handle_response(broker(from), correlation, &response, cx);
+                if let Response::Fetch(response) = response {
+                    cx.reuse_fetch_response(response);
+                }
             }
             Message::Disconnected { from, purpose } | Message::Unconnected { from, purpose }
                 if purpose.is_for_coordinator() =>
@@ -70,6 +73,7 @@ impl KafkaConsumer {
             (ConsumerRequest::Fetch(requested), Response::Fetch(response)) => {
                 self.fetching = self.fetching.without(from);
                 self.apply_fetched(&requested, response, cx);
+                self.spare_requested = requested;
             }
             (ConsumerRequest::Lookup(items), Response::ListOffsets(response)) => {
                 for (index, item) in items.iter().enumerate() {

@@ -146,8 +146,15 @@ impl KafkaConsumer {
     /// rotated to start after the partition that last returned records, so that `fetch.max.bytes`
     /// cannot starve any partition.
     fn fetch_from(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
-        let (requested, request) =
-            fetcher::request(&self.assigned, self.first_to_fetch, broker, &self.setup, cx.mono());
+        let mut requested = std::mem::take(&mut self.spare_requested);
+        let request = fetcher::request(
+            &self.assigned,
+            self.first_to_fetch,
+            broker,
+            &self.setup,
+            &mut requested,
+            cx,
+        );
         self.fetching = self.fetching.with(broker);
         self.connections.send(
             broker,

@@ -98,6 +98,8 @@ pub(super) struct KafkaConsumer {
     next_local_id: u32,
     fetching: BrokerSet,
     first_to_fetch: u32,
+    /// The list of the last completed fetch, whose memory the next fetch reuses.
+    spare_requested: Vec<super::fetcher::RequestedPartition>,
     /// The partitions that have buffered records, in the order in which polls drain them.
     ready: VecDeque<u32>,
     subscription: SubscriptionState,
@@ -154,6 +156,7 @@ impl KafkaConsumer {
             next_local_id,
             fetching: BrokerSet::EMPTY,
             first_to_fetch: 0,
+            spare_requested: Vec::new(),
             ready: VecDeque::new(),
             subscription: SubscriptionState::Manual,
             commits: Commits::default(),
