@@ -126,14 +126,19 @@ pub fn storable<'v>(owner: Owner, key: &str, value: &'v str) -> &'v str {
     if owner == Owner::Broker && is_sensitive(key) { HIDDEN } else { value }
 }
 
-fn rows_for(owner: &'static str) -> impl Iterator<Item = Row> {
-    TABLE.lines().filter_map(move |line| {
+/// The rows of the table, each with its component.
+static ROWS: LazyLock<Vec<(&str, Row)>> = LazyLock::new(|| {
+    let rows = TABLE.lines().filter_map(|line| {
         let mut fields = line.split('\t');
-        fields.next().filter(|field| *field == owner)?;
-        let (name, kind, default, range) =
-            (fields.next()?, fields.next()?, fields.next()?, fields.next()?);
-        Some(Row { name, kind, default, range, is_internal: fields.next() == Some("yes") })
-    })
+        let (owner, name, kind) = (fields.next()?, fields.next()?, fields.next()?);
+        let (default, range) = (fields.next()?, fields.next()?);
+        Some((owner, Row { name, kind, default, range, is_internal: fields.next() == Some("yes") }))
+    });
+    rows.collect()
+});
+
+fn rows_for(owner: &'static str) -> impl Iterator<Item = Row> {
+    ROWS.iter().filter(move |(it, _)| *it == owner).map(|(_, row)| *row)
 }
 
 fn ignored_keys(owner: Owner) -> Vec<&'static str> {

@@ -286,10 +286,7 @@ impl GroupEvidence {
         let Some((group, sent)) = state.groups.group(id).zip(event.trail.origin.to_option()) else {
             return;
         };
-        for (process, consumer) in state.groups.consumers_of(id) {
-            if consumer.member != *member {
-                continue;
-            }
+        for (process, consumer) in state.groups.consumers_with_id(id, member) {
             self.late_releases.retain(|(owner, it), _| *owner != process || !kept.contains(it));
             self.overlapping_releases.retain(|(owner, it), _| {
                 *owner != process || consumer.owned.contains(it) && !kept.contains(it)

@@ -40,13 +40,15 @@ use tribunal_model::event::{
 };
 use tribunal_model::ids::{LeaderEpoch, PartitionIndex, ProcessId, Step, TopicPartition};
 use tribunal_trace::Names;
-use tribunal_trace::view::GroupView;
+use tribunal_trace::view::{GroupView, MemberView};
 
 /// All groups, and all consumers that have ever been group members.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ObservedGroups {
     groups: SortedMap<GroupId, ObservedGroup>,
     consumers: SortedMap<ProcessId, ObservedConsumer>,
+    /// The consumers that have ever joined with each member ID.
+    joined: SortedMap<MemberId, SortedSet<ProcessId>>,
     /// The leader epoch and coordinator of each `__consumer_offsets` partition. A former
     /// coordinator may keep running for a while, and its events are ignored.
     coordinators: SortedMap<PartitionIndex, (LeaderEpoch, ProcessId)>,
@@ -225,17 +227,17 @@ impl ObservedGroup {
             GroupFact::AssignmentDecided { assignment, .. } => {
                 (self.assignment_epoch, self.is_assignment_loaded) = (assignment.epoch, false);
                 self.are_targets_known = true;
-                self.index_target_owners(|_| true);
+                self.index_target_owners(None);
             }
             GroupFact::GroupLoaded { members: assignment, kind, .. } => {
                 (self.assignment_epoch, self.is_assignment_loaded) =
                     (assignment.epoch, *kind == GroupKind::Consumer);
-                self.index_target_owners(|_| true);
-                self.index_reconciled_owners(|_| true);
+                self.index_target_owners(None);
+                self.index_reconciled_owners(None);
             }
             GroupFact::MemberLeft { member, .. } | GroupFact::MemberReconciled { member, .. } => {
-                self.index_target_owners(|other| other == member);
-                self.index_reconciled_owners(|other| other == member);
+                self.index_target_owners(Some(member));
+                self.index_reconciled_owners(Some(member));
             }
             GroupFact::GroupProtocolChanged { .. } => {
                 // A downgraded group uses the target assignment. If that target is unknown, the
@@ -243,7 +245,7 @@ impl ObservedGroup {
                 if std::mem::take(&mut self.is_assignment_loaded) {
                     self.target_owners = self.reconciled_owners.clone();
                 }
-                self.index_reconciled_owners(|_| true);
+                self.index_reconciled_owners(None);
             }
 
             _ => return,
@@ -251,25 +253,29 @@ impl ObservedGroup {
         self.changed_at = event.step;
     }
 
-    /// Rebuilds the planned owners for the members that have changed.
-    fn index_target_owners(&mut self, has_changed: impl Fn(&MemberId) -> bool) {
-        self.target_owners.retain(|_, owner| !has_changed(owner));
-        for observed in self.view.members.iter().filter(|observed| has_changed(&observed.member)) {
+    /// Rebuilds the planned owners for the member that has changed, or else for all members.
+    fn index_target_owners(&mut self, changed: Option<&MemberId>) {
+        self.target_owners.retain(|_, owner| changed.is_some_and(|it| it != owner));
+        for observed in one_or_all(&self.view, changed) {
             self.target_owners.extend(
                 observed.target.iter().map(|partition| (*partition, observed.member.clone())),
             );
         }
     }
 
-    /// Rebuilds the reconciled owners for the members that have changed.
-    fn index_reconciled_owners(&mut self, has_changed: impl Fn(&MemberId) -> bool) {
-        self.reconciled_owners.retain(|_, owner| !has_changed(owner));
-        for observed in self.view.members.iter().filter(|observed| has_changed(&observed.member)) {
+    /// Rebuilds the reconciled owners for the member that has changed, or else for all members.
+    fn index_reconciled_owners(&mut self, changed: Option<&MemberId>) {
+        self.reconciled_owners.retain(|_, owner| changed.is_some_and(|it| it != owner));
+        for observed in one_or_all(&self.view, changed) {
             let owned = observed.reconciled.iter().flat_map(|(_, partitions)| partitions.iter());
             self.reconciled_owners
                 .extend(owned.map(|partition| (*partition, observed.member.clone())));
         }
     }
+}
+
+fn one_or_all<'a>(group: &'a GroupView, member: Option<&MemberId>) -> &'a [MemberView] {
+    member.map_or(&group.members, |it| group.member(it).map_or(&[], std::slice::from_ref))
 }
 
 impl ObservedGroups {
@@ -384,6 +390,7 @@ impl ObservedGroups {
         let consumer = self.consumers.entry(process).or_default();
         (consumer.group, consumer.member, consumer.epoch) = (group.clone(), member.clone(), epoch);
         consumer.has_stopped_polling = false;
+        self.joined.entry(member.clone()).or_default().insert(process);
     }
 
     pub(super) fn assign(
@@ -446,7 +453,19 @@ impl ObservedGroups {
 
     /// Returns whether a live consumer has this member ID.
     pub(super) fn is_live(&self, group: &GroupId, member: &MemberId) -> bool {
-        self.consumers_of(group).any(|(_, consumer)| consumer.member == *member)
+        self.consumers_with_id(group, member).next().is_some()
+    }
+
+    /// Returns the live consumers that have this member ID.
+    pub(super) fn consumers_with_id(
+        &self,
+        group: &GroupId,
+        member: &MemberId,
+    ) -> impl Iterator<Item = (ProcessId, &ObservedConsumer)> {
+        let joined = self.joined.get(member).into_iter().flatten();
+        joined
+            .filter_map(|process| Some((*process, self.consumers.get(process)?)))
+            .filter(move |(_, it)| it.group == *group && it.member == *member)
     }
 
     /// Returns whether a consumer is a static member whose latest assignment is older than that of

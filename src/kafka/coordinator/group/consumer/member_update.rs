@@ -171,9 +171,9 @@ impl<'a> UpdateDraft<'a> {
             return;
         }
         let subscribed = self.subscribed();
-        let stays = |id: &MemberId| *id != self.id && !self.replaced.contains(id);
-        let others = self.group.members.iter().filter(|(id, _)| stays(id));
-        let members = others.map(|(_, member)| &*member.metadata).chain([&*self.metadata]);
+        let leaving = self.replaced.iter().filter(|id| **id != self.id).chain([&self.id]);
+        let leaving = Vec::from_iter(leaving.filter_map(|id| self.group.members.get(id)));
+        let members = self.group.counts.subscriptions(&leaving).chain([&*self.metadata]);
         let metadata_hash = compute_metadata_hash(&subscribed.partitions(members));
         self.decision.metadata_seen = Some(version);
         if bumps || is_first || metadata_hash != self.group.epoch.metadata_hash {

@@ -36,6 +36,7 @@ mod facts;
 mod heartbeat;
 mod leave;
 mod member;
+mod member_counts;
 mod member_update;
 mod migration;
 mod patterns;

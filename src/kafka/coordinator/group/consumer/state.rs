@@ -14,6 +14,7 @@ use tribunal_model::sorted::{SortedMap, StableSort};
 
 use super::Environment;
 use super::member::{CurrentAssignment, Member, MemberMetadata};
+use super::member_counts::MemberCounts;
 use super::patterns::Matches;
 use super::record::{ConsumerRecord, GroupEpoch};
 use super::subscribed_topics::PatternResolution;
@@ -31,6 +32,7 @@ pub struct ConsumerGroup {
     pub(super) epoch: GroupEpoch,
     pub(super) target_epoch: i32,
     pub(super) members: SortedMap<MemberId, Member>,
+    pub(super) counts: MemberCounts,
     pub(super) static_members: SortedMap<InstanceId, MemberId>,
     pub(super) targets: SortedMap<MemberId, Arc<Vec<TopicPartition>>>,
     /// Maps each partition to the member that owns it or has not revoked it yet.
@@ -65,6 +67,7 @@ impl ConsumerGroup {
             epoch: GroupEpoch::default(),
             target_epoch: 0,
             members: SortedMap::new(),
+            counts: MemberCounts::default(),
             static_members: SortedMap::new(),
             targets: SortedMap::new(),
             partition_owners: SortedMap::new(),
@@ -83,8 +86,13 @@ impl ConsumerGroup {
     /// Applies a record that was just appended or is being replayed from the log.
     pub fn apply(&mut self, record: &ConsumerRecord) {
         let has_patterns = self.has_dropped_pattern || !self.patterns.is_empty();
-        if matches!(record, ConsumerRecord::Member(..) | ConsumerRecord::Current(..)) {
-            self.has_dropped_pattern = false;
+        let changed = match record {
+            ConsumerRecord::Member(id, _) | ConsumerRecord::Current(id, _) => Some(id),
+            _ => None,
+        };
+        self.has_dropped_pattern &= changed.is_none();
+        if let Some(before) = changed.and_then(|id| self.members.get(id)) {
+            self.counts.remove(before);
         }
         match record {
             ConsumerRecord::Group(epoch) => self.epoch = epoch.unwrap_or_default(),
@@ -104,6 +112,9 @@ impl ConsumerGroup {
                 }
                 self.apply_current(member, &current.clone().unwrap_or_default());
             }
+        }
+        if let Some(after) = changed.and_then(|id| self.members.get(id)) {
+            self.counts.add(after);
         }
         if self.rules.contains(Rule::PersistResolvedPatterns) && !self.patterns.is_empty() {
             self.matches.get_or_insert_default();
@@ -237,7 +248,7 @@ impl ConsumerGroup {
             GroupState::Empty
         } else if self.epoch.epoch > self.target_epoch {
             GroupState::Assigning
-        } else if self.members.values().all(|member| member.is_reconciled_to(self.target_epoch)) {
+        } else if self.counts.reconciled_to(self.target_epoch) == self.members.len() {
             GroupState::Stable
         } else {
             GroupState::Reconciling
@@ -283,10 +294,7 @@ impl ConsumerGroup {
             None => pattern.matches(topic),
         };
         self.patterns.iter().any(is_matched)
-            || self
-                .members
-                .values()
-                .any(|member| member.metadata.topics.iter().any(|name| name == topic))
+            || self.counts.subscriptions(&[]).any(|it| it.topics.iter().any(|name| name == topic))
     }
 }
 

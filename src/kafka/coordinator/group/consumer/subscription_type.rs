@@ -14,7 +14,7 @@ use super::state::ConsumerGroup;
 
 impl ConsumerGroup {
     pub(super) fn update_subscription_type(&mut self, counts_dropped_patterns: bool) {
-        let members = self.members.values().map(|member| &*member.metadata);
+        let members = self.counts.subscriptions(&[]);
         self.is_homogeneous = self.have_same_subscription(members, counts_dropped_patterns);
     }
 
