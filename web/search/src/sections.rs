@@ -97,15 +97,17 @@ pub fn sections(page: &'static str, markdown: &str, skipped: &[Range<usize>]) ->
             }
             Event::End(TagEnd::TableCell) if is_row_name => {
                 // Without its column's heading, a statement such as outdated advice reads as a fact.
-                if let Some(statement) = open.text.strip_suffix('.') {
-                    open.text = format!("{statement} ({})", column.trim().to_lowercase());
+                if open.text.ends_with('.') {
+                    open.text.pop();
+                    open.text += &format!(" ({})", column.trim().to_lowercase());
                 }
                 open.text += ": ";
                 open.row_names += ", ";
                 is_row_name = false;
             }
             Event::End(TagEnd::TableRow | TagEnd::Item) if !open.text.ends_with(". ") => {
-                open.text = format!("{}. ", open.text.trim_end_matches([' ', ';', '.']));
+                open.text.truncate(open.text.trim_end_matches([' ', ';', '.']).len());
+                open.text += ". ";
             }
             Event::End(TagEnd::TableCell) if !open.text.ends_with(['.', ' ']) => open.text += "; ",
             Event::SoftBreak

@@ -81,17 +81,17 @@ fn parts(word: &str) -> Vec<&str> {
         .collect()
 }
 
-#[allow(clippy::disallowed_types, reason = "nothing iterates over the spellings")]
-type Spellings = std::collections::HashMap<String, Vec<Term>>;
+#[allow(clippy::disallowed_types, reason = "nothing iterates over these maps")]
+type WordMap<V> = std::collections::HashMap<String, V, foldhash::fast::FixedState>;
 
 pub struct Vocabulary {
     stemmer: Stemmer,
     /// The term of each lowercase word and of each stem, or `None` for a stop word.
     pub terms: BTreeMap<String, Option<Term>>,
-    stems: BTreeMap<String, Term>,
+    stems: WordMap<Term>,
     /// The terms of each word as the book spells it, which saves most of the work for a word that
     /// occurs again.
-    spellings: Spellings,
+    spellings: WordMap<Vec<Term>>,
 }
 
 impl Default for Vocabulary {
@@ -100,8 +100,8 @@ impl Default for Vocabulary {
         Self {
             stemmer: Stemmer::create(Algorithm::English),
             terms,
-            stems: BTreeMap::new(),
-            spellings: Spellings::new(),
+            stems: WordMap::default(),
+            spellings: WordMap::default(),
         }
     }
 }
@@ -110,10 +110,10 @@ impl Vocabulary {
     /// Adds the words of a text, and returns their terms. A name in camel case also yields the
     /// terms of its parts.
     pub fn add(&mut self, text: &str) -> Vec<Term> {
-        let mut found = Vec::new();
+        let mut found = Vec::with_capacity(text.len() / 8);
         for word in words(text) {
             if let Some(terms) = self.spellings.get(word) {
-                found.extend_from_slice(terms);
+                terms.iter().for_each(|term| found.push(*term));
                 continue;
             }
             let parts = Some(parts(word)).filter(|parts| parts.len() > 1).unwrap_or_default();

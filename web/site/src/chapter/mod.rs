@@ -62,7 +62,7 @@ pub struct Declaration<'a> {
 #[must_use]
 pub fn declarations(page: &str) -> Vec<Declaration<'_>> {
     let read = |(start, _): (usize, &str)| {
-        let (toml, rest) = page.get(start + FIGURE.len()..)?.split_once("-->\n")?;
+        let (toml, rest) = page.get(start..)?.strip_prefix(FIGURE)?.split_once("-->\n")?;
         let (caption, rest) = rest.strip_prefix("![")?.split_once("](")?;
         let (picture, rest) = rest.split_once(")\n")?;
         let asked = rest.strip_prefix("\n**").and_then(|it| it.split_once("**\n"));
@@ -80,7 +80,8 @@ pub fn declarations(page: &str) -> Vec<Declaration<'_>> {
             question,
         })
     };
-    page.match_indices(FIGURE).filter_map(read).collect()
+    // The standard library finds a character much faster than a string.
+    page.match_indices('<').filter_map(read).collect()
 }
 
 /// Returns a chapter without the parts that are generated for readers of its Markdown.
