@@ -6,7 +6,8 @@
 use std::ops::ControlFlow;
 
 use super::runner::Runner;
-use super::search::{Attempt, BUDGET, Measurement, RandomEvents, Search};
+use super::scripted::RandomEvents;
+use super::search::{Attempt, BUDGET, Measurement, Search};
 use super::start::keys_for_seed;
 use super::{ShrinkError, Shrunk, Size};
 use crate::scenario::Scenario;
@@ -102,7 +103,7 @@ pub fn shrink_by(
     // A custom test does not report the faults of its runs, so count the random faults in a
     // separate run.
     if scenario.chaos.is_some() {
-        search.measurement.random_faults = RandomEvents::collect(&scenario).faults.len();
+        search.measurement.random_faults = RandomEvents::collect(&scenario, None).faults.len();
     }
     let size = search.size();
     let keys = search.best.with("story", test(&scenario).detail);

@@ -136,19 +136,26 @@ fn mentions(value: &Literal, name: &str) -> bool {
 
 /// Returns candidate scenarios that each omit one value.
 pub(super) fn without_values(keys: &Document) -> Vec<Document> {
-    variations(keys, true, &|_| Vec::new())
+    variations(keys, true, &|_, _| Vec::new())
 }
 
 /// Returns candidate scenarios in which one time is rounded or one number is reduced.
 pub(super) fn with_simpler_values(keys: &Document) -> Vec<Document> {
-    variations(keys, false, &simpler_values)
+    variations(keys, false, &|key, value| {
+        let mut simpler = simpler_values(value);
+        // A setting such as a timeout of 1 ms would be a failure of its own.
+        if key.ends_with(".ms") {
+            simpler.retain(|it| as_integer(it) != Some(1));
+        }
+        simpler
+    })
 }
 
-/// A function that returns the simpler versions of a number or a string.
-type Simplify = dyn Fn(&Literal) -> Vec<Literal>;
+/// A function that returns the simpler versions of a number or a string under a key.
+type Simplify = dyn Fn(&str, &Literal) -> Vec<Literal>;
 
 /// Returns copies of `table` that each contain one change at some nesting level.
-fn variations(table: &Document, removes: bool, simplify: &Simplify) -> Vec<Document> {
+pub(super) fn variations(table: &Document, removes: bool, simplify: &Simplify) -> Vec<Document> {
     let mut candidates = Vec::new();
     for (key, value) in table.entries() {
         // Keep the seed and the randomness mode. Removing these keys would only restore their
@@ -156,23 +163,36 @@ fn variations(table: &Document, removes: bool, simplify: &Simplify) -> Vec<Docum
         if ["seed", "name", "randomness", "luck"].contains(&key) {
             continue;
         }
+        // A record without its key or its value would be a special case.
+        if key == "send" && removes {
+            continue;
+        }
+        // `with_shorter_duration` already chooses a round time.
+        if key == "duration" && !removes {
+            continue;
+        }
         if removes {
             let mut rest = table.clone();
             rest.remove(key);
             candidates.push(rest);
         }
-        for changed in value_variations(&value, removes, simplify) {
+        for changed in value_variations(key, &value, removes, simplify) {
             candidates.push(table.clone().with(key, changed));
         }
     }
     candidates
 }
 
-fn value_variations(value: &Literal, removes: bool, simplify: &Simplify) -> Vec<Literal> {
+fn value_variations(
+    key: &str,
+    value: &Literal,
+    removes: bool,
+    simplify: &Simplify,
+) -> Vec<Literal> {
     if let Some(table) = value.to_document() {
         return variations(&table, removes, simplify).into_iter().map(Literal::from).collect();
     }
-    let Some(items) = value.to_list() else { return simplify(value) };
+    let Some(items) = value.to_list() else { return simplify(key, value) };
     let mut candidates = Vec::new();
     for (index, item) in items.iter().enumerate() {
         if removes && items.len() > 1 {
@@ -183,7 +203,7 @@ fn value_variations(value: &Literal, removes: bool, simplify: &Simplify) -> Vec<
                 rest.into()
             });
         }
-        for changed in value_variations(item, removes, simplify) {
+        for changed in value_variations(key, item, removes, simplify) {
             let mut items = items.clone();
             items.splice(index..=index, [changed]);
             candidates.push(items.into());
@@ -192,7 +212,7 @@ fn value_variations(value: &Literal, removes: bool, simplify: &Simplify) -> Vec<
     candidates
 }
 
-fn simpler_values(value: &Literal) -> Vec<Literal> {
+pub(super) fn simpler_values(value: &Literal) -> Vec<Literal> {
     if let Some(number @ 2..) = as_integer(value) {
         // Steps of one would take a run for each of a setting's bytes or milliseconds.
         let mut smaller = vec![1, number / 2];
@@ -216,13 +236,30 @@ fn simpler_values(value: &Literal) -> Vec<Literal> {
 pub(super) fn with_shorter_duration(keys: &Document, failed_at: Option<Duration>) -> Vec<Document> {
     let Some(duration) = time_of(keys, "duration") else { return Vec::new() };
     let mut ends = Vec::from([1, 2, 4, 6, 8, 9].map(|tenths| duration.0 * tenths / 10));
-    if let Some(Duration(failed_at)) = failed_at {
-        // After another edit, the failure may come a little later.
-        let first = (failed_at + failed_at / 32).next_multiple_of(100_000);
+    if let Some(Duration(first)) = failed_at.map(end_after) {
         ends.retain(|end| *end > first);
         ends.splice(..0, (first <= duration.0 / 20 * 19).then_some(first));
     }
     ends.into_iter().map(|end| truncate_at(keys, Duration(end))).collect()
+}
+
+/// Returns the end of a run that fails at `failed_at`. After another edit, the failure may come a
+/// little later.
+pub(super) fn end_after(failed_at: Duration) -> Duration {
+    Duration((failed_at.0 + failed_at.0 / 32).next_multiple_of(100_000))
+}
+
+/// Returns candidate scenarios that each omit `size` consecutive sends of a producer.
+pub(super) fn without_sends(keys: &Document, size: usize) -> Vec<Document> {
+    let mut candidates = Vec::new();
+    for (index, producer) in keys.tables("producers").enumerate() {
+        for fewer in without_chunks(&producer, "send", size) {
+            let mut candidate = keys.clone();
+            candidate.edit_table_at("producers", index, |producer| *producer = fewer);
+            candidates.push(candidate);
+        }
+    }
+    candidates
 }
 
 /// Returns a scenario with only the faults of the last `window` of the run. They begin when the first
@@ -318,25 +355,10 @@ fn end_client_at(client: &mut Document, end: Duration) {
     }
 }
 
-/// The amounts by which faults are moved, in microseconds, smallest first.
-const SHIFTS: [i64; 12] = [
-    1_000, -1_000, 5_000, -5_000, 20_000, -20_000, 50_000, -50_000, 100_000, -100_000, 200_000,
-    -200_000,
-];
-
-/// Returns candidate scenarios in which one fault fires slightly earlier or later. Disabling
-/// randomness shifts the timing of the run, and moving a fault can compensate for the shift.
-pub(super) fn with_moved_fault(keys: &Document) -> Vec<Document> {
-    let moves = SHIFTS
-        .into_iter()
-        .flat_map(|shift| (0..keys.count("faults")).map(move |fault| (fault, shift)));
-    let moved = moves.filter_map(|(fault, shift)| {
-        let at = time_of(&keys.tables("faults").nth(fault)?, "at")?.0.checked_add_signed(shift)?;
-        let mut moved = keys.clone();
-        moved.edit_table_at("faults", fault, |table| table.set("at", Duration(at)));
-        Some(moved)
-    });
-    moved.collect()
+pub(super) fn without_randomness(keys: &Document) -> Document {
+    let mut plain = keys.clone();
+    plain.retain(|key| key != "luck" && key != "seed");
+    plain.with("randomness", "none")
 }
 
 /// Returns candidate scenarios in which everything happens earlier, starting with the largest
@@ -400,7 +422,7 @@ fn shift_after(table: &mut Document, from: Duration, shift: Duration) {
 
 /// Returns candidate scenarios that each halve one duration or scheduled time.
 pub(super) fn with_half_times(keys: &Document) -> Vec<Document> {
-    let half = |value: &Literal| match as_time(value) {
+    let half = |_: &str, value: &Literal| match as_time(value) {
         Some(Duration(time @ 20_000..)) => vec![Duration(time / 20_000 * 10_000).into()],
         _ => Vec::new(),
     };

@@ -12,21 +12,24 @@
 //! | module | purpose |
 //! |---|---|
 //! | `start` | selects the keys from which the search starts |
-//! | `scripted` | converts random faults into scripted faults |
-//! | `edits` | generates the candidate changes |
+//! | `scripted` | converts random faults and generated records into scripted ones |
+//! | `edits`, `cluster` | generate the candidate changes |
 //! | `symptom` | decides whether a candidate fails in the same way as the original |
 //! | `finding` | keeps the verdict of the finding that a command follows |
-//! | `search` | tries the candidates in order |
+//! | `passes` | orders the changes |
+//! | `search` | keeps the first candidate that fails |
 //! | `runner` | runs candidates in parallel, within a budget |
 //! | `schedule` | writes the faults and sends that a search added into a scenario |
 //! | `workload` | shrinks the faults and the workload of a counterexample, but not its settings |
 //! | `faults` | shrinks only the faults, for a diagnosis |
 //! | `custom` | shrinks scenarios that fail a custom test |
 
+mod cluster;
 mod custom;
 mod edits;
 mod faults;
 pub(crate) mod finding;
+mod passes;
 mod runner;
 mod schedule;
 mod scripted;
@@ -49,7 +52,7 @@ pub(super) use self::schedule::{
 #[doc(hidden)]
 pub use self::scripted::scripted as fault_document;
 use self::search::{Attempt, BUDGET, Search};
-use self::start::keys_for_seed;
+use self::start::{keys_for_seed, until_failure};
 use self::symptom::{RunConfig, Symptom};
 pub(super) use self::workload::shrink_workload;
 use super::Trial;
@@ -253,7 +256,7 @@ pub fn shrink_until(
     is_canceled: &dyn Fn() -> bool,
     progress: &mut dyn FnMut(&Size) -> ControlFlow<()>,
 ) -> Result<Shrunk, ShrinkError> {
-    let Some((symptom, before)) = Symptom::find(scenario, seed, goal) else {
+    let Some((symptom, original)) = Symptom::find(scenario, seed, goal) else {
         let checks = Trial::new(scenario).keep_trace(false).run(seed).checks;
         let violated =
             checks.iter().filter(|check| check.status == Status::Violated).map(|check| check.name);
@@ -278,13 +281,19 @@ pub fn shrink_until(
         }
         symptom.test(attempt)
     };
-    let measurement = resolve(&keys, scenario, &[])
-        .ok()
-        .and_then(|candidate| evaluate(Attempt { seed, ..Attempt::new(&candidate) }).0)
-        .ok_or(ShrinkError::NotInText)?;
+    let measure = |keys: Document| {
+        let candidate = resolve(&keys, scenario, &[]).ok()?;
+        Some((keys, evaluate(Attempt { seed, ..Attempt::new(&candidate) }).0?))
+    };
+    let start = original
+        .failed_at
+        .and_then(|failed_at| until_failure(&keys, scenario, failed_at))
+        .and_then(measure);
+    let start = start.or_else(|| measure(keys)).ok_or(ShrinkError::NotInText)?;
+    let before = original.events;
     let mut runner = Runner::new(jobs, BUDGET);
     runner.is_canceled = is_canceled;
-    let mut search = Search::new(scenario, (keys, measurement), &evaluate, runner, progress);
+    let mut search = Search::new(scenario, start, &evaluate, runner, progress);
     search.run();
     if followed_check(scenario).is_some() || is_unrecovered(&search.best, scenario) {
         search.end_faults();
@@ -330,7 +339,8 @@ pub fn script_random_faults(scenario: &Scenario, seed: u64) -> Result<Scenario, 
         let mut keys =
             keys_for_seed(scenario, seed, &[]).filter(|_| matches_text_with_any_seed(scenario))?;
         set_expectation(&mut keys, &super::verdict::expectation::for_file(scenario));
-        let scripted = scripted::with_scripted_faults(&keys, &resolve(&keys, scenario, &[]).ok()?)?;
+        let scripted =
+            scripted::with_scripted_faults(&keys, &resolve(&keys, scenario, &[]).ok()?, None)?;
         resolve(&scripted, scenario, &scenario.for_seed(seed).topics).ok()
     };
     script().ok_or(ShrinkError::NotInText)

@@ -1,35 +1,24 @@
-//! The search for a smaller scenario, which tries edits in a fixed order and keeps each edit that
-//! preserves the failure.
+//! The search for a smaller scenario, which runs the candidates of an edit and keeps the first one
+//! that preserves the failure.
 
 use std::ops::ControlFlow;
 use std::sync::OnceLock;
 
 use super::runner::Runner;
-use super::scripted::with_scripted_faults;
-use super::{Size, edits};
-use crate::choice::Pin;
+
+use super::{Size, cluster, edits};
 use crate::scenario::internal::{resolve, same_values, seed_literal};
 use crate::scenario::{Document, Scenario};
-use crate::sim::host::{RunOptions, RunSummary, Session};
+use crate::sim::host::RunSummary;
 use crate::sorted::SortedMap;
 use crate::time::Duration;
 use crate::trial::Trial;
 use crate::trial::verdict::RecoveryStatus;
 use tribunal_sim::internal::Forks;
 
-/// The maximum number of passes over all edits. One successful edit can make another edit possible.
-const ROUNDS: usize = 5;
-/// The maximum number of pinned choices in the shrunk scenario. If reproducing the failure takes
-/// more pinned choices than this, the scenario keeps its seed and leaves randomness enabled. A long
-/// list of choices would not make the failure easier to understand.
-const PINS_MAX: usize = 8;
-/// The number of alternative seeds to try for each edit. A fault that is needed with one seed may
-/// be unnecessary with another seed.
-const OTHER_SEEDS: usize = 12;
 /// The number of alternative seeds for the edits that are many, or whose runs are long.
-const FEW_SEEDS: usize = 3;
-/// The number of faults that are cheaper to test one by one than to select by their time.
-const FEW_FAULTS: usize = 6;
+pub(super) const FEW_SEEDS: usize = 3;
+
 /// The total number of events that the search may simulate. Simulating this many events takes about
 /// 30 seconds on two fast cores.
 pub(super) const BUDGET: u64 = 40_000_000;
@@ -103,7 +92,7 @@ pub(super) struct Search<'a> {
     /// The text and the seed of each rejected run, with its limit. Different edits often lead to
     /// the same scenario.
     rejected: SortedMap<(String, u64), u64>,
-    runner: Runner<'a>,
+    pub(super) runner: Runner<'a>,
     may_grow: bool,
     /// The number of alternative seeds to try for each edit.
     other_seeds: usize,
@@ -134,57 +123,29 @@ impl<'a> Search<'a> {
         }
     }
 
-    pub(super) fn run(&mut self) {
-        self.accept(self.best.clone(), self.measurement.clone());
-        self.script_faults();
-        let initial_events = self.measurement.events;
-        self.end_sooner();
-        while self.best.count("faults") > FEW_FAULTS && self.start_later() {
-            self.end_sooner();
-        }
-        self.sweep(&edits::with_settings_in_tables);
-        for round in 0..ROUNDS {
-            let previous = self.best.clone();
-            self.remove();
-            if self.measurement.events > initial_events / 4 {
-                // A failure that depends on random choices can usually be reproduced with fewer
-                // clients, but only with a different seed.
-                self.with_other_seeds(FEW_SEEDS, Self::remove);
-            }
-            // The scripted faults may reproduce the failure of a smaller run even if they did not
-            // reproduce the original failure.
-            self.script_faults();
-            if (round > 0 && same_values(&self.best, &previous)) || self.runner.is_stopped {
-                break;
-            }
-            self.simplify();
-        }
-        // The scenario is now small and fast to run, so try each removal with more seeds.
-        self.with_other_seeds(OTHER_SEEDS, |search| {
-            let previous = search.best.clone();
-            for list in edits::LISTS {
-                search.sweep(&|keys| edits::without_chunks(keys, list, 1));
-            }
-            if !same_values(&search.best, &previous) {
-                search.with_other_seeds(0, Self::remove);
-            }
-        });
-        self.with_other_seeds(FEW_SEEDS, |search| search.sweep(&edits::without_values));
-        self.disable_randomness();
-        self.remove_unused_faults();
-    }
-
     /// Tries each edit of `search` with `count` further seeds.
-    fn with_other_seeds(&mut self, count: usize, search: impl FnOnce(&mut Self)) {
+    pub(super) fn with_other_seeds(&mut self, count: usize, search: impl FnOnce(&mut Self)) {
         let before = std::mem::replace(&mut self.other_seeds, count);
         search(self);
         self.other_seeds = before;
     }
 
+    /// Accepts an edit of `search` only if it makes the run clearly shorter.
+    pub(super) fn without_growth<R>(&mut self, search: impl FnOnce(&mut Self) -> R) -> R {
+        self.may_grow = false;
+        let result = search(self);
+        self.may_grow = true;
+        result
+    }
+
+    pub(super) fn has_randomness(&self) -> bool {
+        self.best.string("randomness") != Some("none")
+    }
+
     /// Removes the scripted faults, pinned choices and `[chaos]` table if they do nothing, because
     /// `run` would report them. This step takes only a few runs, so it is done even if the search
     /// was stopped or has used up its budget.
-    fn remove_unused_faults(&mut self) {
+    pub(super) fn remove_unused_faults(&mut self) {
         let has_unused_chaos =
             |search: &Self| search.best.has("chaos") && search.measurement.random_faults == 0;
         while self.measurement.unused_count() > 0 || has_unused_chaos(self) {
@@ -250,39 +211,6 @@ impl<'a> Search<'a> {
         }
     }
 
-    fn remove(&mut self) {
-        // Shorten the run first, because that makes every later candidate cheaper to test.
-        self.end_sooner();
-        for list in edits::LISTS {
-            // Remove large chunks first, because most of a chaos scenario is irrelevant to the
-            // failure.
-            self.sweep_halves(list, &edits::without_chunks);
-            if ["producers", "consumers"].contains(&list) {
-                self.sweep_halves(list, &edits::with_disabled_clients);
-            }
-        }
-        while !self.runner.is_stopped && self.end_sooner() {}
-        self.shorten();
-    }
-
-    fn end_sooner(&mut self) -> bool {
-        self.accept_first(&edits::with_shorter_duration(&self.best, self.measurement.failed_at))
-    }
-
-    /// Keeps only the faults shortly before the failure. The shorter run makes other random choices,
-    /// so it is tried with as many seeds as cost about the same as two runs of the current length.
-    fn start_later(&mut self) -> bool {
-        let duration = edits::time_of(&self.best, "duration").unwrap_or_default();
-        self.may_grow = false;
-        let is_shorter = [16, 8, 4, 2].into_iter().any(|part| {
-            let later = edits::with_last_faults(&self.best, Duration(duration.0 / part as u64));
-            let found = self.first_reproducing(later.as_slice(), OTHER_SEEDS.min(2 * part));
-            found.map(|(_, keys, measurement)| self.accept(keys, measurement)).is_some()
-        });
-        self.may_grow = true;
-        is_shorter
-    }
-
     /// Applies an edit to the whole list, then to halves, quarters and so on down to single
     /// elements.
     pub(super) fn sweep_halves(
@@ -295,23 +223,6 @@ impl<'a> Search<'a> {
             self.sweep(&|keys| change(keys, list, size));
             size /= 2;
         }
-    }
-
-    /// Tries the edits whose only purpose is to reduce the number of events.
-    fn shorten(&mut self) {
-        self.may_grow = false;
-        while !self.runner.is_stopped && self.accept_first(&edits::with_earlier_times(&self.best)) {
-        }
-        while !self.runner.is_stopped && self.accept_first(&edits::with_shorter_gaps(&self.best)) {}
-        self.sweep(&edits::with_half_times);
-        self.may_grow = true;
-    }
-
-    fn simplify(&mut self) {
-        self.accept_first(&[edits::without_bounds(&self.best)]);
-
-        self.sweep(&edits::without_values);
-        self.sweep(&edits::with_simpler_values);
     }
 
     /// Tries every edit of one kind in order. After an edit is accepted, the candidate scenarios
@@ -331,11 +242,19 @@ impl<'a> Search<'a> {
     }
 
     pub(super) fn accept_first(&mut self, candidates: &[Document]) -> bool {
-        let found = self.first_reproducing(candidates, 0);
+        self.accept_first_with_seeds(candidates, 0)
+    }
+
+    pub(super) fn accept_first_with_seeds(
+        &mut self,
+        candidates: &[Document],
+        other_seeds: usize,
+    ) -> bool {
+        let found = self.first_reproducing(candidates, other_seeds);
         found.map(|(_, keys, measurement)| self.accept(keys, measurement)).is_some()
     }
 
-    fn accept(&mut self, keys: Document, measurement: Measurement) {
+    pub(super) fn accept(&mut self, keys: Document, measurement: Measurement) {
         if measurement.unused_faults.is_empty() {
             self.effective = Some((keys.clone(), measurement.clone()));
         }
@@ -344,7 +263,7 @@ impl<'a> Search<'a> {
         self.runner.is_stopped |= (self.progress)(&size).is_break();
     }
 
-    fn set_best(&mut self, (keys, measurement): (Document, Measurement)) {
+    pub(super) fn set_best(&mut self, (keys, measurement): (Document, Measurement)) {
         if !same_values(&setup_of(&keys), &setup_of(&self.best)) {
             self.forks = Forks::default();
         }
@@ -381,6 +300,17 @@ impl<'a> Search<'a> {
         } else {
             self.measurement.events - margin
         };
+        // Without randomness, a seed has no effect, so the other brokers are tried instead.
+        if other_seeds > 0 && !self.has_randomness() {
+            let rotated = candidates.iter().enumerate().flat_map(|(index, keys)| {
+                std::iter::once(keys.clone())
+                    .chain(cluster::with_rotated_brokers(keys))
+                    .map(move |it| (index, it))
+            });
+            let (indexes, rotated): (Vec<_>, Vec<_>) = rotated.unzip();
+            let (index, keys, measurement) = self.first_reproducing(&rotated, 0)?;
+            return Some((*indexes.get(index)?, keys, measurement));
+        }
         let Self { original, evaluate, best, runner, forks, rejected, .. } = self;
         let setup = setup_of(best);
         let resolved = Vec::from_iter(candidates.iter().map(|keys| (keys, OnceLock::new())));
@@ -415,57 +345,6 @@ impl<'a> Search<'a> {
             measurement,
         ))
     }
-
-    /// Replaces the run's random faults with equivalent scripted faults.
-    fn script_faults(&mut self) {
-        let Some(scenario) = self
-            .best_scenario()
-            .filter(|scenario| scenario.chaos.is_some() && !self.runner.is_stopped)
-        else {
-            return;
-        };
-        self.accept_first(with_scripted_faults(&self.best, &scenario).as_slice());
-    }
-
-    /// Tries to disable randomness, which makes the run easier to understand. If the failure
-    /// depends on a few random choices, those choices are pinned.
-    fn disable_randomness(&mut self) {
-        let with_randomness = (self.best.clone(), self.measurement.clone());
-        let mut without_randomness = self.best.clone();
-        without_randomness.remove("luck");
-        without_randomness.set("randomness", "none");
-        if self.accept_first(std::slice::from_ref(&without_randomness))
-            || self.accept_first(&edits::with_moved_fault(&without_randomness))
-        {
-            self.best.remove("seed");
-            self.remove();
-            return self.simplify();
-        }
-        let Some(scenario) = self.best_scenario().filter(|_| !(self.runner.is_canceled)()) else {
-            return;
-        };
-        add_choices(
-            &mut without_randomness,
-            &scenario,
-            RandomEvents::collect(&scenario).choices.iter(),
-        );
-        if !self.accept_first(&[without_randomness]) {
-            return;
-        }
-        let mut size = self.best.count("choices") / 2;
-        while size > 0 {
-            self.sweep(&|keys| edits::without_chunks(keys, "choices", size));
-            // Each remaining chunk contains a choice that the failure needs.
-            let is_hopeless = self.best.count("choices").div_ceil(size) > PINS_MAX;
-            size = if is_hopeless { 0 } else { size / 2 };
-        }
-        if self.best.count("choices") > PINS_MAX {
-            self.set_best(with_randomness);
-        } else {
-            self.best.remove("seed");
-            self.simplify();
-        }
-    }
 }
 
 /// Returns the keys that two scenarios must have in common to share their forks.
@@ -473,24 +352,4 @@ fn setup_of(keys: &Document) -> Document {
     let mut setup = keys.clone();
     setup.retain(|key| !["faults", "duration", "seed"].contains(&key));
     setup
-}
-
-fn add_choices<'a>(keys: &mut Document, scenario: &Scenario, pins: impl Iterator<Item = &'a Pin>) {
-    keys.append("choices", pins.map(|pin| Document::from_entry("pin", scenario.pin_text(pin))));
-}
-
-/// The random faults and choices that occurred in a run.
-pub(super) struct RandomEvents {
-    pub(super) faults: Vec<crate::scenario::FaultSpec>,
-    choices: Vec<Pin>,
-}
-
-impl RandomEvents {
-    pub(super) fn collect(scenario: &Scenario) -> Self {
-        let mut session = Session::new(scenario, &RunOptions::from_seed(scenario.seed));
-        session.world_mut().record_choices();
-        session.run_to_end(&mut |_, _| {});
-        let world = session.world();
-        Self { faults: world.random_faults(), choices: world.recorded_choices() }
-    }
 }

@@ -1,8 +1,11 @@
 //! Selects the keys from which shrinking starts.
 
+use super::edits::{end_after, time_of};
+use super::scripted::with_scripted_faults;
 use crate::config::Variants;
 use crate::scenario::internal::{self, resolve, seed_literal};
 use crate::scenario::{Document, Scenario};
+use crate::time::Duration;
 
 /// The keys that only describe or evaluate a run and do not affect its events.
 const DESCRIPTIVE_KEYS: [&str; 9] =
@@ -39,6 +42,17 @@ pub(super) fn keys_for_seed(scenario: &Scenario, seed: u64, kept: &[&str]) -> Op
     shorter.remove("former-names");
     let is_unused = keys.has("former-names") && resolve(&shorter, scenario, &[]).is_ok();
     Some(if is_unused { shorter } else { keys })
+}
+
+/// Returns keys with scripted instead of random faults, whose run ends soon after `failed_at`.
+pub(super) fn until_failure(
+    keys: &Document,
+    original: &Scenario,
+    failed_at: Duration,
+) -> Option<Document> {
+    let end = end_after(failed_at);
+    time_of(keys, "duration").filter(|duration| end < *duration && keys.has("chaos"))?;
+    with_scripted_faults(keys, &resolve(keys, original, &[]).ok()?, Some(end))
 }
 
 /// Adds a setting. A switch for an older Kafka behavior goes into `[variants]`, and any other

@@ -4,6 +4,8 @@
 //! describes how the original run meets that goal, so that the search does not end at a different
 //! failure that happens to be smaller.
 
+use std::cell::LazyCell;
+
 use super::Goal;
 use super::search::{Attempt, Measurement};
 use crate::check::client_summary::{SkipCause, Span};
@@ -279,14 +281,19 @@ struct ObservedWait {
 }
 
 impl Symptom {
-    /// Runs the original scenario. Returns how the run meets `goal`, if it does, and the number of
-    /// events in the run.
-    pub(super) fn find(scenario: &Scenario, seed: u64, goal: &Goal) -> Option<(Self, u64)> {
+    /// Runs the original scenario. Returns how the run meets `goal`, if it does, and the run's
+    /// measurements.
+    pub(super) fn find(scenario: &Scenario, seed: u64, goal: &Goal) -> Option<(Self, Measurement)> {
         Self::find_in(scenario, seed, goal, false)
             .or_else(|| Self::find_in(scenario, seed, goal, true))
     }
 
-    fn find_in(scenario: &Scenario, seed: u64, goal: &Goal, recovers: bool) -> Option<(Self, u64)> {
+    fn find_in(
+        scenario: &Scenario,
+        seed: u64,
+        goal: &Goal,
+        recovers: bool,
+    ) -> Option<(Self, Measurement)> {
         let run_result = RunConfig { forced_check: None, keeps_client_summary: true, recovers }
             .run_to_end(scenario, seed);
         let violation = |run_result: &RunResult, is_forced: bool| {
@@ -298,13 +305,11 @@ impl Symptom {
                 known_bug: result.known,
             })
         };
-        let forced_violation = || {
-            violation(
-                &RunConfig { forced_check: goal.check(), keeps_client_summary: false, recovers }
-                    .run_to_end(scenario, seed),
-                true,
-            )
-        };
+        let forced_run = LazyCell::new(|| {
+            RunConfig { forced_check: goal.check(), keeps_client_summary: true, recovers }
+                .run_to_end(scenario, seed)
+        });
+        let forced_violation = || violation(&forced_run, true);
         let first = |impacts: [ClientImpact; 2]| {
             impacts.into_iter().find(|impact| impact.occurs_in(&run_result))
         };
@@ -316,8 +321,11 @@ impl Symptom {
                 ),
                 None => {
                     let followed = followed_check(scenario).filter(|check| check == name);
-                    let finding = followed
-                        .and_then(|check| FindingKind::find(scenario, seed, check, recovers));
+                    let finding = followed.and_then(|check| {
+                        let is_forced =
+                            scenario.listed_checks().contains(check) || requires(scenario, check);
+                        if is_forced { &*forced_run } else { &run_result }.findings(check).next()
+                    });
                     (
                         violation(&run_result, false).or_else(forced_violation),
                         finding.map(ClientImpact::Finding),
@@ -340,8 +348,15 @@ impl Symptom {
                     .map(ClientImpact::Stalled),
             ),
         };
-        (violation.is_some() || impact.is_some())
-            .then_some((Self { violation, impact, recovers }, run_result.summary.events))
+        let is_forced = violation.as_ref().is_some_and(|it| it.is_forced);
+        let symptom = (violation.is_some() || impact.is_some()).then_some(Self {
+            violation,
+            impact,
+            recovers,
+        })?;
+        let measurement =
+            symptom.measure(scenario, if is_forced { &forced_run } else { &run_result });
+        Some((symptom, measurement))
     }
 
     /// Runs a candidate scenario. Returns the run's measurements if the run shows the symptom within
@@ -372,12 +387,15 @@ impl Symptom {
             cost += control.summary.events;
             is_reproduced = wait.is_absent_from(&control);
         }
+        (is_reproduced.then(|| self.measure(scenario, &run_result)), cost)
+    }
+
+    fn measure(&self, scenario: &Scenario, run_result: &RunResult) -> Measurement {
         let violation = self.violation.as_ref().and_then(|it| run_result.violation(&it.check));
-        let measurement = || Measurement {
+        Measurement {
             failed_at: violation.and_then(|it| run_result.time_after(it.step?)),
             ..Measurement::from_run(scenario, &run_result.summary)
-        };
-        (is_reproduced.then(measurement), cost)
+        }
     }
 
     fn wait(&self) -> Option<&ObservedWait> {
@@ -415,17 +433,6 @@ impl Symptom {
             }
         };
         Some(text.to_owned())
-    }
-}
-
-impl FindingKind {
-    fn find(scenario: &Scenario, seed: u64, check: &'static str, recovers: bool) -> Option<Self> {
-        let forced_check = (scenario.listed_checks().contains(check) || requires(scenario, check))
-            .then_some(check);
-        RunConfig { forced_check, keeps_client_summary: true, recovers }
-            .run_to_end(scenario, seed)
-            .findings(check)
-            .next()
     }
 }
 
