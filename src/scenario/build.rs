@@ -10,10 +10,15 @@ use std::{env, fs};
 /// published package has its own copy of the files, which `cargo package` makes by following the
 /// symbolic links in `packaged`.
 fn root() -> String {
+    directory("packaged", "../..")
+}
+
+/// Returns a directory relative to the package, which is `tests/units` for the unit tests.
+fn directory(if_published: &str, in_repository: &str) -> String {
     let package = env::var_os("CARGO_MANIFEST_DIR").expect("cargo should set CARGO_MANIFEST_DIR");
     let package = package.into_string().expect("the package path must be valid UTF-8");
     let is_published = Path::new(&package).join("Cargo.toml.orig").exists();
-    format!("{package}/{}", if is_published { "packaged" } else { "../.." })
+    format!("{package}/{}", if is_published { if_published } else { in_repository })
 }
 
 /// Scenarios whose suggested reading order is not alphabetical. All other scenarios are listed
@@ -106,11 +111,13 @@ fn main() {
 
 /// Generates the list of the files `former/REVISION/NAME.toml`, sorted by revision.
 fn list_former_texts() -> String {
-    println!("cargo::rerun-if-changed=former");
+    let former = directory("former", "../../src/scenario/former");
+    println!("cargo::rerun-if-changed={former}");
     let mut files = Vec::new();
-    let mut pending = vec!["former".to_owned()];
+    let mut pending = vec![former.clone()];
+    let prefix = format!("{former}/");
     while let Some(path) = pending.pop() {
-        if let Some(stem) = path.strip_prefix("former/").and_then(|it| it.strip_suffix(".toml")) {
+        if let Some(stem) = path.strip_prefix(&prefix).and_then(|it| it.strip_suffix(".toml")) {
             let (revision, name) = stem.split_once('/').unwrap_or_default();
             let Ok(revision) = revision.parse::<u32>() else {
                 panic!("{path}: expected a path of the form former/REVISION/NAME.toml");
@@ -124,8 +131,8 @@ fn list_former_texts() -> String {
     files.sort();
     let mut out = "&[\n".to_owned();
     for (revision, name) in files {
-        let path = format!("/former/{revision}/{name}.toml");
-        let text = format!("include_str!(concat!(env!(\"CARGO_MANIFEST_DIR\"), {path:?}))");
+        let path = format!("{former}/{revision}/{name}.toml");
+        let text = format!("include_str!({path:?})");
         out +=
             &format!("FormerText {{ last_revision: {revision}, name: {name:?}, text: {text} }},\n");
     }

@@ -81,13 +81,13 @@ fn parts(word: &str) -> Vec<&str> {
         .collect()
 }
 
-#[allow(clippy::disallowed_types, reason = "nothing iterates over these maps")]
+#[allow(clippy::disallowed_types, reason = "`Vocabulary::terms` sorts the entries")]
 type WordMap<V> = std::collections::HashMap<String, V, foldhash::fast::FixedState>;
 
 pub struct Vocabulary {
     stemmer: Stemmer,
     /// The term of each lowercase word and of each stem, or `None` for a stop word.
-    pub terms: BTreeMap<String, Option<Term>>,
+    terms: WordMap<Option<Term>>,
     stems: WordMap<Term>,
     /// The terms of each word as the book spells it, which saves most of the work for a word that
     /// occurs again.
@@ -137,6 +137,11 @@ impl Vocabulary {
         self.terms.entry(stem).or_insert(Some(term));
         self.terms.insert(word, Some(term));
         Some(term)
+    }
+
+    /// Returns the term of each word and of each stem, or `None` for a stop word.
+    pub fn terms(&self) -> BTreeMap<&str, Option<Term>> {
+        self.terms.iter().map(|(word, term)| (word.as_str(), *term)).collect()
     }
 
     pub fn term_count(&self) -> usize {

@@ -279,7 +279,7 @@ impl Index {
         let sections: Vec<_> = self.sections.iter().map(section).collect();
         let index = json!({
             "sections": sections,
-            "terms": self.vocabulary.terms,
+            "terms": self.vocabulary.terms(),
             "weights": weights,
             "tables": messages::tables()
         });
