@@ -20,6 +20,9 @@ const PINS_MAX: usize = 8;
 const OTHER_SEEDS: usize = 12;
 /// The number of faults that are cheaper to test one by one than to select by their time.
 const FEW_FAULTS: usize = 6;
+/// The number of remaining faults that justify one more seed for a shorter run, and the most seeds.
+const FAULTS_PER_SEED: usize = 4;
+const SEEDS_MAX: usize = 40;
 /// The number of events above which a run has probably not shrunk as far as it can.
 const MANY_EVENTS: u64 = 4_000;
 
@@ -108,13 +111,18 @@ impl Search<'_> {
     }
 
     /// Keeps only the faults shortly before the failure. The shorter run makes other random choices,
-    /// so it is also tried with a second seed.
+    /// so it is also tried with other seeds.
     fn start_later(&mut self) -> bool {
         let duration = edits::time_of(&self.best, "duration").unwrap_or_default();
         let windows = [16, 8, 4, 2].map(|part| Duration(duration.0 / part));
         let later = windows.into_iter().filter_map(|it| edits::with_last_faults(&self.best, it));
         let later = Vec::from_iter(later);
-        self.without_growth(|search| search.accept_first_with_seeds(&later, 1))
+        // The more faults remain, the more runs it would take to remove them one by one.
+        let seeds = (self.best.count("faults") / FAULTS_PER_SEED).clamp(1, SEEDS_MAX);
+        self.without_growth(|search| {
+            search.accept_first_with_seeds(&later, 1)
+                || search.accept_first_with_seeds(&later, seeds)
+        })
     }
 
     /// Tries the edits whose only purpose is to reduce the number of events.
