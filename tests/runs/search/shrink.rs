@@ -300,3 +300,36 @@ fn result_does_not_depend_on_number_of_jobs() {
     });
     assert_eq!(one_job, five_jobs);
 }
+
+#[test]
+fn load_becomes_the_one_record_that_is_lost() {
+    let scenario = embedded("safe-settings")
+        .with_settings(&[("producer.shop.acks".to_owned(), "1".to_owned())])
+        .expect("the setting exists");
+    let (shrunk, outcome) = shrink_and_run(&scenario, 7, &Goal::lost());
+    let text = &shrunk.scenario.text;
+    assert!(!text.contains("load") && text.matches("value = \"shop-").count() == 1, "{text}");
+    assert_eq!(outcome.account.expect("the run has a summary").lost_records(), 1, "{text}");
+}
+
+#[test]
+fn brokers_are_removed_together_with_their_replicas() {
+    let scenario = parse_valid(
+        r#"
+        name = "duplicates"
+        edition = 3
+        duration = "4s"
+        cluster = { brokers = 5, config = { "min.insync.replicas" = 4 } }
+        topics = [{ name = "orders", replication-factor = 5 }]
+        faults = [{ at = "1s", response = "Produce=drop" }]
+
+        [[producers]]
+        id = "shop"
+        topic = "orders"
+        config = { "enable.idempotence" = false, "request.timeout.ms" = 300 }
+        load = { rate = 2 }
+        "#,
+    );
+    let (shrunk, _) = shrink_and_run(&scenario, 1, &Goal::Twice);
+    assert_eq!(shrunk.scenario.cluster.brokers, 1, "{}", shrunk.scenario.text);
+}

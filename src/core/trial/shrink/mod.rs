@@ -1,7 +1,7 @@
 //! Shrinks a failing scenario to a small example that fails in the same way.
 //!
-//! The search removes faults, clients, topics and settings, rounds times, and disables any
-//! randomness that the failure does not need.
+//! The search removes faults, brokers, clients, records and settings, rounds times, and disables
+//! any randomness that the failure does not need.
 //!
 //! A candidate is a [`Document`], which shares its unchanged values with the best scenario so far.
 //! No candidate is parsed, and one that changes only the faults or the duration starts from a fork.
