@@ -1,7 +1,15 @@
 //! The `Check` trait and the list of all checks.
 //!
-//! To add a check, implement the trait in a new file and add one line to the list at the end of
-//! this file. The results table, `--json` output and scenario expectations all use that list.
+//! To add a check:
+//!
+//! 1. Implement the trait in a new file, as `assertions_hold.rs` does. Declare the module, and
+//!    import the type here.
+//! 2. Add a row to `checks!` with the check's harm and its possible excuses. The results table,
+//!    `--json` output and scenario expectations all use that list.
+//! 3. Add a case to `tests/machines/checks/anomalies.rs`, in the order of the list, and exercise
+//!    the check in `valid_history`. If another file tests the check, list it in `TESTED_ELSEWHERE`
+//!    instead.
+//! 4. Regenerate the book's tables.
 
 use super::assertions_hold::AssertionsHold;
 use super::authorization::no_unauthorized_read::NoUnauthorizedRead;

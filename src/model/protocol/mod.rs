@@ -1,6 +1,19 @@
 //! The requests and responses that processes exchange. Each API family has its own file, and fields
 //! use Kafka's names.
 //!
+//! To add an API:
+//!
+//! 1. Define its messages with `describes!`, `error_responses!` and `record_fields!`, as
+//!    `producer_id.rs` does. Export the types here, and add a row to `apis!`.
+//! 2. Implement `Handler` (`src/kafka/handler.rs`), or `TryHandler` for a coordinator.
+//! 3. Add its permission to `authorize_request` in `src/kafka/controller/authorization`. If the
+//!    response can name other resources than the request, also filter it there.
+//! 4. If the request names partitions or a group, add it to `targets.rs`, so that faults can select
+//!    it.
+//! 5. Send the request from `src/kafka/client`, or from `serve/src/apis` for real clients.
+//! 6. Run `.ci/stable-api --update`. `ApiKey` is exhaustive, so `.ci/api` reports the new variant
+//!    as an incompatible change.
+//!
 //! Kafka differs: messages are structs rather than bytes, and only record batches use Kafka's
 //! binary format. Each API has a single version that contains all modeled fields.
 
@@ -126,8 +139,7 @@ pub trait ResponseOf: Sized {
 // Each API has one row, grouped by the server role that handles it. A row lists Kafka's API key,
 // the API name, the name used in scenario files, the name used in events, and the request and
 // response types. The file for each API family defines the message fields and the error response.
-// Servers route requests to their handlers with `dispatch!`, so there is no second list to
-// maintain.
+// Servers route requests to their handlers with `dispatch!`.
 macro_rules! apis {
     ($dollar:tt $($responder:ident {
         $($(#[doc = $doc:literal])* $number:literal $api:ident $word:literal $text:literal: $request:ty => $response:ident),* $(,)?

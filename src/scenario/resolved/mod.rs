@@ -1,8 +1,12 @@
 //! The resolved scenario, which has everything that the frozen [`Scenario`] has no field for.
 //!
-//! The parser builds both in one pass, so no later stage reads a scenario's text. To add a scenario
-//! key, declare it in `format`, add a field to [`Options`] or [`ConsumerOptions`], and set that
-//! field in `assemble`.
+//! The parser builds both in one pass, so no later stage reads a scenario's text.
+//!
+//! To add a scenario key, declare it in its table, such as `format/tables.rs`. Add a field to
+//! [`Options`] or [`ConsumerOptions`], and set that field in `assemble` (`parser/read.rs`). Another
+//! crate needs an accessor to read it. If no other key depends on a new top-level key, list it in
+//! `INDEPENDENT` (`parser/all_errors.rs`). A test requires an example of every key in
+//! `book/src/scenario-format.md`.
 //!
 //! A program may edit the public fields of a `Scenario`, so a run takes those values from the
 //! fields.

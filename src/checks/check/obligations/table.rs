@@ -4,6 +4,11 @@
 //! settings and a sentence. The text after `=>` describes a violation: it follows the name of the
 //! process, and `{}` stands for the subject. A row without that text has a check that describes its
 //! own violations.
+//!
+//! A row only declares an obligation. To enforce it, call `Scope::require` or
+//! `Scope::require_elapsed` at the event for `NotBefore`, or `Scope::owe` in every scan for `By`,
+//! as `isr.rs` does. Remove the row's settings from `SETTINGS_WITHOUT_OBLIGATION`, test a violation
+//! in `tests/runs/verdicts/obligations.rs`, and regenerate the book's tables.
 
 use crate::check::CheckId;
 

@@ -1,8 +1,11 @@
 //! The panes of the terminal UI. Each pane is a pure function that draws the model into part of a
 //! buffer.
 //!
-//! To add a view, implement [`ScreenView`] in a new file and add a line to the `views!` list in
-//! this module. The values of `--view` are generated from that list.
+//! To add a view, implement [`ScreenView`] in a new file and append a line to `views!`, which
+//! generates the values of `--view`. Add the view to `ViewKind::next` in `view.rs`, and to
+//! `ViewKind::TABS` if it needs a tab. Bind its number key in `screen/keys.rs`. If the view reads
+//! the recording, list it in `needs_recording` (`tui/play/src/terminal/keys.rs`). Then regenerate
+//! the snapshots and the book.
 //!
 //! Invariant: a pane draws only through [`canvas::Pane`], so it never writes outside its area and
 //! never panics.
@@ -63,7 +66,7 @@ macro_rules! views {
     };
 }
 
-// The order determines the number keys.
+// The order determines the number in each label, which must match the key in `screen/keys.rs`.
 views! {
     #[default] Flow: flow::FlowView::Automatic,
     Cluster: flow::FlowView::ByBroker,
