@@ -186,7 +186,7 @@ impl Painter<'_> {
                 if color.is_none() || SMALL.width(text) <= area.width - 2 {
                     let line = Area { y: area.center().1 - ROW / 2, height: ROW, ..area };
                     self.toned(
-                        line.inset(if color.is_some() { 3 } else { 0 }, 0),
+                        line.inset(if color.is_some() { 3 } else { 2 }, 0),
                         text,
                         *tone,
                         true,
