@@ -134,7 +134,7 @@ fn custom_check_failure_is_shrunk_regardless_of_its_message() {
         .downcast::<String>()
         .expect("the panic has a message");
     assert!(
-        message.contains("\nproducers = [") && !message.contains("unused"),
+        message.matches("value = ").count() == 1 && !message.contains("unused"),
         "the scenario was shrunk: {message}"
     );
     assert!(message.contains("tribunal watch"), "{message}");
