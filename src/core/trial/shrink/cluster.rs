@@ -45,7 +45,7 @@ pub(super) fn with_fewer_brokers(keys: &Document) -> Vec<Document> {
             cluster.set("brokers", count);
             if count < 3 {
                 cluster.edit_table("config", |config| {
-                    INTERNAL_REPLICAS.iter().for_each(|key| config.set_default(key, count))
+                    INTERNAL_REPLICAS.iter().for_each(|key| config.set_default(key, count));
                 });
             }
         });

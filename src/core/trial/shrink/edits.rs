@@ -143,7 +143,7 @@ pub(super) fn without_values(keys: &Document) -> Vec<Document> {
 pub(super) fn with_simpler_values(keys: &Document) -> Vec<Document> {
     variations(keys, false, &|key, value| {
         let mut simpler = simpler_values(value);
-        // A setting such as a timeout of 1 ms would be a failure of its own.
+        // A setting such as a timeout of 1 ms would cause a different failure.
         if key.ends_with(".ms") {
             simpler.retain(|it| as_integer(it) != Some(1));
         }

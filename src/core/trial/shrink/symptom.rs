@@ -324,7 +324,8 @@ impl Symptom {
                     let finding = followed.and_then(|check| {
                         let is_forced =
                             scenario.listed_checks().contains(check) || requires(scenario, check);
-                        if is_forced { &*forced_run } else { &run_result }.findings(check).next()
+                        let run: &RunResult = if is_forced { &forced_run } else { &run_result };
+                        run.findings(check).next()
                     });
                     (
                         violation(&run_result, false).or_else(forced_violation),
