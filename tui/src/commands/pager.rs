@@ -78,7 +78,9 @@ mod tests {
     #[test]
     fn pager_can_use_the_shell_and_counts_only_if_it_succeeds() {
         let shows = |pager| page(pager, "a page").expect("the shell starts");
-        assert!(shows("X=1 cat | grep -q page") && shows("kill -INT $$; cat >/dev/null"));
+        // Only the shell's own commands are used, because the path may have no others.
+        assert!(shows("X=1 true | true; read -r line; test \"$line\" = 'a page'"));
+        assert!(shows("kill -INT $$; true"));
         assert!(!shows("false") && !shows("no-such-pager 2>/dev/null"));
     }
 }
