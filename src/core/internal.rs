@@ -1,13 +1,13 @@
 //! The items that this crate shares with Tribunal's other crates. This module is not an API, and
 //! any release may change it.
 
-pub use crate::revisions::later::{LaterCorrections, later_corrections};
+pub use crate::revisions::later::{LaterCorrections, earlier_rules, later_corrections};
 pub use crate::revisions::{
-    FIRST_REPLAYABLE, NewerRevision, at_revision, earlier_revision, is_replayable,
-    recorded_version, run_revision, stamp, trace_scenario,
+    NewerRevision, at_revision, earlier_revision, is_replayable, recorded_version, run_revision,
+    stamp, trace_scenario,
 };
 pub use crate::scenario::internal::shipped_text;
-pub use crate::trial::search::counterexample::shrink_counterexample;
+pub use crate::trace::internal::FIRST_REPLAYABLE;
 pub use tribunal_checks::internal::{
     Direction, Guarantee, GuaranteeStatus, Obligation, SETTINGS_WITHOUT_OBLIGATION,
 };
@@ -30,10 +30,12 @@ pub use crate::trial::guarantee_totals::{
 };
 pub use crate::trial::options::scripted_trial;
 pub use crate::trial::replay::{
-    ReplayError, deciding_check, failure_named, failure_names, fingerprint, scenario_for,
+    ReplayError, deciding_check, failure_named, failure_names, fingerprint, run_digest,
+    scenario_for,
 };
 pub use crate::trial::search::operations::OperationMenu;
-pub use crate::trial::shrink::finding::{failure_to_shrink, following_goal};
+pub use crate::trial::shrink::example::{Example, FailingRun, failure_to_shrink, following_goal};
+pub use crate::trial::shrink::reducer::{Limits, Removal, thin};
 pub use crate::trial::verdict::expectation::self_contained;
 pub use crate::trial::verdict::guarantees::guarantee_lines;
 pub use crate::trial::whole_test::TestScope;
@@ -84,9 +86,9 @@ pub use crate::trial::remedies::search::{Confirmed, RemedySearch, Reruns};
 pub fn test_with_search(
     experiments: &mut crate::trial::diagnosis::Experiments,
     incident: &mut crate::trial::diagnosis::Incident,
-    passes: &dyn Fn(&crate::trial::remedies::Remedy) -> bool,
+    passes: Option<&dyn Fn(&crate::trial::remedies::Remedy) -> bool>,
 ) {
-    experiments.test_with(incident, Some(passes));
+    experiments.test_with(incident, passes);
 }
 
 /// Returns a verdict's conclusion. If the verdict is a failure, `start` replaces `FAILED:`.

@@ -4,6 +4,7 @@
 //! Invariant: these warnings never affect a verdict or an exit status, even with `--strict`.
 
 use crate::model::releases::is_too_new;
+use crate::resolved::context::revision;
 use crate::{ConsumerSpec, FaultAction, Scenario};
 use tribunal_model::config::{
     BrokerConfig, ExtraBrokerConfig, GroupProtocol, Profile, Release, Strategy,
@@ -39,7 +40,7 @@ pub fn rules(scenario: &Scenario) -> Rules {
     let context = scenario.resolved().context;
     let mut rules = Rules::latest(scenario.edition, scenario.profile)
         .without(scenario.resolved().options.repaired);
-    if let Some(revision) = context.revision {
+    if let Some(revision) = revision(scenario) {
         rules = rules.until_revision(revision);
     }
     context.exception.map_or(rules, |(rule, is_followed)| rules.with(rule, is_followed))

@@ -218,7 +218,8 @@ pub fn change_sides(fault: &mut Document, mut change: impl FnMut(&[&str]) -> Vec
         let written = target_names(side);
         let targets = change(&written);
         if targets != written {
-            changes.push((side.span.clone(), targets.into()));
+            let value = if let [only] = &targets[..] { only.into() } else { targets.into() };
+            changes.push((side.span.clone(), value));
         }
     }
     fault.replace_all(changes);

@@ -16,6 +16,7 @@ pub use crate::former_names::resolved_with_edits;
 pub use crate::listing::Listing;
 pub use crate::model::expectation::{demands_predictions, nearest_expectation};
 pub use crate::model::unsafe_settings::unsafe_setting;
+pub use crate::parser::units::signed_time;
 pub use crate::parser::vary::sampled_keys;
 pub use crate::resolved::context::{
     followed_check, following, has_added_faults, revision, with_added_faults, with_revision,

@@ -1,14 +1,16 @@
 //! Assertions that run a range of seeds and report a failure with the scenario and command that
 //! reproduce it.
 
-use std::ops::{Range, RangeBounds};
+use std::ops::{ControlFlow, Range, RangeBounds};
+
+use tribunal_core::internal::{Example, FailingRun, Limits};
 
 use super::whole_test::defer_unexercised;
 use crate::check::CustomCheck;
 use crate::scenario::Scenario;
 use crate::trial::batch::{Batch, Failure, FailureKind, run_seeds};
 use crate::trial::explore::seed_range;
-use crate::trial::shrink::{TestOutcome, shrink_by};
+use crate::trial::shrink::Goal;
 use crate::trial::verdict::Verdict;
 use crate::trial::{Outcome, TestFailure, Trial};
 
@@ -20,13 +22,12 @@ const EVENTS_MAX: u64 = 300_000;
 pub(super) type Evaluator<'a> = dyn Fn(&Scenario, Range<u64>) -> Batch + Sync + 'a;
 
 /// A function that runs a scenario with the scenario's own seed and keeps the trace.
-pub(super) type RecordingRun<'a> = dyn Fn(&Scenario) -> Outcome + 'a;
+pub(super) type RecordingRun<'a> = dyn Fn(&Scenario) -> Outcome + Sync + 'a;
 
 /// The subject of an assertion: Kafka's guarantees, a custom check or a service.
 pub(super) struct Subject<'a> {
     pub evaluate: &'a Evaluator<'a>,
     pub trace: &'a RecordingRun<'a>,
-    pub is_service: bool,
     /// The name of the custom check, if there is one.
     pub custom_name: Option<&'static str>,
 }
@@ -90,7 +91,7 @@ impl Subject<'_> {
             return Err(report(scenario.clone()));
         }
         let can_shrink = mode != Mode::Check && !kind.is_some_and(FailureKind::is_error_in_test);
-        let report = match can_shrink.then(|| self.shrink(scenario, failure, kind)).flatten() {
+        let report = match can_shrink.then(|| self.shrink(scenario, failure)).flatten() {
             Some(shrunk) => report(shrunk).showing_scenario(true),
             None => {
                 // The scenario's text alone must reproduce the run. A scenario that cannot be
@@ -106,53 +107,14 @@ impl Subject<'_> {
         Err(report.with_replay(self.trace))
     }
 
-    /// Shrinks the scenario so that it still fails the same check with the same kind of failure.
-    /// Returns `None` if the run is not reproducible. `ServiceTrial::verify` can diagnose that
-    /// problem.
-    fn shrink(
-        &self,
-        scenario: &Scenario,
-        failure: &Failure,
-        kind: Option<&FailureKind>,
-    ) -> Option<Scenario> {
-        let (evaluate, is_service) = (self.evaluate, self.is_service);
-        let run = |scenario: &Scenario| {
-            let batch = evaluate(scenario, scenario.seed..scenario.seed.saturating_add(1));
-            let found = batch
-                .failures_with_kinds()
-                .find(|(other, other_kind)| other.check == failure.check && *other_kind == kind);
-            (found.map(|(failure, _)| failure.detail.clone()), batch.events)
-        };
-        let permanent_faults = |scenario: &Scenario| {
-            scenario.faults.iter().filter(|fault| fault.lasts.is_none()).count()
-        };
-        let permanent_max = permanent_faults(scenario);
-        let without_faults =
-            |scenario: &Scenario| Scenario { faults: Vec::new(), chaos: None, ..scenario.clone() };
-        let needs_faults =
-            run(&Scenario { seed: failure.seed, ..without_faults(scenario) }).0.is_none();
-        let test = |scenario: &Scenario| {
-            // A service that never restarts leaves its work unfinished, which would mask the
-            // original bug.
-            if is_service && permanent_faults(scenario) > permanent_max {
-                return TestOutcome::default();
-            }
-            let (found, mut events) = run(scenario);
-            // A cluster that is too small would also mask the bug. For example, no consumer group
-            // can start with only one broker.
-            let is_other = found.is_some() && needs_faults && {
-                let (still_found, extra_events) = run(&without_faults(scenario));
-                events += extra_events;
-                still_found.is_some()
-            };
-            let found = found.filter(|_| !is_other);
-            TestOutcome {
-                kind: found.is_some().then(|| failure.check.to_owned()),
-                detail: found.unwrap_or_default(),
-                events,
-            }
-        };
-        shrink_by(scenario, failure.seed, EVENTS_MAX, &test).ok().map(|shrunk| shrunk.scenario)
+    /// Returns a small scenario with the same failure, or `None` if the run is not reproducible.
+    /// `ServiceTrial::verify` can diagnose that problem.
+    fn shrink(&self, scenario: &Scenario, failure: &Failure) -> Option<Scenario> {
+        let goal = &Goal::Violated(failure.check.to_owned());
+        let run = FailingRun { scenario, seed: failure.seed, goal, replay: Some(self.trace) };
+        let example =
+            Example::find(run, Limits::new(EVENTS_MAX), &mut |_| ControlFlow::Continue(()));
+        example.ok().map(|example| example.scenario)
     }
 }
 
@@ -170,7 +132,6 @@ fn check_guarantees(scenario: &Scenario, seeds: Range<u64>) -> Batch {
 const GUARANTEES: Subject<'static> = Subject {
     evaluate: &check_guarantees,
     trace: &|scenario| crate::trial::run(scenario, scenario.seed),
-    is_service: false,
     custom_name: None,
 };
 
@@ -185,13 +146,8 @@ fn test_with<C: CustomCheck>(
         Trial::new(scenario).with_check(check).run_seeds(seeds)
     };
     let trace = |scenario: &Scenario| Trial::new(scenario).with_check(check).run(scenario.seed);
-    Subject {
-        evaluate: &evaluate,
-        trace: &trace,
-        is_service: false,
-        custom_name: Some(check().name()),
-    }
-    .test(scenario, seeds, mode)
+    Subject { evaluate: &evaluate, trace: &trace, custom_name: Some(check().name()) }
+        .test(scenario, seeds, mode)
 }
 
 /// Runs a scenario with every seed in `seeds` and checks Kafka's guarantees.

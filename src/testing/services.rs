@@ -99,8 +99,7 @@ impl ServiceTrial {
             .outcome
         };
         let custom_name = check.map(|check| check().name());
-        Subject { evaluate: &evaluate, trace: &trace, is_service: true, custom_name }
-            .test(scenario, seeds, mode)
+        Subject { evaluate: &evaluate, trace: &trace, custom_name }.test(scenario, seeds, mode)
     }
 }
 

@@ -61,7 +61,16 @@ impl fmt::Display for LaterCorrections {
     }
 }
 
-/// Returns the later corrections that change any event of a run.
+/// Returns a sentence that names the revision of a scenario, if later revisions have other rules for
+/// it. Unlike [`later_corrections`], this function runs nothing.
+#[must_use]
+pub fn earlier_rules(scenario: &Scenario) -> Option<String> {
+    let revision = revision(scenario).filter(|revision| *revision != REVISION)?;
+    (rules(&with_revision(scenario, REVISION)) != rules(scenario))
+        .then(|| format!("This run follows the rules of simulator revision {revision}."))
+}
+
+/// Returns the later corrections that change any event of a run. Each later rule costs one run.
 #[must_use]
 pub fn later_corrections(scenario: &Scenario, seed: u64) -> Option<LaterCorrections> {
     LaterCorrections::find(scenario, |scenario| {

@@ -12,15 +12,11 @@ mod options;
 use thiserror::Error;
 
 use crate::event::RunFacts;
-use crate::scenario::internal::{former_versions, revision, with_revision};
+use crate::scenario::internal::{former_versions, resolved, revision, with_revision};
 use crate::scenario::{Scenario, ScenarioError, run_text};
 use crate::trace::fingerprint::{Fingerprint, ScenarioDigest};
-use crate::trace::internal::writer_at;
+use crate::trace::internal::{FIRST_REPLAYABLE, writer_at};
 use crate::trace::{REVISION, Trace};
-
-/// The first revision whose runs can be repeated. Up to this revision, some corrections replaced
-/// the former behavior instead of adding a rule.
-pub const FIRST_REPLAYABLE: u32 = 5;
 
 /// The error for a run whose rules this release does not have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
@@ -48,9 +44,10 @@ pub fn earlier_revision(named: Option<u32>) -> Result<Option<u32>, NewerRevision
     }
 }
 
-/// Prepares a scenario for the replay of a run that names a revision.
+/// Prepares a scenario for the replay of a run that names a revision. If the run names none, the
+/// scenario's own key `revision` applies.
 pub fn at_revision(scenario: &Scenario, named: Option<u32>) -> Result<Scenario, NewerRevision> {
-    Ok(match earlier_revision(named)? {
+    Ok(match earlier_revision(named.or(resolved(scenario).declared_revision()))? {
         Some(earlier) => with_revision(scenario, earlier),
         None if revision(scenario).is_some() => with_revision(scenario, REVISION),
         None => scenario.clone(),

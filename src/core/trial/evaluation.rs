@@ -12,6 +12,7 @@ use crate::check::{CheckResult, Checks, ClientSummary};
 use crate::revisions::stamp;
 use crate::scenario::Scenario;
 use crate::sim::host::{Observer, RunSummary, Session};
+use crate::sim::world::LocatedEvent;
 use crate::trace::Trace;
 use tribunal_checks::internal::{RunResults, scripted_results};
 use tribunal_sim::internal::recover;
@@ -32,12 +33,21 @@ impl EndedRun<'_> {
     /// Runs the recovery phase and evaluates the run. If the outcome needs the events of the phase,
     /// they are passed to `record`. The outcome has neither a hash nor a trace.
     #[must_use]
-    pub fn conclude(mut self, record: Option<Observer<'_>>) -> Outcome {
-        let mut events = Vec::new();
+    pub fn conclude(self, record: Option<Observer<'_>>) -> Outcome {
+        self.conclude_and_count(record).0
+    }
+
+    /// Like [`EndedRun::conclude`], but also returns the number of events in the recovery phase.
+    pub(super) fn conclude_and_count(mut self, record: Option<Observer<'_>>) -> (Outcome, u64) {
+        let (mut events, mut count) = (Vec::new(), 0);
         if let Some(session) = self.session.take() {
             let kept = record.is_some().then_some(&mut events);
-            recover(session, self.scenario, self.seed, &mut self.checks, kept);
+            count = recover(session, self.scenario, self.seed, &mut self.checks, kept);
         }
+        (self.evaluate(&events, record), count)
+    }
+
+    fn evaluate(&self, events: &[LocatedEvent], record: Option<Observer<'_>>) -> Outcome {
         let whole = RunResults::new(&self.checks);
         let services = ServiceCode::Provided(&[]);
         let Some(scripted) = scripted_results(&self.checks) else {

@@ -58,6 +58,8 @@ pub(super) trait CheckSource: Sync {
     fn new_checks(&self) -> CustomCheckSet<'_>;
     /// Returns the names of the properties that need a settled run.
     fn final_properties(&self) -> Vec<&'static str>;
+    /// Returns whether a closure examines the end of a run, which must therefore have settled.
+    fn examines_end(&self) -> bool;
     /// Returns whether the test has a custom property.
     fn has_closures(&self) -> bool;
     /// Allows the failures that an accepted Kafka bug has caused.
@@ -75,6 +77,11 @@ impl CheckSource for Trial<'_> {
             _ => None,
         });
         names.collect()
+    }
+
+    fn examines_end(&self) -> bool {
+        let mut checks = self.checks.iter();
+        checks.any(|check| matches!(check, CheckDefinition::Property(_, Quantifier::AtEnd, _)))
     }
 
     fn has_closures(&self) -> bool {
@@ -420,11 +427,7 @@ impl<'a> Trial<'a> {
             return outcome;
         }
         // A guarantee is evaluated after the recovery phase, so it needs no longer run.
-        if !self
-            .checks
-            .iter()
-            .any(|it| matches!(it, CheckDefinition::Property(_, Quantifier::AtEnd, _)))
-        {
+        if !self.examines_end() {
             return self.accept(run(self.scenario));
         }
         let (scenario, is_settled) = settled::extended(self.scenario, seed);

@@ -3,6 +3,8 @@
 
 use thiserror::Error;
 
+use super::Outcome;
+use super::options::scripted_trial;
 use super::reporting::scenario_digest;
 use super::verdict::{RULES, Verdict};
 use crate::check::CLAIMS;
@@ -41,6 +43,17 @@ fn apply_options(run: &RunReference, scenario: Scenario) -> Result<Scenario, Sce
 pub fn fingerprint(scenario: &Scenario, seed: u64, digest: RunDigest) -> Fingerprint {
     let events = RunIdentity::Digest(digest.value());
     Fingerprint::stored(scenario_digest(scenario), seed, Some(run_revision(scenario)), events)
+}
+
+/// Returns the digest of a run of `scenario`. The run is repeated if its outcome lacks any event, as
+/// the excerpt of a long run does.
+#[must_use]
+pub fn run_digest(scenario: &Scenario, outcome: &Outcome) -> RunDigest {
+    let events = outcome.events();
+    if events.len() as u64 == outcome.summary.events {
+        return RunDigest::from_events(events);
+    }
+    scripted_trial(scenario).keep_trace(false).run_with_digest(outcome.seed).1
 }
 
 /// Returns the names of all checks, rules and guarantees that a run can fail.

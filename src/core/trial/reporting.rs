@@ -155,11 +155,8 @@ impl Outcome {
         // The program cannot evaluate a custom check.
         let is_known = check_info(check.name).is_some() || requires(scenario, check.name);
         let failed = (is_violated(check) && is_known).then_some(check.name);
-        let fingerprint = super::replay::fingerprint(
-            scenario,
-            self.seed,
-            RunDigest::from_events(self.all_events()),
-        );
+        let digest = super::replay::run_digest(scenario, self);
+        let fingerprint = super::replay::fingerprint(scenario, self.seed, digest);
         explanation.with_fingerprint(fingerprint.with_check(failed))
     }
 }

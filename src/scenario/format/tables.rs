@@ -14,6 +14,7 @@ use crate::parser::lesson::LESSON;
 use tribunal_model::config::{Owner, Variants};
 use tribunal_model::ids::{BrokerId, BrokerSet};
 use tribunal_model::internal::Rule;
+use tribunal_trace::internal::FIRST_REPLAYABLE;
 
 /// The maximum number of partitions in a topic.
 pub(crate) const PARTITIONS_MAX: i64 = 10_000;
@@ -75,6 +76,12 @@ pub(crate) const SCENARIO: TableSpec = TableSpec {
             Shape::Integer(1, EDITION_MAX),
             "The edition of the file format. Use 3 for new files, because it follows Kafka most \
              closely. Files of earlier editions keep their runs. Default: 1.",
+        ),
+        optional(
+            "revision",
+            Shape::Integer(FIRST_REPLAYABLE as i64, u32::MAX as i64),
+            "The simulator revision whose rules the runs follow, so that later releases repeat \
+             them exactly. Default: the latest.",
         ),
         optional(
             "kind",

@@ -26,7 +26,8 @@ const ERRORS_MAX: usize = 50;
 /// The lists whose entries define names that other tables use.
 const DEFINITIONS: [&str; 5] = ["topics", "producers", "consumers", "services", "admin"];
 /// The top-level keys on which no other key depends.
-const INDEPENDENT: [&str; 20] = [
+const INDEPENDENT: [&str; 21] = [
+    "revision",
     "kind",
     "story",
     "fixed-by",

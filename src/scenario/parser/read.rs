@@ -49,6 +49,8 @@ use tribunal_model::choice::Randomness;
 use tribunal_model::config::known::{HIDDEN, is_password};
 use tribunal_model::config::{Profile, Value};
 use tribunal_model::time::{Duration, Instant};
+use tribunal_trace::REVISION;
+use tribunal_trace::internal::FIRST_REPLAYABLE;
 
 /// The maximum size of a scenario in bytes. The limit is large enough for the scenario of a long
 /// `tribunal shell` session.
@@ -301,6 +303,20 @@ fn edition_and_profile(root: &ValidatedTable<'_>) -> ParseResult<(u32, Profile)>
     ))
 }
 
+fn declared_revision(root: &ValidatedTable<'_>) -> ParseResult<Option<u32>> {
+    root.get_or("revision", None, |item| {
+        let revision: u32 = item.number(FIRST_REPLAYABLE.into(), u32::MAX.into())?;
+        if revision > REVISION {
+            let message = format!(
+                "the scenario needs simulator revision {revision}, but this release has only the \
+                 rules up to revision {REVISION}"
+            );
+            return Err(item.error(message).help("upgrade Tribunal, or remove `revision`"));
+        }
+        Ok(Some(revision))
+    })
+}
+
 fn is_skipping_disabled(root: &ValidatedTable<'_>, edition: u32) -> ParseResult<bool> {
     root.get_or("skip-idle", false, |item| match item.boolean()? {
         true if edition < 3 => Err(item.error("skipping idle time needs `edition = 3`")),
@@ -361,6 +377,7 @@ fn assemble(
         tokens: scope.tokens.clone(),
         required: super::require::requirements(root)?,
         repaired: super::cluster::repairs(root, settings)?,
+        revision: declared_revision(root)?,
         ..Options::default()
     };
     let mut client_parser = ClientParser {

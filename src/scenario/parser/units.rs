@@ -86,7 +86,7 @@ pub(crate) const RATE_SYNTAX: &str =
 
 /// Parses a time that may be negative, and returns it in microseconds. The errors are the same as
 /// for [`time`].
-pub(crate) fn signed_time(text: &str) -> Result<i64, String> {
+pub fn signed_time(text: &str) -> Result<i64, String> {
     let (sign, rest) = match text.strip_prefix('-') {
         Some(rest) => (-1, rest),
         None => (1, text.strip_prefix('+').unwrap_or(text)),

@@ -61,7 +61,7 @@ pub fn with_rules_of(scenario: Scenario, original: &Scenario) -> Scenario {
 /// Returns the revision whose rules the runs of a scenario follow, or `None` for the latest rules.
 #[must_use]
 pub fn revision(scenario: &Scenario) -> Option<u32> {
-    scenario.resolved().context.revision
+    scenario.resolved().context.revision.or(scenario.resolved().options.revision)
 }
 
 /// Returns a copy of a scenario for which [`has_added_faults`] is true.

@@ -59,6 +59,8 @@ pub(crate) struct Options {
     pub repaired: tribunal_model::internal::Rules,
     /// Whether idle time is simulated although the edition would skip it (`skip-idle = false`).
     pub simulates_idle_time: bool,
+    /// The value of the key `revision`.
+    pub revision: Option<u32>,
 }
 
 /// The keys of a consumer that [`ConsumerSpec`](crate::ConsumerSpec) has no field for.
@@ -89,6 +91,12 @@ impl Resolved {
     #[must_use]
     pub fn required(&self) -> &[RequiredGuarantee] {
         &self.options.required
+    }
+
+    /// Returns the value of the key `revision`, which a saved run's own revision overrides.
+    #[must_use]
+    pub fn declared_revision(&self) -> Option<u32> {
+        self.options.revision
     }
 
     /// Returns the users who authenticate with tokens.

@@ -64,7 +64,7 @@ impl Document {
             for table in
                 value.as_array().into_iter().flatten().filter_map(|item| item.value.as_table())
             {
-                document.push(name, Self::from_root(table.clone()));
+                document.push(name, Self::from_root(with_long_lists_in_lines(table)));
             }
         }
         document
@@ -95,6 +95,17 @@ impl Literal {
 
 fn canonical_entry((key, value): &(Key, Literal)) -> (Key, Literal) {
     (Key::new(Arc::clone(&key.name)), value.canonical())
+}
+
+/// Gives each entry of a list such as `send` its own line, if the list does not fit on one.
+fn with_long_lists_in_lines(table: &Table) -> Table {
+    let arrange = |(key, value): &(Key, Literal)| match value.value.as_array() {
+        Some(items) if is_section(value) && key.name.len() + value.to_text().len() > COLUMNS => {
+            (key.clone(), Literal::lines(items.to_vec()))
+        }
+        _ => (key.clone(), value.clone()),
+    };
+    table.iter().map(arrange).collect()
 }
 
 fn rank(order: &[&str], key: &Key) -> Option<usize> {

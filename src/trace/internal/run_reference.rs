@@ -1,11 +1,9 @@
 //! The value that identifies a run and its finding. Every printed command and every link to a run is
 //! rendered from this value.
-//!
-//! Invariant: [`RunReference::add_option`] reads everything that [`RunReference::options`] writes.
 
 use thiserror::Error;
 
-use super::CommandLine;
+use super::{CommandLine, run_options};
 use crate::fingerprint::{Fingerprint, InvalidFingerprint};
 use tribunal_model::choice::Randomness;
 use tribunal_model::config::known;
@@ -88,33 +86,16 @@ impl RunReference {
 
     /// Applies an option of a command or a link. An option that does not select a run is ignored.
     pub fn add_option(&mut self, name: &str, value: &str) -> Result<(), InvalidOption> {
-        match name {
-            "seed" => self.seed = Some(parse_seed(value)?),
-            "require" => self.requirements.push(value.to_owned()),
-            "set" => self.settings.push(parse_setting(value)?),
-            "fault" => self.faults.push(value.to_owned()),
-            "choose" => self.choices.push(value.to_owned()),
-            "randomness" | "luck" if value == "none" => self.randomness = Some(Randomness::None),
-            "randomness" | "luck" => self.randomness = Some(Randomness::Seeded),
-            "fingerprint" => self.fingerprint = Some(value.parse()?),
-            _ => {}
-        }
-        Ok(())
+        run_options::named(name).map_or(Ok(()), |option| (option.read)(self, value))
     }
 
     /// Returns the names and values of the options, which are the same in a command and in a link.
     #[must_use]
     pub fn options(&self) -> Vec<(&'static str, String)> {
-        let mut options = Vec::from_iter(self.seed.map(|seed| ("seed", format!("{seed:#x}"))));
-        options.extend(self.requirements.iter().map(|text| ("require", text.clone())));
-        options.extend(self.settings.iter().map(|(key, value)| ("set", format!("{key}={value}"))));
-        options.extend(self.faults.iter().map(|fault| ("fault", fault.clone())));
-        options.extend(self.choices.iter().map(|choice| ("choose", choice.clone())));
-        if let Some(randomness) = self.randomness {
-            let mode = if randomness == Randomness::None { "none" } else { "seeded" };
-            options.push(("randomness", mode.to_owned()));
+        let mut options = Vec::new();
+        for option in &run_options::ALL {
+            options.extend((option.write)(self).into_iter().map(|value| (option.name, value)));
         }
-        options.extend(self.fingerprint.iter().map(|it| ("fingerprint", it.to_string())));
         options
     }
 

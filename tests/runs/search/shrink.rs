@@ -268,7 +268,7 @@ fn fault_count_of_shrunk_scenario_includes_random_faults() {
     });
     let (shrunk, first) =
         (shrunk.expect("the record is stored twice"), first.expect("the original run is reported"));
-    assert!(first.random_faults > 0 && first.faults == first.random_faults + 1, "{first:?}");
+    assert_eq!(first.faults, run(&scenario, 1).summary.faults.len(), "{first:?}");
     assert_eq!(shrunk.size.faults, rerun(&shrunk).summary.faults.len(), "{}", shrunk.scenario.text);
     assert_eq!(
         shrunk.scenario.chaos.is_some(),
@@ -308,19 +308,19 @@ fn load_becomes_the_one_record_that_is_lost() {
         .expect("the setting exists");
     let (shrunk, outcome) = shrink_and_run(&scenario, 7, &Goal::lost());
     let text = &shrunk.scenario.text;
-    assert!(!text.contains("load") && text.matches("value = \"shop-").count() == 1, "{text}");
+    assert!(!text.contains("load") && text.matches("value = ").count() == 1, "{text}");
     assert_eq!(outcome.account.expect("the run has a summary").lost_records(), 1, "{text}");
 }
 
 #[test]
-fn brokers_are_removed_together_with_their_replicas() {
+fn only_brokers_without_a_replica_are_removed() {
     let scenario = parse_valid(
         r#"
         name = "duplicates"
         edition = 3
         duration = "4s"
-        cluster = { brokers = 5, config = { "min.insync.replicas" = 4 } }
-        topics = [{ name = "orders", replication-factor = 5 }]
+        cluster = { brokers = 6, config = { "min.insync.replicas" = 3 } }
+        topics = [{ name = "orders", replication-factor = 4 }]
         faults = [{ at = "1s", response = "Produce=drop" }]
 
         [[producers]]
@@ -331,5 +331,6 @@ fn brokers_are_removed_together_with_their_replicas() {
         "#,
     );
     let (shrunk, _) = shrink_and_run(&scenario, 1, &Goal::Twice);
-    assert_eq!(shrunk.scenario.cluster.brokers, 1, "{}", shrunk.scenario.text);
+    assert_eq!(shrunk.scenario.cluster.brokers, 4, "{}", shrunk.scenario.text);
+    assert_eq!(shrunk.scenario.topics, scenario.topics, "{}", shrunk.scenario.text);
 }

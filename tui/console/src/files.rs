@@ -63,7 +63,9 @@ fn create_unless(
             if number == 1 { format!("{name}.toml") } else { format!("{name}-{number}.toml") };
         match File::create_new(&file) {
             Ok(mut new) => {
-                return new.write_all(text.as_bytes()).and_then(|()| new.sync_all()).map(|()| file);
+                let written = new.write_all(text.as_bytes()).and_then(|()| new.sync_all());
+                // A file that is cut off would look like one that the user has edited.
+                return written.inspect_err(|_| _ = fs::remove_file(&file)).map(|()| file);
             }
             Err(_) if is_reusable(Path::new(&file)) => return Ok(file),
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}

@@ -7,6 +7,7 @@ use tribunal_core::scenario::Scenario;
 use tribunal_core::trace::REVISION;
 use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
 use tribunal_core::trace::internal::Verb;
+use tribunal_core::trace::internal::run_options::FINGERPRINT;
 use tribunal_core::trial::Outcome;
 use tribunal_core::trial::reporting::scenario_digest;
 
@@ -19,9 +20,7 @@ use crate::source::{RecordedRun, ScenarioOptions};
 
 #[derive(Args, Clone, Debug, Default)]
 pub struct FingerprintOption {
-    /// Replay the run and the finding with this fingerprint, and report if the run has changed.
-    /// Tribunal adds this option to the replay commands that it prints.
-    #[arg(long)]
+    #[arg(long = FINGERPRINT.name, value_name = FINGERPRINT.value_name, help = FINGERPRINT.help)]
     pub(crate) fingerprint: Option<Fingerprint>,
     #[command(flatten)]
     pub(crate) required: crate::guarantees::RequireOption,

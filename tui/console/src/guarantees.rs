@@ -7,15 +7,14 @@ use tribunal_core::internal::{
     Guarantee, GuaranteeCounts, GuaranteeLine, GuaranteeStatus, GuaranteeTotals,
 };
 use tribunal_core::time::Duration;
+use tribunal_core::trace::internal::run_options::REQUIRE;
 
 use crate::run::page::{Page, Rank};
 use crate::run::printer::Color;
 
 #[derive(clap::Args, Clone, Debug, Default)]
 pub struct RequireOption {
-    /// Require a guarantee whatever the configuration allows, such as order-per-key or
-    /// retained,period=7d,topic=orders. See `tribunal --list guarantees`.
-    #[arg(long = "require", value_name = "GUARANTEE")]
+    #[arg(long = REQUIRE.name, value_name = REQUIRE.value_name, help = REQUIRE.help)]
     pub requirements: Vec<String>,
 }
 

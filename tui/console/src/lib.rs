@@ -9,6 +9,8 @@
 
 pub mod catalog;
 #[cfg(not(target_family = "wasm"))]
+mod example;
+#[cfg(not(target_family = "wasm"))]
 pub mod examples;
 pub mod files;
 #[cfg(not(target_family = "wasm"))]

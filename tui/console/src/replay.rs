@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use tribunal_core::choice::Randomness;
-use tribunal_core::internal::{ReplayError, fingerprint, later_corrections, scenario_for};
+use tribunal_core::internal::{ReplayError, earlier_rules, fingerprint, scenario_for};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::trace::fingerprint::RunDigest;
 use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
@@ -14,6 +14,8 @@ use crate::fingerprint::{FingerprintOption, ReplayNotice, named_failure};
 use crate::output;
 use crate::problem::Problem;
 use crate::source::{self, RecordedRun, ScenarioOptions};
+
+const LATER_CORRECTIONS: &str = "`tribunal run --long` lists the later corrections that change it.";
 
 impl From<ReplayError> for Problem {
     fn from(error: ReplayError) -> Self {
@@ -48,8 +50,8 @@ pub fn load(run: &RunReference) -> Result<(Scenario, u64), Problem> {
 fn prepare(run: &RunReference, named: Scenario) -> Result<(Scenario, u64), Problem> {
     let scenario = scenario_for(run, named)?;
     let seed = run.seed.unwrap_or(scenario.seed);
-    if let Some(corrections) = later_corrections(&scenario, seed) {
-        output::note(&corrections.to_string());
+    if let Some(note) = earlier_rules(&scenario) {
+        output::note(&format!("{note} {LATER_CORRECTIONS}"));
     }
     Ok((scenario, seed))
 }

@@ -13,6 +13,7 @@ use tribunal_core::live::RecordingExtent;
 use tribunal_core::live::replay::{Replay, SessionError, SessionFile, is_session_file};
 use tribunal_core::scenario::{self, Scenario, ScenarioFile, ScenarioKind};
 use tribunal_core::sim::inputs::WorldInput;
+use tribunal_core::trace::internal::run_options::{CHOOSE, FAULT, RANDOMNESS, SEED, SET};
 use tribunal_core::trace::internal::{CommandLine, RunReference, Verb, parse_seed, parse_setting};
 use tribunal_core::trace::record_history::RecordId;
 use tribunal_core::trace::{Names, PROGRAM, Trace, TraceError, revision};
@@ -27,8 +28,7 @@ use crate::problem::Problem;
 pub struct ScenarioOptions {
     /// A scenario file, or the name of a built-in scenario such as 06-lost-ack.
     pub scenario: String,
-    /// The seed, such as 0x2a17 or 10775. Defaults to the scenario's seed.
-    #[arg(long, value_parser = seed)]
+    #[arg(long = SEED.name, value_name = SEED.value_name, help = SEED.help, value_parser = seed)]
     pub seed: Option<u64>,
     #[command(flatten)]
     pub changes: Changes,
@@ -37,19 +37,19 @@ pub struct ScenarioOptions {
 /// The command-line options that modify a scenario.
 #[derive(Args, Debug, Clone, Default)]
 pub struct Changes {
-    /// Override a setting, such as `producer.shop.acks=all`, `topic.orders.min.insync.replicas=2`
-    /// or `truncation=high-watermark`.
-    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = setting)]
+    #[arg(long = SET.name, value_name = SET.value_name, help = SET.help, value_parser = setting)]
     pub settings: Vec<(String, String)>,
-    /// Add a fault in the syntax of `[[faults]]`, such as
-    /// `at = "1.2s", crash = "leader(orders-0)"`.
-    #[arg(long = "fault", value_parser = fault, value_name = "FAULT")]
+    #[arg(long = FAULT.name, value_name = FAULT.value_name, help = FAULT.help, value_parser = fault)]
     pub faults: Vec<String>,
-    /// Pin the outcome of a random choice, such as `loss b2->b3 fetch-response #17 = drop`.
-    #[arg(long = "choose", value_name = "CHOICE")]
+    #[arg(long = CHOOSE.name, value_name = CHOOSE.value_name, help = CHOOSE.help)]
     pub choices: Vec<String>,
-    /// Enable or disable random choices.
-    #[arg(long = "randomness", alias = "luck", value_enum, value_name = "MODE")]
+    #[arg(
+        long = RANDOMNESS.name,
+        aliases = RANDOMNESS.former_name,
+        value_name = RANDOMNESS.value_name,
+        help = RANDOMNESS.help,
+        value_enum
+    )]
     pub luck: Option<RandomnessArg>,
 }
 

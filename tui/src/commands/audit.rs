@@ -14,7 +14,7 @@ use tribunal_console::progress::ProgressBar;
 use tribunal_console::run::printer::Printer;
 use tribunal_console::run::report::RunReport;
 use tribunal_console::{output, source};
-use tribunal_core::internal::{ReplayError, at_revision, fingerprint, later_corrections};
+use tribunal_core::internal::{ReplayError, at_revision, earlier_rules, fingerprint};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
@@ -268,8 +268,8 @@ impl Audit {
         let revision = self.fingerprint.as_ref().and_then(|fingerprint| fingerprint.revision);
         let scenario =
             at_revision(&Scenario::read(&text, "audit")?, revision).map_err(ReplayError::from)?;
-        if let Some(corrections) = later_corrections(&scenario, seed) {
-            output::note(&corrections.to_string());
+        if let Some(note) = earlier_rules(&scenario) {
+            output::note(&note);
         }
         let run = source::record_scenario(scenario, seed);
         let command = format!("{audit} --replay {} --seed {seed}", failure.name());

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::json;
 use tribunal_console::fingerprint::ReplayNotice;
+use tribunal_console::internal::{Failures, print_search};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::combined::CombinedRuns;
@@ -62,10 +63,10 @@ impl Merge {
         verdict.warnings.clone_from(&notes);
         let verdict = if self.report.strict { verdict.strict() } else { verdict };
         // A run that has changed since the search would be diagnosed wrongly.
-        let incident = stored_scenario(head)
+        let scenario = stored_scenario(head)
             .filter(|_| changed.is_empty())
-            .and_then(|scenario| at_revision(&scenario, *revision).ok())
-            .and_then(|scenario| SeedIncident::from_batch(&scenario, &batch));
+            .and_then(|scenario| at_revision(&scenario, *revision).ok());
+        let incident = scenario.as_ref().and_then(|it| SeedIncident::from_batch(it, &batch));
         if self.json {
             let extra = [
                 ("scenario", json!(head.explore)),
@@ -95,14 +96,19 @@ impl Merge {
         } else {
             changed.iter().try_for_each(ReplayNotice::print)?;
             let name = output::escape_line(&head.explore);
-            SearchReport {
+            let report = SearchReport {
                 name: &name,
                 repeat: &rerun,
                 batch: &batch,
                 rates: None,
                 has_marks: self.marks,
-            }
-            .print_all(&commands, incident.as_ref(), &verdict, self.report.long)?;
+            };
+            let failures = match &scenario {
+                Some(scenario) => Failures::distinct(scenario, &batch),
+                None => Failures::all(None, &batch),
+            };
+            let explained = (&failures, incident.as_ref().into());
+            print_search(&report, &commands, explained, &verdict, self.report.long)?;
         }
         Ok((&verdict).into())
     }

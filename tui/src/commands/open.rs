@@ -8,7 +8,9 @@ use tribunal_console::internal::{load_and_verify, reference};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes, ScenarioOptions};
+use tribunal_core::internal::scenario_for;
 use tribunal_core::scenario::embedded;
+use tribunal_core::trace::internal::run_options::SEED;
 use tribunal_course::learn::Pack;
 use tribunal_screen::screen::ViewKind;
 use tribunal_site::html;
@@ -26,8 +28,7 @@ pub(crate) struct Open {
     /// A scenario file, or the name of a built-in scenario such as 06-lost-ack. Use `play` or
     /// `play/06-lost-ack` for the playground. Defaults to the start page.
     scenario: Option<String>,
-    /// The seed, such as 0x2a17 or 10775. Defaults to the scenario's seed.
-    #[arg(long, value_parser = source::seed)]
+    #[arg(long = SEED.name, help = SEED.help, value_parser = source::seed)]
     seed: Option<u64>,
     #[command(flatten)]
     changes: Changes,
@@ -111,7 +112,7 @@ impl Open {
         if run.fingerprint.is_some() {
             load_and_verify(&run)?;
         } else {
-            self.changes.apply(scenario)?;
+            scenario_for(&run, scenario)?;
         }
         let mut link = FrameLink::from(&run);
         let view = ViewKind::from(self.frame.view);

@@ -6,6 +6,7 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes};
 use tribunal_console::{output, position};
 use tribunal_core::time::Instant;
+use tribunal_core::trace::internal::run_options::SEED;
 use tribunal_play::Playground;
 use tribunal_play::terminal::{self, PlayScreen};
 use tribunal_screen::export::Format;
@@ -19,8 +20,7 @@ pub(crate) struct Play {
     /// A scenario file, or the name of a built-in scenario such as 06-lost-ack. Defaults to three
     /// brokers with one partition, a producer and a consumer group.
     scenario: Option<String>,
-    /// The seed, such as 0x2a17 or 10775. Defaults to the scenario's seed.
-    #[arg(long, value_parser = source::seed, requires = "scenario")]
+    #[arg(long = SEED.name, help = SEED.help, value_parser = source::seed, requires = "scenario")]
     seed: Option<u64>,
     #[command(flatten)]
     changes: Changes,

@@ -9,34 +9,36 @@ use std::sync::atomic::Ordering;
 use clap::Args;
 use tribunal_console::files::{CommandPaths, OutputKind, replace};
 use tribunal_console::fingerprint::FingerprintOption;
-use tribunal_console::internal::{load_and_verify, reference, saved_run};
+use tribunal_console::internal::{describe_size, load_and_verify, reference, saved_run};
 use tribunal_console::output;
 use tribunal_console::point_of_no_return::main_violation;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::shutdown;
-use tribunal_console::source::{Changes, ScenarioOptions, seed};
+use tribunal_console::source::ScenarioOptions;
 use tribunal_console::stopwatch::Stopwatch;
+use tribunal_core::Verdict;
 use tribunal_core::config::nearest;
-use tribunal_core::event::counted;
 use tribunal_core::internal::{failure_names, failure_to_shrink, following_goal};
 use tribunal_core::scenario::Scenario;
+use tribunal_core::scenario::internal::{followed_check, resolved};
 use tribunal_core::time::Duration;
 use tribunal_core::trace::internal::Verb;
 use tribunal_core::trial::Trial;
+use tribunal_core::trial::batch::FailureKind;
 use tribunal_core::trial::explore::Plan;
-use tribunal_core::trial::shrink::{Goal, ShrinkError, Size, script_random_faults, shrink_until};
+use tribunal_core::trial::shrink::{Goal, ShrinkError, script_random_faults, shrink_until};
 
-/// Shrink a failing run by removing the faults, clients and settings that do not affect the
-/// failure, and print the result as a scenario.
+/// Shrink a failing run by removing the faults, records and clients that its failure does not need,
+/// and print the result as a scenario.
 #[derive(Args, Debug)]
 pub(crate) struct Shrink {
-    /// A scenario file, or the name of a built-in scenario such as safe-settings.
-    scenario: String,
-    /// The seed of the failing run. Defaults to the scenario's seed.
-    #[arg(long, value_parser = seed)]
-    seed: Option<u64>,
-    /// The check, guarantee or problem that must still fail after shrinking. Defaults to that of the finding that
-    /// the fingerprint names or that decides the verdict, or else to the first violated check.
+    #[command(flatten)]
+    options: ScenarioOptions,
+    #[command(flatten)]
+    fingerprint: FingerprintOption,
+    /// The check, guarantee or problem that must still fail after shrinking. Defaults to the finding
+    /// that the fingerprint names, the first violated requirement, the finding that decides the
+    /// verdict or the first violated check, in this order.
     #[arg(long, value_name = "NAME", group = "goal")]
     check: Option<String>,
     /// Shrink to a run that loses a record, rather than a run that violates a check. This option
@@ -65,25 +67,16 @@ pub(crate) struct Shrink {
     /// Write the scenario to this file.
     #[arg(long, short, value_name = "FILE")]
     output: Option<PathBuf>,
-    #[command(flatten)]
-    changes: Changes,
-    #[command(flatten)]
-    fingerprint: FingerprintOption,
 }
 
 impl Shrink {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
-        CommandPaths::reading([&self.scenario]).writing(
+        CommandPaths::reading([&self.options.scenario]).writing(
             "--output",
             &self.output,
             OutputKind::Text,
         )?;
-        let options = ScenarioOptions {
-            scenario: self.scenario.clone(),
-            seed: self.seed,
-            changes: self.changes.clone(),
-        };
-        let (scenario, seed) = load_and_verify(&reference(&options, &self.fingerprint))?;
+        let (scenario, seed) = load_and_verify(&reference(&self.options, &self.fingerprint))?;
         if self.script_only {
             return self.write(
                 &script_random_faults(&scenario, seed)
@@ -167,7 +160,8 @@ impl Shrink {
         let outcome = Trial::new(scenario).keep_trace(false).run(seed);
         // If no check fails the run, use an expected or advisory violation, because museum
         // scenarios are also worth shrinking.
-        let first = failure_to_shrink(scenario, &outcome.verdict.findings())
+        let first = violated_requirement(scenario, &outcome.verdict)
+            .or_else(|| failure_to_shrink(scenario, &outcome.verdict.findings()))
             .or_else(|| main_violation(scenario, &outcome.checks).map(|check| check.name));
         let first = first.ok_or_else(|| {
             let help = "to shrink a run that violates no guarantee, use `--lost`, `--duplicates` \
@@ -179,6 +173,17 @@ impl Shrink {
         })?;
         Ok(Goal::Violated(first.to_owned()))
     }
+}
+
+/// Returns the first required guarantee that a run violates, unless a fingerprint names a finding.
+fn violated_requirement(scenario: &Scenario, verdict: &Verdict) -> Option<&'static str> {
+    let is_violated = |name: &&str| {
+        verdict.failures.iter().any(|failure| {
+            failure.check == *name && matches!(failure.kind, FailureKind::Violation(_))
+        })
+    };
+    let mut required = resolved(scenario).required().iter().map(|guarantee| guarantee.name);
+    required.find(is_violated).filter(|_| followed_check(scenario).is_none())
 }
 
 fn problem(error: &ShrinkError, goal: &Goal) -> Problem {
@@ -204,17 +209,4 @@ fn problem(error: &ShrinkError, goal: &Goal) -> Problem {
             Problem::with_help(message, format!("the run violates {}", violated.join(", ")))
         }
     }
-}
-
-fn describe_size(size: &Size) -> String {
-    let Size { events, faults, random_faults, pins, clients, runs } = *size;
-    let count = |count: usize, noun: &str| counted(count as u64, noun);
-    let random = if random_faults > 0 {
-        format!(" ({random_faults} generated by [chaos])")
-    } else {
-        String::new()
-    };
-    let pins = if pins > 0 { format!(", {}", count(pins, "pinned choice")) } else { String::new() };
-    let (faults, clients) = (count(faults, "fault"), count(clients, "client"));
-    format!("{events} events, {faults}{random}{pins} and {clients} after {}", counted(runs, "run"))
 }

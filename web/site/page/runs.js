@@ -1,6 +1,6 @@
 // The page of a run: the start page, a lesson, an exhibit or the user's own scenario. An exercise shows its runs on this page too.
 
-import { byId, download, element, fill, link, linkList, setText, update } from "./dom.js";
+import { button, byId, download, element, fill, link, linkList, onKeys, setText, update } from "./dom.js";
 import { request, requestQuietly } from "./engine.js";
 import { requestWithFile } from "./files.js";
 import { showError } from "./notice.js";
@@ -18,6 +18,38 @@ const RESIZE_DELAY_MS = 150;
  * @type {{ link: string, size: string } | undefined}
  */
 let loaded;
+
+/**
+ * The link to the full run of each small example that has been opened, by the name of the example's file.
+ * @type {Map<string, string>}
+ */
+const fullRuns = new Map();
+/** @type {(() => unknown) | undefined} */
+let switchVersion;
+
+/** @param {string} fragment */
+const fileOf = (fragment) => fragment.split("?")[0] ?? "";
+
+/** @param {string} fragment */
+async function openExample(fragment) {
+  pause();
+  const { link: example, error } = await requestWithFile(fragment, { site: "example", link: fragment });
+  if (error) showError(error);
+  if (!example || loaded?.link.split("?")[0] !== fileOf(fragment)) return;
+  fullRuns.set(fileOf(example), fragment);
+  navigate(example);
+}
+
+/**
+ * Returns the button that changes between a failing run and its small example, which the key `m` also does.
+ * @param {Surroundings} site
+ */
+function versionButton({ link: fragment, has_example: hasExample }) {
+  const full = fullRuns.get(fileOf(fragment));
+  if (full && full !== fragment) switchVersion = () => navigate(full);
+  else switchVersion = hasExample ? () => openExample(fragment) : undefined;
+  return switchVersion && button(full ? "Show the full run (m)" : "Show a small example (m)", switchVersion);
+}
 
 /** Returns the start page's walkthrough if the page contains one for this size, so that it plays before the simulator has loaded. */
 function embeddedStart() {
@@ -144,7 +176,7 @@ function show(walkthrough, site, opensAtStep) {
   const figure = site.other_figure && link(site.other_figure, "button");
   const links = linkList(related);
   links.append(element("li", {}, expert));
-  fill(byId("related"), element("h2", {}, "More"), figure, undo && link(undo, "button"), links);
+  fill(byId("related"), element("h2", {}, "More"), versionButton(site), figure, undo && link(undo, "button"), links);
   setShareEntries(() => shareEntries(walkthrough, site));
   showWalkthrough(walkthrough, {
     plays: isStart && (!opensAtStep || Boolean(undo)),
@@ -195,6 +227,8 @@ async function relayOut() {
   const { walkthrough } = await requestQuietly({ site: "walkthrough", link: before.link, viewport: size });
   if (walkthrough && loaded === before) resizeWalkthrough(walkthrough);
 }
+
+onKeys(page, { m: () => byId("exercise").hidden && switchVersion?.() });
 
 let resizeTimer = 0;
 addEventListener("resize", () => {

@@ -41,6 +41,7 @@ interface Surroundings {
   next: Anchor[];
   related: Anchor[];
   other_figure: Anchor | null;
+  has_example: boolean;
 }
 interface Walkthrough extends PictureTable {
   title: string;

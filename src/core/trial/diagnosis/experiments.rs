@@ -20,6 +20,7 @@ use crate::trace::excerpt::Selection;
 use crate::trace::narration::timeline;
 use crate::trial::remedies::search::{Confirmed, RemedySearch, Reruns};
 use crate::trial::remedies::{CONFIRMING_SEEDS, Change, Target};
+use crate::trial::shrink::reducer::{Criterion, Limits, Reducer, Tested};
 use crate::trial::verdict::Standing;
 use crate::trial::{Trial, shrink};
 use tribunal_sim::internal::Forks;
@@ -103,6 +104,27 @@ impl Reruns for IncidentReruns<'_> {
             has_trade_off: remedy.trade_off.is_some(),
             remedy,
         })
+    }
+}
+
+/// Returns whether a run with only these faults has the incident, and the number of simulated events.
+type HasIncident<'a> = dyn Fn(&[FaultSpec]) -> (bool, u64) + Sync + 'a;
+
+/// A trigger is a claim about the user's own run, so the same subject must have the same harm at the
+/// same time.
+struct SameIncident<'a>(&'a HasIncident<'a>);
+
+impl Criterion for SameIncident<'_> {
+    type Case = Vec<FaultSpec>;
+    type Evidence = ();
+
+    fn identity(faults: &Self::Case) -> String {
+        Vec::from_iter(faults.iter().map(|fault| fault.text.as_str())).join("\n")
+    }
+
+    fn test(&self, faults: &Self::Case, (): &()) -> Tested<()> {
+        let (has_incident, cost) = self.0(faults);
+        Tested { evidence: has_incident.then_some(()), cost }
     }
 }
 
@@ -382,16 +404,14 @@ impl Experiments {
         if !scenario.faults.is_empty() && !self.affords(RESERVED_RUNS + 1) {
             return None;
         }
-        let unrelated = |is_unrelated: &dyn Fn(Instant) -> bool| {
-            (0..)
-                .zip(&scenario.faults)
-                .filter(|(_, fault)| fault.when.time().is_some_and(is_unrelated))
-                .map(|(index, _)| index)
-                .collect()
+        let without = |is_unrelated: &dyn Fn(Instant) -> bool| {
+            let mut faults = scenario.faults.clone();
+            faults.retain(|fault| !fault.when.time().is_some_and(is_unrelated));
+            faults
         };
         let is_shown =
             |at| incident.timeline.iter().any(|line| line.at == at && line.mark.is_some());
-        let guesses = [unrelated(&|at| !is_shown(at)), unrelated(&|at| at > incident.period.to)];
+        let guesses = [without(&|at| !is_shown(at)), without(&|at| at > incident.period.to)];
         let suspects = scenario.faults.iter().filter(|it| it.when.time().is_none_or(is_shown));
         let suspects = Vec::from_iter(suspects.map(|fault| &fault.text));
         let forks = Forks::default();
@@ -417,17 +437,27 @@ impl Experiments {
         };
         let reserve = (self.budget / self.cost_per_run / 2).clamp(RESERVED_RUNS, SEEDS_MAX);
         let budget = self.budget.saturating_sub(reserve * self.cost_per_run);
-        let shrunk = shrink::shrink_faults(&scenario.faults, &guesses, budget, test);
-        self.charge(shrunk.spent);
-        let texts = shrunk.faults.iter().map(|fault| scenario.describe_fault(fault)).collect();
-        if shrunk.is_minimal || shrunk.faults.is_empty() {
+        let criterion = SameIncident(&test);
+        let mut reducer =
+            Reducer::new(&criterion, scenario.faults.clone(), (), Limits::new(budget));
+        reducer.accept_first(guesses);
+        // Removing one fault can make an earlier one unnecessary.
+        while reducer.thin(&Vec::len, &|faults, chunk| {
+            let mut rest = faults.clone();
+            rest.drain(chunk);
+            vec![rest]
+        }) {}
+        let Reducer { best: faults, spent, is_stopped, .. } = reducer;
+        self.charge(spent);
+        let texts = faults.iter().map(|fault| scenario.describe_fault(fault)).collect();
+        if !is_stopped || faults.is_empty() {
             incident.trigger = Trigger::Minimal(texts);
-            shrunk.faults.iter().for_each(|fault| self.show_fault(scenario, fault, incident));
+            faults.iter().for_each(|fault| self.show_fault(scenario, fault, incident));
         } else {
             incident.trigger = Trigger::Sufficient(texts);
             self.is_exhausted = true;
         }
-        Some(shrunk.faults)
+        Some(faults)
     }
 
     /// Adds the start of a fault to the steps of an incident, unless they already show that fault.

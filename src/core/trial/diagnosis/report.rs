@@ -157,6 +157,23 @@ impl Report {
         }
     }
 
+    /// Like [`Report::new`], for the example of a search. What the same search has shown with the
+    /// remedy replaces the measurement of the example. `runs` is the number of its seeds, if it has any.
+    #[must_use]
+    pub fn for_search(incident: &Incident, runs: Option<u64>) -> Self {
+        let mut report = Self::new(incident);
+        let Some(fix) = incident.fix.as_ref().filter(|fix| fix.seeds > 0) else { return report };
+        let result = match (fix.passes_search, runs) {
+            (Some(true), Some(runs @ 2..)) => format!("All {runs} runs then pass."),
+            (Some(true), _) => "The search then passes.".to_owned(),
+            (Some(false), _) => "The example then passes, but the search still fails.".to_owned(),
+            (None, _) => format!("{} The search was not repeated with it.", fix.result()),
+        };
+        let remedy = Row::new(Label::for_remedy(fix), format!("{} {result}", fix.description()));
+        report.remedy = vec![remedy, Row::new(Label::Cost, fix.cost)];
+        report
+    }
+
     /// Returns the rows that follow the symptom.
     pub fn rows(&self) -> impl Iterator<Item = &Row> {
         [&self.cause, &self.steps, &self.trigger, &self.remedy, &self.repair].into_iter().flatten()

@@ -15,6 +15,13 @@ impl Incident {
         self.suggestions(scenario, true)
     }
 
+    /// Returns the changes that would prove a suspected rule, followed by the remedies.
+    pub(in crate::trial) fn possible_fixes(&self, scenario: &Scenario) -> Vec<Remedy> {
+        let tests = self.hypotheses.iter().map(|hypothesis| hypothesis.test.clone());
+        let proofs = tests.filter_map(|changes| Remedy::new(scenario, changes));
+        proofs.chain(self.remedies(scenario)).collect()
+    }
+
     fn suggestions(&self, scenario: &Scenario, is_for_rerun: bool) -> Vec<Remedy> {
         let cause = self.mechanism.as_ref().or(self.hypotheses.first().map(|it| &it.mechanism));
         let Some(cause) = cause.filter(|it| it.intent.is_none()) else { return Vec::new() };

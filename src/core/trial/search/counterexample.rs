@@ -1,94 +1,44 @@
 //! Shrinks the failure that a search has found, and turns it into the error of a test.
 
+use std::ops::ControlFlow;
+
 use super::{Finding, SearchTotals};
-use crate::event::{CrashKind, event_at};
+use crate::scenario::Scenario;
 use crate::scenario::internal::with_rules_of;
-use crate::scenario::{FaultAction, Scenario};
-use crate::time::{Duration, Instant};
 use crate::trial::batch::Failure;
 use crate::trial::options::CheckSource;
-use crate::trial::shrink::{ending_at, shrink_workload, with_first_faults};
-use crate::trial::simulation::checked_run::FinishedRun;
+use crate::trial::shrink::Goal;
+use crate::trial::shrink::example::{Example, FailingRun};
+use crate::trial::shrink::reducer::Limits;
 use crate::trial::simulation::settled;
-use crate::trial::{Outcome, TestFailure, Trial};
+use crate::trial::{TestFailure, Trial};
+
+/// The number of events that shrinking may simulate. A test is often built without optimization.
+const EVENTS_MAX: u64 = 1_500_000;
 
 impl Finding {
     /// Returns the example with as few faults and records as possible, or `None` if it does not
     /// violate the built-in `check`.
     #[must_use]
     pub fn shrink(&self, check: &str) -> Option<Scenario> {
-        shrink_counterexample(&Scenario::read(&self.scenario, "counterexample.toml").ok()?, check)
+        shrink(&Scenario::read(&self.scenario, "counterexample.toml").ok()?, check, None)
     }
 }
 
-/// Like [`Finding::shrink`], for a counterexample that is already parsed and has its rules.
-#[must_use]
-pub fn shrink_counterexample(example: &Scenario, check: &str) -> Option<Scenario> {
-    shrink(example, check, None).map(|(shrunk, _)| shrunk)
-}
-
-/// Every candidate runs until it has settled, because a property about the end of a run is
-/// trivially false in a truncated run. Also returns the number of faults, which the restarts follow.
-fn shrink(
-    scenario: &Scenario,
-    check: &str,
-    source: Option<&dyn CheckSource>,
-) -> Option<(Scenario, usize)> {
-    // A smaller workload may violate a property for the sole reason that it is smaller, so compare
-    // each candidate with a run without faults. If there are no faults, nothing can reveal that.
-    let first_fault =
-        |scenario: &Scenario| scenario.faults.iter().filter_map(|fault| fault.when.time()).min();
-    let earliest =
-        first_fault(scenario)?.min(Instant(scenario.failure_timeouts().broker_session.0 / 2));
-    let fails = |run: &FinishedRun| run.violations().any(|failure| failure.check == check);
-    // A fault can matter only because it makes the run last longer.
-    if let Some(calm) =
-        with_first_faults(scenario, 0).filter(|calm| fails(&settled::run(calm, true, source)))
-    {
-        return Some((calm, 0));
-    }
-    // Some failures need the whole duration, for example because they depend on retention.
-    [false, true].into_iter().find_map(|keeps_duration| {
-        let test = |candidate: &Scenario| {
-            if first_fault(candidate) < Some(earliest)
-                || unprovoked_replacements(candidate) > unprovoked_replacements(scenario)
-            {
-                return (false, 0);
-            }
-            let run = settled::run(candidate, keeps_duration, source);
-            let control = fails(&run).then(|| {
-                settled::run(
-                    &Scenario { faults: Vec::new(), ..candidate.clone() },
-                    keeps_duration,
-                    source,
-                )
-            });
-            let events = control.iter().chain([&run]).map(|run| run.outcome.summary.events).sum();
-            (control.is_some_and(|control| !fails(&control)), events)
-        };
-        let shrunk = shrink_workload(scenario, &test)?;
-        Some((
-            settled::run(&shrunk, keeps_duration, source).schedule.add_to(&shrunk)?,
-            shrunk.faults.len(),
-        ))
-    })
-}
-
-/// Counts the disks that are replaced without an earlier disk fault. If shrinking removed only that
-/// fault, the counterexample would have a fault that its model lacks.
-fn unprovoked_replacements(scenario: &Scenario) -> usize {
-    let mut damaged = Vec::new();
-    let unprovoked = scenario.faults.iter().filter(|fault| match &fault.action {
-        FaultAction::Disk { targets, .. } => {
-            damaged.push(targets);
-            false
-        }
-        FaultAction::Crash { targets, kind: CrashKind::DiskReplaced } => {
-            !damaged.contains(&targets)
-        }
-        _ => false,
-    });
-    unprovoked.count()
+fn shrink(scenario: &Scenario, check: &str, source: Option<&dyn CheckSource>) -> Option<Scenario> {
+    // A property about the end of a run is trivially false if the run has not settled. A service
+    // cannot be continued, so its run keeps its own time to settle.
+    let settles = source.is_some_and(CheckSource::examines_end) && scenario.services.is_empty();
+    let complete = |candidate: &Scenario| match settles {
+        true => settled::extended(candidate, candidate.seed).0.into_owned(),
+        false => candidate.clone(),
+    };
+    let replay =
+        |candidate: &Scenario| settled::replay(&complete(candidate), candidate.seed, source);
+    let goal = &Goal::Violated(check.to_owned());
+    let run = FailingRun { scenario, seed: scenario.seed, goal, replay: Some(&replay) };
+    let example = Example::find(run, Limits::new(EVENTS_MAX), &mut |_| ControlFlow::Continue(()));
+    Some(complete(&example.ok()?.scenario))
 }
 
 impl Trial<'_> {
@@ -129,17 +79,13 @@ impl Trial<'_> {
             names.find(|name| name == check).unwrap_or("search"),
             &finding.detail,
         );
-        // The experiments restart the brokers by themselves, so a restart is no part of the trigger.
-        let causes =
-            shrunk.as_ref().and_then(|(shrunk, faults)| with_first_faults(shrunk, *faults));
-        let (is_shrunk, scenario) =
-            (shrunk.is_some(), shrunk.map_or(scenario, |(shrunk, _)| shrunk));
+        let (is_shrunk, scenario) = (shrunk.is_some(), shrunk.unwrap_or(scenario));
         let report = report_failure(failure, runs, (scenario.clone(), is_shrunk), source);
         if !self.search.shrinks {
             return report;
         }
         report.with_experiments(
-            &causes.unwrap_or(scenario),
+            &scenario,
             &|scenario, seed, _| match self.services {
                 Some(_) => settled::replay(scenario, seed, source),
                 None => settled::replay(&settled::extended(scenario, seed).0, seed, source),
@@ -186,26 +132,5 @@ pub(in crate::trial) fn report_failure(
 ) -> TestFailure {
     crate::trial::whole_test::TestScope::fail();
     let run = |scenario: &Scenario| settled::replay(scenario, scenario.seed, source);
-    let shorter = is_shrunk.then(|| until_violation(&scenario, failure.check, &run)).flatten();
-    let runs =
-        if shorter.is_some() { runs + ", and its replay stops at the violation" } else { runs };
-    TestFailure::new(failure, Some(runs), shorter.unwrap_or(scenario))
-        .showing_scenario(is_shrunk)
-        .with_replay(&run)
-}
-
-/// Ends a scenario shortly after the event that violates a check, if there is such an event.
-fn until_violation(
-    scenario: &Scenario,
-    check: &str,
-    run: &dyn Fn(&Scenario) -> Outcome,
-) -> Option<Scenario> {
-    let step = |outcome: &Outcome| {
-        outcome.verdict.failures.iter().find(|it| it.check == check && it.is_violated_check())?.step
-    };
-    let whole = run(scenario);
-    let violation = event_at(whole.all_events(), step(&whole)?)?;
-    let end = Duration((violation.at.0 + 100_000).next_multiple_of(100_000));
-    ending_at(scenario, end)
-        .filter(|shorter| end < scenario.duration && step(&run(shorter)) == Some(violation.step))
+    TestFailure::new(failure, Some(runs), scenario).showing_scenario(is_shrunk).with_replay(&run)
 }

@@ -1,17 +1,17 @@
 //! Shrinks a scenario that fails a custom test, such as a custom check or a service test.
 //!
-//! The search tries the same edits in the same order as [`shrink`](super::shrink), but the caller
-//! runs and evaluates each candidate.
+//! The edits are those of [`shrink`](super::shrink), but the caller runs and evaluates each
+//! candidate. No cause and no fix is known, so a candidate must need its faults if the full run does.
 
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
-use super::runner::Runner;
-use super::scripted::RandomEvents;
-use super::search::{Attempt, BUDGET, Measurement, Search};
-use super::start::keys_for_seed;
-use super::{ShrinkError, Shrunk, Size};
+use super::observation::{Depth, Explanation, Observation, Signature, is_send};
+use super::{BUDGET, Example, Limits, ShrinkError, Shrunk};
+use crate::check::Harm;
 use crate::scenario::Scenario;
-use crate::scenario::internal::resolve;
+use crate::sim::host::{RunOptions, Session};
+use crate::trial::verdict::FailureKind;
 
 /// The result of applying a custom test to one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -76,39 +76,36 @@ pub fn shrink_by(
     events_max: u64,
     test: &Test<'_>,
 ) -> Result<Shrunk, ShrinkError> {
-    // A custom test depends on the services and on the expected result.
-    let keys =
-        keys_for_seed(scenario, seed, &["services", "expect"]).ok_or(ShrinkError::NotInText)?;
-    let original = test(&resolve(&keys, scenario, &[]).map_err(|_| ShrinkError::NotInText)?);
-    let Some(kind) = original.kind else {
-        return Err(ShrinkError::NotShown { seed, shows: Vec::new() });
-    };
-    let evaluate = |Attempt { scenario: candidate, seed, limit, .. }: Attempt<'_>| {
-        let reseeded = (seed != candidate.seed).then(|| candidate.with_seed(seed).ok()).flatten();
-        let outcome = test(reseeded.as_ref().unwrap_or(candidate));
-        let is_same = outcome.kind.as_ref() == Some(&kind) && outcome.events <= limit;
-        (
-            is_same.then(|| Measurement { events: outcome.events, ..Measurement::default() }),
-            outcome.events,
-        )
-    };
-    let start = (keys, Measurement { events: original.events, ..Measurement::default() });
-    let mut progress = |_: &Size| ControlFlow::Continue(());
-    let runner = Runner::with_all_cores(events_max.min(BUDGET));
-    let mut search = Search::new(scenario, start, &evaluate, runner, &mut progress);
-    search.run();
-    let scenario = search
-        .best_scenario()
-        .expect("the smallest failing scenario has already been resolved and run");
-    // A custom test does not report the faults of its runs, so count the random faults in a
-    // separate run.
-    if scenario.chaos.is_some() {
-        search.measurement.random_faults = RandomEvents::collect(&scenario, None).faults.len();
+    let observe = |scenario: &Scenario, depth| observe(scenario, depth, test);
+    let limits = Limits::new(events_max.min(BUDGET));
+    let example = Example::reduce((scenario, seed), None, &observe, limits, &mut |_| {
+        ControlFlow::Continue(())
+    });
+    match example {
+        Some(Example { scenario, before, size, .. }) => {
+            Ok(Shrunk { scenario, before, size, notes: Vec::new() })
+        }
+        None if scenario.matches_text() => Err(ShrinkError::NotShown { seed, shows: Vec::new() }),
+        None => Err(ShrinkError::NotInText),
     }
-    let size = search.size();
-    let keys = search.best.with("story", test(&scenario).detail);
-    // If the failure message exceeds the limits for a scenario description, return the scenario
-    // without a description.
-    let scenario = resolve(&keys, &scenario, &[]).unwrap_or(scenario);
-    Ok(Shrunk { scenario, before: original.events, size, notes: Vec::new() })
+}
+
+fn observe(scenario: &Scenario, depth: Depth, test: &Test<'_>) -> Observation {
+    let TestOutcome { kind, detail, events } = test(scenario);
+    let mut observation = Observation::default();
+    // A custom test reports neither the faults nor the records of its run, so another run does.
+    if kind.is_some() && depth == Depth::Diagnosis {
+        let mut sends = Vec::new();
+        let summary = Session::new(scenario, &RunOptions::from_seed(scenario.seed))
+            .run_to_end(&mut |event, _| sends.extend(is_send(event).then(|| event.clone())));
+        observation = Observation::from_summary(scenario, &summary);
+        observation.explanation =
+            Arc::new(Explanation { description: detail, sends, ..Explanation::default() });
+    }
+    let signature = kind.map(|kind| Signature {
+        harm: Harm::Inconsistent,
+        failure: Some(FailureKind::Violation(kind)),
+        known_bug: None,
+    });
+    Observation { signature, events, cost: events, ..observation }
 }

@@ -1,70 +1,64 @@
-//! Shrinks a failing scenario to a small example that fails in the same way.
+//! Shrinks a failing run to a small example of the same failure.
 //!
-//! The search removes faults, brokers, clients, records and settings, rounds times, and disables
-//! any randomness that the failure does not need.
+//! An example is the user's own cluster with everything removed that the failure does not need:
 //!
-//! A candidate is a [`Document`], which shares its unchanged values with the best scenario so far.
-//! No candidate is parsed, and one that changes only the faults or the duration starts from a fork.
+//! * It is the same failure. It has the same finding and the same cause, and the change that repairs
+//!   the full run repairs it too.
+//! * The settings and the replication factors stay. Faults, records, clients, topics, time and brokers
+//!   without a part in the failure go.
+//! * It could happen. Faults end if they ended before, and the partitioner places the records.
+//! * It reads like a lesson, with round times and named records.
 //!
 //! Invariant: a candidate scenario is accepted only after it has been run and has failed in the
 //! same way as the original.
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `start` | selects the keys from which the search starts |
-//! | `scripted` | converts random faults and generated records into scripted ones |
-//! | `edits`, `cluster` | generate the candidate changes |
-//! | `symptom` | decides whether a candidate fails in the same way as the original |
-//! | `finding` | keeps the verdict of the finding that a command follows |
-//! | `passes` | orders the changes |
-//! | `search` | keeps the first candidate that fails |
-//! | `runner` | runs candidates in parallel, within a budget |
-//! | `schedule` | writes the faults and sends that a search added into a scenario |
-//! | `workload` | shrinks the faults and the workload of a counterexample, but not its settings |
-//! | `faults` | shrinks only the faults, for a diagnosis |
+//! | `start`, `scripted` | write the run as a scenario without options or random faults |
+//! | `edits` | generates the candidate scenarios |
+//! | `passes`, `timing` | order the edits |
+//! | `reducer` | keeps the first candidate that fails, for an example and for a trigger |
+//! | `observation`, `same_failure` | run a candidate, and compare its failure with the original |
+//! | `example` | combines these parts, and names the result |
 //! | `custom` | shrinks scenarios that fail a custom test |
+//! | `schedule` | writes the faults and sends that a search added into a scenario |
+//!
+//! Tests: `tests/runs/search/shrink.rs` and `tests/runs/search/examples.rs`.
 
-mod cluster;
 mod custom;
 mod edits;
-mod faults;
-pub(crate) mod finding;
+pub(crate) mod example;
+mod observation;
 mod passes;
-mod runner;
+pub(crate) mod reducer;
+mod same_failure;
 mod schedule;
 mod scripted;
-mod search;
 mod start;
-mod symptom;
-mod workload;
+mod timing;
 
 use std::fmt;
 use std::ops::ControlFlow;
 
-use crate::check::CheckId;
-
 pub use self::custom::{Test, TestOutcome, shrink_by};
-pub(super) use self::faults::shrink_faults;
-use self::runner::Runner;
-pub(super) use self::schedule::{
-    AddedFault, AddedSend, Schedule, ending_at, with_failed_property, with_first_faults,
-};
+use self::example::{Example, FailingRun};
+use self::reducer::Limits;
+pub(super) use self::schedule::{AddedFault, AddedSend, Schedule, with_failed_property};
 #[doc(hidden)]
 pub use self::scripted::scripted as fault_document;
-use self::search::{Attempt, BUDGET, Search};
-use self::start::{keys_for_seed, until_failure};
-use self::symptom::{RunConfig, Symptom};
-pub(super) use self::workload::shrink_workload;
-use super::Trial;
+use self::start::keys_for_seed;
 use super::batch::{COUNTS, Failure};
 use super::explore::Plan;
-use super::verdict::guarantees::requires;
-use crate::check::Status;
+use crate::check::CheckId;
+use crate::scenario::Scenario;
 use crate::scenario::internal::{
-    followed_check, matches_text_with_any_seed, resolve, resolved, set_expectation,
+    followed_check, matches_text_with_any_seed, resolve, set_expectation,
 };
-use crate::scenario::{Document, Expectation, Scenario};
 use crate::time::Duration;
+
+/// The number of events that shrinking may simulate if the user has asked for it. Simulating this
+/// many events takes about a minute of CPU time.
+const BUDGET: u64 = 40_000_000;
 
 /// The behavior that the shrunk scenario must still reproduce.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,7 +87,7 @@ impl Goal {
     }
 
     /// Returns the check that corresponds to the goal.
-    fn check(&self) -> Option<&str> {
+    pub(crate) fn check(&self) -> Option<&str> {
         match self {
             Self::Violated(name) => Some(name),
             Self::Lost => Some(CheckId::AnyAckDurable.name()),
@@ -256,59 +250,30 @@ pub fn shrink_until(
     is_canceled: &dyn Fn() -> bool,
     progress: &mut dyn FnMut(&Size) -> ControlFlow<()>,
 ) -> Result<Shrunk, ShrinkError> {
-    let Some((symptom, original)) = Symptom::find(scenario, seed, goal) else {
-        let checks = Trial::new(scenario).keep_trace(false).run(seed).checks;
-        let violated =
-            checks.iter().filter(|check| check.status == Status::Violated).map(|check| check.name);
-        return Err(ShrinkError::NotShown { seed, shows: violated.collect() });
+    let run = FailingRun { scenario, seed, goal, replay: None };
+    let example = Example::find(run, Limits { events: BUDGET, jobs, is_canceled }, progress)?;
+    let Example { before, size, .. } = example;
+    // A command follows a finding, and its result keeps the verdict of that finding.
+    let scenario = if example.fails && followed_check(scenario).is_none() {
+        example.expecting(goal)
+    } else {
+        example.scenario
     };
-    let mut keys = keys_for_seed(scenario, seed, &[]).ok_or(ShrinkError::NotInText)?;
-    keep_requirements_of(goal, scenario, &mut keys);
     let mut notes = Vec::new();
-    if let Some(wait) = symptom.wait_without_faults() {
-        keys.retain(|key| key != "faults" && key != "chaos");
-        notes.push(format!(
-            "No fault causes this wait: the client waits for {} in a run without faults. The \
-             shrunk scenario therefore has no faults. To shrink a wait that a fault causes, ask \
-             for a longer wait.",
-            Duration::from_millis(wait.as_millis())
-        ));
-    }
-    let evaluate = |attempt: Attempt<'_>| {
-        // An earlier edition has other rules and defaults, so its failure could need another fix.
-        if followed_check(scenario).is_some() && attempt.scenario.edition != scenario.edition {
-            return (None, 0);
-        }
-        symptom.test(attempt)
-    };
-    let measure = |keys: Document| {
-        let candidate = resolve(&keys, scenario, &[]).ok()?;
-        Some((keys, evaluate(Attempt { seed, ..Attempt::new(&candidate) }).0?))
-    };
-    let start = original
-        .failed_at
-        .and_then(|failed_at| until_failure(&keys, scenario, failed_at))
-        .and_then(measure);
-    let start = start.or_else(|| measure(keys)).ok_or(ShrinkError::NotInText)?;
-    let before = original.events;
-    let mut runner = Runner::new(jobs, BUDGET);
-    runner.is_canceled = is_canceled;
-    let mut search = Search::new(scenario, start, &evaluate, runner, progress);
-    search.run();
-    if followed_check(scenario).is_some() || is_unrecovered(&search.best, scenario) {
-        search.end_faults();
-    }
-
-    let was_canceled = is_canceled();
-    let size = search.size();
-    let scenario = describe(search.best, scenario, seed, goal, &symptom);
-    if was_canceled {
+    if !example.is_complete {
         notes.push(
             "The search was stopped early, so this is the smallest scenario so far. To continue, \
              shrink that scenario."
                 .to_owned(),
         );
         return Ok(Shrunk { scenario, before, size, notes });
+    }
+    if matches!(goal, Goal::Waited(_)) && size.faults == 0 {
+        notes.push(
+            "No fault causes this wait, so the shrunk scenario has no faults. To shrink a wait that \
+             a fault causes, ask for a longer wait."
+                .to_owned(),
+        );
     }
     if scenario.chaos.is_some() {
         notes.push(
@@ -317,9 +282,7 @@ pub fn shrink_until(
                 .to_owned(),
         );
     }
-    for fault in
-        search.measurement.unused_faults.iter().filter_map(|index| scenario.faults.get(*index))
-    {
+    for fault in example.unused_faults.iter().filter_map(|index| scenario.faults.get(*index)) {
         notes.push(format!(
             "This fault has no measurable effect, but the failure did not occur without it: {}",
             fault.text
@@ -339,90 +302,10 @@ pub fn script_random_faults(scenario: &Scenario, seed: u64) -> Result<Scenario, 
         let mut keys =
             keys_for_seed(scenario, seed, &[]).filter(|_| matches_text_with_any_seed(scenario))?;
         set_expectation(&mut keys, &super::verdict::expectation::for_file(scenario));
-        let scripted =
-            scripted::with_scripted_faults(&keys, &resolve(&keys, scenario, &[]).ok()?, None)?;
+        let scripted = scripted::with_scripted_faults(&keys, &resolve(&keys, scenario, &[]).ok()?)?;
         resolve(&scripted, scenario, &scenario.for_seed(seed).topics).ok()
     };
     script().ok_or(ShrinkError::NotInText)
-}
-
-fn is_unrecovered(keys: &Document, original: &Scenario) -> bool {
-    resolve(keys, original, &[])
-        .is_ok_and(|it| Trial::new(&it).keep_trace(false).run(it.seed).verdict.is_unrecovered)
-}
-
-/// Removes the requirements that are not the goal, because a smaller run may not test them.
-fn keep_requirements_of(goal: &Goal, scenario: &Scenario, keys: &mut Document) {
-    let own = resolved(scenario).required().iter().filter(|it| Some(it.name) == goal.check());
-    let own = Vec::from_iter(own.map(ToString::to_string));
-    if own.is_empty() {
-        keys.remove("require");
-    } else {
-        keys.set("require", own);
-    }
-}
-
-/// Allows the other problems that fail the shrunk run, such as skipped records or a violation that
-/// only its recovery phase shows.
-fn allow_remaining_problems(scenario: &Scenario, expect: &mut Expectation) {
-    let scenario = &Scenario { expect: expect.clone(), ..scenario.clone() };
-    let verdict = Trial::new(scenario).keep_trace(false).run(scenario.seed).verdict;
-    let allowed: std::collections::BTreeSet<_> =
-        verdict.failures.iter().filter_map(super::verdict::FailureReason::allowance).collect();
-    expect.allow = allowed.into_iter().collect();
-    let violated = verdict
-        .failures
-        .iter()
-        .filter(|it| it.is_violated_check() && !requires(scenario, it.check));
-    expect.violated.extend(violated.map(|failure| failure.check.to_owned()));
-    expect.is_stated = !(expect.allow.is_empty() && expect.violated.is_empty());
-}
-
-/// Adds a name, a description and the expected result to the shrunk scenario.
-fn describe(
-    mut keys: Document,
-    original: &Scenario,
-    seed: u64,
-    goal: &Goal,
-    symptom: &Symptom,
-) -> Scenario {
-    let scenario = resolve(&keys, original, &[])
-        .expect("the smallest failing scenario has already been resolved and run");
-    // The expectation names the goal's check, so that `run` reports the violation even if no
-    // guarantee covers it.
-    let run_result = RunConfig {
-        forced_check: goal.check(),
-        keeps_client_summary: true,
-        recovers: symptom.recovers,
-    }
-    .run_to_end(&scenario, scenario.seed);
-    let violation = goal.check().and_then(|check| run_result.violation(check));
-    let name = match (goal, violation) {
-        (Goal::Twice, _) => "duplicates",
-        (Goal::Waited(_), _) => "a-long-wait",
-        (_, Some(violation)) => violation.name,
-        (Goal::Violated(rule), None) => rule,
-        (_, None) => "a-lost-record",
-    };
-    keys.set("name", name);
-    let violated = run_result.checks.iter().filter(|check| {
-        check.status == Status::Violated && check.decides && !requires(&scenario, check.name)
-    });
-    let violated: Vec<String> = violated.map(|check| check.name.to_owned()).collect();
-    let mut expect =
-        Expectation { is_stated: !violated.is_empty(), violated, ..Expectation::default() };
-    // The remaining problems are allowed, so that `run` passes for as long as it reproduces the
-    // failure.
-    allow_remaining_problems(&scenario, &mut expect);
-    set_expectation(&mut keys, &finding::keep_failing(original, seed, expect));
-    let undescribed = resolve(&keys, original, &[]);
-    let description = violation
-        .map(|violation| violation.detail.clone())
-        .or_else(|| symptom.describe(&run_result));
-    keys = keys.with_some("story", description);
-    // If the text exceeds the limits for a scenario description, return the scenario without a
-    // description.
-    resolve(&keys, original, &[]).or(undescribed).unwrap_or(scenario)
 }
 
 crate::former_names::aliases!(trial::shrink);

@@ -1,203 +1,300 @@
-//! The order in which the search tries its edits. The edits that save the most events come first,
-//! because they make every later candidate cheaper to test.
+//! The order in which the edits are tried.
+//!
+//! Each round first removes whatever the failure does not need, and then makes the rest readable. One
+//! accepted edit can make an earlier one possible, so the rounds repeat until nothing changes. The
+//! edits that save the most events come first, because they make every later run cheaper.
 
-use super::scripted::{RandomEvents, with_scripted_faults, with_scripted_sends};
-use super::search::{FEW_SEEDS, Search};
-use super::{cluster, edits};
-use crate::choice::{ChoiceKind, Pin};
-use crate::scenario::Document;
-use crate::scenario::internal::same_values;
-use crate::time::Duration;
+use std::ops::Range;
 
-/// The maximum number of passes over all edits. One successful edit can make another edit possible.
-const ROUNDS: usize = 5;
-/// The maximum number of pinned choices in the shrunk scenario. If reproducing the failure takes
-/// more pinned choices than this, the scenario keeps its seed and leaves randomness enabled. A long
-/// list of choices would not make the failure easier to understand.
-const PINS_MAX: usize = 8;
-/// The number of alternative seeds to try for each removal. A fault that is needed with one seed may
-/// be unnecessary with another seed.
-const OTHER_SEEDS: usize = 12;
+use super::edits::records::{self, OwnTexts, Values};
+use super::edits::{self, CLIENT_LISTS, cluster, faults, timeline};
+use super::reducer::Reducer;
+use super::same_failure::SameFailure;
+use super::scripted::with_scripted_faults;
+use super::timing::Pace;
+use crate::event::Event;
+use crate::scenario::internal::{same_values, seed_literal};
+use crate::scenario::{Document, Scenario};
+use crate::time::{Duration, Instant};
+
+pub(super) type ScenarioReducer<'a> = Reducer<'a, SameFailure<'a>>;
+
+/// The maximum number of rounds.
+const ROUNDS_MAX: usize = 6;
 /// The number of faults that are cheaper to test one by one than to select by their time.
 const FEW_FAULTS: usize = 6;
 /// The number of remaining faults that justify one more seed for a shorter run, and the most seeds.
 const FAULTS_PER_SEED: usize = 4;
 const SEEDS_MAX: usize = 40;
-/// The number of events above which a run has probably not shrunk as far as it can.
-const MANY_EVENTS: u64 = 4_000;
+/// The number of faults and records that a reader can follow. A larger scenario is worth the runs
+/// with other seeds.
+const READABLE: usize = 4;
+const OTHER_SEEDS: usize = 6;
+/// The lists of a scenario from which the failure may need no entry.
+const OPTIONAL_LISTS: [&str; 6] =
+    ["consumers", "producers", "topics", "admin", "clocks", "choices"];
 
-impl Search<'_> {
-    pub(super) fn run(&mut self) {
-        self.accept(self.best.clone(), self.measurement.clone());
-        self.script_faults();
-        self.end_sooner();
-        while self.best.count("faults") > FEW_FAULTS && self.start_later() {
-            self.end_sooner();
-        }
-        self.sweep(&edits::with_settings_in_tables);
-        for round in 0..ROUNDS {
-            let previous = self.best.clone();
-            self.remove();
-            if self.measurement.events > MANY_EVENTS {
-                // A failure that depends on random choices can usually be reproduced with fewer
-                // clients, but only with a different seed.
-                self.with_other_seeds(FEW_SEEDS, Self::remove);
-            }
-            // The scripted faults may reproduce the failure of a smaller run even if they did not
-            // reproduce the original failure.
-            self.script_faults();
-            if (round > 0 && same_values(&self.best, &previous)) || self.runner.is_stopped {
-                break;
-            }
-            // Without randomness, an edit is less likely to hide the failure by chance.
-            if self.disable_randomness() {
-                self.remove();
-            }
-            self.script_sends();
-            self.simplify();
-        }
-        self.try_other_seeds();
-        self.remove();
-        self.script_sends();
-        if self.disable_randomness() || self.pin_choices() {
-            self.remove();
-            self.simplify();
-        }
-        self.remove_unused_faults();
+pub(super) struct Passes<'a> {
+    pub reducer: ScenarioReducer<'a>,
+    pace: Pace,
+    own_texts: OwnTexts,
+}
+
+impl<'a> Passes<'a> {
+    pub fn new(reducer: ScenarioReducer<'a>, pace: Pace) -> Self {
+        Self { own_texts: OwnTexts::new(&reducer.best), reducer, pace }
     }
 
-    /// Tries the edits again with more seeds, once the scenario is small and fast to run.
-    fn try_other_seeds(&mut self) {
-        self.with_other_seeds(OTHER_SEEDS, |search| {
-            for list in edits::LISTS {
-                search.sweep(&|keys| edits::without_chunks(keys, list, 1));
+    pub fn run(&mut self) {
+        self.guess();
+        for _ in 0..ROUNDS_MAX {
+            let previous = self.keys();
+            self.remove();
+            self.make_readable();
+            if self.reducer.is_stopped || same_values(&self.reducer.best, &previous) {
+                return;
             }
-        });
-        self.with_other_seeds(FEW_SEEDS, |search| {
-            search.without_growth(|search| {
-                search.sweep(&edits::with_earlier_times);
-                search.sweep(&edits::with_shorter_gaps);
-            });
-            search.sweep(&cluster::with_smaller_sizes);
-            search.with_other_seeds(0, Self::remove);
-            search.sweep(&edits::without_values);
-        });
+        }
+    }
+
+    fn keys(&self) -> Document {
+        self.reducer.best.clone()
+    }
+
+    fn scenario(&self) -> Scenario {
+        let scenario = self.reducer.criterion.scenario(&self.reducer.best);
+        scenario.expect("the best scenario has already been resolved and run")
+    }
+
+    fn accept(&mut self, candidates: impl IntoIterator<Item = Document>) -> bool {
+        self.reducer.accept_first(candidates).is_some()
+    }
+
+    /// Applies an edit for as long as one of its candidates is accepted.
+    fn repeat(&mut self, edit: &dyn Fn(&Self) -> Vec<Document>) {
+        while self.accept(edit(self)) {}
+    }
+
+    /// Tries only the faults and the records that the diagnosis names. This often replaces dozens of
+    /// runs.
+    fn guess(&mut self) {
+        let explanation = self.reducer.evidence.run.explanation.clone();
+        let is_named = |at: Instant| explanation.times.contains(&at);
+        let shorter = self.pace.until_harm(&self.reducer).unwrap_or_else(|| self.keys());
+        let suspects =
+            faults::without(&shorter, &|_, at| at.is_some_and(|at| !is_named(Instant(at.0))));
+        let sends = Vec::from_iter(explanation.sends.iter().filter(|send| is_named(send.at)));
+        let scenario = self.scenario();
+        if let Some(listed) = records::listed(&suspects, &scenario, &sends, Values::Short)
+            && self.accept(plain_versions(&listed, &scenario))
+        {
+            return;
+        }
+        self.accept([suspects, shorter]);
     }
 
     fn remove(&mut self) {
-        self.end_sooner();
-        let clients = ["producers", "consumers"];
-        for list in clients {
-            if self.best.count("faults") > FEW_FAULTS {
-                self.sweep_halves(list, &edits::with_disabled_clients);
-            }
+        self.script_faults();
+        self.remove_early_faults();
+        self.remove_entries(0);
+        self.repeat(&|passes| edits::with_fewer_clients(&passes.reducer.best));
+        // Without randomness, an edit is less likely to hide the failure by chance. While the load
+        // still runs, some record is likely to meet the fault at the right moment again.
+        self.disable_randomness();
+        self.list_records();
+        self.remove_records(0);
+        self.slow_down_applications();
+        self.repeat(&|passes| {
+            cluster::with_fewer_brokers(&passes.reducer.best, &passes.scenario())
+        });
+        self.repeat(&|passes| faults::with_fewer_targets(&passes.reducer.best));
+        self.disable_randomness();
+        let best = &self.reducer.best;
+        if edits::has_randomness(best) && best.count("faults") + records::count(best) > READABLE {
+            // What is needed with one seed may be unnecessary with another.
+            self.remove_entries(OTHER_SEEDS);
+            self.remove_records(OTHER_SEEDS);
         }
-        for list in edits::LISTS {
-            // Remove large chunks first, because most of a chaos scenario is irrelevant to the
-            // failure.
-            self.sweep_halves(list, &edits::without_chunks);
-            if clients.contains(&list) {
-                self.sweep_halves(list, &edits::with_disabled_clients);
-            }
-        }
-        self.sweep(&cluster::with_fewer_brokers);
-        self.sweep(&cluster::with_smaller_sizes);
-        while !self.runner.is_stopped && self.end_sooner() {}
-        self.without_growth(Self::shorten);
-    }
-
-    fn end_sooner(&mut self) -> bool {
-        self.accept_first(&edits::with_shorter_duration(&self.best, self.measurement.failed_at))
-    }
-
-    /// Keeps only the faults shortly before the failure. The shorter run makes other random choices,
-    /// so it is also tried with other seeds.
-    fn start_later(&mut self) -> bool {
-        let duration = edits::time_of(&self.best, "duration").unwrap_or_default();
-        let windows = [16, 8, 4, 2].map(|part| Duration(duration.0 / part));
-        let later = windows.into_iter().filter_map(|it| edits::with_last_faults(&self.best, it));
-        let later = Vec::from_iter(later);
-        // The more faults remain, the more runs it would take to remove them one by one.
-        let seeds = (self.best.count("faults") / FAULTS_PER_SEED).clamp(1, SEEDS_MAX);
-        self.without_growth(|search| {
-            search.accept_first_with_seeds(&later, 1)
-                || search.accept_first_with_seeds(&later, seeds)
-        })
-    }
-
-    /// Tries the edits whose only purpose is to reduce the number of events.
-    fn shorten(&mut self) {
-        for edit in [edits::with_earlier_times, edits::with_shorter_gaps] {
-            while !self.runner.is_stopped && self.accept_first(&edit(&self.best)) {}
-        }
-        self.sweep(&edits::with_half_times);
-    }
-
-    fn simplify(&mut self) {
-        self.accept_first(&[edits::without_bounds(&self.best)]);
-        self.sweep(&edits::without_values);
-        self.sweep(&edits::with_simpler_values);
     }
 
     /// Replaces the run's random faults with equivalent scripted faults.
     fn script_faults(&mut self) {
-        let scenario =
-            self.best_scenario().filter(|it| it.chaos.is_some() && !self.runner.is_stopped);
-        let scripted = scenario.and_then(|it| with_scripted_faults(&self.best, &it, None));
-        self.accept_first(scripted.as_slice());
-    }
-
-    /// Replaces the generated records with a list, and removes those that the failure does not need.
-    fn script_sends(&mut self) {
-        let scenario = self.best_scenario().filter(|_| !self.runner.is_stopped);
-        let scripted = scenario.and_then(|it| with_scripted_sends(&self.best, &it));
-        self.accept_first(scripted.as_slice());
-        let most = self.best.tables("producers").map(|producer| producer.count("send")).max();
-        let mut size = most.unwrap_or(0).div_ceil(2);
-        while size > 0 {
-            self.sweep(&|keys| edits::without_sends(keys, size));
-            size /= 2;
+        if self.reducer.best.has("chaos") && !self.reducer.is_stopped {
+            self.accept(with_scripted_faults(&self.reducer.best, &self.scenario()));
         }
     }
 
-    /// Tries to disable randomness, which makes the run easier to understand. Returns whether it
-    /// did.
-    fn disable_randomness(&mut self) -> bool {
-        let plain = edits::without_randomness(&self.best);
-        let rotated = cluster::with_rotated_brokers(&plain);
-        self.has_randomness() && (self.accept_first(&[plain]) || self.accept_first(&rotated))
+    /// Keeps only the faults shortly before the failure. The shorter run makes other random choices,
+    /// so it is also tried with other seeds.
+    fn remove_early_faults(&mut self) {
+        while self.reducer.best.count("faults") > FEW_FAULTS {
+            self.accept(self.pace.until_harm(&self.reducer));
+            let keys = self.keys();
+            let duration = timeline::time_of(&keys, "duration").unwrap_or_default();
+            let windows = [16, 8, 4, 2].map(|part| Duration(duration.0 / part));
+            let later =
+                windows.iter().filter_map(|window| timeline::with_last_faults(&keys, *window));
+            let later = Vec::from_iter(later);
+            // The more faults remain, the more runs it would take to remove them one by one.
+            let seeds = (keys.count("faults") / FAULTS_PER_SEED).min(SEEDS_MAX);
+            let reseeded = later.iter().flat_map(|keys| with_other_seeds(keys.clone(), seeds));
+            if !self.accept(later.clone()) && !self.accept(reseeded) {
+                return;
+            }
+        }
     }
 
-    /// Disables randomness if the failure depends on only a few random choices, and pins those.
-    /// Returns whether it did.
-    fn pin_choices(&mut self) -> bool {
-        let is_needed = self.has_randomness() && !(self.runner.is_canceled)();
-        let Some(scenario) = self.best_scenario().filter(|_| is_needed) else { return false };
-        let with_randomness = (self.best.clone(), self.measurement.clone());
-        let choices = RandomEvents::collect(&scenario, None).choices;
-        let with_pins = |is_kept: fn(&&Pin) -> bool| {
-            let mut keys = edits::without_randomness(&with_randomness.0);
-            let pins = choices.iter().filter(is_kept).map(|pin| scenario.pin_text(pin));
-            keys.append("choices", pins.map(|pin| Document::from_entry("pin", pin)));
-            [keys]
-        };
-        // The placement of the replicas is often the only choice that matters.
-        if !self.accept_first(&with_pins(|pin| pin.kind == ChoiceKind::Placement))
-            && !self.accept_first(&with_pins(|_| true))
+    fn remove_entries(&mut self, other_seeds: usize) {
+        self.reducer.thin(&|keys| keys.count("faults"), &|keys, chunk| {
+            with_other_seeds(faults::without(keys, &|index, _| chunk.contains(&index)), other_seeds)
+        });
+        for list in OPTIONAL_LISTS {
+            self.reducer.thin(&|keys| keys.count(list), &|keys, chunk| {
+                with_other_seeds(edits::without_entries(keys, list, chunk), other_seeds)
+            });
+        }
+    }
+
+    /// Removes the records and the other calls that each client's table lists.
+    fn remove_records(&mut self, other_seeds: usize) {
+        for (list, calls) in
+            CLIENT_LISTS.into_iter().flat_map(|list| [(list, "send"), (list, "do")])
         {
-            return false;
+            for index in 0..self.reducer.best.count(list) {
+                let count =
+                    |keys: &Document| keys.tables(list).nth(index).map_or(0, |it| it.count(calls));
+                let without = |keys: &Document, chunk: Range<usize>| {
+                    let remove = |client: &mut Document| {
+                        *client = edits::without_entries(client, calls, chunk);
+                    };
+                    with_other_seeds(edits::with_table(keys, (list, index), remove), other_seeds)
+                };
+                self.reducer.thin(&count, &without);
+            }
         }
-        let mut size = self.best.count("choices") / 2;
-        while size > 0 {
-            self.sweep(&|keys| edits::without_chunks(keys, "choices", size));
-            // Each remaining chunk contains a choice that the failure needs.
-            let is_hopeless = self.best.count("choices").div_ceil(size) > PINS_MAX;
-            size = if is_hopeless { 0 } else { size / 2 };
-        }
-        let has_few = self.best.count("choices") <= PINS_MAX;
-        if !has_few {
-            self.set_best(with_randomness);
-        }
-        has_few
     }
+
+    fn disable_randomness(&mut self) {
+        if edits::has_randomness(&self.reducer.best) {
+            let plain = plain_versions(&self.reducer.best, &self.scenario());
+            if !self.accept(plain.clone()) {
+                let adjusted = plain.iter().flat_map(timeline::with_closer_send);
+                self.accept(adjusted);
+            }
+        }
+    }
+
+    /// Replaces each load with a list of its records. A load that is too large for that is reduced
+    /// until it fits.
+    fn list_records(&mut self) {
+        while records::has_load(&self.reducer.best) {
+            let (keys, scenario) = (self.keys(), self.scenario());
+            let explanation = self.reducer.evidence.run.explanation.clone();
+            let end = Instant(scenario.duration.0);
+            let all = Vec::from_iter(explanation.sends.iter().filter(|send| send.at < end));
+            let mut named: Vec<&Event> = all.clone();
+            named.retain(|send| explanation.times.contains(&send.at));
+            let lists = [(&named, Values::Short), (&all, Values::Short), (&all, Values::Padded)];
+            let listed = lists
+                .into_iter()
+                .filter_map(|(sends, values)| records::listed(&keys, &scenario, sends, values));
+            if !self.accept(listed) && !self.accept(records::with_smaller_load(&keys)) {
+                return;
+            }
+        }
+    }
+
+    /// Gives an application more time per record, if that removes records. Only a fix can show that
+    /// the slower application has not failed for a new reason.
+    fn slow_down_applications(&mut self) {
+        let before = records::count(&self.reducer.best);
+        if before <= 1 || self.reducer.criterion.fix().is_none() {
+            return;
+        }
+        for slower in records::with_slower_processing(&self.reducer.best) {
+            let unchanged = self.reducer.snapshot();
+            if self.accept([slower]) {
+                self.remove_records(0);
+                if records::count(&self.reducer.best) < before {
+                    return;
+                }
+                self.reducer.restore(unchanged);
+            }
+        }
+    }
+
+    fn make_readable(&mut self) {
+        self.pace.include_harm(&mut self.reducer);
+        self.pace.round_times(&mut self.reducer);
+        let keys = self.keys();
+        self.accept([1, 2].map(|digits| faults::with_round_severity(&keys, digits)));
+        let keys = self.keys();
+        self.accept([1, 2].map(|digits| records::with_round_timestamps(&keys, digits)));
+        self.name_records();
+        self.remove_bounds();
+        self.remove_expectations();
+    }
+
+    fn name_records(&mut self) {
+        let keys = self.keys();
+        for values in [Values::Short, Values::Padded] {
+            let named = self.own_texts.with_named_values(&keys, values);
+            if same_values(&named, &keys) || self.accept([named]) {
+                break;
+            }
+        }
+        for key in self.own_texts.unnamed_keys(&keys) {
+            // The first name may belong to a partition that another broker leads.
+            let named = records::with_named_key(&self.reducer.best, &key);
+            let brokers = self.scenario().cluster.brokers.into();
+            let moved = named.first().map(|first| cluster::with_rotated_brokers(first, brokers));
+            self.accept(moved.into_iter().flatten().chain(named));
+        }
+    }
+
+    /// Removes `bounded` if it has not affected the run. Otherwise, the faults could exceed what Kafka
+    /// tolerates.
+    fn remove_bounds(&mut self) {
+        let (bounded, events) = (self.reducer.snapshot(), self.reducer.evidence.run.events);
+        if self.accept([faults::without_bounds(&self.reducer.best)])
+            && self.reducer.evidence.run.events != events
+            && self.reducer.criterion.fix().is_none()
+        {
+            self.reducer.restore(bounded);
+        }
+    }
+
+    /// Removes the parts of `[expect]` that concern problems which the small run does not have.
+    fn remove_expectations(&mut self) {
+        self.repeat(&|passes| {
+            let keys = &passes.reducer.best;
+            let expect = keys.table("expect").unwrap_or_default();
+            let mut candidates = Vec::new();
+            for list in ["allow", "may-violate", "holds"] {
+                for index in 0..expect.count(list) {
+                    let rest = edits::without_indexes(&expect, list, &[index]);
+                    let mut smaller = keys.clone().with("expect", rest.clone());
+                    smaller.retain(|key| key != "expect" || rest.keys().next().is_some());
+                    candidates.push(smaller);
+                }
+            }
+            candidates
+        });
+    }
+}
+
+/// Returns the scenario without randomness. The replicas are then placed differently, so the faults
+/// are also tried on the other brokers.
+fn plain_versions(keys: &Document, scenario: &Scenario) -> Vec<Document> {
+    let plain = edits::without_randomness(keys);
+    let rotated = cluster::with_rotated_brokers(&plain, scenario.cluster.brokers.into());
+    let is_placed_at_random = edits::has_randomness(keys);
+    [plain].into_iter().chain(rotated.into_iter().filter(|_| is_placed_at_random)).collect()
+}
+
+/// Returns the scenario itself, followed by `count` copies with other seeds if it has randomness.
+fn with_other_seeds(keys: Document, count: usize) -> Vec<Document> {
+    let seeds = (1..=count as u64).filter(|_| edits::has_randomness(&keys));
+    let others = Vec::from_iter(seeds.map(|seed| keys.clone().with("seed", seed_literal(seed))));
+    [vec![keys], others].concat()
 }

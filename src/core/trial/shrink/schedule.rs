@@ -5,10 +5,10 @@
 
 use std::sync::Arc;
 
-use super::edits::truncate_at;
+use super::edits::timeline::time_of;
 use super::start::keys_for_seed;
 use crate::ids::{PartitionIndex, ProcessId};
-use crate::scenario::fault_kinds::{duration_key, missing_duration_key};
+use crate::scenario::fault_kinds::{Ending, FaultKind, duration_key, missing_duration_key};
 use crate::scenario::internal::{self, resolve};
 use crate::scenario::{Document, Scenario};
 use crate::sorted::SortedMap;
@@ -135,13 +135,60 @@ pub(in crate::trial) fn with_failed_property(
     Some(scenario.copy_edits_to(with_story.or_else(|| replay_of(scenario, &keys))?))
 }
 
-/// Returns the scenario without anything that follows `end`.
-pub(in crate::trial) fn ending_at(scenario: &Scenario, end: Duration) -> Option<Scenario> {
-    replay_of(scenario, &truncate_at(&internal::keys(scenario)?, end))
+/// Describes a run that has stopped at `end`, so a fault that was still active then never ends.
+pub(super) fn truncate_at(keys: &Document, end: Duration) -> Document {
+    let mut shortened = keys.clone().with("duration", end);
+    for list in ["faults", "admin"] {
+        let in_time =
+            keys.tables(list).filter(|table| time_of(table, "at").is_none_or(|at| at < end));
+        shortened.set_list(list, in_time.collect());
+    }
+    shortened.edit_tables("faults", |fault| remove_late_ending(fault, end));
+    for list in ["producers", "consumers"] {
+        shortened.edit_tables(list, |client| end_client_at(client, end));
+    }
+    let clamp = |table: &mut Document| {
+        if time_of(table, "until").is_some_and(|until| until > end) {
+            table.set("until", end);
+        }
+    };
+    shortened.edit_existing_table("chaos", clamp);
+    shortened.edit_tables("producers", |producer| producer.edit_existing_table("load", clamp));
+    shortened
 }
 
-pub(in crate::trial) fn with_first_faults(scenario: &Scenario, count: usize) -> Option<Scenario> {
-    let mut keys = internal::keys(scenario)?;
-    keys.set_list("faults", keys.tables("faults").take(count).collect());
-    replay_of(scenario, &keys)
+fn remove_late_ending(fault: &mut Document, end: Duration) {
+    let start = time_of(fault, "at").unwrap_or_default();
+    for key in Ending::KEYS {
+        if time_of(fault, key).is_some_and(|after| start.plus(after) >= end) {
+            fault.remove(key);
+            // Except for a crash or a clock jump, a fault that never ends requires `heal =
+            // "never"`.
+            let ending = FaultKind::from_document(fault).map(|kind| kind.ending);
+            if !matches!(ending, Some(Ending::Restart | Ending::Undo)) {
+                fault.set("heal", "never");
+            }
+        }
+    }
+}
+
+/// Removes the parts of a client's table that would start at or after `end`.
+fn end_client_at(client: &mut Document, end: Duration) {
+    let is_late = |table: &Document, key| time_of(table, key).is_some_and(|at| at >= end);
+    if is_late(client, "start") {
+        client.retain(|key| {
+            ["id", "number", "count", "topic", "topics", "pattern", "assign", "group"]
+                .contains(&key)
+        });
+        return client.set("disabled", true);
+    }
+    if is_late(client, "stop") {
+        client.remove("stop");
+    }
+    if client.table("load").is_some_and(|load| is_late(&load, "from")) {
+        client.remove("load");
+    }
+    for list in ["send", "do"] {
+        client.retain_tables(list, |entry| !is_late(entry, "at"));
+    }
 }

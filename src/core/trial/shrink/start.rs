@@ -1,11 +1,21 @@
-//! Selects the keys from which shrinking starts.
+//! Writes a run as a scenario that needs no options, from which shrinking starts.
 
-use super::edits::{end_after, time_of};
+use super::Goal;
+use super::edits::timeline::time_of;
+use super::edits::without_indexes;
 use super::scripted::with_scripted_faults;
+use crate::check::check_info;
 use crate::config::Variants;
-use crate::scenario::internal::{self, resolve, seed_literal};
-use crate::scenario::{Document, Scenario};
-use crate::time::Duration;
+use crate::revisions::run_revision;
+use crate::scenario::internal::{
+    self, resolve, resolved, seed_literal, set_expectation, with_setting,
+};
+use crate::scenario::{Document, Expectation, Literal, Scenario};
+use crate::trial::batch::COUNTS;
+use crate::trial::verdict::expectation::{allowances, for_file};
+
+/// The tables that mean the same whether they are empty or missing.
+const OPTIONAL_TABLES: [&str; 4] = ["config", "variants", "network", "disk"];
 
 /// The keys that only describe or evaluate a run and do not affect its events.
 const DESCRIPTIVE_KEYS: [&str; 9] =
@@ -44,15 +54,103 @@ pub(super) fn keys_for_seed(scenario: &Scenario, seed: u64, kept: &[&str]) -> Op
     Some(if is_unused { shorter } else { keys })
 }
 
-/// Returns keys with scripted instead of random faults, whose run ends soon after `failed_at`.
-pub(super) fn until_failure(
-    keys: &Document,
-    original: &Scenario,
-    failed_at: Duration,
-) -> Option<Document> {
-    let end = end_after(failed_at);
-    time_of(keys, "duration").filter(|duration| end < *duration && keys.has("chaos"))?;
-    with_scripted_faults(keys, &resolve(keys, original, &[]).ok()?, Some(end))
+/// Returns the versions of a run from which shrinking can start, with the most readable one first.
+/// Without a goal, they keep all requirements of the scenario.
+pub(super) fn starts<'a>(
+    scenario: &'a Scenario,
+    seed: u64,
+    goal: Option<&Goal>,
+) -> Option<impl Iterator<Item = Document> + 'a> {
+    let mut keys = keys_for_seed(scenario, seed, &["services", "expect"])?;
+    keys.set("revision", run_revision(scenario));
+    remove_empty_tables(&mut keys);
+    // The default would follow a change of the duration.
+    let duration = time_of(&keys, "duration")?;
+    keys.edit_tables("producers", |producer| {
+        producer.edit_existing_table("load", |load| load.set_default("until", duration));
+    });
+    let mut versions = vec![keys.clone()];
+    if let Some(goal) = goal {
+        keep_requirements_of(goal, scenario, &mut keys);
+        versions = expectations(goal, scenario)
+            .iter()
+            .map(|expectation| {
+                let mut keys = keys.clone();
+                set_expectation(&mut keys, expectation);
+                keys
+            })
+            .collect();
+    }
+    let scripted = |keys: &Document| match keys.has("chaos") {
+        true => with_scripted_faults(keys, &resolve(keys, scenario, &scenario.topics).ok()?),
+        false => Some(keys.clone()),
+    };
+    let readable = versions.clone().into_iter();
+    let readable =
+        readable.filter_map(move |keys| scripted(&with_settings_in_tables(&keys, scenario)));
+    Some(readable.chain(versions))
+}
+
+fn remove_empty_tables(table: &mut Document) {
+    for (key, value) in table.clone().entries() {
+        if value.to_document().is_some_and(|inner| inner.keys().next().is_none()) {
+            table.retain(|own| own != key || !OPTIONAL_TABLES.contains(&key));
+        }
+        table.edit_existing_table(key, remove_empty_tables);
+        table.edit_tables(key, remove_empty_tables);
+    }
+}
+
+/// Moves each `[[vary]]` entry into the table that it sets, where a reader expects it. An entry stays
+/// if no table can express it, such as a setting for one of several clients.
+fn with_settings_in_tables(keys: &Document, original: &Scenario) -> Document {
+    let mut moved = keys.clone();
+    let mut position = 0;
+    for entry in keys.tables("vary") {
+        let values = entry.list("values");
+        let text = values.first().and_then(Literal::as_str).unwrap_or_default();
+        let is_plain = text.parse::<bool>().is_ok() || text.parse::<f64>().is_ok();
+        let typed = is_plain.then(|| Literal::parse(text, "--set").ok()).flatten();
+        let rest = without_indexes(&moved, "vary", &[position]);
+        let setting = entry.string("setting").unwrap_or_default();
+        let written = typed.into_iter().chain([text.into()]);
+        let mut written = written.filter_map(|value| with_setting(&rest, setting, &value));
+        match written.find(|keys| resolve(keys, original, &[]).is_ok()) {
+            Some(keys) => moved = keys,
+            None => position += 1,
+        }
+    }
+    moved
+}
+
+/// Removes the requirements that are not the goal, because a smaller run may not test them.
+fn keep_requirements_of(goal: &Goal, scenario: &Scenario, keys: &mut Document) {
+    let required = resolved(scenario).required().iter();
+    let own = required.filter(|guarantee| Some(guarantee.name) == goal.check());
+    keys.set_list("require", own.map(ToString::to_string).collect());
+}
+
+/// Returns the scenario's expectation without what it demands or predicts besides the goal. Some
+/// checks apply only if an expectation lists them, so a second result lists the goal's check.
+fn expectations(goal: &Goal, scenario: &Scenario) -> Vec<Expectation> {
+    let mut own = for_file(scenario);
+    own.allow = allowances(&own);
+    own.allow.sort_unstable();
+    own.allow.dedup();
+    let is_goal = |check: &str| Some(check) == goal.check();
+    own.holds.retain(|check| is_goal(check));
+    own.may_violate.extend(own.violated.extract_if(.., |check| !is_goal(check)));
+    own.counts.retain(|_| is_goal(COUNTS));
+    own.is_stated = false;
+    own.is_stated = own != Expectation::default();
+    let mut expectations = vec![own.clone()];
+    if let Some(check) = goal.check().filter(|check| check_info(check).is_some())
+        && !own.listed_checks().contains(check)
+    {
+        own.may_violate.push(check.to_owned());
+        expectations.push(Expectation { is_stated: true, ..own });
+    }
+    expectations
 }
 
 /// Adds a setting. A switch for an older Kafka behavior goes into `[variants]`, and any other

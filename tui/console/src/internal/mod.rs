@@ -8,6 +8,8 @@ use tribunal_core::{Scenario, time::Instant, trace::Trace};
 
 pub use self::wrap::wrap_words;
 #[cfg(not(target_family = "wasm"))]
+pub use crate::example::describe_size;
+#[cfg(not(target_family = "wasm"))]
 pub use crate::guarantees::{RequireOption, guarantee_list};
 #[cfg(not(target_family = "wasm"))]
 pub use crate::replay::{
@@ -17,6 +19,8 @@ pub use crate::replay::{
 pub use crate::run::incident_report::IncidentReport;
 #[cfg(not(target_family = "wasm"))]
 pub use crate::run::run_report::Report;
+#[cfg(not(target_family = "wasm"))]
+pub use crate::search::{failures::Failures, layout::print_search};
 
 /// Exports the part of a run between two times for Perfetto, with the reasons of its waits.
 #[must_use]

@@ -46,6 +46,11 @@ impl Page {
         }
     }
 
+    /// Adds an indented command with a label such as `Watch`.
+    pub fn labeled_command(&mut self, label: &str, command: &str) {
+        self.command(Rank::Required, &format!("  {label:<9}"), command);
+    }
+
     /// Adds rows of an incident's report.
     pub fn report(&mut self, rows: &[ReportRow]) {
         for row in rows {

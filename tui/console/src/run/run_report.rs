@@ -4,10 +4,11 @@ use tribunal_core::check::{CheckResult, Status, check_info};
 use tribunal_core::config::Profile;
 use tribunal_core::event::counted;
 use tribunal_core::ids::Step;
-use tribunal_core::internal::{Guarantee, deciding_check, fingerprint};
+use tribunal_core::internal::{
+    Guarantee, deciding_check, failure_to_shrink, fingerprint, run_digest,
+};
 use tribunal_core::scenario::internal::nearest_expectation;
 use tribunal_core::scenario::{MUSEUM, Omissions, Scenario, ScenarioKind, embedded};
-use tribunal_core::trace::fingerprint::RunDigest;
 use tribunal_core::trace::fold::{self, CollapsedEvents, Part};
 use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
 use tribunal_core::trace::narration::line::line;
@@ -15,6 +16,7 @@ use tribunal_core::trace::narration::timeline;
 use tribunal_core::trace::{PROGRAM, Trace};
 use tribunal_core::trial::Outcome;
 use tribunal_core::trial::diagnosis::Diagnosis;
+use tribunal_core::trial::explore::Plan;
 use tribunal_core::trial::verdict::Standing;
 
 use super::incident_report::{Budget, IncidentReport};
@@ -23,7 +25,7 @@ use super::printer::{Color, Printer};
 use super::region_latency::RegionLatencies;
 use crate::problem::Problem;
 use crate::verdict::{add_conclusion, add_outcome, add_warnings};
-use crate::{output, verdict};
+use crate::{example, output, verdict};
 use tribunal_core::internal::{Label, step_rows};
 
 /// The events that the long report lists.
@@ -103,11 +105,11 @@ impl Report<'_> {
             }
         }
         if let Some(run) = deciding.and(self.run.as_ref()) {
-            let digest = RunDigest::from_events(&trace.events);
-            let fingerprint = fingerprint(scenario, outcome.seed, digest)
-                .with_check(deciding_check(&outcome.verdict));
-            let command = run.with_fingerprint(fingerprint).command(Verb::Watch);
-            page.command(Rank::Required, "  Watch    ", &command.to_string());
+            let check = deciding_check(&outcome.verdict);
+            let fingerprint = fingerprint(scenario, outcome.seed, run_digest(scenario, outcome));
+            let run = run.with_fingerprint(fingerprint.with_check(check));
+            page.labeled_command("Watch", &run.command(Verb::Watch).to_string());
+            self.offer_example(&mut page, &run, budget > 0);
         }
         page.blank();
         report.add_rest(&mut page, report.main_incident());
@@ -125,6 +127,22 @@ impl Report<'_> {
         add_outcome(&mut page, &outcome.verdict);
         add_conclusion(&mut page, &outcome.verdict);
         page.print(self.printer, true)
+    }
+
+    /// Adds the command for the small example of a failing seed. If that example is not saved, the
+    /// command finds it.
+    fn offer_example(&self, page: &mut Page, run: &RunReference, may_rerun: bool) {
+        let Self { scenario, outcome, .. } = self;
+        let is_seed = scenario.chaos.is_some() || run.seed.is_some();
+        let check = failure_to_shrink(scenario, &outcome.verdict.findings());
+        let Some(check) = check.filter(|_| is_seed && run.finding().is_some()) else { return };
+        let jobs = Plan::from_seeds(0..0).jobs;
+        let found = may_rerun.then(|| example::find(scenario, outcome.seed, check, jobs)).flatten();
+        let command = match found.map(|found| example::save(&found, check)) {
+            Some(Ok(saved)) => saved.command(Verb::Run),
+            _ => run.command(Verb::Shrink),
+        };
+        page.labeled_command("Example", &command.to_string());
     }
 
     /// Prints the events with their steps and causes, the table of checks and the details of each

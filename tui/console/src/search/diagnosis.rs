@@ -1,22 +1,37 @@
-//! Explains one failure after a search has ended. A fix is printed only if the same search passes
-//! with it.
+//! Explains one failure after a search has ended, with its small example or else with its full run.
+//! A change is called a fix only if the same search passes with it.
+
+use std::io;
 
 use serde_json::{Value, json};
-use tribunal_core::internal::{Report, Row, failure_named, test_with_search};
+use tribunal_core::event::counted;
+use tribunal_core::internal::{Example, Report, Row, failure_named, test_with_search};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::scenario::internal::following;
 use tribunal_core::time::Duration;
-use tribunal_core::trial::batch::Batch;
+use tribunal_core::trace::internal::{RunReference, Verb};
+use tribunal_core::trial::batch::{Batch, Failure};
 use tribunal_core::trial::diagnosis::{Diagnosis, Experiments, Incident, Remedy};
 use tribunal_serve::json::incident_json;
 
+use super::failures::Failures;
+use crate::example;
 use crate::problem::Problem;
 use crate::run::incident_report::Budget;
 use crate::run::page::{Page, Rank};
-use crate::run::printer::Printer;
+use crate::run::printer::{Color, Printer};
 
 /// The number of events of the largest search that is repeated with a fix.
 const REPEATED_MAX: u64 = 10_000_000;
+
+/// A search that has failed, and that can be repeated with a remedy.
+pub(super) struct FailedSearch<'a> {
+    pub events: u64,
+    /// The number of seeds, or `None` for an exhaustive search, whose size depends on the settings.
+    pub seeds: Option<u64>,
+    /// Returns whether the search passes with a remedy.
+    pub passes: &'a dyn Fn(&Remedy) -> bool,
+}
 
 #[derive(Debug)]
 pub struct SeedIncident {
@@ -29,13 +44,18 @@ pub struct SeedIncident {
     matches_failure: bool,
 }
 
+/// Returns the failure that the report of a search explains. A failure of the search as a whole, such
+/// as a fault that never fired, belongs to no run.
+pub(super) fn leading_failure<'a>(scenario: &Scenario, batch: &'a Batch) -> Option<&'a Failure> {
+    let failure = Failures::all(Some(scenario), batch).distinct.first()?.shortest;
+    batch.lengths.contains_key(&failure.seed).then_some(failure)
+}
+
 impl SeedIncident {
     /// Diagnoses the first failing run that the report names. Returns `None` if no run failed, or
     /// if that run has no incident.
     pub fn from_batch(scenario: &Scenario, batch: &Batch) -> Option<Self> {
-        let failure = super::report::ordered_kinds(batch).first()?.shortest;
-        // A failure of the search as a whole, such as a fault that never fired, belongs to no run.
-        batch.lengths.get(&failure.seed)?;
+        let failure = leading_failure(scenario, batch)?;
         Self::from_seed(scenario, failure.seed, failure.check)
     }
 
@@ -53,16 +73,21 @@ impl SeedIncident {
         })
     }
 
-    /// Looks for a fix. The search had `events` events, and `passes` repeats it with a remedy.
-    pub(super) fn tested(mut self, events: u64, passes: &dyn Fn(&Remedy) -> bool) -> Self {
+    /// Looks for a fix, with at most as many events as the search had.
+    pub(super) fn tested(mut self, search: &FailedSearch<'_>) -> Self {
+        let FailedSearch { events, passes, .. } = *search;
         if self.matches_failure && self.incident.fix.is_some() && events <= REPEATED_MAX {
             let budget =
                 Budget::Default(Duration::ZERO).events(&self.scenario, &self.diagnosis, events);
             let mut experiments =
                 Experiments::new(&self.scenario, &self.diagnosis, budget.min(events));
-            test_with_search(&mut experiments, &mut self.incident, passes);
+            test_with_search(&mut experiments, &mut self.incident, Some(passes));
         }
         self
+    }
+
+    pub(super) fn scenario(&self) -> &Scenario {
+        &self.scenario
     }
 
     /// Returns the cause of the failure, if the incident is one of its symptoms.
@@ -101,4 +126,85 @@ impl SeedIncident {
             }
         }
     }
+}
+
+/// The small example with which a search answers.
+pub struct ExplainedExample {
+    example: Example,
+    /// The rows about the example's incident, unless the diagnosis has none for the failure.
+    report: Option<Report>,
+    saved: io::Result<RunReference>,
+}
+
+impl ExplainedExample {
+    /// Reduces the run of `failure`, saves the result and confirms its fix. Returns `None` if the run
+    /// cannot be reduced.
+    pub(super) fn new(
+        scenario: &Scenario,
+        failure: &Failure,
+        jobs: usize,
+        search: &FailedSearch<'_>,
+    ) -> Option<Self> {
+        let example = example::find(scenario, failure.seed, failure.check, jobs)?;
+        let saved = example::save(&example, failure.check);
+        let diagnosed =
+            SeedIncident::from_seed(&example.scenario, example.scenario.seed, failure.check);
+        let report = diagnosed.filter(|diagnosed| diagnosed.matches_failure).map(|diagnosed| {
+            let incident = test_example(diagnosed, example.fix.as_ref(), search);
+            Report::for_search(&incident, search.seeds)
+        });
+        Some(Self { example, report, saved })
+    }
+
+    pub(super) fn add_to(&self, page: &mut Page) {
+        let Example { size, effect, scenario, .. } = &self.example;
+        let heading = match size.faults {
+            0 => format!("No fault is needed to {effect}:"),
+            1 => format!("One fault is enough to {effect}:"),
+            count => format!("{} are enough to {effect}:", counted(count, "fault")),
+        };
+        page.row(Rank::Required, Color::Bad, "", &heading);
+        match &self.report {
+            Some(Report { steps, cause, remedy, .. }) => {
+                [steps, cause, remedy].into_iter().for_each(|rows| page.report(rows));
+            }
+            None => page.labeled(Rank::Required, "Problem", &scenario.story),
+        }
+        if !self.example.is_complete {
+            let note = "The reduction was stopped early. To continue it, use tribunal shrink.";
+            page.labeled(Rank::Required, "Note", note);
+        }
+        match &self.saved {
+            Ok(run) => page.labeled_command("Watch", &run.command(Verb::Watch).to_string()),
+            Err(error) => page.labeled(Rank::Required, "Note", &example::not_saved(error)),
+        }
+    }
+}
+
+/// Tests the cause and the remedies of an example, and repeats the search with its fix.
+fn test_example(
+    diagnosed: SeedIncident,
+    full_fix: Option<&Remedy>,
+    search: &FailedSearch<'_>,
+) -> Incident {
+    let SeedIncident { scenario, diagnosis, mut incident, .. } = diagnosed;
+    let passes = Some(search.passes).filter(|_| search.events <= REPEATED_MAX);
+    let budget = if crate::shutdown::is_requested() { 0 } else { Experiments::DEFAULT_BUDGET / 2 };
+    test_with_search(&mut Experiments::new(&scenario, &diagnosis, budget), &mut incident, passes);
+    let (Some(passes), Some(fix)) = (passes, &mut incident.fix) else { return incident };
+    if fix.passes_search.is_none() && fix.seeds > 0 && !fix.only_shortens {
+        fix.passes_search = Some(passes(fix));
+    }
+    // The example may lack some of the clients that need the change.
+    if let Some(wider) = full_fix.filter(|wider| wider.settings != fix.settings)
+        && fix.passes_search == Some(false)
+        && passes(wider)
+    {
+        *fix = wider.clone();
+        (fix.seeds, fix.passes_search) = (1, Some(true));
+    }
+    if crate::shutdown::is_requested() {
+        fix.passes_search = fix.passes_search.filter(|passes| *passes);
+    }
+    incident
 }

@@ -1,24 +1,19 @@
 //! Formats the results of one search, or of several merged searches, as text.
 
 use tribunal_core::Verdict;
-use tribunal_core::check::{CheckId, Harm};
 use tribunal_core::event::counted;
-use tribunal_core::internal::{Guarantee, GuaranteeStatus, GuaranteeTotals};
-use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
-use tribunal_core::trial::batch::{Batch, Failure, FailureKind, Kind};
+use tribunal_core::trial::batch::Batch;
 
 use super::commands::ReplayCommands;
 use super::diagnosis::SeedIncident;
-use crate::guarantees::add_line;
+use super::failures::Failures;
+use super::layout::{Explanation, FailureList, print_search};
 use crate::output::line;
 use crate::problem::Problem;
 use crate::run::page::{Page, Rank};
 use crate::run::printer::{Color, Printer};
 use crate::verdict;
-
-/// The number of failing runs that the default report describes.
-const RUNS_MAX: usize = 4;
 
 /// The scenario and the options of a search, in the form in which a results file stores them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +56,11 @@ impl SearchReport<'_> {
 
     /// Like [`SearchReport::print`], but takes the replay commands from `rerun`.
     pub fn print_with(&self, rerun: &ReplayCommands) -> Result<(), Problem> {
-        self.page(rerun, None, true).print(&Printer::stdout(), false)
+        let (batch, failures) = (self.batch, &Failures::all(None, self.batch));
+        let list = FailureList { batch, commands: rerun, failures, explanation: Explanation::None };
+        let mut page = list.page(true);
+        self.add_totals(&mut page, rerun, true);
+        page.print(&Printer::stdout(), false)
     }
 
     /// Prints the distinct failures, one line of totals and the verdict. A long report adds the
@@ -73,15 +72,12 @@ impl SearchReport<'_> {
         verdict: &Verdict,
         is_long: bool,
     ) -> Result<(), Problem> {
-        let mut page = self.page(rerun, incident, is_long);
-        verdict::add_warnings(&mut page, verdict, !is_long);
-        self.add_outcome(&mut page);
-        verdict::add_conclusion(&mut page, verdict);
-        page.print(&Printer::stdout(), !is_long && !self.has_marks)
+        let failures = Failures::all(incident.map(SeedIncident::scenario), self.batch);
+        print_search(self, rerun, (&failures, incident.into()), verdict, is_long)
     }
 
     /// Adds the lines for the records and the recovery, unless the results predate them.
-    fn add_outcome(&self, page: &mut Page) {
+    pub(super) fn add_outcome(&self, page: &mut Page) {
         let runs = self.batch.run_counts();
         if runs.recovered + runs.stuck == 0 {
             return;
@@ -94,15 +90,14 @@ impl SearchReport<'_> {
         verdict::add_outcome_lines(page, &runs.records, &recovery);
     }
 
-    fn page(&self, rerun: &ReplayCommands, incident: Option<&SeedIncident>, is_long: bool) -> Page {
-        let (batch, mut page) = (self.batch, Page::default());
-        self.add_failures(&mut page, rerun, incident, is_long);
-        self.add_guarantees(&mut page, rerun, incident);
+    /// Adds what follows the failures.
+    pub(super) fn add_totals(&self, page: &mut Page, rerun: &ReplayCommands, is_long: bool) {
+        let batch = self.batch;
         if let Some(summary) = rerun.host_comparison.summary() {
             page.row(Rank::Required, Color::Faint, "", &summary);
         }
         if is_long || batch.failures.is_empty() {
-            self.add_examples(&mut page, rerun, is_long);
+            self.add_examples(page, rerun, is_long);
         }
         for note in batch.little_work_notes() {
             page.row(Rank::Required, Color::Warning, "! ", &note);
@@ -142,79 +137,6 @@ impl SearchReport<'_> {
             batch
                 .unreached()
                 .for_each(|it| add(format!("    never  {:40}  {}", it.label, it.text)));
-        }
-        page
-    }
-
-    /// Adds the shortest run for each kind of failure. One bug often violates several checks in the
-    /// same run, so a short report describes each run once.
-    fn add_failures(
-        &self,
-        page: &mut Page,
-        rerun: &ReplayCommands,
-        incident: Option<&SeedIncident>,
-        is_long: bool,
-    ) {
-        let (mut seeds, mut omitted) = (Vec::new(), 0_usize);
-        for kind in ordered_kinds(self.batch).into_iter().filter(|it| is_long || !is_guarantee(it))
-        {
-            let Failure { seed, check, detail } = kind.shortest;
-            if !is_long && (seeds.contains(seed) || seeds.len() == RUNS_MAX) {
-                omitted += 1;
-                continue;
-            }
-            let count = counted(kind.count, "seed");
-            let heading = match kind.kind {
-                _ if !self.batch.lengths.contains_key(seed) => {
-                    format!("{check} failed in every run")
-                }
-                None | Some(FailureKind::Violation(_) | FailureKind::WrongCount(_)) => {
-                    format!("{check} was violated with {count}")
-                }
-                Some(_) => format!("{count} had the problem `{check}`"),
-            };
-            page.row(Rank::Required, Color::Bad, "✗ ", &format!("{heading}: {detail}"));
-            incident
-                .iter()
-                .filter(|_| seeds.is_empty() && !is_guarantee(&kind))
-                .for_each(|it| it.add_to(page));
-            page.command(Rank::Required, "  ", &rerun.for_failure(kind.shortest));
-            page.blank();
-            seeds.push(*seed);
-        }
-        if omitted > 0 {
-            let text = format!("{} of failure (--long)", counted(omitted, "more kind"));
-            page.row(Rank::Required, Color::Faint, "… ", &text);
-        }
-    }
-
-    /// Adds one line for each guarantee, and the shortest run that violates it.
-    fn add_guarantees(
-        &self,
-        page: &mut Page,
-        rerun: &ReplayCommands,
-        incident: Option<&SeedIncident>,
-    ) {
-        let kinds = ordered_kinds(self.batch);
-        let lines = GuaranteeTotals::from_batch(self.batch).lines();
-        for line in &lines {
-            add_line(page, line);
-            let mut own = kinds
-                .iter()
-                .enumerate()
-                .filter(|(_, it)| it.shortest.check == line.name && is_guarantee(it));
-            if let Some((index, kind)) =
-                own.next().filter(|_| line.status == GuaranteeStatus::Violated)
-            {
-                page.labeled(Rank::Useful, "Example", &kind.shortest.detail);
-                if let Some(cause) = incident.filter(|_| index == 0).and_then(SeedIncident::cause) {
-                    page.labeled(Rank::Useful, "Cause", cause);
-                }
-                page.command(Rank::Required, "  ", &rerun.for_failure(kind.shortest));
-            }
-        }
-        if !lines.is_empty() {
-            page.blank();
         }
     }
 
@@ -271,22 +193,6 @@ pub fn print_verdict(verdict: &Verdict) -> Result<(), Problem> {
     line("")?;
     verdict::print_notes(verdict)?;
     line(&format!("{}.", verdict.conclusion()))
-}
-
-fn is_guarantee(kind: &Kind<'_>) -> bool {
-    Guarantee::from_name(kind.shortest.check).is_some()
-        && matches!(kind.kind, Some(FailureKind::Violation(_)))
-}
-
-/// Returns the kinds of failure in the order of a run's findings.
-pub(super) fn ordered_kinds(batch: &Batch) -> Vec<Kind<'_>> {
-    let mut kinds = batch.kinds();
-    kinds.stable_sort_by_key(|kind| {
-        let check = CheckId::from_name(kind.shortest.check);
-        let guarantee = Guarantee::from_name(kind.shortest.check).filter(|_| is_guarantee(kind));
-        (guarantee, check.map_or(Harm::Unmet, CheckId::harm), check)
-    });
-    kinds
 }
 
 crate::former_names::aliases!(search::report);

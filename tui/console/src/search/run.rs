@@ -15,24 +15,27 @@ use tribunal_core::scenario::Scenario;
 use tribunal_core::scenario::internal::following;
 use tribunal_core::sorted::SortedMap;
 use tribunal_core::trace::internal::Verb;
-use tribunal_core::trial::batch::{Batch, Failure};
-use tribunal_core::trial::explore::Plan;
+use tribunal_core::trial::batch::{Batch, Failure, FailureKind};
+use tribunal_core::trial::diagnosis::Remedy;
+use tribunal_core::trial::explore::{Plan, Shard};
 
 use super::combined::CombinedRuns;
 use super::commands::{ReplayCommands, save_stored};
-use super::diagnosis::SeedIncident;
+use super::diagnosis::{ExplainedExample, FailedSearch, SeedIncident, leading_failure};
+use super::failures::Failures;
 use super::file::{ResultsFile, ResultsInfo, read};
+use super::layout::{Explanation, print_search};
 use super::report::{RerunCommand, SearchReport};
 use super::results::{ResultsHeader, batch_json_with, failure_json_with};
 use super::revision::note_later_corrections;
 use crate::files::{CommandPaths, replace};
 use crate::fingerprint::ReplayNotice;
-use crate::output;
 use crate::problem::{ExitVerdict, Problem};
 use crate::progress::ProgressBar;
 use crate::replay::saved_run;
 use crate::run::run_report::edition_notice;
 use crate::stopwatch::Stopwatch;
+use crate::{output, shutdown};
 
 /// A search for failing seeds. The fields after `repeat` are the options of `tribunal explore`.
 pub struct SeedSearch<'a> {
@@ -182,7 +185,9 @@ impl SeedSearch<'_> {
         batch.add(&previous);
         batch.sort();
         for kind in batch.kinds().iter().filter(|_| !output::is_closed()) {
-            note_later_corrections(scenario, kind.shortest.seed);
+            if options.long {
+                note_later_corrections(scenario, kind.shortest.seed);
+            }
             if !streamed_kinds.contains(&(kind.shortest.check, kind.kind.cloned())) {
                 commands.host_comparison.repeat(scenario, kind.shortest.seed);
             }
@@ -192,11 +197,9 @@ impl SeedSearch<'_> {
             verdict.fail_first(difference);
         }
         let verdict = if options.strict { verdict.strict() } else { verdict };
-        let is_wanted = !is_interrupted.load(Ordering::SeqCst) && !output::is_closed();
-        let diagnose =
-            || is_wanted.then(|| self.diagnose(scenario, &batch, &is_interrupted)).flatten();
+        let (example, incident) = self.explain(scenario, &batch);
         if self.json {
-            let diagnosis = diagnose().iter().map(SeedIncident::json).collect();
+            let diagnosis = incident.iter().map(SeedIncident::json).collect();
             let extra = [
                 ("events_per_second", json!(rates.0)),
                 ("turns_per_second", json!(rates.1)),
@@ -214,7 +217,10 @@ impl SeedSearch<'_> {
                 has_marks: self.marks,
             };
             commands.changed_runs(scenario, &batch).iter().try_for_each(ReplayNotice::print)?;
-            report.print_all(&commands, diagnose().as_ref(), &verdict, options.long)?;
+            let explanation =
+                example.as_ref().map_or(incident.as_ref().into(), Explanation::Example);
+            let failures = Failures::distinct(scenario, &batch);
+            print_search(&report, &commands, (&failures, explanation), &verdict, options.long)?;
         }
         // Report a failure to save the results only after printing them, so that a full disk does
         // not suppress the output.
@@ -226,29 +232,56 @@ impl SeedSearch<'_> {
         Ok((&verdict).into())
     }
 
-    /// Explains the first failure, and repeats the seeds of `batch` with its fix.
-    fn diagnose(
+    /// Returns whether the search answers with a small example. The output for a program and the part
+    /// of a larger search do not, so that they cost no extra work and write no file.
+    pub(super) fn shows_example(&self) -> bool {
+        !self.json && self.results.is_none() && self.plan.shard == Shard::WHOLE
+    }
+
+    /// Explains the first failure with its example or else with its full run, and repeats the seeds
+    /// of `batch` with its fix.
+    fn explain(
         &self,
         scenario: &Scenario,
         batch: &Batch,
-        is_interrupted: &AtomicBool,
-    ) -> Option<SeedIncident> {
+    ) -> (Option<ExplainedExample>, Option<SeedIncident>) {
+        let is_wanted = !shutdown::is_requested() && !output::is_closed();
+        let Some(failure) = leading_failure(scenario, batch).filter(|_| is_wanted) else {
+            return (None, None);
+        };
+        let passes = |remedy: &Remedy| {
+            remedy.apply(scenario).is_some_and(|changed| self.passes(&changed, batch.seeds))
+        };
+        let search =
+            FailedSearch { events: batch.events, seeds: Some(batch.seeds), passes: &passes };
+        let is_reducible = batch
+            .failures_with_kinds()
+            .any(|(other, kind)| other == failure && kind.is_none_or(can_be_reduced));
+        if self.shows_example()
+            && is_reducible
+            && let Some(example) = ExplainedExample::new(scenario, failure, self.plan.jobs, &search)
+        {
+            return (Some(example), None);
+        }
+        let incident = SeedIncident::from_seed(scenario, failure.seed, failure.check);
+        (None, incident.map(|incident| incident.tested(&search)))
+    }
+
+    /// Returns whether the first `seeds` seeds of the search pass with a changed scenario.
+    fn passes(&self, changed: &Scenario, seeds: u64) -> bool {
         let mut plan = self.plan.clone();
         plan.seeds.end = plan
             .seeds
             .end
-            .min(plan.seeds.start.saturating_add(batch.seeds.saturating_mul(plan.shard.of)));
-        let passes = |changed: Scenario| {
-            let trial = tribunal_core::Trial::new(&changed).condensed(true);
-            let again =
-                trial.run_plan_with_digests(&plan, &Batch::default().done, |again, _, _| {
-                    let should_stop = again.failed > 0 || is_interrupted.load(Ordering::SeqCst);
-                    if should_stop { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-                });
-            again.seeds == plan.count() && Verdict::from_batch(&again).is_passed()
-        };
-        let incident = SeedIncident::from_batch(scenario, batch)?;
-        Some(incident.tested(batch.events, &|remedy| remedy.apply(scenario).is_some_and(passes)))
+            .min(plan.seeds.start.saturating_add(seeds.saturating_mul(plan.shard.of)));
+        let bar = ProgressBar::new(!self.json);
+        let trial = tribunal_core::Trial::new(changed).condensed(true);
+        let again = trial.run_plan_with_digests(&plan, &BTreeSet::new(), |again, _, _| {
+            bar.show(again.seeds, plan.count(), "seeds with the fix");
+            let should_stop = again.failed > 0 || shutdown::is_requested();
+            if should_stop { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        });
+        again.seeds == plan.count() && Verdict::from_batch(&again).is_passed()
     }
 
     /// Evaluates the search, which does not pass if it stopped before it had done what was asked.
@@ -310,6 +343,12 @@ impl SeedSearch<'_> {
     }
 }
 
+/// A smaller run would only test less, or have other counts.
+fn can_be_reduced(kind: &FailureKind) -> bool {
+    !kind.is_error_in_test()
+        && !matches!(kind, FailureKind::WrongCount(_) | FailureKind::UnknownTopic)
+}
+
 /// Returns the path for the next shrunk scenario of a check, such as `converges.toml` or
 /// `converges-2.toml`. `number` counts the names that have been tried. The names of the command's
 /// own files are skipped.
@@ -353,7 +392,7 @@ fn write_shrunk(
 
 /// Sets `flag` when the program is asked to stop. A second Ctrl-C exits the program.
 pub fn flag_on_interrupt(flag: &Arc<AtomicBool>) -> Result<(), Problem> {
-    Ok(crate::shutdown::set_on_request(Arc::clone(flag)).map(drop)?)
+    Ok(shutdown::set_on_request(Arc::clone(flag)).map(drop)?)
 }
 
 /// Prints one JSON object incrementally, writing each failure as soon as it is found. A long search

@@ -9,12 +9,14 @@ use std::sync::Arc;
 
 use tribunal_core::event::counted;
 use tribunal_core::event::{Fact, WorldFact};
-use tribunal_core::internal::{failure_to_shrink, fingerprint, following_goal};
+use tribunal_core::internal::{
+    Example, FailingRun, Limits, failure_to_shrink, fingerprint, following_goal,
+};
 use tribunal_core::scenario::internal::followed_check;
 use tribunal_core::trace::fingerprint::RunDigest;
 use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_core::trial::point_of_no_return::point_of_no_return_until;
-use tribunal_core::trial::shrink::{Goal, shrink_until};
+use tribunal_core::trial::shrink::Goal;
 
 use super::Model;
 use super::model::ScreenEffect;
@@ -27,15 +29,10 @@ const RERUNS: u64 = 20;
 /// A callback that receives progress messages and can cancel the analysis.
 pub type Progress<'a> = &'a mut dyn FnMut(String) -> ControlFlow<()>;
 
-/// The search for a small version ends once it has simulated about this many events and only a
-/// few faults remain. Each further improvement is small and takes longer.
-const SHRINK_EVENTS: u64 = 4_000_000;
-const FEW_FAULTS: usize = 4;
-
 impl Recording {
     /// Returns what a small version must preserve: the finding that decides the verdict, or else the
     /// first violation or loss.
-    pub(super) fn goal(&self) -> Option<Goal> {
+    pub(crate) fn goal(&self) -> Option<Goal> {
         let findings = &self.affordable_diagnosis()?.findings;
         if let Some(check) = failure_to_shrink(self.scenario.as_deref()?, findings) {
             return Some(Goal::Violated(check.to_owned()));
@@ -60,7 +57,7 @@ impl Recording {
     }
 
     /// Returns the smallest run that fails in the same way, or the reason why there is none.
-    pub(super) fn small_version(
+    pub(crate) fn small_version(
         &self,
         is_canceled: &dyn Fn() -> bool,
         progress: Progress<'_>,
@@ -69,19 +66,16 @@ impl Recording {
             return Err("there is no failure to shrink".to_owned());
         };
         let seed = self.trace.run().map_or(scenario.seed, |run| run.seed);
-        let scenario = &following_goal(scenario, goal);
+        let mut limits = Limits::new(Example::BUDGET);
         // One core stays free for the screen.
-        let jobs = std::thread::available_parallelism().map_or(1, |it| (it.get() - 1).max(1));
-        let (mut runs, mut spent, mut is_complete) = (0, 0, true);
-        let shrunk = shrink_until(scenario, seed, goal, jobs, is_canceled, &mut |size| {
-            spent += (size.runs - std::mem::replace(&mut runs, size.runs)) * size.events;
-            if spent > SHRINK_EVENTS && size.faults <= FEW_FAULTS && size.random_faults == 0 {
-                is_complete = false;
-                return ControlFlow::Break(());
-            }
+        limits.jobs = limits.jobs.saturating_sub(1).max(1);
+        limits.is_canceled = is_canceled;
+        let run = FailingRun { scenario, seed, goal, replay: None };
+        let example = Example::find(run, limits, &mut |size| {
             progress(format!("shrinking: {}", counted(size.events, "event")))
         });
-        let scenario = shrunk.map_err(|error| error.to_string())?.scenario;
+        let Example { scenario, is_complete, .. } = example.map_err(|error| error.to_string())?;
+        let scenario = following_goal(&scenario, goal);
         let seed = scenario.seed;
         let (recording, _) = record::record(scenario.clone(), seed, record::event_budget())
             .map_err(|TooLong { most }| {

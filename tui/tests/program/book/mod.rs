@@ -453,10 +453,16 @@ fn tribunal(command: &str) -> Output {
     let mut program = program(split_command(command));
     program.current_dir(root()).env("NO_COLOR", "1");
     let is_tutorial = command.contains(" shop.toml");
-    if !command.starts_with("learn") && !command.starts_with("new") && !is_tutorial {
+    let is_search = command.starts_with("explore ") || command.contains(" --seed ");
+    let saves_example = is_search && !command.contains('/');
+    if !command.starts_with("learn")
+        && !command.starts_with("new")
+        && !is_tutorial
+        && !saves_example
+    {
         return program.output().expect("the binary was built");
     }
-    // `learn` and `new` write files, so each command gets an empty directory.
+    // These commands write files, so each of them gets an empty directory.
     let directory = Directory::empty();
     if is_tutorial {
         directory.run("new shop");

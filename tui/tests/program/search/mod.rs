@@ -1,6 +1,7 @@
 //! Tests `tribunal explore` and `tribunal merge`.
 
 mod diagnosis;
+mod example;
 mod exhaustive;
 mod guarantees;
 mod results_files;

@@ -105,7 +105,7 @@ fn generated_runs_have_one_verdict_and_one_set_of_counts() {
             ask(&format!("explore test.toml --seeds {case}..{}", case + 1));
         require(search_status == Some((!verdict.failures.is_empty()).into()), "explore");
         if search_status == Some(1) {
-            let command = search.lines().find_map(|line| line.strip_prefix("  tribunal "));
+            let command = search.lines().find_map(|line| line.strip_prefix("  Seed     tribunal "));
             require(command.is_some_and(|it| ask(&format!("{it} --quiet")).0 == Some(1)), "replay");
         } else {
             require(search.contains("\nNO VERDICT") != verdict.is_passed(), "an undecided search");
@@ -137,7 +137,7 @@ fn replay_command_ends_as_its_search_did() {
     let directory = directory_with("");
     let ask = |command: &str| ask(directory.path(), command);
     let (status, search) = ask("explore storm --set hw-isr=committed --seeds 0x6c5679..0x6c567a");
-    let command = search.lines().find_map(|line| line.strip_prefix("  tribunal "));
+    let command = search.lines().find_map(|line| line.strip_prefix("  Seed     tribunal "));
     let (replayed, text) = ask(&format!("{} --quiet", command.expect("the search has a command")));
     assert!(status == Some(1) && replayed == status && text.contains("\nFAILED: "), "{text}");
 }

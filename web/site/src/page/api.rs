@@ -7,6 +7,7 @@ use crate::chapter::{FigureRequest, FigureView};
 use serde::{Deserialize, Serialize};
 use tribunal_core::ids::Step;
 use tribunal_course::learn::{Pack, Symptoms};
+use tribunal_screen::internal::{RecordingSource as _, small_version};
 
 use super::animation::{self, ANIMATION};
 use super::answer_form::{AnswerForm, FormEdit};
@@ -35,6 +36,10 @@ pub(super) enum SiteRequest {
         link: String,
         at: u32,
         subject: Subject,
+    },
+    /// Finds the small example of a failing run, and fetches the link to it.
+    Example {
+        link: String,
     },
     /// Fetches a walkthrough as an HTML file.
     Export {
@@ -165,6 +170,7 @@ impl Page {
                     &self.files,
                 ))
             }
+            SiteRequest::Example { link } => SiteReply::Link(self.example(&parse(&link)?)?),
             SiteRequest::Export { link } => {
                 let run = self.open_run(&parse(&link)?)?;
                 let text = crate::html::exported(&run.models, &run.names());
@@ -203,9 +209,8 @@ impl Page {
                     ..before
                 };
                 // The faults and settings of the previous run may not fit the new text.
-                let run = OpenRun::new(&link, &mut files).or_else(|_| {
-                    OpenRun::new(&link.without(&["set", "fault", "choose"]), &mut files)
-                })?;
+                let run = OpenRun::new(&link, &mut files)
+                    .or_else(|_| OpenRun::new(&link.without_changes(), &mut files))?;
                 let (link, _) = files.shareable(&run.link, &run.model().recording);
                 (self.files, self.run) = (files, Some(run.into()));
                 SiteReply::Link(link.to_string())
@@ -254,6 +259,15 @@ impl Page {
                 &mut self.files.scenarios,
             )?,
         })
+    }
+
+    /// Returns a link that contains the small example of a run.
+    fn example(&mut self, link: &FrameLink) -> Result<String, PageError> {
+        let small = small_version(&self.open_run(link)?.model().recording)?;
+        let run = small.run();
+        let text = small.scenario.as_ref().map(|scenario| scenario.text.clone());
+        self.files.scenarios.insert(run.scenario.clone(), text.unwrap_or_default());
+        Ok(self.files.shareable(&FrameLink::from(&run), &small).0.to_string())
     }
 
     /// Returns the run of a link. The latest run is kept, because a menu or a resized window needs

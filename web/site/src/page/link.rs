@@ -18,27 +18,12 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use tribunal_core::trace::internal::{InvalidOption, RunReference};
+use tribunal_core::trace::internal::{InvalidOption, RunReference, run_options};
 
-/// The options that may follow the scenario name in a link. All but the last five entries are also
-/// options of `tribunal watch`.
-const OPTIONS: [&str; 15] = [
-    "seed",
-    "set",
-    "fault",
-    "choose",
-    "randomness",
-    "fingerprint",
-    "at",
-    "view",
-    "partition",
-    "follow",
-    "moment",
-    "compare",
-    "figure",
-    "revision",
-    "toml",
-];
+/// The options that select a frame of a run, which `tribunal watch` has too.
+pub(crate) const FRAME_OPTIONS: [&str; 4] = ["at", "view", "partition", "follow"];
+/// The options that only a link has.
+const LINK_OPTIONS: [&str; 5] = ["moment", "compare", "figure", "revision", "toml"];
 /// The maximum decompressed size of a scenario in a link, in bytes. Without a limit, a few
 /// kilobytes could expand to gigabytes.
 const TEXT_MAX: u64 = 1 << 20;
@@ -60,12 +45,13 @@ impl FrameLink {
         let mut link = Self { story: percent_decode(scenario_name), options: Vec::new() };
         for part in options.split('&').filter(|part| !part.is_empty()) {
             let (name, value) = part.split_once('=').unwrap_or((part, ""));
-            // Links from earlier releases use the former name of this option.
-            let name = if name == "luck" { "randomness" } else { name };
-            if !OPTIONS.contains(&name) {
+            let name = run_options::named(name).map_or(name, |option| option.name);
+            let of_run = run_options::ALL.map(|option| option.name);
+            let known = [of_run.as_slice(), &FRAME_OPTIONS, &LINK_OPTIONS].concat();
+            if !known.contains(&name) {
                 return Err(format!(
                     "unknown option `{name}` in the link; expected one of: {}",
-                    OPTIONS.join(", ")
+                    known.join(", ")
                 ));
             }
             let value = percent_decode(value);
@@ -121,6 +107,12 @@ impl FrameLink {
             .cloned()
             .collect();
         Self { story: self.story.clone(), options }
+    }
+
+    /// Returns the link without the options that change what its scenario does.
+    pub(crate) fn without_changes(&self) -> Self {
+        let changes = run_options::ALL.iter().filter(|option| option.changes_scenario);
+        self.without(&Vec::from_iter(changes.map(|option| option.name)))
     }
 
     /// Returns the link without the last `count` values of an option.

@@ -7,7 +7,7 @@ use tribunal_console::catalog::{builtin, suggestion};
 use tribunal_console::position::{find_records, find_step};
 use tribunal_core::event::Event;
 use tribunal_core::internal::{
-    ReplayError, at_revision, later_corrections, scenario_for, shipped_text,
+    ReplayError, at_revision, earlier_rules, scenario_for, shipped_text,
 };
 use tribunal_core::scenario::internal::following;
 use tribunal_core::scenario::{Scenario, embedded};
@@ -84,16 +84,14 @@ pub(super) fn replay(mut run: RunReference, named: Scenario) -> Result<Recording
     Ok(record(scenario, run.seed)?.with_run(run))
 }
 
-/// Returns a note if a run differs from its fingerprint, or if a later correction would change it.
+/// Returns a note if a run differs from its fingerprint, or if it follows earlier rules.
 pub(super) fn replay_note(recording: &Recording) -> Option<String> {
     if let Some(expected) = recording.run().fingerprint
         && expected.run.matches(RunDigest::from_events(recording.events())) == Some(false)
     {
         return Some("This run differs from the run for which the link was created.".to_owned());
     }
-    Some(
-        later_corrections(recording.scenario.as_deref()?, recording.trace.run()?.seed)?.to_string(),
-    )
+    earlier_rules(recording.scenario.as_deref()?)
 }
 
 /// Returns the full name and contents of a link's scenario, as of the revision that the link names.

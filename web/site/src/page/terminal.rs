@@ -1,6 +1,8 @@
 //! Emulates the terminal UI in the browser, which is the expert view of a run. JSON takes the place
 //! of terminal input and output.
 
+use std::ops::ControlFlow;
+
 use std::sync::Arc;
 
 use ratatui_core::layout::{Position, Rect};
@@ -82,10 +84,10 @@ impl Page {
                 model.notice = Some(format!("copied: {text}"));
                 reply.copy = Some(text);
             }
-            // The web page has only one thread, so a long analysis would freeze it.
             Some(ScreenEffect::Shrink) => {
-                model.notice = Some(terminal_hint(&model.recording.run().command(Verb::Shrink)));
+                model.notice = Some(model.shrink_run(&mut |_| ControlFlow::Continue(())));
             }
+            // The page cannot show the progress of this analysis, which has no budget.
             Some(ScreenEffect::Doom) => {
                 model.notice = Some(terminal_hint(
                     &model.recording.run().command(Verb::Explain).argument("--doom"),

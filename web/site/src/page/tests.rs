@@ -168,6 +168,20 @@ fn link_to_a_seed_names_its_revision() {
 }
 
 #[test]
+fn failing_seed_leads_to_a_link_that_contains_its_example() {
+    let full = "safe-settings?seed=7&set=producer.shop.acks%3D1";
+    let request = serde_json::json!({ "site": "example", "link": full }).to_string();
+    let reply = Page::default().handle_json(&request);
+    let reply: serde_json::Value = serde_json::from_str(&reply).expect("the reply is JSON");
+    let link = reply.get("link").and_then(|link| link.as_str()).expect("the run has an example");
+
+    let mut page = Page::default();
+    open(&mut page, link);
+    let ending = text(&press(&mut page, &["End"]));
+    assert!(ending.contains("safe-settings-lost-record") && ending.contains("FAILED"), "{ending}");
+}
+
+#[test]
 fn reports_invalid_links() {
     let mut page = Page::default();
     let mut error = |link: &str| {

@@ -24,9 +24,10 @@ use pulldown_cmark::{
 use tribunal_book::{Entry, MovedPage, PAGES, PICTURES, contents, redirects};
 use tribunal_console::markup;
 use tribunal_core::scenario::embedded;
+use tribunal_core::trace::internal::run_options;
 
 use crate::page::catalog::related_to_page;
-use crate::page::link::FrameLink;
+use crate::page::link::{FRAME_OPTIONS, FrameLink};
 use crate::page::menu::Anchor;
 use crate::page::play::PLAY;
 use crate::search::Index;
@@ -362,7 +363,7 @@ fn link_to_run(text: &str) -> Option<FrameLink> {
         let name = word.strip_prefix("--")?;
         // Copy only these options to the link, because all other options affect only the printed
         // output.
-        if ["seed", "set", "fault", "at", "view", "partition", "follow"].contains(&name) {
+        if run_options::named(name).is_some() || FRAME_OPTIONS.contains(&name) {
             link = link.with(name, label.next()?);
         }
     }

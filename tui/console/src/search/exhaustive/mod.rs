@@ -8,14 +8,20 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use tribunal_core::check::Harm;
 use tribunal_core::event::counted;
-use tribunal_core::internal::is_replayable;
+use tribunal_core::internal::{failure_named, is_replayable};
+use tribunal_core::scenario::internal::resolved;
+use tribunal_core::trial::diagnosis::Remedy;
 use tribunal_core::trial::explore::Shard;
-use tribunal_core::trial::search::{ExhaustiveReport, ExhaustiveSearch, grouped};
-use tribunal_core::{FaultModel, Trial};
+use tribunal_core::trial::search::{
+    ExhaustiveReport, ExhaustiveSearch, Finding, SearchTotals, grouped,
+};
+use tribunal_core::{Failure, FaultModel, Scenario, Trial};
 
 use self::file::{BranchFile, Header, read_branches, read_header};
-use self::report::ReportOptions;
+use self::report::{ReportOptions, counterexample};
+use super::diagnosis::{ExplainedExample, FailedSearch};
 use super::journal::JournalReader;
 use super::run::SeedSearch;
 use crate::problem::{ExitVerdict, Problem};
@@ -70,7 +76,24 @@ impl SeedSearch<'_> {
             ControlFlow::Continue(())
         });
         bar.clear();
+        let totals = report.totals();
+        let passes = |remedy: &Remedy| {
+            remedy
+                .apply(&scenario)
+                .is_some_and(|changed| self.passes_exhaustive(&changed, model, depth))
+        };
+        let failed = FailedSearch { events: totals.events, seeds: None, passes: &passes };
+        // With `--shrink`, every finding gets its own small scenario.
+        let shows_example =
+            self.shows_example() && self.shrink.is_none() && !shutdown::is_requested();
+        let leading = leading_finding(&scenario, &totals).filter(|_| shows_example);
+        let example = leading.and_then(|(check, finding)| {
+            let full = counterexample(finding, header.revision)?;
+            let failure = Failure::new(full.seed, check, &finding.detail);
+            Some((check, ExplainedExample::new(&full, &failure, self.plan.jobs, &failed)?))
+        });
         let options = ReportOptions {
+            example,
             name: &self.scenario.name,
             revision: header.revision,
             shard: self.plan.shard,
@@ -79,6 +102,22 @@ impl SeedSearch<'_> {
         };
         let verdict = options.print(&report)?;
         write_error.map_or(Ok(verdict), Err)
+    }
+
+    /// Returns whether the search passes with a changed scenario.
+    fn passes_exhaustive(&self, changed: &Scenario, model: &FaultModel, depth: u32) -> bool {
+        let trial = Trial::new(changed);
+        let Ok(search) = trial.exhaustive(model, depth) else { return false };
+        let bar = ProgressBar::new(true);
+        bar.describe("repeating the search with the fix");
+        let after_run = |has_failed: bool| {
+            let should_stop = has_failed || shutdown::is_requested();
+            if should_stop { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        };
+        let mut report = ExhaustiveReport::new(search.space().clone());
+        let work = (self.plan.jobs, Shard::WHOLE);
+        search.resume(&mut report, work, &after_run, &mut |_| ControlFlow::Continue(()));
+        report.is_passed()
     }
 
     /// Prints the size of the remaining work, and returns the estimated number of schedules in it.
@@ -114,6 +153,21 @@ impl SeedSearch<'_> {
     }
 }
 
+/// Returns the finding of the first required guarantee that failed, or else the one with the worst
+/// harm.
+fn leading_finding<'a>(
+    scenario: &Scenario,
+    totals: &'a SearchTotals,
+) -> Option<(&'static str, &'a Finding)> {
+    let required = resolved(scenario).required();
+    let findings = totals.findings.iter();
+    let named = findings.filter_map(|(check, finding)| Some((failure_named(check)?, finding)));
+    named.min_by_key(|(check, _)| {
+        let position = required.iter().position(|guarantee| guarantee.name == *check);
+        (position.unwrap_or(usize::MAX), Harm::from_check(check))
+    })
+}
+
 /// Combines and prints the results of an exhaustive search. Returns `None` if none of the files
 /// belongs to such a search.
 pub fn merge(files: &[PathBuf], json: bool) -> Result<Option<ExitVerdict>, Problem> {
@@ -133,6 +187,7 @@ pub fn merge(files: &[PathBuf], json: bool) -> Result<Option<ExitVerdict>, Probl
         revision: header.revision,
         shard: Shard::WHOLE,
         shrink: None,
+        example: None,
         json,
     }
     .print(&report)

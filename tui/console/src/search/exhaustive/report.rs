@@ -7,19 +7,21 @@ use serde_json::json;
 use tribunal_core::VerdictStatus;
 use tribunal_core::choice::Randomness;
 use tribunal_core::event::counted;
-use tribunal_core::internal::{at_revision, shrink_counterexample};
+use tribunal_core::internal::at_revision;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::trace::internal::Verb;
-use tribunal_core::trial::explore::Shard;
+use tribunal_core::trial::explore::{Plan, Shard};
 use tribunal_core::trial::search::{ExhaustiveReport, Finding, grouped};
 
+use crate::example;
 use crate::files::create_or_reuse;
 use crate::output::{self, escape_line};
 use crate::problem::{ExitVerdict, Problem};
 use crate::replay::saved_run;
-use crate::search::diagnosis::SeedIncident;
+use crate::run::page::{Page, Rank};
+use crate::run::printer::{Color, Printer};
+use crate::search::diagnosis::{ExplainedExample, SeedIncident};
 use crate::search::host_comparison::HostComparison;
-use crate::search::revision::note_later_corrections;
 
 pub(super) struct ReportOptions<'a> {
     pub name: &'a str,
@@ -30,6 +32,14 @@ pub(super) struct ReportOptions<'a> {
     /// are in the current directory.
     pub shrink: Option<&'a Path>,
     pub json: bool,
+    /// The small example of one finding, with the name of its check.
+    pub example: Option<(&'a str, ExplainedExample)>,
+}
+
+/// Returns the scenario that repeats the simplest schedule of a finding.
+pub(super) fn counterexample(finding: &Finding, revision: u32) -> Option<Scenario> {
+    let scenario = Scenario::read(&finding.scenario, "counterexample.toml").ok()?;
+    Some(at_revision(&scenario, Some(revision)).unwrap_or(scenario))
 }
 
 impl ReportOptions<'_> {
@@ -39,15 +49,17 @@ impl ReportOptions<'_> {
         let (mut failures, mut lines) = (Vec::new(), Vec::new());
         for (check, finding) in &totals.findings {
             let Finding { runs, faults, detail, scenario, .. } = finding;
+            let example = self.example.as_ref().filter(|(own, _)| own == check);
+            if let Some((_, example)) = example {
+                self.print_example(example, check, finding)?;
+                continue;
+            }
             lines.push(format!(
                 "{check} failed in {} of the schedules. The simplest has {}:",
                 grouped(*runs),
                 counted(*faults, "fault")
             ));
-            let example = Scenario::read(scenario, "counterexample.toml")
-                .ok()
-                .map(|example| at_revision(&example, Some(self.revision)).unwrap_or(example))
-                .inspect(|example| note_later_corrections(example, example.seed));
+            let example = counterexample(finding, self.revision);
             lines.extend(
                 example
                     .iter()
@@ -61,7 +73,11 @@ impl ReportOptions<'_> {
                 example.as_ref().map(|it| HostComparison::for_run(it, it.seed)).unwrap_or_default();
             let command = self
                 .shrink
-                .and_then(|_| shrink_counterexample(example.as_ref()?, check))
+                .and_then(|_| {
+                    let full = example.as_ref()?;
+                    example::find(full, full.seed, check, Plan::from_seeds(0..0).jobs)
+                })
+                .map(|small| small.scenario)
                 .or(example)
                 .ok_or_else(|| io::Error::other("it is not a valid scenario"));
             let command = command.and_then(|example| self.save(&example, check));
@@ -126,6 +142,29 @@ impl ReportOptions<'_> {
         Ok(if status == VerdictStatus::Failed { ExitVerdict::NotMet } else { ExitVerdict::Met })
     }
 
+    fn print_example(
+        &self,
+        example: &ExplainedExample,
+        check: &str,
+        finding: &Finding,
+    ) -> Result<(), Problem> {
+        let mut page = Page::default();
+        let heading = format!("{check} failed in {} of the schedules", grouped(finding.runs));
+        page.row(Rank::Required, Color::Bad, "✗ ", &heading);
+        page.blank();
+        example.add_to(&mut page);
+        if let Some(full) = counterexample(finding, self.revision) {
+            if let Ok(command) = self.save(&full, check) {
+                page.labeled_command("Schedule", &command);
+            }
+            if let Some(summary) = HostComparison::for_run(&full, full.seed).summary() {
+                page.row(Rank::Required, Color::Faint, "  ", &summary);
+            }
+        }
+        page.blank();
+        page.print(&Printer::stdout(), false)
+    }
+
     /// Saves a counterexample without replacing any file, and returns the command that opens it at
     /// the violation.
     fn save(&self, example: &Scenario, check: &str) -> io::Result<String> {
@@ -133,7 +172,7 @@ impl ReportOptions<'_> {
         // directory.
         let name = format!(
             "{}-{}",
-            example.name,
+            self.name.replace(|ch: char| !ch.is_ascii_alphanumeric(), "-"),
             check.replace(|ch: char| !ch.is_ascii_alphanumeric(), "-")
         );
         self.shrink.map_or(Ok(()), std::fs::create_dir_all)?;

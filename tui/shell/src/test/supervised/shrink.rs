@@ -2,6 +2,7 @@
 //!
 //! Invariant: a smaller case is accepted only after it has been run and has failed in the same way.
 
+use tribunal_core::internal::{Removal, thin};
 use tribunal_core::scenario::{Document, Scenario};
 use tribunal_core::time::Duration;
 use tribunal_serve::control::OutageSpec;
@@ -71,17 +72,13 @@ pub(super) fn shrink(mut case: Case, fails: &mut dyn FnMut(&Case) -> bool) -> Ca
         let smaller = candidate.filter(|candidate| budget.next().is_some() && fails(candidate));
         smaller.map(|smaller| *case = smaller).is_some()
     };
-    let mut chunk = case.size();
-    while chunk > 0 {
-        let mut start = 0;
-        while start < case.size() {
-            let candidate = case.without(start..case.size().min(start + chunk));
-            if !accept(&mut case, candidate) {
-                start += chunk;
-            }
-        }
-        chunk = if chunk == 1 { 0 } else { chunk.div_ceil(2).min(case.size()) };
-    }
+    thin(case.size(), &mut |chunks| {
+        let start = chunks.iter().find_map(|chunk| {
+            let candidate = case.without(chunk.clone());
+            accept(&mut case, candidate).then_some(chunk.start)
+        })?;
+        Some(Removal { start, remaining: case.size() })
+    });
     for index in 0..case.outages.len() {
         let mut candidate = case.clone();
         let from = candidate.outages.get_mut(index).map(|outage| std::mem::take(&mut outage.from));

@@ -45,12 +45,6 @@ pub const MANUAL: &[Excerpt] = &[
          producer.checkout.acks=1",
         &[],
     ),
-    excerpt(
-        "manual-first-run.txt",
-        "run shop.toml --seed 0x4e --require acknowledged-records-survive --set \
-         producer.checkout.acks=1",
-        &[("Violation of", "  Cost "), line("FAILED: ")],
-    ),
     excerpt("manual-guarantees.txt", "--list guarantees", &[]),
     excerpt(
         "manual-search.txt",

@@ -3,6 +3,7 @@
 use serde::Serialize;
 use tribunal_core::scenario::{CHAOS, MUSEUM, USE_CASES};
 use tribunal_course::lessons::LESSONS;
+use tribunal_screen::internal::has_small_version;
 use tribunal_screen::screen::fork;
 
 use super::Surroundings;
@@ -133,6 +134,9 @@ impl OpenRun {
             undo: self.undo(),
             next: next.into_iter().flatten().collect(),
             related: chapter.into_iter().chain(exercise).collect(),
+            has_example: self.models.len() == 1
+                && !files.is_external(&self.link.story)
+                && has_small_version(&self.model().recording),
             other_figure: Some(match self.link.get("figure") {
                 Some(_) => Anchor::new("Show the subject", self.link.without(&["figure"])),
                 None => Anchor::new(

@@ -75,6 +75,8 @@ pub(crate) struct Surroundings {
     pub related: Vec<Anchor>,
     /// The link that switches between the subject and the whole cluster.
     pub other_figure: Option<Anchor>,
+    /// Whether the run has a failure that can be reduced to a small example.
+    pub has_example: bool,
 }
 
 #[derive(Clone, Debug, Serialize)]

@@ -173,7 +173,7 @@ impl OpenRun {
 /// Returns whether a link changes its scenario. Another seed is not a change, because a guide
 /// applies to every seed.
 pub(super) fn is_changed(link: &FrameLink) -> bool {
-    link.options.iter().any(|(option, _)| matches!(option.as_str(), "set" | "fault" | "choose"))
+    *link != link.without_changes()
 }
 
 fn recording(link: &FrameLink, files: &mut Files) -> Result<Recording, PageError> {
