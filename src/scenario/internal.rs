@@ -1,7 +1,7 @@
 //! The items that this crate shares with Tribunal's other crates. This module is not an API, and
 //! any release may change it.
 
-pub use crate::changes::add::{has_inline_list, read_fault, with_options, with_requirements};
+pub use crate::changes::add::{read_fault, with_options, with_requirements};
 pub use crate::changes::edits::matches_text_with_any_seed;
 pub use crate::changes::keys::{keys, resolve, set_expectation, with_expectation, with_setting};
 pub use crate::editions::{follows, rules};

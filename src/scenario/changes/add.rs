@@ -107,13 +107,6 @@ impl Scenario {
         let mut document = Document::clone(&self.definition()?.document);
         let original_length = document.text().len();
         for (list, entry) in entries {
-            if let Some(inline) = document.inline_list_span(list) {
-                let error = SourceText::new(&self.file, &self.text)
-                    .error(&inline, format!("`{list}` is an inline list"));
-                return Err(error.help(format!(
-                    "to add an entry, rewrite the inline list as [[{list}]] tables"
-                )));
-            }
             document.push(list, entry);
         }
         let reader = Reader { settings, ..self.reader() };
@@ -166,14 +159,6 @@ pub fn with_requirements(scenario: &Scenario, texts: &[String]) -> Result<Scenar
     }
     let texts = Vec::from_iter(all.iter().map(ToString::to_string));
     scenario.with_top_level_key("require", None, texts.into())
-}
-
-/// Returns whether a scenario writes a list as `list = [ … ]`, to which no table can be appended.
-#[must_use]
-pub fn has_inline_list(scenario: &Scenario, list: &str) -> bool {
-    scenario
-        .definition()
-        .is_ok_and(|definition| definition.document.inline_list_span(list).is_some())
 }
 
 /// Validates the argument of `--fault`, and returns its table.

@@ -236,17 +236,13 @@ fn invalid_fault_error_points_at_input() {
 }
 
 #[test]
-fn rejects_adding_fault_to_inline_list() {
+fn adds_fault_to_inline_list() {
     let text = "name = \"x\"\nduration = \"4s\"\nfaults = [{ at = \"1s\", crash = \"b1\" }]\n\
                 [cluster]\nbrokers = 1\n";
     let scenario = Scenario::read(text, "x.toml").expect("an inline list of faults is valid");
-    let error = scenario
-        .with_fault(r#"at = "2s", restart = "b1""#)
-        .expect_err("an inline list cannot be extended");
-    assert_eq!(
-        error.help.as_deref(),
-        Some("to add an entry, rewrite the inline list as [[faults]] tables")
-    );
+    let extended = scenario.with_fault(r#"at = "2s", restart = "b1""#).expect("the fault is valid");
+    let reread = Scenario::read(&extended.text, "x.toml").expect("the new text is valid");
+    assert_eq!((extended.faults.len(), &extended.faults), (2, &reread.faults));
 }
 
 #[test]
