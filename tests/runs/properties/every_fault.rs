@@ -101,7 +101,7 @@ fn exhaustive_clock_jumps_cross_the_retention_period_unless_the_model_limits_the
     let (scenario, model) = (two_records(), FaultModel::new([ChaosKind::ClockJump]));
     let trial = Trial::new(&scenario).require(Property::retained_for("orders", ms(30_000)));
     let failure = trial.check_exhaustive(&model, 1).expect_err("retention.ms is 60 s").to_string();
-    assert!(failure.contains("66s") && failure.contains("wall clock"), "{failure}");
+    assert!(failure.contains("wall clock of b1 was 60 s ahead"), "{failure}");
     trial.check_exhaustive(&model.clock_error_up_to(ms(500)), 1)?;
     Ok(())
 }

@@ -104,7 +104,9 @@ fn late_record_is_explained_by_the_wait_of_its_group() -> TestResult {
     });
     let failure = trial
         .save_regressions(false)
-        .check_random(&FaultModel::new([ChaosKind::ClientCrash]))
+        .check_random(
+            &FaultModel::new([ChaosKind::ClientCrash]).lasting_up_to(Duration::from_secs(2)),
+        )
         .expect_err("a session lasts 45 s");
     assert!(
         failure

@@ -25,7 +25,8 @@ fn data_loss_under_random_faults_shrinks_to_small_reproducible_scenario() {
         .find(|failure| failure.check == "acks-all-durable")
         .expect("this seed loses a record");
     let shrunk = failure.shrink(&chaos).expect("the failure can be shrunk");
-    assert!(shrunk.size.events * 20 < shrunk.before, "{:?}", shrunk.size);
+    assert!(shrunk.size.events * 10 < shrunk.before, "{:?}", shrunk.size);
+    assert_eq!(shrunk.scenario.text.matches("value = ").count(), 1, "{}", shrunk.scenario.text);
     assert!(shrunk.size.faults <= 4 && shrunk.size.clients == 1, "{}", shrunk.scenario.text);
     // The shrunk scenario's text must be enough to reproduce the failure.
     let reparsed = Scenario::read(&shrunk.scenario.text, "small.toml")

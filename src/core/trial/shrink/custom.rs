@@ -107,5 +107,13 @@ fn observe(scenario: &Scenario, depth: Depth, test: &Test<'_>) -> Observation {
         failure: Some(FailureKind::Violation(kind)),
         known_bug: None,
     });
-    Observation { signature, events, cost: events, ..observation }
+    let is_passed = signature.is_none();
+    Observation {
+        is_repaired: is_passed,
+        is_passed,
+        signature,
+        events,
+        cost: events,
+        ..observation
+    }
 }

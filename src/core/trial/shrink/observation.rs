@@ -13,6 +13,7 @@ use crate::trace::{Recorder, Trace};
 use crate::trial::Outcome;
 use crate::trial::diagnosis::{Diagnosis, Incident, IncidentKind, Remedy};
 use crate::trial::evaluation::{EndedRun, seal};
+use crate::trial::replay::failure_named;
 use crate::trial::verdict::{FailureKind, Finding};
 
 /// The shortest wait that the client summary reports.
@@ -32,6 +33,9 @@ pub(super) struct Signature {
 pub(super) struct Observation {
     /// How the run meets the goal, if it does.
     pub signature: Option<Signature>,
+    /// Whether the run lacks the goal's failure, and not merely the evidence for its check.
+    pub is_repaired: bool,
+    pub is_passed: bool,
     /// The checks and rules that the run fails.
     pub failures: Vec<&'static str>,
     /// The number of events in the scripted part.
@@ -53,6 +57,9 @@ pub(super) struct Explanation {
     pub description: String,
     /// The name of the rule that caused the harm, if it is known.
     pub cause: Option<&'static str>,
+    /// The causes of the run's other incidents, if a test's own property has no known cause. Such a
+    /// property often gets one of them as soon as the unrelated damage is gone.
+    pub other_causes: Vec<&'static str>,
     /// The changes that may prevent the harm, starting with the most promising one.
     pub remedies: Vec<Remedy>,
     /// The times of the events that explain the harm, in order.
@@ -99,7 +106,11 @@ impl Observation {
             _ => Explanation::default(),
         };
         let traced = outcome.all_events().last().map_or(0, |last| u64::from(last.step.0));
+        let fails_check =
+            verdict.failures.iter().any(|failure| Some(failure.check) == goal.check());
         Self {
+            is_repaired: signature.is_none() && !fails_check,
+            is_passed: verdict.is_passed(),
             signature,
             failures: verdict.failures.iter().map(|failure| failure.check).collect(),
             cost: traced.max(summary.events + recovery_events),
@@ -173,9 +184,14 @@ impl Explanation {
             Vec::from_iter(steps.iter().filter_map(|step| Some(event_at(events, *step)?.at)));
         let needs_recovery = events.len() > outcome.events().len()
             && times.last().is_none_or(|last| last.0 >= sampled.duration.0);
+        let cause_of = |incident: &Incident| Some(incident.mechanism.as_ref()?.rule);
+        let cause = incident.and_then(cause_of);
+        let is_custom = goal.check().is_some_and(|check| failure_named(check).is_none());
+        let others = diagnosis.incidents.iter().filter(|_| is_custom && cause.is_none());
         Self {
             description: description.unwrap_or_default().to_owned(),
-            cause: incident.and_then(|incident| Some(incident.mechanism.as_ref()?.rule)),
+            cause,
+            other_causes: others.filter_map(cause_of).collect(),
             remedies: incident
                 .map(|incident| incident.possible_fixes(&sampled))
                 .unwrap_or_default(),

@@ -175,13 +175,15 @@ impl<'a> Passes<'a> {
     }
 
     fn disable_randomness(&mut self) {
-        if edits::has_randomness(&self.reducer.best) {
-            let plain = plain_versions(&self.reducer.best, &self.scenario());
-            if !self.accept(plain.clone()) {
-                let adjusted = plain.iter().flat_map(timeline::with_closer_send);
-                self.accept(adjusted);
-            }
+        self.accept_without_randomness(&self.keys());
+    }
+
+    fn accept_without_randomness(&mut self, keys: &Document) -> bool {
+        if !edits::has_randomness(keys) {
+            return false;
         }
+        let plain = plain_versions(keys, &self.scenario());
+        self.accept(plain.clone()) || self.accept(plain.iter().flat_map(timeline::with_closer_send))
     }
 
     /// Replaces each load with a list of its records. A load that is too large for that is reduced
@@ -194,11 +196,15 @@ impl<'a> Passes<'a> {
             let all = Vec::from_iter(explanation.sends.iter().filter(|send| send.at < end));
             let mut named: Vec<&Event> = all.clone();
             named.retain(|send| explanation.times.contains(&send.at));
-            let lists = [(&named, Values::Short), (&all, Values::Short), (&all, Values::Padded)];
-            let listed = lists
-                .into_iter()
-                .filter_map(|(sends, values)| records::listed(&keys, &scenario, sends, values));
-            if !self.accept(listed) && !self.accept(records::with_smaller_load(&keys)) {
+            let listed = |sends, values| records::listed(&keys, &scenario, sends, values);
+            let few = listed(&named, Values::Short);
+            let is_smaller = self.accept(few.clone())
+                || few.is_some_and(|few| self.accept_without_randomness(&few))
+                || self.accept(
+                    [Values::Short, Values::Padded].iter().filter_map(|it| listed(&all, *it)),
+                )
+                || self.accept(records::with_smaller_load(&keys));
+            if !is_smaller {
                 return;
             }
         }

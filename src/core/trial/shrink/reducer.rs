@@ -61,6 +61,9 @@ impl Limits<'_> {
 pub(in crate::trial) type Progress<'a, C> =
     dyn FnMut(&<C as Criterion>::Case, &<C as Criterion>::Evidence, u64) -> ControlFlow<()> + 'a;
 
+/// Returns the versions of a case that lack a range of items.
+pub(in crate::trial) type Without<'a, T> = dyn Fn(&T, Range<usize>) -> Vec<T> + 'a;
+
 pub(in crate::trial) struct Reducer<'a, C: Criterion> {
     pub criterion: &'a C,
     pub best: C::Case,
@@ -141,11 +144,11 @@ impl<'a, C: Criterion> Reducer<'a, C> {
     }
 
     /// Removes the items of a list that the failure does not need, and returns whether there were
-    /// any. `without` returns the candidates that lack a range of items.
+    /// any.
     pub fn thin(
         &mut self,
         count: &dyn Fn(&C::Case) -> usize,
-        without: &dyn Fn(&C::Case, Range<usize>) -> Vec<C::Case>,
+        without: &Without<'_, C::Case>,
     ) -> bool {
         let before = count(&self.best);
         thin(before, &mut |chunks| {

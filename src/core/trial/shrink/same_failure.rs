@@ -29,8 +29,8 @@ pub(super) struct SameFailure<'a> {
 #[derive(Clone, Debug)]
 pub(super) struct Evidence {
     pub run: Observation,
-    /// The checks and rules that the run still fails with the fix.
-    failures_with_fix: Vec<&'static str>,
+    /// The same run with the fix, if there is one.
+    fixed: Option<Observation>,
 }
 
 impl<'a> SameFailure<'a> {
@@ -45,15 +45,12 @@ impl<'a> SameFailure<'a> {
         let remedies = full_run.explanation.remedies.iter().take(REMEDIES_MAX);
         let mut repaired = remedies.filter_map(|remedy| {
             let fixed = observe(&remedy.apply(scenario)?, Depth::Verdict);
-            fixed.signature.is_none().then(|| (remedy.clone(), fixed.failures))
+            fixed.is_repaired.then(|| (remedy.clone(), fixed))
         });
-        let (fix, failures_with_fix) = repaired.next().unzip();
+        let (fix, fixed) = repaired.next().unzip();
         let needs_faults = (fix.is_none() || compares_faults)
             && observe(&without_faults(scenario), Depth::Verdict).signature.is_none();
-        let evidence = Evidence {
-            run: full_run.clone(),
-            failures_with_fix: failures_with_fix.unwrap_or_default(),
-        };
+        let evidence = Evidence { run: full_run.clone(), fixed };
         (Self { observe, base: scenario, full_run, fix, needs_faults }, evidence)
     }
 
@@ -75,29 +72,28 @@ impl<'a> SameFailure<'a> {
         };
         let scenario = self.scenario(keys)?;
         let run = observe(&scenario, Depth::Diagnosis);
+        let (cause, before) = (run.explanation.cause, best.run.explanation.cause);
+        let suspected = &self.full_run.explanation.other_causes;
+        let is_explained =
+            before.is_none() && cause.is_some_and(|cause| suspected.contains(&cause));
         let is_alike = run.signature == self.full_run.signature
-            && run.explanation.cause == self.full_run.explanation.cause
+            && (cause == before || is_explained)
             && run.failures.iter().all(|check| self.full_run.failures.contains(check));
         // The recovery phase would show the harm of almost any run that ends too early.
         let ends_too_early = run.explanation.needs_recovery && !best.run.explanation.needs_recovery;
         if !is_alike || ends_too_early {
             return None;
         }
-        let mut failures_with_fix = Vec::new();
-        if let Some(fix) = &self.fix {
-            let fixed = observe(&with_fix(&scenario, fix), Depth::Verdict);
-            let fails_anew = fixed.failures.iter().any(|it| !best.failures_with_fix.contains(it));
-            if fixed.signature.is_some() || fails_anew {
-                return None;
-            }
-            failures_with_fix = fixed.failures;
+        let fixed = self.fix.as_ref().map(|fix| observe(&with_fix(&scenario, fix), Depth::Verdict));
+        if fixed.as_ref().zip(best.fixed.as_ref()).is_some_and(|(own, best)| is_worse(own, best)) {
+            return None;
         }
         if self.needs_faults
             && observe(&without_faults(&scenario), Depth::Verdict).signature.is_some()
         {
             return None;
         }
-        Some(Evidence { run, failures_with_fix })
+        Some(Evidence { run, fixed })
     }
 }
 
@@ -114,6 +110,13 @@ impl Criterion for SameFailure<'_> {
         let evidence = self.examine(keys, best, &mut cost);
         Tested { evidence, cost }
     }
+}
+
+/// Returns whether the fix does less for a candidate than for the best scenario.
+fn is_worse(fixed: &Observation, best: &Observation) -> bool {
+    !fixed.is_repaired
+        || (best.is_passed && !fixed.is_passed)
+        || fixed.failures.iter().any(|check| !best.failures.contains(check))
 }
 
 /// Applies the changes of a fix whose topics and clients the scenario still has.

@@ -11,7 +11,8 @@ use crate::time::Duration;
 const SEVERITY_KEYS: [&str; 5] = ["by", "up-to", "stall", "ppm", "percent"];
 
 /// Removes the faults that `is_removed` selects by their index and their start. A restart stays for
-/// as long as an earlier fault needs it.
+/// as long as an earlier fault needs it. A disk fault stays for as long as that disk is replaced,
+/// because a fault model may replace only damaged disks.
 pub(in crate::trial::shrink) fn without(
     keys: &Document,
     is_removed: &dyn Fn(usize, Option<Duration>) -> bool,
@@ -24,7 +25,9 @@ pub(in crate::trial::shrink) fn without(
     let mut removed = Vec::new();
     for (index, (fault, is_selected)) in faults.iter().zip(&selected).enumerate() {
         let is_needed = fault.has("restart") && kept().any(|(stop, _)| is_ended_by(stop, fault));
-        if *is_selected && !is_needed {
+        let is_replaced = fault.has("disk")
+            && kept().any(|(later, _)| later.has("replace-disk") && is_ended_by(fault, later));
+        if *is_selected && !is_needed && !is_replaced {
             removed.push(index);
         }
     }

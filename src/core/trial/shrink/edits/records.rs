@@ -88,7 +88,7 @@ fn send_entry(event: &Event, values: Values, has_timestamp: bool) -> Option<Docu
     if let Some(key) = &record.key {
         match str::from_utf8(key).ok()? {
             PROBE_KEY => {
-                entry = entry.with("key", UNNAMED_KEY).with("partition", partition.partition.0)
+                entry = entry.with("key", UNNAMED_KEY).with("partition", partition.partition.0);
             }
             key => entry.set("key", key),
         }
@@ -229,7 +229,7 @@ pub(in crate::trial::shrink) fn with_slower_processing(keys: &Document) -> Vec<D
         for slower in [10, 1].map(Duration::from_secs).into_iter().filter(|time| *time > current) {
             let processing = processing.clone().with("per-record", slower);
             candidates.push(with_table(keys, ("consumers", index), |it| {
-                it.set("processing", processing)
+                it.set("processing", processing);
             }));
         }
     }

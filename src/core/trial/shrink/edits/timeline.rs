@@ -129,8 +129,11 @@ pub(in crate::trial::shrink) fn with_closer_send(keys: &Document) -> Vec<Documen
     let Some((time, start)) = closest.filter(|(time, start)| start.0 - time.0 < IN_FLIGHT.0) else {
         return Vec::new();
     };
-    let leads = (1..=LEAD_MAX_MS).map(Duration::from_millis);
-    leads.map(|lead| with_point(keys, start, time.plus(lead))).collect()
+    // Without randomness, the record reaches the same stage a little sooner than it did.
+    let longest = (start.0 - time.0).div_ceil(1_000);
+    let sooner = (longest.saturating_sub(2 * LEAD_MAX_MS)..longest).rev().step_by(2);
+    let leads = (1..=LEAD_MAX_MS).chain(sooner.filter(|lead| *lead > LEAD_MAX_MS));
+    leads.map(|lead| with_point(keys, start, time.plus(Duration::from_millis(lead)))).collect()
 }
 
 /// Removes what would start at or after `cut`, ends every fault and load by then, and lets the run
