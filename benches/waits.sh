@@ -15,7 +15,7 @@ home() { script --quiet --command "stty rows 24 cols 80; timeout --foreground -s
 list() { "$1" --list scenarios; }
 book() { "$1" book --search lag; }
 lesson() { "$1" watch 06-lost-ack --snapshot 80x24; }
-search() { "$1" explore safe-settings --seeds 0..100 --jobs 1; }
+search() { "$1" explore safe-settings --seeds 100..200 --jobs 1; }
 shrink() { "$1" shrink safe-settings --seed 7 --set producer.shop.acks=1; }
 
 for wait in home list book lesson search shrink; do

@@ -2,7 +2,9 @@
 
 mod configurations;
 mod coverage;
+mod examples;
 mod export;
+mod failures;
 mod findings;
 mod late_messages;
 mod operators;
