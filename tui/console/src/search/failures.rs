@@ -1,5 +1,7 @@
 //! Orders the failures of a search, and combines those that are one loss seen by several checks.
 
+use std::cmp::Reverse;
+
 use tribunal_core::check::{CheckId, Harm};
 use tribunal_core::internal::{Guarantee, failure_named};
 use tribunal_core::scenario::Scenario;
@@ -31,7 +33,7 @@ impl<'a> Failures<'a> {
                 Some(FailureKind::NoLeader) => Harm::Stalled,
                 _ => check.map_or(Harm::Unmet, CheckId::harm),
             };
-            (!is_guarantee(kind), position, harm, check, std::cmp::Reverse(kind.count))
+            (!is_guarantee(kind), position, harm, check.is_none(), check, Reverse(kind.count))
         });
         Self { distinct: kinds, repeated: Vec::new() }
     }
