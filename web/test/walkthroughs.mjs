@@ -180,6 +180,19 @@ export default {
     assert.ok(await run("Object.values(localStorage).includes('{\"finished\": 3')"));
   },
 
+  async "a failing seed with a requirement switches to its example and back"() {
+    await visit("#safe-settings?seed=7&require=retained,period=1s&set=producer.shop.acks=1");
+    await shows("Show a small example");
+    await picture("full-run");
+    await key("m");
+    await hasHash(/^#safe-settings-lost-record\.toml\?.*toml=/);
+    await shows("Show the full run");
+    assert.match(await finish(), /lost/);
+    await picture("example");
+    await click("Show the full run");
+    await hasHash(/^#safe-settings\?.*require=/);
+  },
+
   async "a browser without WebAssembly is told so"() {
     if (!isSingleFile) return;
     const { identifier } = await browser.call("Page.addScriptToEvaluateOnNewDocument", { source: "delete window.WebAssembly" });
