@@ -180,7 +180,7 @@ fn measure(number: u64) -> Measurement {
     }
     let shows_recovery =
         |run: &Scenario| report(run, guarantee).is_some_and(|it| it.shows_recovery);
-    // An example whose budget has run out says so, and does not count as small.
+    // An example whose budget has run out reports that, and does not count as small.
     for list in ["faults", "send"].into_iter().filter(|_| is_complete) {
         // A record that the recovery phase sends in its place has not been saved.
         let mut smaller = without_one(text, list);

@@ -49,7 +49,7 @@ pub(crate) fn save(example: &Example, check: &str) -> io::Result<RunReference> {
     Ok(if is_leading { run.without_fingerprint() } else { run })
 }
 
-/// Makes Git ignore a whole directory, including the file that says so.
+/// Makes Git ignore a whole directory, including its own `.gitignore`.
 fn ignore_in_git(directory: &Path) -> io::Result<()> {
     let file = directory.join(".gitignore");
     match fs::File::create_new(&file) {

@@ -26,7 +26,7 @@ const FEW_FAULTS: usize = 6;
 /// The number of remaining faults that justify one more seed for a shorter run, and the most seeds.
 const FAULTS_PER_SEED: usize = 4;
 const SEEDS_MAX: usize = 40;
-/// The number of faults and records that a reader can follow. A larger scenario is worth the runs
+/// The number of faults and records that a user can follow. A larger scenario is worth the runs
 /// with other seeds.
 const READABLE: usize = 4;
 const OTHER_SEEDS: usize = 6;
@@ -99,7 +99,7 @@ impl<'a> Passes<'a> {
         self.remove_entries(0);
         self.repeat(&|passes| edits::with_fewer_clients(&passes.reducer.best));
         // Without randomness, an edit is less likely to hide the failure by chance. While the load
-        // still runs, some record is likely to meet the fault at the right moment again.
+        // still runs, some record is likely to coincide with the fault again.
         self.disable_randomness();
         self.list_records();
         self.remove_records(0);
@@ -298,7 +298,7 @@ fn plain_versions(keys: &Document, scenario: &Scenario) -> Vec<Document> {
     [plain].into_iter().chain(rotated.into_iter().filter(|_| is_placed_at_random)).collect()
 }
 
-/// Returns the scenario itself, followed by `count` copies with other seeds if it has randomness.
+/// Returns the scenario itself, followed by `count` versions with other seeds if it has randomness.
 fn with_other_seeds(keys: Document, count: usize) -> Vec<Document> {
     let seeds = (1..=count as u64).filter(|_| edits::has_randomness(&keys));
     let others = Vec::from_iter(seeds.map(|seed| keys.clone().with("seed", seed_literal(seed))));

@@ -137,7 +137,7 @@ impl<'a, C: Criterion> Reducer<'a, C> {
         (self.best.clone(), self.evidence.clone())
     }
 
-    /// Returns to a snapshot. The case that it replaces is not tried again.
+    /// Returns to a snapshot. The case that it replaces counts as rejected.
     pub fn restore(&mut self, snapshot: (C::Case, C::Evidence)) {
         self.rejected.insert(C::identity(&self.best));
         (self.best, self.evidence) = snapshot;

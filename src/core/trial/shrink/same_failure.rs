@@ -1,7 +1,7 @@
 //! Decides whether a smaller scenario has the same failure as the full run.
 //!
 //! Violating the same check is not enough. A single broker, or a consumer that never returns, violates
-//! most guarantees for reasons of its own. A candidate must therefore also have the same cause, and
+//! most guarantees for unrelated reasons. A candidate must therefore also have the same cause, and
 //! the change that repairs the full run must repair the candidate too. If no change is known, the
 //! candidate must need its faults whenever the full run does.
 
@@ -29,7 +29,7 @@ pub(super) struct SameFailure<'a> {
 #[derive(Clone, Debug)]
 pub(super) struct Evidence {
     pub run: Observation,
-    /// The same run with the fix, if there is one.
+    /// The run with the fix, if there is one.
     fixed: Option<Observation>,
 }
 

@@ -101,7 +101,7 @@ fn remove_empty_tables(table: &mut Document) {
     }
 }
 
-/// Moves each `[[vary]]` entry into the table that it sets, where a reader expects it. An entry stays
+/// Moves each `[[vary]]` entry into the table that it sets, where a user expects it. An entry stays
 /// if no table can express it, such as a setting for one of several clients.
 fn with_settings_in_tables(keys: &Document, original: &Scenario) -> Document {
     let mut moved = keys.clone();

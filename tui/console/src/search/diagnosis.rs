@@ -128,7 +128,7 @@ impl SeedIncident {
     }
 }
 
-/// The small example with which a search answers.
+/// The small example that a failed search prints.
 pub struct ExplainedExample {
     example: Example,
     /// The rows about the example's incident, unless the diagnosis has none for the failure.

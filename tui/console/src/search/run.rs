@@ -232,7 +232,7 @@ impl SeedSearch<'_> {
         Ok((&verdict).into())
     }
 
-    /// Returns whether the search answers with a small example. The output for a program and the part
+    /// Returns whether the search prints a small example. The output for a program and the part
     /// of a larger search do not, so that they cost no extra work and write no file.
     pub(super) fn shows_example(&self) -> bool {
         !self.json && self.results.is_none() && self.plan.shard == Shard::WHOLE

@@ -820,7 +820,7 @@ fn shrunk_file_reproduces_failure() {
     );
     let advisory = tribunal(&["shrink", "11-clock-skew"]);
     assert!(
-        status(&advisory) == 0 && combined_output(&advisory).contains("name = \"healthy\""),
+        status(&advisory) == 0 && combined_output(&advisory).contains("violated = [\"healthy\"]"),
         "{}",
         combined_output(&advisory)
     );

@@ -1,4 +1,4 @@
-//! Tests the small example with which a failed search answers, and the file in which it is saved.
+//! Tests the small example that a failed search prints, and the file in which it is saved.
 
 use std::fs;
 

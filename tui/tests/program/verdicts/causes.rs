@@ -171,7 +171,7 @@ fn search_prints_a_fix_only_if_it_then_passes() {
     let search = "explore safe-settings --seeds 0..20 --set producer.shop.acks=1";
     let (_, report) = Directory::empty().run(search);
     assert!(
-        report.contains("set acks=all") && report.contains("The search then passes"),
+        report.contains("set acks=all") && report.contains("All 20 runs then pass"),
         "{report}"
     );
     let (_, report) =

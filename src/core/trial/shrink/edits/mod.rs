@@ -1,5 +1,5 @@
-//! The edits that shrinking tries. Each function returns a changed copy of a scenario's keys, and
-//! only a run decides whether the copy is kept.
+//! The edits that shrinking tries. Each function returns a new version of a scenario's keys, and
+//! only a run decides whether that version is kept.
 //!
 //! Invariant: no edit changes a Kafka setting, a replication factor or a number of partitions, and a
 //! fault that ends still ends after the edit.
@@ -42,7 +42,7 @@ pub(super) fn without_indexes(keys: &Document, list: &str, removed: &[usize]) ->
     smaller
 }
 
-/// Returns a copy in which `edit` has changed one table of a list.
+/// Returns the scenario in which `edit` has changed one table of a list.
 pub(super) fn with_table(
     keys: &Document,
     (list, index): (&str, usize),
