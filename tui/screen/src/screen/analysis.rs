@@ -277,7 +277,7 @@ mod tests {
         let Some(ScreenEffect::Save { name, text }) = model.effect.take() else {
             panic!("{:?}", model.notice)
         };
-        assert_eq!(name, "any-ack-durable");
+        assert_eq!(name, "loss-lost-record");
         assert!(!text.contains("other"), "{text}");
         update(&mut model, ScreenMessage::Undo);
         assert_eq!(model.recording.events().len(), before);
