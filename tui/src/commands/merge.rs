@@ -66,7 +66,8 @@ impl Merge {
         let scenario = stored_scenario(head)
             .filter(|_| changed.is_empty())
             .and_then(|scenario| at_revision(&scenario, *revision).ok());
-        let incident = scenario.as_ref().and_then(|it| SeedIncident::from_batch(it, &batch));
+        let incident =
+            scenario.as_ref().and_then(|scenario| SeedIncident::from_batch(scenario, &batch));
         if self.json {
             let extra = [
                 ("scenario", json!(head.explore)),

@@ -228,7 +228,7 @@ impl Goal {
             }
             Self::Violated(name) => {
                 let is_violated =
-                    outcome.check(name).is_some_and(|it| it.status == Status::Violated);
+                    outcome.check(name).is_some_and(|check| check.status == Status::Violated);
                 let finding = findings.iter().find(|finding| finding.checks.contains(&&**name));
                 let harm = finding.map_or(Harm::from_check(name), |finding| finding.harm);
                 (is_violated || failure.is_some()).then(|| signature(harm))

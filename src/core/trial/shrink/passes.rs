@@ -161,8 +161,9 @@ impl<'a> Passes<'a> {
             CLIENT_LISTS.into_iter().flat_map(|list| [(list, "send"), (list, "do")])
         {
             for index in 0..self.reducer.best.count(list) {
-                let count =
-                    |keys: &Document| keys.tables(list).nth(index).map_or(0, |it| it.count(calls));
+                let count = |keys: &Document| {
+                    keys.tables(list).nth(index).map_or(0, |table| table.count(calls))
+                };
                 let without = |keys: &Document, chunk: Range<usize>| {
                     let remove = |client: &mut Document| {
                         *client = edits::without_entries(client, calls, chunk);
@@ -201,7 +202,9 @@ impl<'a> Passes<'a> {
             let is_smaller = self.accept(few.clone())
                 || few.is_some_and(|few| self.accept_without_randomness(&few))
                 || self.accept(
-                    [Values::Short, Values::Padded].iter().filter_map(|it| listed(&all, *it)),
+                    [Values::Short, Values::Padded]
+                        .iter()
+                        .filter_map(|values| listed(&all, *values)),
                 )
                 || self.accept(records::with_smaller_load(&keys));
             if !is_smaller {

@@ -68,7 +68,7 @@ impl Pace {
         let Some(scenario) = reducer.criterion.scenario(&reducer.best) else { return };
         let recovery = Instant(scenario.duration.0)..Instant(end.0);
         let probes =
-            Vec::from_iter(explanation.sends.iter().filter(|it| recovery.contains(&it.at)));
+            Vec::from_iter(explanation.sends.iter().filter(|send| recovery.contains(&send.at)));
         let longer = reducer
             .best
             .clone()
@@ -99,7 +99,7 @@ impl Pace {
         for index in 0..count {
             let points = timeline::points(&reducer.best);
             let Some(&point) = points.get(index) else { break };
-            let previous = index.checked_sub(1).and_then(|it| points.get(it).copied());
+            let previous = index.checked_sub(1).and_then(|before| points.get(before).copied());
             let shortest = match previous {
                 None => self.ready,
                 Some(_) if index + 1 == points.len() => self.tail,
@@ -147,7 +147,7 @@ impl Gap {
         // A failure that survives one length usually survives every longer one.
         let lengths = ROUND_LENGTHS.map(Duration::from_millis).into_iter();
         let mut lengths =
-            Vec::from_iter(lengths.filter(|it| shortest < *it && *it < self.length()));
+            Vec::from_iter(lengths.filter(|length| shortest < *length && *length < self.length()));
         let mut is_shortened = false;
         while let Some(&middle) = lengths.get(lengths.len() / 2) {
             let is_accepted = reducer.accept_first([resized(middle)]).is_some();

@@ -58,7 +58,8 @@ impl<'a> Failures<'a> {
         let own_seeds = seeds(batch, kind);
         let covering = self.distinct.iter().filter(|earlier| {
             let earlier_seeds = seeds(batch, earlier);
-            earlier.shortest.check != check && own_seeds.iter().all(|it| earlier_seeds.contains(it))
+            earlier.shortest.check != check
+                && own_seeds.iter().all(|seed| earlier_seeds.contains(seed))
         });
         let covering = Vec::from_iter(covering.map(|earlier| earlier.shortest.check));
         if covering.is_empty() || !batch.lengths.contains_key(&seed) {
@@ -74,9 +75,9 @@ impl<'a> Failures<'a> {
     pub(super) fn condensed(&self, verdict: &Verdict) -> Verdict {
         let has = |kinds: &[Kind<'_>], check| kinds.iter().any(|kind| kind.shortest.check == check);
         let mut condensed = verdict.clone();
-        condensed
-            .failures
-            .retain(|it| has(&self.distinct, it.check) || !has(&self.repeated, it.check));
+        condensed.failures.retain(|failure| {
+            has(&self.distinct, failure.check) || !has(&self.repeated, failure.check)
+        });
         condensed
     }
 }

@@ -72,7 +72,8 @@ impl FailureList<'_> {
             kind.kind == Some(&FailureKind::NothingTested)
                 && lines.iter().any(|line| line.name == kind.shortest.check)
         };
-        let mut kinds = self.failures.distinct.iter().chain(repeated).filter(|it| !is_untested(it));
+        let mut kinds =
+            self.failures.distinct.iter().chain(repeated).filter(|kind| !is_untested(kind));
         if let Some(first) = kinds.next() {
             self.add_first(&mut page, first);
             page.blank();

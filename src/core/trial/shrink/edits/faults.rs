@@ -19,7 +19,7 @@ pub(in crate::trial::shrink) fn without(
 ) -> Document {
     let faults = Vec::from_iter(keys.tables("faults"));
     let selected =
-        faults.iter().enumerate().map(|(index, it)| is_removed(index, time_of(it, "at")));
+        faults.iter().enumerate().map(|(index, fault)| is_removed(index, time_of(fault, "at")));
     let selected = Vec::from_iter(selected);
     let kept = || faults.iter().zip(&selected).filter(|(_, is_selected)| !**is_selected);
     let mut removed = Vec::new();
@@ -54,13 +54,16 @@ fn is_server_name(target: &str) -> bool {
 /// Returns the scenarios in which one fault has one target fewer.
 pub(in crate::trial::shrink) fn with_fewer_targets(keys: &Document) -> Vec<Document> {
     let mut candidates = Vec::new();
-    for (index, fault) in keys.tables("faults").enumerate().filter(|(_, it)| !it.has("restart")) {
+    for (index, fault) in
+        keys.tables("faults").enumerate().filter(|(_, fault)| !fault.has("restart"))
+    {
         for spared in sides(&fault).into_iter().filter(|side| side.len() > 1).flatten() {
             let spare = |side: &[&str]| {
                 let kept = side.iter().filter(|target| side.len() == 1 || **target != spared);
                 kept.map(|target| (*target).to_owned()).collect()
             };
-            candidates.push(with_table(keys, ("faults", index), |it| change_sides(it, spare)));
+            candidates
+                .push(with_table(keys, ("faults", index), |fault| change_sides(fault, spare)));
         }
     }
     candidates

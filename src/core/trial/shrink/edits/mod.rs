@@ -95,7 +95,8 @@ pub(super) fn with_fewer_clients(keys: &Document) -> Vec<Document> {
     for list in CLIENT_LISTS {
         for (index, client) in keys.tables(list).enumerate() {
             let count = client.get("count").as_ref().and_then(as_integer).unwrap_or(1);
-            for fewer in [1, count / 2, count - 1].into_iter().filter(|it| (1..count).contains(it))
+            for fewer in
+                [1, count / 2, count - 1].into_iter().filter(|fewer| (1..count).contains(fewer))
             {
                 candidates.push(with_table(keys, (list, index), |table| table.set("count", fewer)));
             }

@@ -125,8 +125,9 @@ pub(in crate::trial::shrink) fn with_smaller_load(keys: &Document) -> Vec<Docume
             smaller.push(load.with("rate", rate / 2));
         }
         let place = ("producers", index);
-        let edited =
-            smaller.into_iter().map(|load| with_table(keys, place, |it| it.set("load", load)));
+        let edited = smaller
+            .into_iter()
+            .map(|load| with_table(keys, place, |table| table.set("load", load)));
         candidates.extend(edited);
     }
     candidates
@@ -228,8 +229,8 @@ pub(in crate::trial::shrink) fn with_slower_processing(keys: &Document) -> Vec<D
         let Some(current) = time_of(&processing, "per-record") else { continue };
         for slower in [10, 1].map(Duration::from_secs).into_iter().filter(|time| *time > current) {
             let processing = processing.clone().with("per-record", slower);
-            candidates.push(with_table(keys, ("consumers", index), |it| {
-                it.set("processing", processing);
+            candidates.push(with_table(keys, ("consumers", index), |table| {
+                table.set("processing", processing);
             }));
         }
     }
