@@ -151,6 +151,28 @@ fn only_uncommitted_metadata_may_be_truncated() {
     assert_eq!(cluster.violated(), ["committed-kept"]);
 }
 
+/// The leader of epoch 2 lacks a record of epoch 1, which k1 commits when it leads again.
+#[test]
+fn observer_may_truncate_for_a_superseded_leader() {
+    for (node, superseded, is_allowed) in
+        [(b(1), Some(3), true), (b(1), None, false), (k(2), Some(3), false)]
+    {
+        let mut cluster = Cluster::new();
+        cluster.append_metadata(&[1, 2], 3);
+        let copies = cluster.events.iter().filter(|event| event.process == k(1));
+        let copies = Vec::from_iter(copies.map(|event| event.fact.clone()));
+        for fact in copies.into_iter().filter(|fact| fact.name() == "RecordsAppended") {
+            cluster.push(b(1), fact);
+        }
+        superseded.into_iter().for_each(|number| cluster.lead_quorum(number, LeaderEpoch(2)));
+        cluster.lead_quorum(1, LeaderEpoch(3));
+        cluster.push(k(1), RaftFact::MetadataCommitted { end: Offset(4), epoch: LeaderEpoch(3) });
+        let (from, to, why) = (Offset(4), Offset(3), TruncationReason::DivergingEpoch);
+        cluster.push(node, LogFact::LogTruncated { partition: METADATA, from, to, why });
+        assert_eq!(cluster.violated().contains(&"committed-kept"), !is_allowed);
+    }
+}
+
 #[test]
 fn installing_snapshot_is_not_truncation() {
     let mut cluster = Cluster::new();

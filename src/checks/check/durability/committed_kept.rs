@@ -14,7 +14,8 @@
 //!   replica to the ISR or the eligible leader replicas.
 //! * A `HighWatermarkAdvanced` or `MetadataCommitted` event commits a different record at an offset
 //!   that is already committed.
-//! * A node with an intact disk truncates committed metadata (`LogTruncated`).
+//! * A node with an intact disk truncates committed metadata (`LogTruncated`), unless it is an
+//!   observer that follows a superseded leader which lacks the record.
 //!
 //! `strong-isr` and `leader-completeness` often fail together with this check. Only `strong-isr`
 //! reports a high watermark that is ahead of the ISR.
@@ -57,9 +58,10 @@ impl CommittedKept {
     fn evaluate_metadata_truncation(
         &mut self,
         ctx: CheckContext<'_>,
-        ledger: &PartitionLedger,
+        shared: Shared<'_>,
         to: Offset,
     ) {
+        let ledger = shared.ledger.expect_partition(TopicPartition::METADATA);
         let Some(replica) = ledger.replica(ctx.event.process).filter(|replica| !replica.is_suspect)
         else {
             return;
@@ -67,7 +69,8 @@ impl CommittedKept {
         self.finding.count_case();
         // A node may truncate uncommitted records and records that diverge from the committed log.
         let required_end = replica.matched_end().min(ledger.committed_end());
-        if to < required_end {
+        let is_voter = shared.liveness.voters().any(|voter| voter == ctx.event.process);
+        if to < required_end && (is_voter || !superseded_leader_diverges(ledger, to)) {
             let name = ctx.names.process(ctx.event.process);
             let location = ctx.names.location(ledger.partition, to);
             let detail = format!(
@@ -189,6 +192,17 @@ impl CommittedKept {
     }
 }
 
+/// Returns whether the log of a quorum leader diverges at `offset`, which only a later epoch has
+/// committed. An observer casts no vote, so it can follow such a leader until that leader resigns.
+fn superseded_leader_diverges(ledger: &PartitionLedger, offset: Offset) -> bool {
+    ledger.replicas().iter().any(|replica| {
+        replica.matched_end() == offset
+            && replica
+                .last_leadership
+                .is_some_and(|(epoch, _)| ledger.committed_before(epoch.next()) <= offset)
+    })
+}
+
 impl Check for CommittedKept {
     const INFO: CheckInfo = CheckInfo {
         name: "committed-kept",
@@ -207,11 +221,7 @@ impl Check for CommittedKept {
             ObservedChange::Truncating { partition: TopicPartition::METADATA, to, reason }
                 if reason != TruncationReason::BehindLogStart =>
             {
-                self.evaluate_metadata_truncation(
-                    ctx,
-                    shared.ledger.expect_partition(TopicPartition::METADATA),
-                    to,
-                );
+                self.evaluate_metadata_truncation(ctx, shared, to);
             }
             ObservedChange::Truncated { partition, .. }
             | ObservedChange::LogDeleted { partition } => {
