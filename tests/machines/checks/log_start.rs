@@ -192,6 +192,24 @@ fn follower_may_restart_its_log_after_two_leaders_committed_different_records() 
 }
 
 #[test]
+fn restored_segment_may_lack_only_records_that_were_deleted() {
+    for deleted in [2, 1] {
+        let mut cluster = Cluster::new();
+        (1..=3).for_each(|number| _ = cluster.store(&[value(0, number)]));
+        set_log_start(&mut cluster, 2, deleted);
+        let recovery = RecoveryFacts {
+            end: Offset(3),
+            batches: vec![Cluster::batch(2, LeaderEpoch::ZERO, &[value(0, 3)])],
+            ..RecoveryFacts::empty(ORDERS)
+        };
+        cluster.crash(2);
+        cluster.restart(2);
+        cluster.push(b(2), LogFact::LogRecovered { recovery: recovery.into() });
+        assert_eq!(cluster.violated().contains(&"offset-bounds"), deleted < 2);
+    }
+}
+
+#[test]
 fn recovery_reports_gap_of_corrupt_base_offset_without_filling_it() {
     for base in [1, 2, 1 << 30] {
         let mut cluster = Cluster::new();

@@ -23,8 +23,9 @@ impl ReplicaLog {
         let old = self.clone();
         let first = recovery.batches.first().map_or(recovery.end, |batch| batch.base);
         // The log cleaner may have removed the first records, so the first batch may begin above
-        // the log start offset.
-        let first = if (recovery.start.0..first.0).all(|at| old.may_be_missing(Offset(at))) {
+        // the log start offset. That includes deleted segments that a power failure has restored.
+        let mut missing = (recovery.start.max(old.start).0..first.0).map(Offset);
+        let first = if missing.all(|at| old.may_be_missing(at)) {
             first.min(recovery.start)
         } else {
             first
