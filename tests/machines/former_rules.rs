@@ -183,6 +183,10 @@ faults = [{ at = '4s', bounded = true, revoke = 'shop write topic t', heal-after
         |run| !has!(run, Fact::Group(GroupFact::GroupStateChanged { state: GroupState::Stable, .. }),
             from 31);
 
+    partition_of_a_late_topic_has_no_owner: ReportLateAssignment,
+        input("late-topic"),
+        |run| !has!(run, Fact::Client(ClientFact::PartitionsAssigned { .. }), from 30);
+
     restored_target_blocks_the_rebalance: AcknowledgeRestoredTarget,
         input("restored-target"),
         |run| !has!(run, Fact::Group(GroupFact::GroupStateChanged { state: GroupState::Stable, .. }),

@@ -62,6 +62,12 @@ macro_rules! with_group_rules { ($($earlier:tt)*) => { rules! { $($earlier)*
         former: "a KIP-848 member does not report a partition that it took and revoked between two \
                  heartbeats",
     }
+    ReportLateAssignment {
+        edition: 3, revision: 14,
+        source: "SubscriptionState.assignFromSubscribed",
+        former: "no event shows that a member owns a partition if it learns the topic's ID only \
+                 after the rebalance",
+    }
     LoadOnlySelectedAssignor {
         edition: 3, revision: 7,
         source: "GroupMetadataManager.replay",

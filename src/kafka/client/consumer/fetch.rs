@@ -34,9 +34,12 @@ impl KafkaConsumer {
             policy: self.setup.config.auto_offset_reset,
         };
         let should_validate = self.validates_positions();
+        let mut resolved = Vec::new();
         for assigned in self.assigned.values_mut() {
             if let Some(topic) = self.metadata.topic(assigned.topic) {
+                let was_unknown = assigned.partition.is_none();
                 assigned.initialize(topic, initial, cx);
+                resolved.extend(assigned.partition.filter(|_| was_unknown));
             }
             // Update the leader even if the metadata is unchanged, because a newly set position has
             // no leader yet.
@@ -44,6 +47,10 @@ impl KafkaConsumer {
                 self.metadata.leader(assigned.topic, assigned.index),
                 should_validate,
             );
+        }
+        // A member owns its partitions by name, but an event can name one only by its topic's ID.
+        if !resolved.is_empty() && self.is_subscribed() && cx.follows(Rule::ReportLateAssignment) {
+            self.report_assigned(resolved, cx);
         }
         self.refresh_subscription(cx);
         self.report_missing_topics();

@@ -127,6 +127,10 @@ impl KafkaConsumer {
         self.notify(|| ConsumerNotification::Partitions(PartitionChange::Assigned, new));
         // The rebalance listener is called after every rebalance, even if no partitions were added
         // (KIP-429).
+        self.report_assigned(added, cx);
+    }
+
+    pub(super) fn report_assigned(&self, added: Vec<TopicPartition>, cx: &mut Context<'_>) {
         let Some(group) = &self.group else { return };
         let (group, epoch) = (group.identity.group.clone(), group.member_epoch().epoch);
         cx.emit(ClientFact::PartitionsAssigned { group, epoch, partitions: Arc::new(added) });
