@@ -84,6 +84,22 @@ fn new_group_starts_at_end_of_log_by_default() {
 }
 
 #[test]
+fn group_whose_records_all_failed_leaves_no_doubt() {
+    for (start, has_doubt) in [("8s", false), ("21s", true)] {
+        let scenario = parse_valid(&format!(
+            "name = 'shares'\nedition = 3\nprofile = 'fast'\nduration = '40s'
+cluster = {{ brokers = 3 }}\ntopics = [{{ name = 'jobs' }}]
+producers = [{{ id = 'p1', topic = 'jobs', load = {{ from = '3s', until = '20s', rate = 1 }} }}]
+consumers = [{{ id = 'w', share-group = 'workers', topics = ['jobs'], start = '{start}' }}]
+faults = [{{ at = '7s', cut = [['p1'], ['b1', 'b2', 'b3']], heal-after = '30s' }}]"
+        ));
+        let outcome = Trial::new(&scenario).with_client_summary().run(1);
+        assert_eq!(deliveries(&outcome), [""; 0]);
+        assert_eq!(!outcome.verdict.doubts.is_empty(), has_doubt, "{:?}", outcome.verdict.doubts);
+    }
+}
+
+#[test]
 fn released_record_is_archived_at_delivery_count_limit() {
     let outcome = run("", &[EARLIEST, EXPLICIT, r#"processing = { fails-on = "c" }"#]);
     assert_eq!(deliveries(&outcome), ["0-7:1", "2-2:2", "2-2:3", "2-2:4", "2-2:5"]);

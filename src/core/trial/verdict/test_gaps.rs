@@ -138,12 +138,8 @@ pub(super) fn unfinished_work(
     let shares = consumers().filter_map(|consumer| consumer.setup.share.as_ref());
     for name in shares.map(|share| share.group.as_str()).collect::<std::collections::BTreeSet<_>>()
     {
-        let group = client_summary
-            .share_groups
-            .iter()
-            .find(|group| group.name == name)
-            .cloned()
-            .unwrap_or_default();
+        let group = client_summary.share_groups.iter().find(|group| group.name == name);
+        let (is_loaded, group) = (group.is_some(), group.cloned().unwrap_or_default());
         if let pending @ 1.. = group.unacknowledged + group.undelivered {
             gaps.push((
                 Allowance::Unread,
@@ -153,6 +149,7 @@ pub(super) fn unfinished_work(
             && group.accepted + group.rejected + group.exhausted + group.deleted + group.skipped
                 == 0
             && !has_disabled_input(scenario, name)
+            && !(is_recovered && is_loaded && has_failed_input(scenario, impact, name))
         {
             gaps.push((Allowance::Idle, format!("share group {name} received no record")));
         }
@@ -202,6 +199,22 @@ fn has_disabled_input(scenario: &Scenario, group: &str) -> bool {
     let producers = scenario.producers.iter().filter(|producer| is_input(&producer.setup.topic));
     let first_start = producers.map(|producer| producer.start).min();
     first_start.is_some_and(|start| start > Instant::ZERO.plus(scenario.duration))
+}
+
+/// Returns whether sends have failed that were meant for a share group that had started. A new
+/// group starts at the end of the log, so faults can leave it without a record.
+fn has_failed_input(scenario: &Scenario, impact: &Impact, group: &str) -> bool {
+    let is_member = |consumer: &&ConsumerSpec| {
+        consumer.setup.share.as_ref().is_some_and(|share| share.group.as_str() == group)
+    };
+    scenario.producers.iter().any(|producer| {
+        let client = impact.client(&producer.setup.name, true);
+        client.is_some_and(|client| client.amount(ImpactKind::FailedSends) > 0)
+            && scenario.consumers.iter().filter(is_member).any(|member| {
+                member.setup.subscribe.contains(&producer.setup.topic)
+                    && producer.load.as_ref().is_some_and(|load| member.start < load.until)
+            })
+    })
 }
 
 /// Returns whether the scenario stops all members of a group while other consumers keep running.
