@@ -253,8 +253,16 @@ fn validate_alternatives<'a>(
     for settings in settings_to_try(root)? {
         assemble(root, &Settings::new(&settings, root)?, context)?;
     }
+    // An entry with one value applies to every run, so another entry may depend on it.
+    let is_fixed =
+        |value: &&KeyValue<'a>| values.iter().filter(|other| other.key == value.key).count() == 1;
+    let validate =
+        |settings: &[KeyValue<'a>]| assemble(root, &Settings::new(settings, root)?, context);
     for value in values {
-        assemble(root, &Settings::new(std::slice::from_ref(value), root)?, context)?;
+        if let Err(error) = validate(std::slice::from_ref(value)) {
+            let others = values.iter().filter(|other| other.key != value.key).filter(is_fixed);
+            validate(&Vec::from_iter(others.chain([value]).cloned())).map_err(|_| error)?;
+        }
     }
     Ok(())
 }

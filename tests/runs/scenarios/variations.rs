@@ -36,6 +36,20 @@ fn with_setting(scenario: &Scenario, key: &str, value: &str) -> Scenario {
 }
 
 #[test]
+fn value_may_depend_on_an_entry_with_one_value() {
+    let read = |ids: &str| {
+        let text = format!(
+            "name = 'v'\nedition = 3\nduration = '5s'\ncluster = {{ brokers = 3 }}
+topics = [{{ name = 't' }}]\nproducers = [{{ id = 'p', topic = 't' }}]
+vary = [{ids}{{ setting = 'producer.p.transactions.every', values = ['2s'] }}]"
+        );
+        Scenario::read(&text, "v.toml")
+    };
+    assert!(read("{ setting = 'producer.p.transactional.id', values = ['shop'] }, ").is_ok());
+    assert!(read("").is_err());
+}
+
+#[test]
 fn prefixes_vary_separately_and_a_table_applies_together() {
     let scenario = varied(PRODUCERS);
     let mut retries = BTreeSet::new();
