@@ -46,12 +46,20 @@ pub fn guarantee_lines(verdict: &Verdict) -> Vec<GuaranteeLine> {
     lines
 }
 
+/// Returns whether aimed cases can add to the verdict on a search's seeds. They can violate a
+/// guarantee that no seed has tested.
+#[must_use]
+pub fn needs_cases(verdict: &Verdict) -> bool {
+    verdict.failures.iter().all(|failure| failure.kind == FailureKind::NothingTested)
+}
+
 /// Completes the verdict on a search's seeds with its aimed cases, if it has any. A guarantee with
 /// a known weakness passes only if the user has limited the faults, and its line then names the setting.
 pub fn add_cases(verdict: &mut Verdict, scenario: &Scenario, cases: Option<&CaseReport>) {
     if let Some((check, finding)) = cases.and_then(|cases| cases.failure.as_ref()) {
         let kind = FailureKind::Violation((*check).to_owned());
         let failure = FailureReason::new(check, kind, describe_failure(check));
+        verdict.failures.retain(|untested| untested.check != *check);
         verdict.fail_first(failure.with_detail(finding.detail.clone()));
         let CaseReport { runs, workload, .. } = cases.cloned().unwrap_or_default();
         let text = format!("violated in aimed case {runs}{}", with_workload(&workload));

@@ -10,7 +10,7 @@ use serde_json::json;
 use tribunal_core::Verdict;
 use tribunal_core::choice::Randomness;
 use tribunal_core::event::counted;
-use tribunal_core::internal::{add_cases, run_revision};
+use tribunal_core::internal::{add_cases, needs_cases, run_revision};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::scenario::internal::following;
 use tribunal_core::sorted::SortedMap;
@@ -198,7 +198,7 @@ impl SeedSearch<'_> {
             }
         }
         let mut verdict = self.verdict(&batch, is_interrupted.load(Ordering::SeqCst));
-        let runs_cases = options.runs_cases && verdict.failures.is_empty() && !output::is_closed();
+        let runs_cases = options.runs_cases && needs_cases(&verdict) && !output::is_closed();
         let cases = runs_cases.then(|| self.run_cases(scenario)).flatten();
         add_cases(&mut verdict, scenario, cases.as_ref());
         if let Some(difference) = commands.host_comparison.failure() {
