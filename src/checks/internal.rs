@@ -25,3 +25,8 @@ pub use crate::check::recovery::{
 };
 
 pub use crate::check::loss::safeguards::{Safeguard, safeguards};
+
+/// Passes a note to the checks that need it.
+pub fn observe_note(checks: &mut crate::check::Checks, note: &tribunal_model::internal::Note) {
+    checks.observe_note(note);
+}

@@ -12,7 +12,8 @@ pub use tribunal_checks::internal::{
     Call, Direction, Guarantee, GuaranteeStatus, Obligation, SETTINGS_WITHOUT_OBLIGATION,
 };
 pub use tribunal_kafka::internal::{ConfigValidator, PatternRecord, ResolvedPattern, config_level};
-pub use tribunal_model::internal::{ConfigLevel, ConfigRejection, PatternKey, Rule, is_final_read};
+pub use tribunal_model::internal::{ConfigLevel, ConfigRejection, PatternKey, Rule};
+pub use tribunal_model::internal::{Note, NoteContent, NoteKind};
 pub use tribunal_scenario::internal::revision;
 pub use tribunal_sim::internal::validate_settings;
 
@@ -26,7 +27,7 @@ pub fn mark_interrupted(history: &mut crate::history::History) {
 pub fn session_corrections(session: &crate::live::replay::SessionFile) -> Option<LaterCorrections> {
     session.later_corrections()
 }
-pub use crate::trial::evaluation::{EndedRun, seal};
+pub use crate::trial::evaluation::{EndedRun, seal, verify_attachments};
 pub use crate::trial::guarantee_totals::{
     CountsByGuarantee, GuaranteeCounts, GuaranteeLine, GuaranteeTotals,
 };
@@ -51,7 +52,9 @@ pub fn omit_rule(live: &mut crate::live::Live, rule: Rule) {
 }
 
 pub use crate::trial::claims::{Bound, Checker, Claim, Counted, Quantity, SettingOwner};
-pub use crate::trial::diagnosis::waits::stored::{annotate, stored_waits, trace_waits};
+pub use crate::trial::diagnosis::waits::stored::{
+    annotate, replayed_notes, trace_notes, trace_waits,
+};
 pub use crate::trial::diagnosis::waits::{describe_wait, describe_work};
 pub use tribunal_model::internal::{WaitLog, WaitReason, Work};
 

@@ -5,16 +5,17 @@ pub use crate::config::validation::{ConfigLevel, ConfigLimits, ConfigProposal, C
 pub use crate::context::recording::Recording;
 pub use crate::context::rules::RuleSetup;
 pub use crate::event::fault_notation::{FaultNotation, mask_names};
-pub use crate::event::final_read::is_final_read;
 pub use crate::event::group_key::PatternKey;
 pub use crate::event::source_path::source_path;
-pub use crate::rules::{KafkaFailure, Rule, RuleInfo, Rules};
-use crate::time::Duration;
-pub use crate::waits::{
+pub use crate::notes::final_read::{FinalRead, GroupRead, PartitionRead, ShareRead};
+pub use crate::notes::waits::{
     ClientReason, ClusterReason, ConsumerReason, CoordinatorKind, FaultReason, GroupReason,
     PartitionReason, RequestWait, SentRequest, TransactionReason, Wait, WaitAnnotation, WaitLog,
     WaitReason, WaitSpan, Work,
 };
+pub use crate::notes::{Note, NoteContent, NoteKind};
+pub use crate::rules::{KafkaFailure, Rule, RuleInfo, Rules};
+use crate::time::Duration;
 
 /// Returns the time between two of the controller's checks for expired broker sessions
 /// (`QuorumController.maybeFenceStaleBrokerPeriodNs`).

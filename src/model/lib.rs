@@ -15,6 +15,7 @@ mod former_names;
 pub mod ids;
 #[doc(hidden)]
 pub mod internal;
+mod notes;
 pub mod pattern;
 pub mod protocol;
 pub mod record;
@@ -23,4 +24,3 @@ mod rules;
 pub mod security;
 pub mod sorted;
 pub mod time;
-mod waits;

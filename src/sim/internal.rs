@@ -3,8 +3,10 @@
 
 pub use crate::host::forks::Forks;
 use crate::host::{Observer, Session};
-pub use crate::recovery::{RECOVERY_EVENTS_MAX, RECOVERY_TIME_MAX, recover, world_in_recovery};
-pub use crate::world::waits::record_waits;
+pub use crate::recovery::{
+    RECOVERY_EVENTS_MAX, RECOVERY_TIME_MAX, RecoveredRun, recover, world_in_recovery,
+};
+pub use crate::world::waits::record_notes;
 use crate::world::{Turn, World};
 use tribunal_kafka::internal::ConfigValidator;
 use tribunal_model::internal::{ConfigRejection, Recording, Rule};

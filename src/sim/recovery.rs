@@ -12,13 +12,19 @@
 //!
 //! Invariant: the phase emits no event before the scripted part's `RunEnded`, so it changes no hash.
 
+use std::sync::Arc;
+
 use crate::host::{Observer, RunOptions, RunSummary, Session, is_abandoned};
 use crate::world::waits::WaitRecorder;
 use crate::world::{LocatedEvent, World};
 use tribunal_checks::check::{Checks, PROBE_KEY};
-use tribunal_checks::internal::{EvidenceWait, RecoveryState, evidence_wait, recovery_state};
+use tribunal_checks::internal::{
+    EvidenceWait, RecoveryState, evidence_wait, observe_note, recovery_state,
+};
 use tribunal_model::context::NewRecord;
+use tribunal_model::event::{Fact, WorldFact};
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
+use tribunal_model::internal::{Note, NoteContent};
 use tribunal_model::time::{Duration, Instant};
 use tribunal_scenario::internal::{Effect, Selector};
 use tribunal_scenario::{FailureTimeouts, Scenario};
@@ -50,17 +56,26 @@ struct Recovery<'a, 'w> {
     last_time: Instant,
     last_step: u32,
     probes: u32,
+    notes: Vec<Note>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct RecoveredRun {
+    /// The number of events in the recovery phase.
+    pub events: u64,
+    /// The notes of the whole run, which the checks have seen.
+    pub notes: Vec<Note>,
 }
 
 /// Continues a run that has ended. `checks` must have seen all of its events. The new events are
-/// appended to `kept`, and their number is returned.
+/// appended to `kept`.
 pub fn recover(
     session: Session,
     scenario: &Scenario,
     seed: u64,
     checks: &mut Checks,
     kept: Option<&mut Vec<LocatedEvent>>,
-) -> u64 {
+) -> RecoveredRun {
     recover_with(session, scenario, seed, checks, kept, None)
 }
 
@@ -72,12 +87,15 @@ pub(crate) fn recover_with(
     checks: &mut Checks,
     kept: Option<&mut Vec<LocatedEvent>>,
     waits: Option<&mut WaitRecorder<'_>>,
-) -> u64 {
+) -> RecoveredRun {
     let events = u64::from(session.world().next_step().0);
-    let Some(recovery) = Recovery::new(session, scenario, checks) else { return 0 };
+    let Some(recovery) = Recovery::new(session, scenario, checks) else {
+        return RecoveredRun::default();
+    };
     let mut recovery = Recovery { kept, waits, ..recovery };
     recovery.run(seed);
-    recovery.stop().events - events
+    let (summary, notes) = recovery.stop();
+    RecoveredRun { events: summary.events - events, notes }
 }
 
 /// Repeats a run, and returns its state after the turn that emits a step of its recovery phase.
@@ -108,6 +126,7 @@ impl<'a> Recovery<'a, '_> {
             last_step: events.saturating_add(events.max(RECOVERY_EVENTS_MAX)),
             timeouts: scenario.failure_timeouts(),
             probes: 0,
+            notes: Vec::new(),
             session,
             checks,
             kept: None,
@@ -319,14 +338,24 @@ impl<'a> Recovery<'a, '_> {
         }
     }
 
-    fn stop(mut self) -> RunSummary {
-        self.session.world_mut().final_read();
-        let Self { session, checks, ref mut kept, .. } = self;
-        session.stop(&mut |event, source| {
-            if let Some(kept) = kept {
+    fn stop(mut self) -> (RunSummary, Vec<Note>) {
+        let mut read = self.session.world_mut().final_read();
+        let Self { session, checks, mut kept, mut notes, .. } = self;
+        let summary = session.stop(&mut |event, source| {
+            if let Some(kept) = &mut kept {
                 kept.push((event.clone(), source));
             }
+            // The final read belongs to the end of the run, at which the checks need it.
+            if let Fact::World(WorldFact::RunEnded { .. }) = event.fact
+                && let Some(read) = read.take()
+            {
+                let content = NoteContent::FinalRead(Arc::new(read));
+                let note = Note::for_run(event.step, event.at, content);
+                observe_note(checks, &note);
+                notes.push(note);
+            }
             checks.observe(event);
-        })
+        });
+        (summary, notes)
     }
 }

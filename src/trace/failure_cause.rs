@@ -12,7 +12,6 @@ use tribunal_model::event::{
     WorldFact,
 };
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
-use tribunal_model::internal::is_final_read;
 use tribunal_model::time::{Duration, Instant};
 
 /// The duration that is assumed for a client call whose start time is not in the trace. The value
@@ -30,7 +29,6 @@ pub(super) fn find_cause(events: &[Event], event: &Event) -> Option<Step> {
             why: CloseReason::Reset | CloseReason::SetupTimedOut,
             ..
         }) => latest_problem(before, &BTreeSet::from([event.process, *server]), Instant::ZERO),
-        _ if is_final_read(event) => None,
         Fact::Client(fact) => {
             let partition = failed_call(fact)?;
             // If a response or a closed connection made the call fail, that event is already a

@@ -2,7 +2,8 @@
 //! `check` and `diff` commands read trace files.
 //!
 //! The file's body (see [`container`]) contains a table of source locations, followed by the
-//! events, each with an index into that table.
+//! events, each with an index into that table. The table also holds the
+//! [`attachments`].
 //!
 //! Invariant: reading never panics, regardless of the file's contents.
 
@@ -14,6 +15,7 @@ use flate2::read::GzDecoder;
 use thiserror::Error;
 use xxhash_rust::xxh64::Xxh64;
 
+use super::attachments;
 use super::container::{self, ContainerError, ContainerWriter, Kind};
 use super::recorder::CHECKPOINT_EVENTS;
 use super::trace::{Source, Trace, is_run_end};
@@ -134,8 +136,10 @@ impl Trace {
             }
             ContainerError::Damaged(reason) => damaged(reason),
         })?;
-        let trace = Self::from_body(body, written_by)
+        let mut trace = Self::from_body(body, written_by)
             .map_err(|(event_index, reason)| damaged(format!("event {event_index}: {reason}")))?;
+        attachments::verify(&trace).map_err(damaged)?;
+        attachments::former::convert_final_read(&mut trace);
         if trace.is_complete() {
             Ok(trace)
         } else {

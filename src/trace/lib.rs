@@ -19,6 +19,7 @@
 //! Invariant: nothing in this module affects a run, and the same events always produce the same
 //! hash, texts and views.
 
+mod attachments;
 pub mod cause;
 #[doc(hidden)]
 pub mod container;

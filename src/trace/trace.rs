@@ -6,6 +6,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use crate::attachments::Attachment;
 pub use tribunal_model::event::event_at;
 use tribunal_model::event::{Event, Fact, Names, RunFacts, WorldFact};
 use tribunal_model::ids::Step;
@@ -22,19 +23,18 @@ pub struct Source {
 }
 
 impl Source {
-    /// Creates an entry of the source table that holds an encoded verdict instead of a location.
-    /// No event refers to the entry, so it changes no hash, and earlier releases ignore it.
+    /// Creates the attachment that holds an encoded verdict.
     #[doc(hidden)]
     #[must_use]
     pub fn from_verdict(bytes: &[u8]) -> Self {
-        Self { file: bytes.iter().copied().map(char::from).collect(), line: 0 }
+        Attachment::Verdict.to_source(bytes)
     }
 
     /// Returns the bytes that were passed to [`Source::from_verdict`].
     #[doc(hidden)]
     #[must_use]
     pub fn verdict(&self) -> Option<Vec<u8>> {
-        (self.line == 0).then(|| self.file.chars().flat_map(u8::try_from).collect())
+        Attachment::Verdict.content(self)
     }
 }
 
@@ -48,8 +48,8 @@ impl fmt::Display for Source {
 pub struct Trace {
     /// All events, in order. Any events after the first `RunEnded` belong to the recovery phase.
     pub events: Vec<Event>,
-    /// The distinct source locations that emitted the events. A last entry with line 0 is not a
-    /// location, but stores the verdict of a test.
+    /// The distinct source locations that emitted the events. The entries to which no event refers
+    /// hold other data, such as the verdict of a test.
     pub sources: Vec<Source>,
     /// The index into `sources` for each event.
     pub source_of: Vec<u16>,

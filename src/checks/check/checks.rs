@@ -19,7 +19,7 @@ use crate::check::shared::state::{Listeners, SharedState};
 use tribunal_model::event::{ConnectionNumber, Event, Fact, NetworkFact, WorldFact};
 
 use tribunal_model::ids::Step;
-use tribunal_model::internal::is_final_read;
+use tribunal_model::internal::{Note, NoteContent};
 use tribunal_model::time::{Duration, Instant};
 use tribunal_trace::Names;
 
@@ -172,6 +172,12 @@ impl Checks {
         self.observe_from(event, ConnectionNumber::default());
     }
 
+    pub(crate) fn observe_note(&mut self, note: &Note) {
+        if let NoteContent::FinalRead(read) = &note.content {
+            self.checks.final_read.observe_read(note, read, &self.state);
+        }
+    }
+
     /// Evaluates an event. If the event concerns a record, `sender` is the connection that the
     /// record was sent on.
     pub(super) fn observe_from(&mut self, event: &Event, sender: ConnectionNumber) {
@@ -183,7 +189,6 @@ impl Checks {
             Fact::Network(NetworkFact::MessageDelivered { .. }) => {
                 self.observe_message::<false>(event);
             }
-            _ if is_final_read(event) => self.checks.final_read.observe_read(event, &self.state),
             _ => self.observe_other(event, sender),
         }
     }

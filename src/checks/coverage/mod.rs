@@ -12,7 +12,6 @@ mod table;
 use prior_state::PriorState;
 use table::Reached;
 use tribunal_model::event::{Event, Fact, NetworkFact};
-use tribunal_model::internal::is_final_read;
 
 pub use table::MARKS;
 
@@ -53,9 +52,6 @@ impl Coverage {
     /// This method is not inlined, so that the early return in `observe` needs no stack frame.
     #[inline(never)]
     fn observe_other(&mut self, event: &Event) {
-        if is_final_read(event) {
-            return;
-        }
         self.reached.observe(event, &self.before);
         self.before.apply(event);
     }

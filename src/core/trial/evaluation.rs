@@ -14,8 +14,11 @@ use crate::scenario::Scenario;
 use crate::sim::host::{Observer, RunSummary, Session};
 use crate::sim::world::LocatedEvent;
 use crate::trace::Trace;
-use tribunal_checks::internal::{RunResults, scripted_results};
-use tribunal_sim::internal::recover;
+use tribunal_checks::internal::{RunResults, observe_note, scripted_results};
+use tribunal_model::event::canonical::Field as _;
+use tribunal_model::internal::{Note, NoteKind};
+use tribunal_sim::internal::{RecoveredRun, recover};
+use tribunal_trace::internal::{Attachment, read_notes};
 
 /// A run whose scripted part has ended.
 pub struct EndedRun<'a> {
@@ -39,23 +42,29 @@ impl EndedRun<'_> {
 
     /// Like [`EndedRun::conclude`], but also returns the number of events in the recovery phase.
     pub(super) fn conclude_and_count(mut self, record: Option<Observer<'_>>) -> (Outcome, u64) {
-        let (mut events, mut count) = (Vec::new(), 0);
+        let mut events = Vec::new();
+        let mut recovered = RecoveredRun::default();
         if let Some(session) = self.session.take() {
             let kept = record.is_some().then_some(&mut events);
-            count = recover(session, self.scenario, self.seed, &mut self.checks, kept);
+            recovered = recover(session, self.scenario, self.seed, &mut self.checks, kept);
         }
-        (self.evaluate(&events, record), count)
+        (self.evaluate(&events, recovered.notes, record), recovered.events)
     }
 
-    fn evaluate(&self, events: &[LocatedEvent], record: Option<Observer<'_>>) -> Outcome {
+    fn evaluate(
+        &self,
+        events: &[LocatedEvent],
+        mut notes: Vec<Note>,
+        record: Option<Observer<'_>>,
+    ) -> Outcome {
         let whole = RunResults::new(&self.checks);
         let services = ServiceCode::Provided(&[]);
         let Some(scripted) = scripted_results(&self.checks) else {
             return self.outcome(whole, &Recovery::not_tested(&self.checks), services);
         };
         let recovery = Recovery::new(self.scenario, &self.checks, scripted, &whole);
-        let scripted = self.outcome(scripted.clone(), &recovery, services);
-        let whole = self.outcome(whole, &recovery, services);
+        let mut scripted = self.outcome(scripted.clone(), &recovery, services);
+        let mut whole = self.outcome(whole, &recovery, services);
         let mut steps =
             recovery.guarantees.iter().flat_map(|it| it.evidence.steps.iter().chain(&it.step));
         let is_violated_later = steps.any(|step| u64::from(step.0) >= self.summary.events);
@@ -64,11 +73,14 @@ impl EndedRun<'_> {
             && !is_duplicated_later
             && !shows_more(&whole.verdict, &scripted.verdict)
         {
+            notes.retain(|note| u64::from(note.step.0) < self.summary.events);
+            scripted.verdict.recovery.notes = notes;
             return scripted;
         }
         if let Some(record) = record {
             events.iter().for_each(|(event, source)| record(event, source));
         }
+        whole.verdict.recovery.notes = notes;
         whole
     }
 
@@ -159,6 +171,19 @@ pub fn seal(trace: Trace, scenario: &Scenario, verdict: &Verdict) -> Trace {
     trace
 }
 
+/// Returns the notes of a trace that the checks need, in the order of their steps.
+fn checked_notes(trace: &Trace) -> Vec<Note> {
+    read_notes(trace, NoteKind::FinalRead)
+}
+
+/// Returns the reason why a trace's verdict or recovery result cannot be decoded. Without it, the
+/// trace could pass although its run has failed.
+pub fn verify_attachments(trace: &Trace) -> Result<(), String> {
+    Verdict::decode_stored(trace).map_err(|error| Attachment::Verdict.damage(&error))?;
+    let recovery = Attachment::Recovery.read(trace).map(|bytes| Recovery::take(&mut &*bytes));
+    recovery.transpose().map(drop).map_err(|error| Attachment::Recovery.damage(&error))
+}
+
 impl Verdict {
     /// Evaluates a saved trace of `scenario`. Also returns the results of the checks and the client
     /// summary.
@@ -170,13 +195,21 @@ impl Verdict {
         let scenario = &scenario.for_seed(trace.run().map_or(scenario.seed, |run| run.seed));
         let mut checks = scenario.checks();
         checks.enable_client_summary();
-        trace.events.iter().for_each(|event| checks.observe(event));
+        let notes = checked_notes(trace);
+        let mut pending = notes.iter().peekable();
+        for event in &trace.events {
+            while let Some(note) = pending.next_if(|note| note.step <= event.step) {
+                observe_note(&mut checks, note);
+            }
+            checks.observe(event);
+        }
         let mut results = RunResults::new(&checks);
-        let recovery = match scripted_results(&checks) {
+        let mut recovery = match scripted_results(&checks) {
             Some(scripted) => Recovery::new(scenario, &checks, scripted, &results),
             None => Recovery::from_trace(trace, &checks)
                 .unwrap_or_else(|| Recovery::not_tested(&checks)),
         };
+        recovery.notes = notes;
         recovery.complete_results(&mut results.report.results);
         let evidence = evidence(scenario, &results, &recovery);
         let verdict = Self::from_run(&evidence).for_recording(&evidence, trace);

@@ -3,7 +3,7 @@
 //! book's glossary (see [`mod@facts`]).
 //!
 //! Checks, views, explanations, exports and the trace hash observe the state machines only through
-//! these events.
+//! these events and through notes.
 //!
 //! Invariant: an [`Event`] occupies at most 96 bytes. Larger fields are stored in an `Arc`.
 
@@ -14,7 +14,6 @@ mod controller;
 mod facts;
 mod fault;
 pub(crate) mod fault_notation;
-pub(crate) mod final_read;
 mod group;
 pub(crate) mod group_key;
 #[doc(hidden)]
@@ -126,8 +125,7 @@ impl Event {
     #[must_use]
     pub fn text(&self, names: &Names, events: &[Self]) -> EventText {
         let ctx = TextContext { names, events };
-        let EventText { mark, words } =
-            final_read::text(self, ctx).unwrap_or_else(|| self.fact.text(self, ctx));
+        let EventText { mark, words } = self.fact.text(self, ctx);
         // Group IDs, transactional IDs and other names that users choose may contain any character.
         EventText { mark, words: keys::one_line(words).into_owned() }
     }
@@ -138,7 +136,7 @@ impl Event {
     /// neither are messages whose effect is reported by a separate event.
     #[must_use]
     pub fn is_key_event(&self) -> bool {
-        self.fact.is_key_event(self) && !final_read::is_final_read(self)
+        self.fact.is_key_event(self)
     }
 }
 

@@ -2,15 +2,7 @@
 //! would receive with the results of their earlier calls.
 //!
 //! The requests go to copies of the brokers and bypass the network, ACLs and quotas. They take no
-//! simulated time and change nothing. The simulator itself emits the results as client events:
-//!
-//! | event | result |
-//! |---|---|
-//! | `PositionSet` | the log start offset of a partition, and later its log end offset |
-//! | `PollReturned` | all records that a `read_committed` consumer receives from the leader |
-//! | `ReadFailed` | the error that ended the read of a partition |
-//! | `CommitAnswered` | the committed offsets of a group, or the error that hides them |
-//! | `ShareAcknowledgmentSucceeded` | the offsets that a share group will not receive again |
+//! simulated time and change nothing. The result is a note.
 //!
 //! No client can see a disk, so a file that should have been deleted is a failed assertion.
 
@@ -29,11 +21,11 @@ use tribunal_model::context::{
 };
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
-    ClientFact, CommitFacts, ConnectionNumber, DiskFault, Fact, GroupId, PartitionFacts, PollFacts,
-    PositionReason, Purpose, SHARE_STATE_TOPIC, ShareFact, WorldFact, is_internal,
-    share_coordinator_key,
+    ConnectionNumber, DiskFault, GroupId, PartitionFacts, PollFacts, Purpose, SHARE_STATE_TOPIC,
+    WorldFact, is_internal, share_coordinator_key,
 };
 use tribunal_model::ids::{BrokerId, CorrelationId, Offset, ProcessId, TopicPartition};
+use tribunal_model::internal::{FinalRead, GroupRead, PartitionRead, ShareRead};
 use tribunal_model::protocol::{
     FetchPartition, FetchRequest, ListOffsetsPartition, ListOffsetsRequest, NamedPartition,
     OffsetFetchRequest, OffsetSpec, ReadShareGroupStateRequest, ReadShareGroupStateSummaryRequest,
@@ -46,29 +38,26 @@ use tribunal_model::time::{CausalContext, Duration};
 const FETCH_BYTES: u32 = 1_048_576;
 
 impl World {
-    /// Reads every partition and the offsets of every group, and emits the results. The simulation
-    /// must own its state machines.
-    pub(crate) fn final_read(&mut self) {
+    /// Reads every partition and the offsets of every group. Returns `None` if there is nothing to
+    /// read. The simulation must own its state machines.
+    pub(crate) fn final_read(&mut self) -> Option<FinalRead> {
         // A failed assertion leaves a state machine in an undefined state.
         if self.failed_assertion.is_some() {
-            return;
+            return None;
         }
         let mut reader = FinalReader {
             world: self,
             brokers: SortedMap::new(),
             choices: Choices::new(0, Randomness::None, &[]),
-            results: Vec::new(),
             failed_assertion: None,
         };
-        reader.read_cluster();
-        let FinalReader { results, failed_assertion, .. } = reader;
-        for fact in results {
-            self.env.emit(ProcessId::World, CausalContext::NONE, fact);
-        }
-        if let Some((broker, message)) = failed_assertion.or_else(|| self.find_unused_file()) {
+        let read = reader.read_cluster();
+        if let Some((broker, message)) = reader.failed_assertion.or_else(|| self.find_unused_file())
+        {
             self.failed_assertion = Some(Arc::clone(&message));
             self.env.emit(broker, CausalContext::NONE, WorldFact::AssertionFailed { message });
         }
+        (read != FinalRead::default()).then_some(read)
     }
 }
 
@@ -96,55 +85,54 @@ struct FinalReader<'a> {
     /// The copies of the brokers that have received a request.
     brokers: SortedMap<BrokerId, Box<(Broker, SimDisk)>>,
     choices: Choices,
-    results: Vec<Fact>,
     failed_assertion: Option<(ProcessId, Arc<String>)>,
 }
 
 impl FinalReader<'_> {
-    fn read_cluster(&mut self) {
+    fn read_cluster(&mut self) -> FinalRead {
+        let mut read = FinalRead::default();
         let env = &self.world.env;
         let share_groups: SortedSet<&GroupId> = env.setup.share_groups().collect();
         for (partition, metadata) in env.roles.partitions() {
             if env.roles.topic(partition.topic).is_none_or(|topic| is_internal(&topic.name)) {
                 continue;
             }
-            self.read_partition(partition, metadata);
+            read.partitions.push(self.read_partition(partition, metadata));
             for group in &share_groups {
                 let key = SharePartitionKey { group: Arc::clone(group), partition };
-                let result = self.read_share_state(key);
-                self.results.extend(result.map(Fact::from));
+                read.shares.extend(self.read_share_state(key));
             }
         }
         let groups: SortedSet<&GroupId> = env.setup.groups().chain(env.roles.groups()).collect();
         for group in groups {
-            let result = self.read_offsets(group);
-            let code = result.as_ref().err().copied();
-            let commit = Arc::new(CommitFacts {
-                group: Arc::clone(group),
-                member: Arc::default(),
-                epoch: -1,
-                offsets: result.unwrap_or_default(),
-            });
-            self.results.push(ClientFact::CommitAnswered { commit, code }.into());
+            let offsets = self.read_offsets(group).ok();
+            read.groups.push(GroupRead { group: Arc::clone(group), offsets });
         }
+        read
     }
 
-    fn read_partition(&mut self, partition: TopicPartition, metadata: &PartitionFacts) {
-        let failure = |offset, code| ClientFact::ReadFailed { partition, offset, code }.into();
-        let position =
-            |offset, why| ClientFact::PositionSet { partition, offset, epoch: None, why }.into();
+    fn read_partition(
+        &mut self,
+        partition: TopicPartition,
+        metadata: &PartitionFacts,
+    ) -> PartitionRead {
         let start = match self.list_offset(partition, metadata, OffsetSpec::Earliest) {
             Ok(start) => start,
-            Err(code) => return self.results.push(failure(Offset::ZERO, code)),
+            Err(code) => {
+                let nothing = PartitionRead::new(partition, Offset::ZERO);
+                return PartitionRead { error: Some(code), ..nothing };
+            }
         };
-        self.results.push(position(start, PositionReason::Beginning));
         let mut poll =
             PollFacts { partition, records: Vec::new(), position: start, high_watermark: start };
-        let error = self.fetch_all(metadata, &mut poll).err().map(|it| failure(poll.position, it));
-        self.results.push(ClientFact::PollReturned { poll: Arc::new(poll) }.into());
-        self.results.extend(error);
-        if let Ok(end) = self.list_offset(partition, metadata, OffsetSpec::LogEnd) {
-            self.results.push(position(end, PositionReason::End));
+        let error = self.fetch_all(metadata, &mut poll).err();
+        PartitionRead {
+            partition,
+            start,
+            records: Arc::new(poll.records),
+            position: poll.position,
+            log_end: self.list_offset(partition, metadata, OffsetSpec::LogEnd).ok(),
+            error,
         }
     }
 
@@ -233,7 +221,7 @@ impl FinalReader<'_> {
     }
 
     /// Reads the state that the next leader of a share partition would load.
-    fn read_share_state(&mut self, key: SharePartitionKey) -> Option<ShareFact> {
+    fn read_share_state(&mut self, key: SharePartitionKey) -> Option<ShareRead> {
         let coordinator_key = share_coordinator_key(&key.group, key.partition);
         let coordinator =
             self.world.env.roles.leader_for_key(SHARE_STATE_TOPIC, &coordinator_key)?;
@@ -256,11 +244,7 @@ impl FinalReader<'_> {
         let completed = state.batches.iter().filter(|batch| batch.state.is_terminal());
         let ranges = below_start.into_iter().chain(completed.map(|it| (it.first, it.last)));
         let SharePartitionKey { group, partition } = key;
-        Some(ShareFact::ShareAcknowledgmentSucceeded {
-            group,
-            partition,
-            ranges: Arc::new(ranges.collect()),
-        })
+        Some(ShareRead { group, partition, completed: Arc::new(ranges.collect()) })
     }
 
     /// Passes a request to the copy of a broker. Returns an error unless the broker responds

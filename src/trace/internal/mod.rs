@@ -15,5 +15,6 @@ mod command_line;
 pub mod run_options;
 mod run_reference;
 
+pub use crate::attachments::{Attachment, note_sources, read_notes, tagged_source, write_notes};
 pub use command_line::{CommandLine, quoted};
 pub use run_reference::{InvalidOption, RunReference, Verb, parse_seed, parse_setting};

@@ -7,7 +7,6 @@ use tribunal_model::event::{
     QuorumRole, RaftFact, ReplicaFact, Symbol, WorldFact, event_at, is_internal,
 };
 use tribunal_model::ids::{Offset, ProcessId, Step, TopicPartition};
-use tribunal_model::internal::is_final_read;
 
 /// The number of preceding events to search for the records that a message carries.
 const SEARCH_LIMIT: u32 = 512;
@@ -182,7 +181,6 @@ pub fn event(event: &Event, ctx: LabelContext<'_>) -> Vec<String> {
     let labels = match &event.fact {
         Fact::Log(fact) => log(fact),
         Fact::Replica(fact) => replica(fact),
-        _ if is_final_read(event) => None,
         Fact::Client(fact) => client(fact, ctx),
         Fact::Controller(fact) => controller(fact),
         Fact::Group(fact) => group(fact),

@@ -5,7 +5,6 @@
 //! Invariant: a record is identified by both its offset and its content. If an offset is truncated
 //! and rewritten, the new record has a separate history.
 
-use tribunal_model::internal::is_final_read;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use crate::record_index::{RecordIndex, Removal, RemovalKind, TrackedSend};
@@ -189,7 +188,6 @@ impl HistoryBuilder<'_> {
             self.remove(event, action);
         }
         match &event.fact {
-            _ if is_final_read(event) => {}
             Fact::Client(fact) => self.observe_client(event, fact, send),
             Fact::Log(fact) => self.observe_log(event, fact),
             Fact::Replica(ReplicaFact::HighWatermarkAdvanced { new, .. })

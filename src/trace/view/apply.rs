@@ -11,7 +11,6 @@ use tribunal_model::event::{
     ClientFact, CrashKind, Event, Fact, FaultFact, TransactionFact, WorldFact,
 };
 use tribunal_model::ids::{BrokerId, Offset, ProcessId, TopicPartition};
-use tribunal_model::internal::is_final_read;
 use tribunal_model::sorted::StableSort;
 
 impl View {
@@ -30,7 +29,6 @@ impl View {
                     self.apply_replica(broker, fact);
                 }
             }
-            _ if is_final_read(event) => {}
             Fact::Client(fact) => self.apply_client(event, fact),
             Fact::Group(fact) => self.apply_group(event.process, fact),
             Fact::Transaction(fact) => self.apply_transaction(event.process, fact),

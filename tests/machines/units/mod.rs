@@ -16,6 +16,7 @@ mod record_control;
 mod sim_clock;
 mod sim_disk_tests;
 mod time;
+mod trace_attachments;
 mod trace_cause;
 mod trace_cursor;
 mod trace_diff;

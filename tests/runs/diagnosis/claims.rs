@@ -148,7 +148,7 @@ fn checker_rejects_a_falsified_claim_of_each_kind() {
     );
     let trace = Trial::new(&scenario).run(1).trace.expect("the run was recorded");
     let waits = trace_waits(&scenario, &trace);
-    let checker = Checker::new(&scenario, &trace.events, &waits);
+    let checker = Checker::new(&scenario, &trace, &waits);
     let mut kinds = BTreeSet::new();
     let diagnosis = Diagnosis::from_trace(&scenario, &trace);
     let untested = claims(&diagnosis);

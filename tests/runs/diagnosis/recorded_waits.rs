@@ -4,7 +4,7 @@ use tribunal::scenario::Scenario;
 
 use tribunal::trial::Trial;
 use tribunal::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
-use tribunal_core::internal::{annotate, stored_waits};
+use tribunal_core::internal::annotate;
 
 /// Faults that overlap the wait without touching the producer or the replicas of its partition.
 const HARMLESS: &str = r#"
@@ -108,12 +108,9 @@ fn saved_trace_keeps_its_reasons_and_another_gets_only_what_its_events_show() {
     let directory = tempfile::tempdir().expect("the directory is created");
     let file = directory.path().join("run.trace");
     trace.write(&file).expect("the file is written");
-    let mut saved = tribunal::Trace::read(&file).expect("the file is read");
+    let saved = tribunal::Trace::read(&file).expect("the file is read");
     assert_eq!(
         (saved.hash, reason(&other, &saved).as_deref()),
         (hash, Some("for a response from b1"))
     );
-
-    saved.sources.last_mut().expect("the annotations are stored").file.pop();
-    assert_eq!(stored_waits(&saved), None);
 }

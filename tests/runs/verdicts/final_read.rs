@@ -7,12 +7,12 @@ use tribunal::Scenario;
 use tribunal::check::{Checks, ExcuseReason, ImpactKind, Status};
 use tribunal::error::ErrorCode;
 use tribunal::event::{
-    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, PositionReason, ReadRecord,
-    ShareFact, TransactionCall, WorldFact,
+    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, ReadRecord, TransactionCall,
+    WorldFact,
 };
 use tribunal::ids::{Digest, Offset};
-use tribunal_checks::internal::final_impact;
-use tribunal_model::internal::is_final_read;
+use tribunal_checks::internal::{final_impact, observe_note};
+use tribunal_model::internal::{FinalRead, Note, NoteContent, PartitionRead};
 use tribunal_sim::host::{RunOptions, Session};
 use tribunal_sim::internal::recover;
 use tribunal_tests::parse_valid;
@@ -26,6 +26,7 @@ const CHECK: &str = "final-read";
 struct Run {
     scenario: Scenario,
     events: Vec<Event>,
+    read: Option<FinalRead>,
 }
 
 impl Run {
@@ -39,8 +40,12 @@ impl Run {
             checks.observe(event);
             events.push((event.clone(), source));
         });
-        recover(session, &scenario, scenario.seed, &mut checks, Some(&mut events));
-        Self { scenario, events: events.into_iter().map(|(event, _)| event).collect() }
+        let recovered = recover(session, &scenario, scenario.seed, &mut checks, Some(&mut events));
+        let read = recovered.notes.into_iter().find_map(|note| match note.content {
+            NoteContent::FinalRead(read) => Some(Arc::unwrap_or_clone(read)),
+            _ => None,
+        });
+        Self { scenario, events: events.into_iter().map(|(event, _)| event).collect(), read }
     }
 
     /// Sends `a=1`, `b=2`, `a=3`, a tombstone for `b` and `c=5`, which get the offsets 0 to 4 unless
@@ -88,27 +93,23 @@ impl Run {
         run
     }
 
-    fn edit_read(&self, mut edit: impl FnMut(&mut ClientFact)) -> Self {
-        self.edit(|event| {
-            if is_final_read(event)
-                && let Fact::Client(fact) = &mut event.fact
-            {
-                edit(fact);
-            }
-            true
-        })
+    fn edit_read(&self, edit: impl FnOnce(&mut FinalRead)) -> Self {
+        let mut run = self.clone();
+        edit(run.read.as_mut().expect("the run has a final read"));
+        run
     }
 
-    /// Changes the records that the final read returns for `orders`.
+    fn without_read(&self) -> Self {
+        Self { read: None, ..self.clone() }
+    }
+
+    /// Changes what the final read returns for `orders`.
+    fn edit_orders(&self, edit: impl FnOnce(&mut PartitionRead)) -> Self {
+        self.edit_read(|read| edit(read.partitions.first_mut().expect("orders exists")))
+    }
+
     fn edit_records(&self, edit: impl FnOnce(&mut Vec<ReadRecord>)) -> Self {
-        let mut edit = Some(edit);
-        self.edit_read(|fact| {
-            if let ClientFact::PollReturned { poll } = fact
-                && let Some(edit) = edit.take()
-            {
-                edit(&mut Arc::make_mut(poll).records);
-            }
-        })
+        self.edit_orders(|orders| edit(Arc::make_mut(&mut orders.records)))
     }
 
     fn without(&self, offsets: &[u64]) -> Self {
@@ -140,21 +141,15 @@ impl Run {
     }
 
     fn starting_at(&self, start: u64) -> Self {
-        self.without(&Vec::from_iter(0..start)).edit_read(|fact| {
-            if let ClientFact::PositionSet { offset, why: PositionReason::Beginning, .. } = fact {
-                *offset = Offset(start);
-            }
-        })
+        self.without(&Vec::from_iter(0..start)).edit_orders(|orders| orders.start = Offset(start))
     }
 
     fn with_committed(&self, offset: Option<u64>) -> Self {
-        let mut orders = None;
-        self.edit_read(|fact| match fact {
-            ClientFact::PollReturned { poll } => orders = orders.or(Some(poll.partition)),
-            ClientFact::CommitAnswered { commit, .. } => {
-                Arc::make_mut(commit).offsets = Vec::from_iter(orders.zip(offset.map(Offset)));
+        self.edit_read(|read| {
+            let orders = read.partitions.first().map(|orders| orders.partition);
+            for group in &mut read.groups {
+                group.offsets = Some(Vec::from_iter(orders.zip(offset.map(Offset))));
             }
-            _ => {}
         })
     }
 
@@ -183,7 +178,13 @@ impl Run {
     fn checks(&self) -> Checks {
         let mut checks = self.scenario.checks();
         checks.enable_client_summary();
-        self.events.iter().for_each(|event| checks.observe(event));
+        let (last, earlier) = self.events.split_last().expect("the run has events");
+        earlier.iter().for_each(|event| checks.observe(event));
+        if let Some(read) = &self.read {
+            let content = NoteContent::FinalRead(Arc::new(read.clone()));
+            observe_note(&mut checks, &Note::for_run(last.step, last.at, content));
+        }
+        checks.observe(last);
         checks
     }
 
@@ -354,16 +355,9 @@ fn topics_exist_until_a_client_deletes_them() {
         "admin = [{ at = '8s', do = 'delete-topic results' }, { at = '9s', do = 'create-partitions orders 2' }]",
     );
     run.passes();
-    // The final read has three events for each partition.
-    let mut count = 0;
-    run.edit(|event| {
-        count += u32::from(is_final_read(event));
-        !is_final_read(event) || count <= 3
-    })
-    .fails("wrong-topics");
-    let mut kept = run.clone();
-    kept.events.extend(Run::new("", "", "").events.into_iter().filter(is_final_read).skip(3));
-    kept.fails("wrong-topics");
+    run.edit_read(|read| read.partitions.truncate(1)).fails("wrong-topics");
+    let results = Run::new("", "", "").read.and_then(|mut read| read.partitions.pop());
+    run.edit_read(|read| read.partitions.extend(results)).fails("wrong-topics");
 }
 
 #[test]
@@ -383,9 +377,7 @@ fn commit_with_an_error_may_be_stored_unless_it_was_rejected() {
     let run = Run::with_group("commit = 'each'", "");
     let with_error = |error| {
         run.edit(|event| {
-            if !is_final_read(event)
-                && let Fact::Client(ClientFact::CommitAnswered { code, .. }) = &mut event.fact
-            {
+            if let Fact::Client(ClientFact::CommitAnswered { code, .. }) = &mut event.fact {
                 *code = Some(error);
             }
             true
@@ -428,14 +420,10 @@ fn share_acknowledgments_are_stored() {
         "consumers = [{ id = 'w', share-group = 'workers', topics = ['orders'] }]",
     );
     run.passes();
-    run.edit(|event| {
-        if is_final_read(event)
-            && let Fact::Share(ShareFact::ShareAcknowledgmentSucceeded { ranges, .. }) =
-                &mut event.fact
-        {
-            *ranges = Arc::new(vec![(Offset(0), Offset(3))]);
+    run.edit_read(|read| {
+        for share in &mut read.shares {
+            share.completed = Arc::new(vec![(Offset(0), Offset(3))]);
         }
-        true
     })
     .fails("lost-acknowledgment");
 }
@@ -455,7 +443,7 @@ fn loss_is_reported_only_if_no_other_check_has_reported_it() {
     assert!(violations.iter().all(|violation| violation.check != CHECK), "{violations:?}");
     let lost = final_impact(&run.checks()).records.lost;
     assert!(lost > 0);
-    assert_eq!(final_impact(&run.edit(|event| !is_final_read(event)).checks()).records.lost, lost);
+    assert_eq!(final_impact(&run.without_read().checks()).records.lost, lost);
     let silent = run.edit(|event| !matches!(event.fact, Fact::Log(_) | Fact::Replica(_)));
     silent.fails("missing-record");
 }
@@ -465,7 +453,7 @@ fn fetched_record_does_not_count_as_processed() {
     let run = Run::with_group("commit = 'each', fails-on = '2', on-failure = 'restart'", "");
     let line = "5 acknowledged: 1 processed, 4 unprocessed";
     assert_eq!(run.line(), line);
-    assert_eq!(run.edit(|event| !is_final_read(event)).line(), line);
+    assert_eq!(run.without_read().line(), line);
     let summary = run.checks().client_summary().expect("the summary is enabled");
     assert_eq!(summary.readers.first().map(|group| group.unread), Some(4));
 }

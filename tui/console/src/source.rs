@@ -313,6 +313,9 @@ pub fn read_recording(path: &Path) -> Result<(Trace, Option<Divergence>), Proble
         |bytes| Trace::from_file_bytes(bytes, &path.to_string_lossy()),
     );
     let trace = trace.map_err(|error| Problem::new(error.to_string()))?;
+    tribunal_core::internal::verify_attachments(&trace).map_err(|why| {
+        Problem::new(TraceError::Damaged { path: path.display().to_string(), why }.to_string())
+    })?;
     if trace.version() != PROGRAM
         || trace.revision().is_some_and(|recorded| !is_replayable(Some(recorded)))
     {

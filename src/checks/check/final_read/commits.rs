@@ -275,7 +275,7 @@ impl<'a> OffsetComparison<'a> {
         let names = &self.state.names;
         let mut groups: SortedMap<&GroupId, GroupWrites<'_>> = SortedMap::new();
         for (group, read) in &self.snapshot.groups {
-            groups.insert(group, read.offsets.keys().map(|it| (*it, Vec::new())).collect());
+            groups.insert(group, read.keys().map(|it| (*it, Vec::new())).collect());
         }
         for commit in &self.account.commits.all {
             let writes = groups.entry(&commit.facts.group).or_default();
@@ -333,7 +333,7 @@ impl<'a> OffsetComparison<'a> {
             return;
         };
         found.cases += 1;
-        let actual = read.offsets.get(&partition).copied();
+        let actual = read.get(&partition).copied();
         let last = writes.iter().filter(|it| it.has_succeeded).max_by_key(|it| it.call.steps.start);
         let matching = || writes.iter().rev().filter(|write| write.value.matches(actual, log));
         if matching().any(|write| self.may_be_final(write, last)) {
@@ -374,7 +374,6 @@ impl<'a> OffsetComparison<'a> {
         detection.subject.partition = Some(partition);
         detection.subject.group = Some(group.clone());
         detection.subject.transactional_id = transaction.map(|it| it.id.clone());
-        detection.step = Some(read.step);
         detection.earlier_step = last.map(|write| write.call.steps.start);
     }
 

@@ -46,9 +46,9 @@ impl<'a> Subscription<'a> {
         let mut subscription = Self { reader: Some(reader).zip(progress), ..Self::default() };
         if let Some((snapshot, group)) = account.snapshot.as_ref().zip(reader.group.as_ref()) {
             let read = snapshot.groups.get(group);
-            subscription.committed = read.and_then(|read| read.offsets.get(&partition)).copied();
+            subscription.committed = read.and_then(|read| read.get(&partition)).copied();
             let share = snapshot.shares.get(&(group.clone(), partition));
-            subscription.completed = share.map_or(&[], |(_, ranges)| ranges);
+            subscription.completed = share.map_or(&[], |ranges| ranges);
         }
         Some(subscription)
     }

@@ -16,7 +16,7 @@
 //! * `plan` has the arguments of the calls that events omit.
 //! * `sends`, `commits` and `admin` keep the account, and `requests` follows the
 //!   requests that can take effect after their call has returned.
-//! * `snapshot` collects the final read.
+//! * `snapshot` indexes the final read.
 //! * `records` compares the records, with the rules in `cleanup` for retention and compaction.
 //! * `shares` compares the acknowledgments of share groups.
 //! * `discrepancy` recognizes what other checks have reported.
@@ -55,6 +55,7 @@ use sends::SendResults;
 use snapshot::Snapshot;
 use tribunal_model::event::{Event, Fact, NetworkFact, WorldFact, counted};
 use tribunal_model::ids::ProcessId;
+use tribunal_model::internal::{FinalRead as ClusterRead, Note};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct FinalRead {
@@ -67,14 +68,11 @@ pub(super) struct FinalRead {
 }
 
 impl FinalRead {
-    /// Adds an event of the final read, which no other check may see.
-    pub(super) fn observe_read(&mut self, event: &Event, state: Shared<'_>) {
-        if self.snapshot.is_none() {
-            for (process, _) in state.names.processes() {
-                self.skew.sample(process, event.at, state);
-            }
+    pub(super) fn observe_read(&mut self, note: &Note, read: &ClusterRead, state: Shared<'_>) {
+        for (process, _) in state.names.processes() {
+            self.skew.sample(process, note.at, state);
         }
-        self.snapshot.get_or_insert_default().observe(event);
+        self.snapshot = Some(Snapshot::new(note, read));
     }
 
     fn observe_network(&mut self, event: &Event, fact: &NetworkFact, state: Shared<'_>) {
@@ -166,7 +164,8 @@ impl Check for FinalRead {
 
         finding.count_cases(found.cases);
         let mut reports = Reports::new(end);
-        for discrepancy in found.list {
+        for mut discrepancy in found.list {
+            discrepancy.detection.step.get_or_insert(snapshot.step);
             let Some(report) = reports.find(&discrepancy, end) else {
                 finding.report_at_end(end, discrepancy.detection);
                 continue;

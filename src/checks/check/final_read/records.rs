@@ -70,8 +70,8 @@ impl RecordComparison {
             let is_claimed = log.compare_acknowledged(sends, &mut comparison);
             log.compare_unclaimed(&is_claimed, &comparison);
             log.compare_polled(sends, &comparison);
-            if let Some((offset, ErrorCode::CorruptMessage)) = read.error {
-                log.report(DiscrepancyKind::Corrupt, offset, None, "is in a corrupt batch");
+            if read.error == Some(ErrorCode::CorruptMessage) {
+                log.report(DiscrepancyKind::Corrupt, read.position, None, "is in a corrupt batch");
             }
         }
         comparison
@@ -415,7 +415,6 @@ impl<'a> LogComparison<'a> {
         let detail = format!("{} {problem}", self.state.names.location(self.partition, offset));
         let detection =
             self.found.add(kind, Some(LogPosition::new(self.partition, offset)), detail);
-        detection.step = Some(self.read.step);
         if let Some(send) = send {
             detection.subject.process = Some(send.call.producer);
             detection.subject.transactional_id = send.transaction.map(|it| it.id.clone());

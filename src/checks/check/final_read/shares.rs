@@ -24,7 +24,7 @@ pub(super) fn compare(
         };
         for (&partition, progress) in &reader.partitions {
             let Some(log) = snapshot.partitions.get(&partition) else { continue };
-            let Some((step, completed)) = snapshot.shares.get(&(group.clone(), partition)) else {
+            let Some(completed) = snapshot.shares.get(&(group.clone(), partition)) else {
                 found.undecided += progress.acknowledged.len() as u64;
                 continue;
             };
@@ -45,7 +45,6 @@ pub(super) fn compare(
                         found.add(DiscrepancyKind::LostAcknowledgment, position, detail);
                     detection.subject.group = Some(group.clone());
                     detection.particulars = Particulars::LoadedState;
-                    detection.step = Some(*step);
                     detection.earlier_step = Some(*acknowledged);
                 }
             }

@@ -33,7 +33,6 @@ use crate::event::{
 };
 use crate::ids::{Offset, ProcessId, SendId, TopicPartition};
 use crate::trace::View;
-use tribunal_model::internal::is_final_read;
 
 use super::{Action, Function, History, HistoryPoint, Key, Operation, OperationOutcome, Scalar};
 use final_state::HiddenRecords;
@@ -164,7 +163,6 @@ impl HistoryPoint {
 impl HistoryRecorder<'_> {
     fn observe(&mut self, event: &Event) {
         match &event.fact {
-            _ if is_final_read(event) => {}
             Fact::Client(fact) => self.observe_client(event, fact),
             Fact::World(fact)
                 if fact.is_end_of_process() && matches!(event.process, ProcessId::Client(_)) =>

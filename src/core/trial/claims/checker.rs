@@ -1,6 +1,9 @@
 //! Evaluates claims against the events, the wait annotations and the scenario of a run.
 
-use tribunal_model::internal::{Wait, WaitLog, Work, is_final_read};
+use std::sync::Arc;
+
+use tribunal_model::internal::{FinalRead, NoteContent, NoteKind, Wait, WaitLog, Work};
+use tribunal_trace::internal::read_notes;
 
 use super::{Bound, Claim};
 use crate::event::{Event, Fact, GroupFact, LogFact, NetworkFact, ReplicaFact, event_at};
@@ -8,6 +11,7 @@ use crate::ids::ProcessId;
 use crate::scenario::Scenario;
 use crate::sorted::SortedMap;
 use crate::time::Instant;
+use crate::trace::Trace;
 
 pub struct Checker<'a> {
     pub(super) scenario: &'a Scenario,
@@ -15,9 +19,9 @@ pub struct Checker<'a> {
     waits: &'a WaitLog,
     /// The events of each client.
     clients: SortedMap<ProcessId, Vec<&'a Event>>,
-    /// The events of each kind, apart from those of the final read.
+    /// The events of each kind.
     pub(super) named: SortedMap<&'static str, Vec<&'a Event>>,
-    pub(super) final_read: Vec<&'a Event>,
+    pub(super) final_read: Arc<FinalRead>,
     /// The events that change the state of a process, a link, a replica or a group.
     pub(super) changes: Vec<&'a Event>,
 }
@@ -25,21 +29,23 @@ pub struct Checker<'a> {
 impl<'a> Checker<'a> {
     /// `scenario` must have the settings that the run's seed has selected.
     #[must_use]
-    pub fn new(scenario: &'a Scenario, events: &'a [Event], waits: &'a WaitLog) -> Self {
+    pub fn new(scenario: &'a Scenario, trace: &'a Trace, waits: &'a WaitLog) -> Self {
+        let events = trace.events.as_slice();
+        let final_read = match read_notes(trace, NoteKind::FinalRead).pop().map(|note| note.content)
+        {
+            Some(NoteContent::FinalRead(read)) => read,
+            _ => Arc::default(),
+        };
         let mut checker = Self {
             scenario,
             events,
             waits,
             clients: SortedMap::new(),
             named: SortedMap::new(),
-            final_read: Vec::new(),
+            final_read,
             changes: Vec::new(),
         };
         for event in events {
-            if is_final_read(event) {
-                checker.final_read.push(event);
-                continue;
-            }
             if !matches!(event.fact, Fact::Network(_)) {
                 checker.named.entry(event.fact.name()).or_default().push(event);
             }

@@ -155,9 +155,10 @@ impl<'a> Checker<'a> {
 
     fn missing_records(&self, acknowledgments: &[&Event]) -> Vec<Instant> {
         let mut copies = SortedMap::<_, Vec<Offset>>::new();
-        let readable = self.final_read.iter().flat_map(|event| timed_records(event));
-        for (_, (partition, offset, digest)) in readable {
-            copies.entry((partition, digest)).or_default().push(offset);
+        for read in &self.final_read.partitions {
+            for record in read.records.iter() {
+                copies.entry((read.partition, record.digest)).or_default().push(record.offset);
+            }
         }
         let mut missing = Vec::new();
         for event in acknowledgments {

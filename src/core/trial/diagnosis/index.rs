@@ -12,7 +12,6 @@ use crate::ids::{ProcessId, TopicPartition};
 use crate::sorted::SortedMap;
 use crate::trace::excerpt::NOTABLE_DELAY;
 use crate::trace::fold;
-use tribunal_model::internal::is_final_read;
 
 /// The events of each subject, in order.
 pub(super) struct Lists<'a, K>(SortedMap<K, Vec<&'a Event>>);
@@ -67,7 +66,6 @@ impl<'a> Index<'a> {
         for event in events {
             match &event.fact {
                 Fact::Network(fact) => index.add_network(events, event, fact),
-                _ if is_final_read(event) => {}
                 Fact::Client(fact) => index.add_client(event, fact),
                 _ => index.add_server(event),
             }

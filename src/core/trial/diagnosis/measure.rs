@@ -203,7 +203,7 @@ impl Measure {
             value = self.read_entry(run.verdict.impact(), (client, kind), &groups);
         }
         let no_waits = Default::default();
-        let checker = Checker::new(run.scenario, run.events, &no_waits);
+        let checker = Checker::new(run.scenario, run.trace, &no_waits);
         Reading {
             value,
             claims: claims

@@ -281,7 +281,7 @@ fn add_totals(run: &Run<'_>, incidents: &mut [Incident]) {
 fn check_claims(run: &Run<'_>, incidents: &mut Vec<Incident>) -> Vec<(Claim, bool)> {
     let no_waits = Default::default();
     let checker = std::cell::LazyCell::new(|| {
-        Checker::new(run.scenario, run.events, run.used_waits().unwrap_or(&no_waits))
+        Checker::new(run.scenario, run.trace, run.used_waits().unwrap_or(&no_waits))
     });
     let mut results = Vec::new();
     let mut hold = |claims: &[Claim]| {

@@ -33,7 +33,7 @@ pub(super) struct Run<'a> {
     pub end: Instant,
     /// Whether the run is only measured, so that no incident is explained, merged or omitted.
     pub is_measured: bool,
-    trace: &'a Trace,
+    pub trace: &'a Trace,
     waits: std::cell::OnceCell<WaitLog>,
 }
 

@@ -15,16 +15,15 @@ use crate::ids::ProcessId;
 use crate::scenario::{Expectation, Scenario, Target};
 use crate::sorted::StableSort;
 use crate::time::Duration;
-use crate::trace::{Source, Trace};
+use crate::trace::Trace;
 use tribunal_checks::internal::{
     Explanation, FinalImpact, GuaranteeResult, RunResults, StuckWork, final_impact,
     guarantee_results, recovery_state,
 };
+use tribunal_model::internal::Note;
+use tribunal_trace::internal::{Attachment, write_notes};
 
 pub(super) const RECOVERY_COMPLETES: &str = CheckId::RecoveryCompletes.name();
-
-/// Marks the entry of a trace's source table that stores a [`Recovery`].
-const SOURCE_LINE: u32 = u32::MAX - 2;
 
 /// How a recovery phase ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -76,6 +75,8 @@ pub struct Recovery {
     records: RecordAccount,
     pub(in crate::trial) impact: Impact,
     pub(in crate::trial) guarantees: Vec<GuaranteeResult>,
+    /// The notes that the checks have seen and that belong to the events of the run's trace.
+    pub(in crate::trial) notes: Vec<Note>,
 }
 
 // Saved traces contain this encoding, followed by the impact. A reader ignores trailing bytes.
@@ -142,6 +143,7 @@ impl Recovery {
             has_all_leaders: whole.client_summary.health.leaderless.is_empty(),
             records,
             guarantees: guarantee_results(checks),
+            notes: Vec::new(),
         }
     }
 
@@ -189,15 +191,15 @@ impl Recovery {
             let mut bytes = Vec::new();
             self.put(&mut bytes);
             self.impact.put(&mut bytes);
-            trace.sources.push(Source { line: SOURCE_LINE, ..Source::from_verdict(&bytes) });
+            Attachment::Recovery.write(trace, &bytes);
         }
+        write_notes(trace, &self.notes);
     }
 
     /// Returns the stored result. If an earlier release has stored no impact, it comes from
     /// `checks`, which have seen the events of the trace.
     pub(in crate::trial) fn from_trace(trace: &Trace, checks: &Checks) -> Option<Self> {
-        let entry = trace.sources.iter().find(|source| source.line == SOURCE_LINE)?;
-        let bytes = Source { line: 0, ..entry.clone() }.verdict()?;
+        let bytes = Attachment::Recovery.read(trace)?;
         let mut input = bytes.as_slice();
         let stored = Self::take(&mut input).ok()?;
         let impact = Impact::take(&mut input).unwrap_or_else(|_| checks.impact());

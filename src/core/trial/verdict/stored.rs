@@ -13,6 +13,7 @@ use crate::error::StorageError;
 use crate::event::canonical::{Field, record_fields};
 use crate::scenario::ConsumerSpec;
 use crate::trace::{Source, Trace};
+use tribunal_trace::internal::Attachment;
 
 /// Declares the fields of [`Verdict`] that are stored unchanged, in the order of their encoding.
 macro_rules! stored_fields {
@@ -95,7 +96,7 @@ impl Field for ExpectedRecords {
 }
 
 impl Verdict {
-    /// Encodes the verdict of a test, in which every failure is binding, as the last entry of
+    /// Encodes the verdict of a test, in which every failure is binding, as an entry of
     /// [`Trace::sources`].
     #[doc(hidden)]
     #[must_use]
@@ -109,7 +110,11 @@ impl Verdict {
     #[doc(hidden)]
     #[must_use]
     pub fn from_stored(trace: &Trace) -> Option<Self> {
-        decode(&mut trace.sources.last()?.verdict()?.as_slice()).ok()
+        Self::decode_stored(trace).ok()?
+    }
+
+    pub(in crate::trial) fn decode_stored(trace: &Trace) -> Result<Option<Self>, StorageError> {
+        Attachment::Verdict.read(trace).map(|bytes| decode(&mut bytes.as_slice())).transpose()
     }
 
     /// Turns the verdict on a trace's events into the verdict on the run that recorded them.

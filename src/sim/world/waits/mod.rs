@@ -16,6 +16,8 @@ mod origins;
 mod servers;
 mod transactions;
 
+use std::sync::Arc;
+
 use super::{Turn, World};
 use crate::host::{RunOptions, Session};
 use crate::recovery::recover_with;
@@ -24,8 +26,8 @@ use groups::Reader;
 use origins::Origins;
 use tribunal_model::event::canonical::Field;
 use tribunal_model::event::{Event, Fact, WorldFact};
-use tribunal_model::ids::TopicPartition;
-use tribunal_model::internal::{Wait, WaitAnnotation, WaitLog, Work};
+use tribunal_model::ids::{Step, TopicPartition};
+use tribunal_model::internal::{Note, NoteContent, NoteKind, Wait, WaitAnnotation, WaitLog, Work};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant};
 use tribunal_scenario::Scenario;
@@ -35,10 +37,10 @@ const INTERVAL: Duration = Duration::from_millis(5);
 /// The interval grows by [`INTERVAL`] for each such number of pieces of work.
 const WORKS_PER_INTERVAL: u64 = 64;
 
-/// Repeats a run and records its waits. `events` can be an excerpt. The log ends where the
-/// repetition first differs from them.
+/// Repeats a run and returns its notes of one kind. `events` can be an excerpt. The notes end where
+/// the repetition first differs from them.
 #[must_use]
-pub fn record_waits(scenario: &Scenario, seed: u64, events: &[Event]) -> WaitLog {
+pub fn record_notes(scenario: &Scenario, seed: u64, events: &[Event], kind: NoteKind) -> Vec<Note> {
     let sampled = &*scenario.for_seed(seed);
     let is_end = |event: &&Event| matches!(event.fact, Fact::World(WorldFact::RunEnded { .. }));
     // The checks decide what happens in a recovery phase.
@@ -46,6 +48,9 @@ pub fn record_waits(scenario: &Scenario, seed: u64, events: &[Event]) -> WaitLog
     checks.iter_mut().for_each(tribunal_checks::check::Checks::enable_client_summary);
     let mut session = Session::new(scenario, &RunOptions::from_seed(seed));
     let mut recorder = WaitRecorder::new(sampled, events);
+    if kind != NoteKind::Waits {
+        recorder.next_sample = Instant(u64::MAX);
+    }
     let world = session.world_mut();
     while !world.is_over() && recorder.is_recording() {
         match recorder.begin_by(world, world.env.setup.end) {
@@ -57,10 +62,14 @@ pub fn record_waits(scenario: &Scenario, seed: u64, events: &[Event]) -> WaitLog
         }
         recorder.drain(world, &mut |event, _| checks.iter_mut().for_each(|it| it.observe(event)));
     }
+    let mut notes = Vec::new();
     if let Some(checks) = checks.as_mut().filter(|_| recorder.is_recording()) {
-        recover_with(session, sampled, seed, checks, None, Some(&mut recorder));
+        notes = recover_with(session, sampled, seed, checks, None, Some(&mut recorder)).notes;
     }
-    recorder.finish()
+    let end = recorder.end;
+    notes.push(Note::for_run(Step(0), end, NoteContent::Waits(Arc::new(recorder.finish()))));
+    notes.retain(|note| note.content.kind() == kind && note.at <= end);
+    notes
 }
 
 pub(crate) struct WaitRecorder<'a> {

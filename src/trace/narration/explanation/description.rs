@@ -9,7 +9,6 @@ use tribunal_model::event::{
     LogFact, Names, NetworkFact, ReplicaFact, TruncationReason, WorldFact, plural,
 };
 use tribunal_model::ids::{BrokerId, Offset, ProcessId, TopicPartition};
-use tribunal_model::internal::is_final_read;
 
 /// An event together with the state of the cluster before and after the event.
 pub(super) struct ExplanationContext<'a> {
@@ -58,7 +57,6 @@ pub(super) fn describe(
             ctx.controller(fact).or_else(|| ctx.cluster(fact)).unwrap_or_else(plain)
         }
         Fact::Raft(fact) => ctx.raft(fact).unwrap_or_else(plain),
-        _ if is_final_read(event) => plain(),
         Fact::Client(fact) => ctx.client(fact).or_else(|| ctx.member(fact)).unwrap_or_else(plain),
         Fact::World(fact) => ctx.world(fact).or_else(|| ctx.disks(fact)).unwrap_or_else(plain),
         Fact::Network(NetworkFact::MessageDropped { .. }) => {

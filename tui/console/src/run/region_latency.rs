@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 use tribunal_core::event::counted;
 use tribunal_core::event::{Acks, ApiKey, ClientFact, Event, Fact, NetworkFact};
 use tribunal_core::ids::ProcessId;
-use tribunal_core::internal::is_final_read;
 use tribunal_core::scenario::{Geography, Region};
 use tribunal_core::time::Duration;
 use tribunal_core::trace::record_index::RecordIndex;
@@ -74,7 +73,7 @@ impl<'s> RegionLatencies<'s> {
                     *self.reads.entry(*to).or_default().batches.entry(region).or_default() +=
                         u64::from(message.batches);
                 }
-                Fact::Client(ClientFact::PollReturned { poll }) if !is_final_read(event) => {
+                Fact::Client(ClientFact::PollReturned { poll }) => {
                     let ages = poll.records.iter().filter_map(|record| {
                         let send =
                             index.sends.with_content(poll.partition, record.digest).next_back()?;

@@ -2,7 +2,6 @@
 //! the first step to the last.
 
 use std::sync::Arc;
-use tribunal_core::internal::is_final_read;
 use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use bytes::Bytes;
@@ -176,7 +175,6 @@ impl Participants {
                     self.has_read_replicas = true;
                 }
                 Fact::Client(ClientFact::ServiceLogged { .. }) => self.output.push(event.step),
-                _ if is_final_read(event) => {}
                 Fact::Client(fact) => self.observe_client(event.process, fact, names),
                 Fact::Group(fact) => self.observe_group(fact),
                 Fact::Share(fact) => self.observe_share(event.process, fact),

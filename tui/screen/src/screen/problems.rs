@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 
 use tribunal_core::event::{ClientFact, Event, Fact};
 use tribunal_core::ids::{ProcessId, Step};
-use tribunal_core::internal::is_final_read;
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::fold;
 use tribunal_core::trace::record_index::RecordIndex;
@@ -42,7 +41,6 @@ pub fn problems(events: &[Event], findings: &[CheckFinding]) -> Vec<Step> {
             ) => {
                 errors.entry(event.process).and_modify(|(_, has_succeeded)| *has_succeeded = true);
             }
-            _ if is_final_read(event) => {}
             Fact::Client(fact) if event.step >= opening && is_error(fact) => {
                 let before = errors.insert(event.process, (event.at, false));
                 if before.is_none_or(|(before, has_succeeded)| {

@@ -109,6 +109,9 @@ fn read_trace(name: &str, bytes: &[u8]) -> Result<Option<OpenTrace>, PageError> 
             Fact::Client(ClientFact::SendInvoked { .. } | ClientFact::RecordsFetched { .. })
         ) && !declared.contains(&event.process)
     };
+    tribunal_core::internal::verify_attachments(&trace).map_err(|why| {
+        PageError::new(TraceError::Damaged { path: name.to_owned(), why }.to_string())
+    })?;
     let is_external = is_session || trace.events.iter().any(is_undeclared);
     Ok(Some(OpenTrace { trace: Arc::new(trace), is_external }))
 }

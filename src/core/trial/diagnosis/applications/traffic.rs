@@ -14,7 +14,6 @@ use crate::event::{
 use crate::ids::{Digest, Offset, ProcessId, SendId, Step, TopicId, TopicPartition};
 use crate::scenario::ConsumerSpec;
 use crate::sorted::{SortedMap, SortedSet};
-use tribunal_model::internal::is_final_read;
 
 /// The maximum number of characters that are shown of a record's key or value.
 const NAME_MAX: usize = 40;
@@ -166,7 +165,6 @@ impl<'a> Traffic<'a> {
         let (mut pending, mut has_fetched) = (SortedMap::new(), false);
         for event in self.run.events {
             match &event.fact {
-                _ if is_final_read(event) => {}
                 Fact::Client(fact) => {
                     self.observe_producer(event, fact, &mut pending);
                     self.observe_consumer(event, fact);

@@ -1,49 +1,51 @@
-//! Saves the wait annotations with a trace, and finds those of a run.
-//!
-//! The annotations are an entry of the trace's source table, which earlier releases ignore.
+//! Finds the notes of a run that only a replay records, and saves its waits with its trace.
 
-use tribunal_model::internal::WaitLog;
-use tribunal_sim::internal::record_waits;
+use std::sync::Arc;
 
-use crate::event::canonical::Field;
+use tribunal_model::internal::{Note, NoteContent, NoteKind, WaitLog};
+use tribunal_sim::internal::record_notes;
+use tribunal_trace::internal::{read_notes, write_notes};
+
+use crate::event::{Event, Fact, WorldFact};
 use crate::ids::ProcessId;
 use crate::scenario::Scenario;
-use crate::trace::{Source, Trace};
+use crate::trace::Trace;
 
-/// Marks the entry of the source table.
-const SOURCE_LINE: u32 = u32::MAX - 3;
-
-/// Returns the annotations that a trace stores, unless they are malformed.
+/// Records the notes of one kind in a replay of a run's events. Returns no note if a service or an
+/// external application has taken part.
 #[must_use]
-pub fn stored_waits(trace: &Trace) -> Option<WaitLog> {
-    let entry = trace.sources.iter().find(|source| source.line == SOURCE_LINE)?;
-    let bytes = Source { line: 0, ..entry.clone() }.verdict()?;
-    let log = WaitLog::take(&mut bytes.as_slice()).ok()?;
-    log.works.iter().all(|(_, all)| all.is_sorted_by_key(|it| it.at)).then_some(log)
+pub fn replayed_notes(scenario: &Scenario, events: &[Event], kind: NoteKind) -> Vec<Note> {
+    let Some(Fact::World(WorldFact::RunStarted { run })) = events.first().map(|first| &first.fact)
+    else {
+        return Vec::new();
+    };
+    // Besides the operator's client, any other client is a service or an external application.
+    let clients = run.processes.iter().filter(|(id, _)| matches!(id, ProcessId::Client(_)));
+    let is_simulated = clients.count() <= scenario.producers.len() + scenario.consumers.len() + 1;
+    if !is_simulated || !scenario.services.is_empty() {
+        return Vec::new();
+    }
+    record_notes(scenario, run.seed, events, kind)
 }
 
-/// Returns the stored annotations of a run, or else records them in a replay.
+/// Returns the stored notes of one kind, or else records them in a replay.
+#[must_use]
+pub fn trace_notes(scenario: &Scenario, trace: &Trace, kind: NoteKind) -> Vec<Note> {
+    let stored = read_notes(trace, kind);
+    if stored.is_empty() { replayed_notes(scenario, &trace.events, kind) } else { stored }
+}
+
 #[must_use]
 pub fn trace_waits(scenario: &Scenario, trace: &Trace) -> WaitLog {
-    let replay = || {
-        let run = trace.run()?;
-        // Besides the operator's client, any other client is a service or an external application.
-        let clients = run.processes.iter().filter(|(id, _)| matches!(id, ProcessId::Client(_)));
-        let is_simulated =
-            clients.count() <= scenario.producers.len() + scenario.consumers.len() + 1;
-        (is_simulated && scenario.services.is_empty())
-            .then(|| record_waits(scenario, run.seed, &trace.events))
-    };
-    stored_waits(trace).or_else(replay).unwrap_or_default()
+    match trace_notes(scenario, trace, NoteKind::Waits).pop().map(|note| note.content) {
+        // A search by time needs annotations in order, which a foreign file may not have.
+        Some(NoteContent::Waits(log)) if log.is_sorted() => Arc::unwrap_or_clone(log),
+        _ => WaitLog::default(),
+    }
 }
 
-/// Adds the annotations of its run to a trace that is about to be saved.
+/// Adds the waits of its run to a trace that is about to be saved.
 pub fn annotate(trace: &mut Trace, scenario: &Scenario) {
-    let mut bytes = Vec::new();
-    trace_waits(scenario, trace).put(&mut bytes);
-    trace.sources.retain(|source| source.line != SOURCE_LINE);
-    // A stored verdict must remain the last entry.
-    let verdict = trace.sources.pop_if(|source| source.line == 0);
-    trace.sources.push(Source { line: SOURCE_LINE, ..Source::from_verdict(&bytes) });
-    trace.sources.extend(verdict);
+    let waits = trace_notes(scenario, trace, NoteKind::Waits);
+    write_notes(trace, &waits);
 }

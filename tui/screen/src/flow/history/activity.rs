@@ -9,7 +9,6 @@ use tribunal_core::event::{
     ShareFact, TransactionFact, event_at, is_internal,
 };
 use tribunal_core::ids::{Digest, LeaderEpoch, Offset, ProcessId, Step, TopicId, TopicPartition};
-use tribunal_core::internal::is_final_read;
 use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::{Duration, Instant};
 
@@ -117,7 +116,6 @@ impl Activity {
                     _ => {}
                 }
             }
-            _ if is_final_read(event) => {}
             Fact::Client(fact) => self.observe_client(event, fact),
             Fact::Raft(RaftFact::QuorumRoleChanged { .. })
             | Fact::Controller(ControllerFact::ControllerActivated { .. }) => {

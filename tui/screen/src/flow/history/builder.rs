@@ -8,7 +8,6 @@ use tribunal_core::event::{
     GroupFact, LogFact, NetworkFact, PositionReason, Purpose, ReplicaFact, WorldFact, event_at,
 };
 use tribunal_core::ids::{Digest, Offset, ProcessId, Step, TopicPartition};
-use tribunal_core::internal::is_final_read;
 use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::View;
@@ -105,7 +104,6 @@ impl HistoryBuilder<'_> {
     fn observe(&mut self, event: &Event) {
         let (step, history) = (event.step, &mut *self.history);
         match &event.fact {
-            _ if is_final_read(event) => {}
             Fact::Client(fact) => {
                 self.observe_producer(event, fact);
                 self.observe_consumer(event, fact);

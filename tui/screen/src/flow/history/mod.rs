@@ -9,7 +9,6 @@ mod builder;
 mod shares;
 
 use std::sync::Arc;
-use tribunal_core::internal::is_final_read;
 use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use bytes::Bytes;
@@ -259,7 +258,6 @@ impl History {
         let is_send =
             |event: &&Event| matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. }));
         let is_traffic = |event: &&Event| match &event.fact {
-            _ if is_final_read(event) => false,
             Fact::Client(ClientFact::PollReturned { poll }) => !poll.records.is_empty(),
             Fact::Share(ShareFact::RecordsSettled { .. }) => true,
             Fact::Client(fact) => {

@@ -6,7 +6,6 @@ use tribunal_core::event::{
     WorldFact,
 };
 use tribunal_core::ids::{Digest, ProcessId, Step, TopicPartition};
-use tribunal_core::internal::is_final_read;
 
 use super::{FlowStep, StepInputs, StepKind};
 use crate::flow::history::SLOW_ACK;
@@ -16,7 +15,6 @@ impl StepInputs<'_> {
     /// concerns nothing that is shown.
     pub(super) fn classify(&self, event: &Event) -> Option<FlowStep> {
         let (kind, partition) = match &event.fact {
-            _ if is_final_read(event) => return None,
             Fact::Client(fact) => self.classify_client(event, fact)?,
             Fact::Log(fact) => self.classify_log(event, fact)?,
             Fact::Group(fact) => self.classify_group(event, fact)?,

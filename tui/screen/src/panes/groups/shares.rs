@@ -14,7 +14,6 @@ use tribunal_core::event::{
     AssignmentFacts, Event, Fact, GroupId, MemberId, SettleReason, ShareFact, counted,
 };
 use tribunal_core::ids::{Offset, ProcessId, Step, TopicPartition};
-use tribunal_core::internal::is_final_read;
 use tribunal_core::protocol::RecordState;
 use tribunal_core::sorted::SortedMap;
 
@@ -166,7 +165,7 @@ pub(super) fn groups(model: &Model) -> &ShareGroups {
     let recording = model.whole_recording();
     recording.flow.0.share_groups.get_or_init(|| {
         let mut groups = ShareGroups::new();
-        for event in recording.events().iter().filter(|event| !is_final_read(event)) {
+        for event in recording.events() {
             if let Fact::Share(fact) = &event.fact
                 && let Some(group) = fact.group()
             {

@@ -1,7 +1,5 @@
 //! The reasons for which work waits, as the state machines and the simulator report them.
 //!
-//! These values are annotations. They are no events, take no step number and change no hash.
-//!
 //! Invariant: saved traces contain these values, so a tag never changes its meaning.
 
 use std::sync::Arc;
@@ -282,6 +280,12 @@ pub struct WaitSpan<'a> {
 }
 
 impl WaitLog {
+    /// Returns whether the annotations of each piece of work are in order of time.
+    #[must_use]
+    pub fn is_sorted(&self) -> bool {
+        self.works.iter().all(|(_, all)| all.is_sorted_by_key(|annotation| annotation.at))
+    }
+
     /// Returns the spans in which a piece of work waited between two times.
     #[must_use]
     pub fn spans(&self, work: &Work, from: Instant, to: Instant) -> Vec<WaitSpan<'_>> {
