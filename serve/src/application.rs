@@ -218,6 +218,10 @@ impl Gateway for MonitoredHost {
         self.host.save(file, run)
     }
 
+    fn set_attachments(&mut self, attachments: Vec<Source>) {
+        self.host.set_attachments(attachments);
+    }
+
     fn set_verdict(&mut self, verdict: Option<Source>) {
         self.host.set_verdict(verdict);
     }

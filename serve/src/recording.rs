@@ -78,6 +78,12 @@ impl SessionRecording {
         Ok(self.is_open())
     }
 
+    pub fn set_attachments(&mut self, attachments: Vec<Source>) {
+        if let Some(stream) = &mut self.stream {
+            stream.attachments = attachments;
+        }
+    }
+
     pub fn set_verdict(&mut self, verdict: Option<Source>) {
         if let Some(stream) = &mut self.stream {
             stream.verdict = verdict;

@@ -13,9 +13,10 @@ pub use tribunal_checks::internal::{
 };
 pub use tribunal_kafka::internal::{ConfigValidator, PatternRecord, ResolvedPattern, config_level};
 pub use tribunal_model::internal::{ConfigLevel, ConfigRejection, PatternKey, Rule};
-pub use tribunal_model::internal::{Note, NoteContent, NoteKind};
+pub use tribunal_model::internal::{Note, NoteContent, NoteKind, Timer, TimerChange};
 pub use tribunal_scenario::internal::revision;
 pub use tribunal_sim::internal::validate_settings;
+pub use tribunal_sim::internal::{note_timers, take_notes};
 
 /// Records that the run of `history` was interrupted, which its events do not show.
 pub fn mark_interrupted(history: &mut crate::history::History) {

@@ -8,6 +8,7 @@ pub use crate::event::fault_notation::{FaultNotation, mask_names};
 pub use crate::event::group_key::PatternKey;
 pub use crate::event::source_path::source_path;
 pub use crate::notes::final_read::{FinalRead, GroupRead, PartitionRead, ShareRead};
+pub use crate::notes::timer::{LongTimers, Timer, TimerChange};
 pub use crate::notes::waits::{
     ClientReason, ClusterReason, ConsumerReason, CoordinatorKind, FaultReason, GroupReason,
     PartitionReason, RequestWait, SentRequest, TransactionReason, Wait, WaitAnnotation, WaitLog,

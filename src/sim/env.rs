@@ -5,6 +5,7 @@
 //! process, connection or active fault.
 
 use std::sync::Arc;
+use tribunal_model::internal::Note;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::event_log::EventLog;
@@ -26,6 +27,9 @@ pub(super) struct SimEnv {
     pub queue: EventQueue,
     pub choices: Choices,
     pub events: EventLog,
+    /// The notes that no host has taken yet.
+    pub notes: Vec<Note>,
+    pub has_timer_notes: bool,
     pub roles: Arc<Roles>,
     /// The scripted faults that have `bounded = true`.
     pub bounded: SortedSet<FaultIndex>,
@@ -42,6 +46,8 @@ impl SimEnv {
             queue,
             choices,
             events: EventLog::new(),
+            notes: Vec::new(),
+            has_timer_notes: false,
             roles,
             bounded: SortedSet::new(),
             impacts: SortedMap::new(),

@@ -9,12 +9,22 @@ pub use crate::recovery::{
 pub use crate::world::waits::record_notes;
 use crate::world::{Turn, World};
 use tribunal_kafka::internal::ConfigValidator;
-use tribunal_model::internal::{ConfigRejection, Recording, Rule};
+use tribunal_model::internal::{ConfigRejection, Note, Recording, Rule};
 use tribunal_scenario::internal::{Action, Fault};
 
 /// Like [`World::inject`], but accepts every kind of fault.
 pub fn inject(world: &mut World, fault: Fault) {
     world.inject_typed(fault);
+}
+
+/// Returns the notes that the processes have attached since the previous call, in order.
+pub fn take_notes(world: &mut World) -> Vec<Note> {
+    world.take_notes()
+}
+
+/// Makes the processes note their timers from now on. The caller must take the notes regularly.
+pub fn note_timers(world: &mut World) {
+    world.note_timers();
 }
 
 /// Returns whether each side of an action currently matches a process.

@@ -159,7 +159,15 @@ impl<'a> Recovery<'a, '_> {
             || is_abandoned()
     }
 
+    fn observe_notes(&mut self) {
+        for note in self.session.world_mut().take_notes() {
+            observe_note(self.checks, &note);
+            self.notes.push(note);
+        }
+    }
+
     fn advance(&mut self, time: Duration) {
+        self.observe_notes();
         let end = self.now().plus(time);
         let Self { session, checks, kept, waits, snapshot, .. } = self;
         let world = session.world_mut();
@@ -339,6 +347,7 @@ impl<'a> Recovery<'a, '_> {
     }
 
     fn stop(mut self) -> (RunSummary, Vec<Note>) {
+        self.observe_notes();
         let mut read = self.session.world_mut().final_read();
         let Self { session, checks, mut kept, mut notes, .. } = self;
         let summary = session.stop(&mut |event, source| {

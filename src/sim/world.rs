@@ -53,7 +53,7 @@ use tribunal_model::context::{
 };
 use tribunal_model::event::{Event, FaultIndex, WorldFact};
 use tribunal_model::ids::{BrokerId, ProcessId};
-use tribunal_model::internal::{Recording, Rules};
+use tribunal_model::internal::{Note, Recording, Rules};
 use tribunal_model::protocol::Response;
 use tribunal_model::time::{CausalContext, Duration, Instant};
 use tribunal_scenario::internal::{Fault, typed_faults};
@@ -370,6 +370,7 @@ impl World {
         context.set_batch_cache(&mut turn.batch_cache);
         context.set_spare_lists(&mut turn.spare_lists);
         context.set_recording(recording);
+        context.set_timer_notes(self.env.has_timer_notes);
         match input {
             Input::Message(Message::Request {
                 from: client @ ProcessId::Client(_),
@@ -391,6 +392,7 @@ impl World {
             // leaves the state machine in an undefined state.
             turn.deadline = process.next_deadline();
         });
+        context.move_notes(&mut self.env.notes);
         drop(context);
         // Only a process that is blocked on its disk needs a separate heartbeat timer.
         let may_block = turn.is_for_heartbeat || disk.was_called();
@@ -494,6 +496,14 @@ impl World {
     /// Passes the events emitted since the previous call to `observe`, in order.
     pub fn drain(&mut self, observe: &mut dyn FnMut(&Event, &'static Location<'static>)) {
         self.env.events.drain(observe);
+    }
+
+    pub(crate) fn take_notes(&mut self) -> Vec<Note> {
+        std::mem::take(&mut self.env.notes)
+    }
+
+    pub(crate) fn note_timers(&mut self) {
+        self.env.has_timer_notes = true;
     }
 
     /// Moves the events emitted since the previous call to the end of `out`.

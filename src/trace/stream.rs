@@ -33,6 +33,9 @@ pub struct TraceStream {
     /// The verdict to save with the events (see [`Source::from_verdict`]).
     #[doc(hidden)]
     pub verdict: Option<Source>,
+    /// The other attachments to save.
+    #[doc(hidden)]
+    pub attachments: Vec<Source>,
     by_address: SortedMap<usize, u16>,
     count: u64,
     last: Instant,
@@ -69,6 +72,7 @@ impl TraceStream {
             first: None,
             sources: Vec::new(),
             verdict: None,
+            attachments: Vec::new(),
             by_address: SortedMap::new(),
             count: 0,
             last: Instant::ZERO,
@@ -148,6 +152,7 @@ impl TraceStream {
         let mut head = Vec::new();
         self.sources
             .iter()
+            .chain(&self.attachments)
             .chain(&self.verdict)
             .map(|source| (source.file.clone(), source.line))
             .collect::<Vec<_>>()

@@ -119,6 +119,10 @@ impl Gateway for Host {
         self.recording.save(file, run)
     }
 
+    fn set_attachments(&mut self, attachments: Vec<Source>) {
+        self.recording.set_attachments(attachments);
+    }
+
     fn set_verdict(&mut self, verdict: Option<Source>) {
         self.recording.set_verdict(verdict);
     }

@@ -40,6 +40,9 @@ pub trait Gateway {
     /// Sets the verdict that [`Gateway::save`] stores with the events.
     #[doc(hidden)]
     fn set_verdict(&mut self, _verdict: Option<Source>) {}
+    /// Sets the other attachments that [`Gateway::save`] stores.
+    #[doc(hidden)]
+    fn set_attachments(&mut self, _attachments: Vec<Source>) {}
     /// Returns the session's events so far, or `None` if they were not all recorded.
     #[doc(hidden)]
     fn trace(&mut self, _run: RunFacts) -> Option<Trace> {
@@ -141,6 +144,7 @@ impl Live {
         let run = self.run_facts();
         let gateway = self.gateway.as_mut()?;
         gateway.set_verdict(self.verdict.clone());
+        gateway.set_attachments(tribunal_trace::internal::note_sources(&self.timers.notes()));
         Some(run.and_then(|run| gateway.save(file, run).map_err(|error| error.to_string())))
     }
 

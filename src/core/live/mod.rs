@@ -43,6 +43,8 @@ use crate::sim::report::FaultEffect;
 use crate::sim::world::{LocatedEvent, World};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant, Timestamp};
+use tribunal_model::internal::LongTimers;
+use tribunal_sim::internal::{note_timers, take_notes};
 
 pub use client_options::{ConsumerOptions, RecordOptions, ShareConsumerOptions};
 pub use cluster_definition::ClusterDefinition;
@@ -100,6 +102,8 @@ pub struct Live {
     has_active_application: bool,
     /// The writer for the session file, if the session is being recorded.
     writer: Option<SessionWriter>,
+    /// The timers for the trace of a session with external clients, which no replay can record.
+    timers: LongTimers,
     /// See [`Live::set_verdict`].
     verdict: Option<crate::trace::Source>,
 }
@@ -136,6 +140,7 @@ impl Live {
         let mut world = World::new(&scenario, seed, &[], true);
         if startup_events.is_some() {
             world.record_inputs(&scenario, seed);
+            note_timers(&mut world);
         }
         // The initial scenario contains faults only if the cluster serves external clients.
         let end_times = scenario.faults.iter().map(|fault| {
@@ -169,6 +174,7 @@ impl Live {
             startup_events,
             has_active_application: false,
             writer: None,
+            timers: LongTimers::default(),
             verdict: None,
             fetched: SortedMap::new(),
         };
@@ -583,6 +589,7 @@ impl Live {
 
     /// Processes the simulator's new events. Returns whether any event satisfied `is_done`.
     fn observe_events(&mut self, is_done: &mut dyn FnMut(&Event) -> bool) -> bool {
+        take_notes(&mut self.world).iter().for_each(|note| self.timers.observe(note));
         let mut events = std::mem::take(&mut self.events);
         self.world.take_events(&mut events);
         let mut is_found = false;

@@ -23,6 +23,7 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ApiKey, ReplicaFact};
 use tribunal_model::ids::TopicPartition;
+use tribunal_model::internal::Timer;
 use tribunal_model::protocol::{
     FetchPartition, FetchRequest, FetchResponse, FetchedPartition, ReplicaState,
 };
@@ -48,6 +49,10 @@ impl Handler<FetchRequest> for Broker {
     /// Reads the requested partitions, records a follower's acknowledgment, and then either
     /// responds or delays the request.
     fn handle(&mut self, request: FetchRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
+        if let Some(follower) = request.replica {
+            let timeout = self.core.setup.config.replica_lag_time_max;
+            cx.note_timer(|| Timer::ReplicaFetch(follower.broker), Some(timeout));
+        }
         let fetch_result = self.read(&request, true, cx);
         let is_satisfied =
             fetch_result.bytes >= u64::from(request.min_bytes) || fetch_result.is_urgent;

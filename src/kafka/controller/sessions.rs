@@ -15,7 +15,7 @@ use tribunal_model::sorted::SortedMap;
 
 use tribunal_model::context::{Context, IdleSkip};
 use tribunal_model::ids::{BrokerId, BrokerSet, Offset};
-use tribunal_model::internal::session_check_interval;
+use tribunal_model::internal::{Timer, session_check_interval};
 use tribunal_model::time::{Duration, Instant, Timers};
 
 /// The time after a fencing at which the controller looks for the next expired session
@@ -57,7 +57,12 @@ impl Sessions {
     /// Starts a session without a heartbeat, as a controller does when it becomes active.
     pub(super) fn begin(&mut self, broker: BrokerId, cx: &Context<'_>) {
         self.progress.insert(broker, BrokerProgress::default());
+        self.renew(broker, cx);
+    }
+
+    fn renew(&mut self, broker: BrokerId, cx: &Context<'_>) {
         self.expirations.set(broker, cx.mono().plus(self.timeout), cx.causal_context());
+        cx.note_timer(|| Timer::BrokerSession(broker), Some(self.timeout));
     }
 
     /// Forgets the previous incarnation of a broker that has registered again.
@@ -91,7 +96,7 @@ impl Sessions {
         cx: &Context<'_>,
     ) {
         self.progress.entry(broker).or_default().metadata_end = Some(metadata_end);
-        self.expirations.set(broker, cx.mono().plus(self.timeout), cx.causal_context());
+        self.renew(broker, cx);
     }
 
     /// Makes a broker in controlled shutdown wait until the other brokers have applied the metadata

@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 use tribunal_model::config::{BrokerConfig, OffsetExpiry};
 use tribunal_model::context::{ClockJump, IdleSkip};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::{Rule, Timer};
 use tribunal_model::sorted::SortedSet;
 use tribunal_model::time::Instant;
 
@@ -179,6 +179,11 @@ impl GroupCoordinator {
         after: Option<Duration>,
         ctx: &CoordinatorContext<'_, '_>,
     ) {
+        if let CoordinatorTimer::Session(_, member)
+        | CoordinatorTimer::Classic(_, ClassicTimer::Session(member)) = &timer
+        {
+            ctx.note_timer(|| Timer::MemberSession(member.clone()), after);
+        }
         match after {
             Some(after) => {
                 self.runtime.timers.set(timer, ctx.mono().plus(after), ctx.causal_context());

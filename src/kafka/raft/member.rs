@@ -10,6 +10,7 @@
 use std::mem;
 use std::sync::Arc;
 use tribunal_model::context::JumpDetector;
+use tribunal_model::internal::Timer;
 use tribunal_model::sorted::SortedSet;
 
 use bytes::Bytes;
@@ -478,11 +479,13 @@ impl QuorumMember {
             distribution,
         );
         self.timers.set(RaftTimer::Election, cx.mono().plus(Duration(wait)), cx.causal_context());
+        cx.note_timer(|| Timer::Election, Some(Duration(wait)));
     }
 
     /// Starts or restarts the fetch timer.
     pub(super) fn arm_fetch_timer(&mut self, timeout: Duration, cx: &mut Context<'_>) {
         self.restart_timer(RaftTimer::Fetch, timeout, cx);
+        cx.note_timer(|| Timer::QuorumFetch, Some(timeout));
     }
 
     fn arm_snapshot_timer(&mut self, cx: &mut Context<'_>) {

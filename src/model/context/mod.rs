@@ -12,6 +12,7 @@ mod batch_cache;
 mod clock;
 mod idle;
 mod input;
+mod notes;
 mod outbox;
 mod peer;
 mod quota;
@@ -175,6 +176,7 @@ pub struct Context<'a> {
     batch_cache: Option<&'a mut BatchCache>,
     spare_lists: Option<&'a mut SpareLists>,
     recording: Option<&'a mut recording::Recording>,
+    notes: notes::TurnNotes,
 }
 
 impl<'a> Context<'a> {
@@ -201,6 +203,7 @@ impl<'a> Context<'a> {
             batch_cache: None,
             spare_lists: None,
             recording: None,
+            notes: notes::TurnNotes::default(),
         }
     }
 

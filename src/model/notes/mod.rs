@@ -7,6 +7,7 @@
 //! Invariant: saved traces contain notes, so a tag never changes its meaning or its encoding.
 
 pub(crate) mod final_read;
+pub(crate) mod timer;
 pub(crate) mod waits;
 
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use crate::event::canonical::Field;
 use crate::ids::{ProcessId, Step};
 use crate::time::Instant;
 use final_read::FinalRead;
+use timer::TimerChange;
 use waits::WaitLog;
 
 macro_rules! notes {
@@ -67,6 +69,8 @@ notes! {
     [100] Waits(Arc<WaitLog>) "recorded waits",
     /// What clients would read from the cluster at the end of the recovery phase.
     [101] FinalRead(Arc<FinalRead>) "final read",
+    /// A timer has started, restarted or stopped.
+    [102] Timer(TimerChange) "list of timers",
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use tribunal_core::check::{CheckResult, Checks};
 use tribunal_core::event::{Event, WorldFact};
+use tribunal_core::internal::{note_timers, take_notes};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::sim::world::World;
 use tribunal_core::time::{Duration, Instant};
@@ -142,6 +143,7 @@ impl SimulationState {
         if self.world.idle_since().is_none() {
             self.busy = self.busy.plus(BATCH);
         }
+        self.flow.add_notes(take_notes(&mut self.world));
         self.flow.extend(batch, end);
         self.at = end;
     }
@@ -151,8 +153,9 @@ impl Session {
     pub fn new(base: Plan) -> Self {
         let mut flow = LiveFlow::new(base.start_time());
         flow.set_scenario(Arc::clone(&base.scenario), base.aliases());
-        let (world, checks) =
-            (World::new(&base.scenario, base.seed, &[], true), base.scenario.checks());
+        let mut world = World::new(&base.scenario, base.seed, &[], true);
+        note_timers(&mut world);
+        let checks = base.scenario.checks();
         let head = SimulationState {
             at: Instant::ZERO,
             busy: Duration::ZERO,

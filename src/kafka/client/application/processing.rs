@@ -363,7 +363,7 @@ impl Consumer {
             AfterCommit::Process => self.process_next(cx),
             AfterCommit::Poll => {
                 self.application.state = ApplicationState::Polling;
-                self.kafka.end_poll_interval();
+                self.kafka.end_poll_interval(cx);
             }
             AfterCommit::Close => {
                 self.application.state = ApplicationState::Closing;

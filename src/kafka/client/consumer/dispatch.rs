@@ -258,7 +258,7 @@ impl KafkaConsumer {
             && (self.timers.due(&ClientTimer::Group(GroupTimer::PollInterval)).is_some()
                 || !self.is_application_first(cx))
         {
-            self.end_poll_interval();
+            self.end_poll_interval(cx);
             self.handle_poll_timeout(cx);
         }
     }

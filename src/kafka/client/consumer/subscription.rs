@@ -17,7 +17,7 @@ use crate::client::membership::{GroupRequest, ProtocolMember};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, GroupId, MemberId, is_internal};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::{Rule, Timer};
 use tribunal_model::pattern::Pattern;
 use tribunal_model::protocol::Request;
 use tribunal_model::sorted::StableSort;
@@ -254,16 +254,15 @@ impl KafkaConsumer {
         // Only a poll resets the poll interval, so a commit between polls must not restart the
         // timer.
         if self.is_subscribed() && self.timers.due(&timer).is_none() {
-            self.timers.set(
-                timer,
-                cx.timer_start().plus(self.setup.config.max_poll_interval),
-                cx.causal_context(),
-            );
+            let interval = self.setup.config.max_poll_interval;
+            self.timers.set(timer, cx.timer_start().plus(interval), cx.causal_context());
+            cx.note_timer(|| Timer::PollInterval, Some(interval));
         }
     }
 
     /// Stops the `max.poll.interval.ms` timer when the application polls.
-    pub(in crate::client) fn end_poll_interval(&mut self) {
+    pub(in crate::client) fn end_poll_interval(&mut self, cx: &Context<'_>) {
+        cx.note_timer(|| Timer::PollInterval, None);
         if let Some(group) = &mut self.group {
             group.is_poll_overdue = false;
         }

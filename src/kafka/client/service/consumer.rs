@@ -151,8 +151,8 @@ impl ServiceConsumer {
             ClientCall::Resume(partitions) => {
                 self.kafka.handle_command(ConsumerCommand::Resume(partitions), cx);
             }
-            ClientCall::Poll => return self.begin_poll(None, call_id),
-            ClientCall::PollQueue(queue) => return self.begin_poll(queue, call_id),
+            ClientCall::Poll => return self.begin_poll(None, call_id, cx),
+            ClientCall::PollQueue(queue) => return self.begin_poll(queue, call_id, cx),
             ClientCall::CancelPoll(queue) => self.polls.retain(|(polled, _)| *polled != queue),
             ClientCall::SplitQueue(partition) => {
                 self.notifications().split_partitions.push(partition);
@@ -214,11 +214,11 @@ impl ServiceConsumer {
         self.kafka.handle_command(ConsumerCommand::Seek(Some(partition), to), cx);
     }
 
-    fn begin_poll(&mut self, queue: ConsumerQueue, call_id: u32) {
+    fn begin_poll(&mut self, queue: ConsumerQueue, call_id: u32, cx: &Context<'_>) {
         self.polls.retain(|(polled, _)| *polled != queue);
         self.polls.push((queue, call_id));
         self.notifications().is_overdue = false;
-        self.kafka.end_poll_interval();
+        self.kafka.end_poll_interval(cx);
     }
 
     fn queue_commit(&mut self, call_id: Option<u32>, offsets: Option<Vec<OffsetToCommit>>) {

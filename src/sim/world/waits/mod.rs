@@ -52,6 +52,9 @@ pub fn record_notes(scenario: &Scenario, seed: u64, events: &[Event], kind: Note
         recorder.next_sample = Instant(u64::MAX);
     }
     let world = session.world_mut();
+    if kind == NoteKind::Timer {
+        world.note_timers();
+    }
     while !world.is_over() && recorder.is_recording() {
         match recorder.begin_by(world, world.env.setup.end) {
             Some(mut turn) => {
@@ -62,9 +65,9 @@ pub fn record_notes(scenario: &Scenario, seed: u64, events: &[Event], kind: Note
         }
         recorder.drain(world, &mut |event, _| checks.iter_mut().for_each(|it| it.observe(event)));
     }
-    let mut notes = Vec::new();
+    let mut notes = world.take_notes();
     if let Some(checks) = checks.as_mut().filter(|_| recorder.is_recording()) {
-        notes = recover_with(session, sampled, seed, checks, None, Some(&mut recorder)).notes;
+        notes.extend(recover_with(session, sampled, seed, checks, None, Some(&mut recorder)).notes);
     }
     let end = recorder.end;
     notes.push(Note::for_run(Step(0), end, NoteContent::Waits(Arc::new(recorder.finish()))));

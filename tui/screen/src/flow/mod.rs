@@ -56,6 +56,7 @@ use tribunal_core::time::Instant;
 use tribunal_core::Verdict;
 use tribunal_core::event::{Event, Fact, FaultFact, Names, WorldFact};
 use tribunal_core::ids::{ProcessId, Step};
+use tribunal_core::internal::{NoteKind, replayed_notes, trace_notes};
 use tribunal_core::scenario::{Region, Scenario};
 use tribunal_core::trace::{Trace, View};
 
@@ -155,7 +156,12 @@ impl Flow {
             _ => scenario.for_seed(scenario.seed),
         });
         let skips_tail = sampled.as_ref().is_some_and(|it| it.guarantees().skips_tail);
-        let history = History::from_events(events, &participants, names, skips_tail);
+        let mut history = History::from_events(events, &participants, names, skips_tail);
+        let timers = scenario.map(|scenario| match trace {
+            Some(trace) => trace_notes(scenario, trace, NoteKind::Timer),
+            None => replayed_notes(scenario, events, NoteKind::Timer),
+        });
+        timers.into_iter().flatten().for_each(|note| history.activity.observe_note(note));
         let script = scenario
             .map(|scenario| LessonScript::from_scenario(scenario, events, is_as_written))
             .unwrap_or_default();

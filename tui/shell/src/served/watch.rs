@@ -73,6 +73,10 @@ impl<G: Gateway> Gateway for Tap<G> {
         self.gate.save(file, run)
     }
 
+    fn set_attachments(&mut self, attachments: Vec<Source>) {
+        self.gate.set_attachments(attachments);
+    }
+
     fn set_verdict(&mut self, verdict: Option<Source>) {
         self.gate.set_verdict(verdict);
     }

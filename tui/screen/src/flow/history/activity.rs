@@ -1,14 +1,15 @@
-//! Indexes what each process has recently done: the events that reset its timers, its last records,
-//! its errors and its votes.
+//! Indexes what each process has recently done: its timers, its last records, its errors and its
+//! votes.
 
 use std::sync::Arc;
 
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::{
-    ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, Purpose, RaftFact,
-    ShareFact, TransactionFact, event_at, is_internal,
+    ClientFact, ControllerFact, Event, Fact, LogFact, RaftFact, ShareFact, TransactionFact,
+    is_internal,
 };
 use tribunal_core::ids::{Digest, LeaderEpoch, Offset, ProcessId, Step, TopicId, TopicPartition};
+use tribunal_core::internal::{Note, NoteContent, Timer, TimerChange};
 use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::{Duration, Instant};
 
@@ -20,16 +21,8 @@ pub(in crate::flow) const RECENT_RECORDS: usize = 24;
 /// The number of records at the end of a metadata log that a frame can show.
 const METADATA_RECORDS: u64 = 12;
 
-/// An event that resets a timer of a process. A variant with a process names the receiver of the
-/// request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::flow) enum Signal {
-    BrokerHeartbeat(ProcessId),
-    Fetch(ProcessId),
-    MemberHeartbeat,
-    /// A voter changed its role or received a response from its leader.
-    QuorumContact,
-}
+/// The start and the length of a timer while it runs.
+type TimerState = Option<(Instant, Duration)>;
 
 #[derive(Clone, Copy, Debug)]
 pub(in crate::flow) enum RecordStatus {
@@ -42,13 +35,12 @@ pub(in crate::flow) enum RecordStatus {
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::flow) struct Activity {
-    pub signals: SortedMap<(Signal, ProcessId), TimeSeries<Instant>>,
+    timers: SortedMap<(ProcessId, Timer), TimeSeries<TimerState>>,
+    /// The steps at which each process has ended, which stops its timers.
+    ends: SortedMap<ProcessId, TimeSeries<Step>>,
     pub records: SortedMap<ProcessId, TimeSeries<(Digest, RecordStatus)>>,
     pub errors: SortedMap<ProcessId, TimeSeries<Option<ErrorCode>>>,
     pub member_ids: SortedMap<ProcessId, TimeSeries<Arc<String>>>,
-    /// The time of the poll whose records a consumer is still processing.
-    pub busy_since: SortedMap<ProcessId, TimeSeries<Option<Instant>>>,
-    last_polled: SortedMap<ProcessId, (TopicPartition, Offset)>,
     /// The start and the length of each share consumer's latest lock.
     pub locks: SortedMap<ProcessId, TimeSeries<(Instant, Duration)>>,
     /// The producer that has last used each transactional ID successfully.
@@ -74,53 +66,28 @@ impl<T: PartialEq> TimeSeries<T> {
 }
 
 impl Activity {
-    fn signal(&mut self, signal: Signal, process: ProcessId, event: &Event) {
-        self.signals.entry((signal, process)).or_default().set(event.step, event.at);
+    pub fn observe_note(&mut self, note: Note) {
+        if let NoteContent::Timer(TimerChange { timer, timeout }) = note.content {
+            let state = timeout.map(|timeout| (note.at, timeout));
+            self.timers.entry((note.process, timer)).or_default().change(note.step, state);
+        }
+    }
+
+    /// Returns the start and the length of a timer, if it runs at `step`.
+    pub fn timer(&self, owner: ProcessId, timer: Timer, step: Step) -> TimerState {
+        let (changed, state) = self.timers.get(&(owner, timer))?.until(step).last()?;
+        let ended = self.ends.get(&owner).and_then(|ends| ends.at(step));
+        state.filter(|_| ended.is_none_or(|ended| ended < changed))
     }
 
     pub(super) fn add_record(&mut self, event: &Event, digest: Digest, status: RecordStatus) {
         self.records.entry(event.process).or_default().set(event.step, (digest, status));
     }
 
-    pub(super) fn observe(&mut self, event: &Event, events: &[Event]) {
+    pub(super) fn observe(&mut self, event: &Event) {
         let (step, process) = (event.step, event.process);
         match &event.fact {
-            Fact::Network(NetworkFact::MessageDelivered { sent, from, .. }) => {
-                let Some(Event {
-                    fact: Fact::Network(NetworkFact::MessageSent { message, .. }),
-                    ..
-                }) = event_at(events, *sent)
-                else {
-                    return;
-                };
-                match (message.api, message.purpose, message.is_response) {
-                    (ApiKey::BrokerHeartbeat, _, false) => {
-                        self.signal(Signal::BrokerHeartbeat(process), *from, event);
-                    }
-                    (ApiKey::Fetch, Purpose::Fetcher, false) => {
-                        self.signal(Signal::Fetch(process), *from, event);
-                    }
-                    (ApiKey::Fetch, Purpose::Quorum, true) if message.error.is_none() => {
-                        self.signal(Signal::QuorumContact, process, event);
-                    }
-                    (
-                        ApiKey::Heartbeat
-                        | ApiKey::ConsumerGroupHeartbeat
-                        | ApiKey::SyncGroup
-                        | ApiKey::OffsetCommit,
-                        _,
-                        false,
-                    ) => {
-                        self.signal(Signal::MemberHeartbeat, *from, event);
-                    }
-                    _ => {}
-                }
-            }
             Fact::Client(fact) => self.observe_client(event, fact),
-            Fact::Raft(RaftFact::QuorumRoleChanged { .. })
-            | Fact::Controller(ControllerFact::ControllerActivated { .. }) => {
-                self.signal(Signal::QuorumContact, process, event);
-            }
             Fact::Raft(RaftFact::VoteCast { epoch, candidate }) => {
                 self.votes.entry((candidate.voter, *epoch)).or_default().change(step, process);
             }
@@ -160,7 +127,7 @@ impl Activity {
                 self.locks.entry(*client).or_default().set(step, (event.at, *lock));
             }
             Fact::World(fact) if fact.is_end_of_process() => {
-                self.busy_since.entry(process).or_default().change(step, None);
+                self.ends.entry(process).or_default().set(step, step);
                 self.errors.entry(process).or_default().change(step, None);
             }
             _ => {}
@@ -182,22 +149,7 @@ impl Activity {
                 self.add_record(event, *digest, RecordStatus::Failed);
                 Some(*code)
             }
-            ClientFact::PollReturned { poll } => {
-                let Some(last) = poll.records.last() else { return };
-                self.last_polled.insert(process, (poll.partition, last.offset));
-                self.busy_since.entry(process).or_default().change(step, Some(event.at));
-                None
-            }
-            ClientFact::RecordProcessed { partition, offset, .. }
-                if self.last_polled.get(&process) != Some(&(*partition, *offset)) =>
-            {
-                return;
-            }
-            ClientFact::RecordProcessed { .. }
-            | ClientFact::RecordFailed { .. }
-            | ClientFact::PartitionsPaused { .. } => {
-                return self.busy_since.entry(process).or_default().change(step, None);
-            }
+            ClientFact::PollReturned { poll } if !poll.records.is_empty() => None,
             ClientFact::GroupJoined { member, .. } => {
                 self.member_ids.entry(process).or_default().change(step, Arc::clone(member));
                 None
@@ -242,9 +194,9 @@ impl Activity {
     }
 
     pub(super) fn evict_before(&mut self, step: Step) {
-        self.signals.values_mut().for_each(|series| series.evict_before(step));
+        self.timers.values_mut().for_each(|series| series.evict_before(step));
         self.errors.values_mut().for_each(|series| series.evict_before(step));
-        self.busy_since.values_mut().for_each(|series| series.evict_before(step));
+        self.ends.values_mut().for_each(|series| series.evict_before(step));
         self.locks.values_mut().for_each(|series| series.evict_before(step));
         self.committed.evict_before(step);
         for series in self.records.values_mut() {

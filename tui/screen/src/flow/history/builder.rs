@@ -42,7 +42,7 @@ impl HistoryBuilder<'_> {
         self.record_changes(event);
         self.state.view.apply(event);
         self.history.index.observe(event);
-        self.history.activity.observe(event, self.events);
+        self.history.activity.observe(event);
         self.observe(event);
     }
 

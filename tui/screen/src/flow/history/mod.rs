@@ -24,7 +24,7 @@ use tribunal_core::trace::record_index::RecordIndex;
 use tribunal_core::trace::record_index::TrackedSend;
 
 use super::participants::{Participants, Subscriber};
-pub(super) use activity::{RECENT_RECORDS, RecordStatus, Signal};
+pub(super) use activity::{RECENT_RECORDS, RecordStatus};
 pub(super) use builder::{BuilderState, HistoryBuilder};
 pub(super) use shares::{Delivery, ShareHistory, ShareTrack};
 
