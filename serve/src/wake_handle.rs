@@ -20,7 +20,15 @@ pub struct WakeHandle {
     target: Arc<WakeTarget>,
     is_wake_pending: Arc<AtomicBool>,
     diagnostics: Arc<Mutex<Vec<String>>>,
-    rejections: Arc<Mutex<Vec<String>>>,
+    rejections: Arc<Mutex<Vec<ClientProblem>>>,
+}
+
+/// A request that the cluster could not serve.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ClientProblem {
+    /// Whether a security rule has rejected the request.
+    pub is_denial: bool,
+    pub detail: String,
 }
 
 impl WakeHandle {
@@ -74,11 +82,19 @@ impl WakeHandle {
     /// rejection is reported once per client.
     #[must_use]
     pub fn take_rejections(&self) -> Vec<String> {
+        let describe = |ClientProblem { is_denial, detail }| match is_denial {
+            true => format!("rejected: {detail}"),
+            false => detail,
+        };
+        self.take_problems().into_iter().map(describe).collect()
+    }
+
+    pub(crate) fn take_problems(&self) -> Vec<ClientProblem> {
         std::mem::take(&mut self.rejections.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    pub(crate) fn record_rejection(&self, text: String) {
-        self.rejections.lock().unwrap_or_else(PoisonError::into_inner).push(text);
+    pub(crate) fn record_rejection(&self, problem: ClientProblem) {
+        self.rejections.lock().unwrap_or_else(PoisonError::into_inner).push(problem);
         self.wake();
     }
 

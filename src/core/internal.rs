@@ -56,7 +56,7 @@ pub use crate::trial::claims::{Bound, Checker, Claim, Counted, Quantity, Setting
 pub use crate::trial::diagnosis::waits::stored::{
     annotate, replayed_notes, trace_notes, trace_waits,
 };
-pub use crate::trial::diagnosis::waits::{describe_wait, describe_work};
+pub use crate::trial::diagnosis::waits::{WaitPeriod, describe_wait, describe_work};
 pub use tribunal_model::internal::{WaitLog, WaitReason, Work};
 
 /// Returns the claims that a diagnosis has checked, each with whether it holds.
@@ -67,9 +67,7 @@ pub fn claims(diagnosis: &crate::trial::diagnosis::Diagnosis) -> Vec<(Claim, boo
 
 /// Returns the periods of an incident's wait in order, each with a clause that states its reason.
 #[must_use]
-pub fn wait_periods(
-    incident: &crate::trial::diagnosis::Incident,
-) -> &[(crate::Instant, crate::Instant, String)] {
+pub fn wait_periods(incident: &crate::trial::diagnosis::Incident) -> &[WaitPeriod] {
     &incident.wait_periods
 }
 

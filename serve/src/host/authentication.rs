@@ -17,6 +17,7 @@ use crate::call::CallPlan;
 use crate::connection::{ClientConnection, DisconnectReason, ResponseHeaderInfo};
 use crate::security::sasl::SaslStep;
 use crate::security::{PortSecurity, rejections};
+use crate::wake_handle::ClientProblem;
 
 /// The maximum length of a client-supplied username, in characters.
 const NAME_MAX: usize = 200;
@@ -106,17 +107,18 @@ impl Host {
     /// Reports each rejection to the user once, with more detail than the client receives.
     pub(super) fn report_denial(&mut self, event: &Event) {
         if let Some(text) = rejections::describe_rejection(event) {
-            self.report(format!("rejected: {text}"));
+            self.report(ClientProblem { is_denial: true, detail: text });
         } else if let Fact::Share(ShareFact::ShareStateTopicUnavailable {
             replication_factor,
             brokers,
         }) = event.fact
         {
-            self.report(format!(
+            let detail = format!(
                 "share groups receive no records, because \
                  share.coordinator.state.topic.replication.factor ({replication_factor}) exceeds \
                  the number of brokers ({brokers})"
-            ));
+            );
+            self.report(ClientProblem { is_denial: false, detail });
         }
     }
 
@@ -128,12 +130,14 @@ impl Host {
         let is_known = apis::SERVED.contains(&key);
         let description =
             if is_known { format!("{name} version {version}") } else { (*name).to_owned() };
-        self.report(format!("{client} requested {description}, which is not supported"));
+        let detail = format!("{client} requested {description}, which is not supported");
+        self.report(ClientProblem { is_denial: false, detail });
     }
 
-    pub(super) fn report(&mut self, text: String) {
-        if self.rejections.len() < REJECTIONS_MAX && self.rejections.insert(text.clone()) {
-            self.wake_handle.record_rejection(text);
+    pub(super) fn report(&mut self, problem: ClientProblem) {
+        if self.rejections.len() < REJECTIONS_MAX && self.rejections.insert(problem.detail.clone())
+        {
+            self.wake_handle.record_rejection(problem);
         }
     }
 }

@@ -59,7 +59,7 @@ use crate::recording::SessionRecording;
 use crate::security::PortSecurity;
 use crate::security::sasl::SaslStep;
 use crate::socket::Socket;
-use crate::wake_handle::WakeHandle;
+use crate::wake_handle::{ClientProblem, WakeHandle};
 use instances::InstanceRoute;
 use pending_outages::{Interception, PendingOutages, Sender};
 
@@ -704,7 +704,10 @@ impl Host {
                 self.report_unsupported(key, version, &client);
             }
             DisconnectReason::HandshakeFailed(detail) => {
-                self.report(format!("rejected: a client {detail}"));
+                self.report(ClientProblem {
+                    is_denial: true,
+                    detail: format!("a client {detail}"),
+                });
             }
             DisconnectReason::NotKafka(_)
             | DisconnectReason::Disconnected

@@ -68,10 +68,8 @@ impl ActiveRun<'_> {
         }
         // The report has its own rows for clients that security rules have rejected.
         if self.control.observations().borrow().refusals.counts().is_empty() {
-            let rejections = self.cluster.wake_handle.take_rejections().into_iter().take(3);
-            rows.extend(
-                rejections.map(|it| ("rejected", it.trim_start_matches("rejected: ").to_owned())),
-            );
+            let rejections = self.cluster.wake_handle.take_problems().into_iter().take(3);
+            rows.extend(rejections.map(|problem| ("rejected", problem.detail)));
         }
         for (process, since) in self.hanging_clients(ending) {
             let text = format!(

@@ -416,7 +416,7 @@ pub struct Incident {
     /// other incidents, and if no reason is known.
     pub waited: Vec<WaitPart>,
     /// The periods of a wait in order, each with the phrase of its reason.
-    pub(crate) wait_periods: Vec<(Instant, Instant, String)>,
+    pub(crate) wait_periods: Vec<waits::WaitPeriod>,
     /// The first sentence of the symptom.
     statement: Statement,
     /// The further sentences, which the symptom gets if their claims hold.

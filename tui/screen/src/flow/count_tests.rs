@@ -92,7 +92,7 @@ fn last_frame_agrees_with_the_verdict() {
             is_as_written: true,
             is_brief: true,
         };
-        let flow = Flow::with_walkthrough(input, Some(&trace), None, None);
+        let flow = Flow::with_walkthrough(input, Vec::new(), Some(&trace), None, None);
         let drawn = view.partitions().flat_map(|it| flow.history.lost(&view, it.partition));
         assert_eq!(drawn.count() as u64, verdict.lost_records, "seed {seed}");
 

@@ -8,6 +8,7 @@ use tribunal_core::event::{
     ClientFact, ControllerFact, CrashKind, Event, Fact, FaultFact, WorldFact,
 };
 use tribunal_core::ids::{ProcessId, Step, TopicPartition};
+use tribunal_core::internal::WaitPeriod;
 use tribunal_core::scenario::FigureKind;
 use tribunal_core::sorted::SortedSet;
 use tribunal_core::time::Instant;
@@ -264,13 +265,9 @@ impl Flow {
             let latest = events.get(events.partition_point(|it| it.at <= at).saturating_sub(1));
             self.axis_position(latest.map_or(Step(0), |it| it.step), at)
         };
-        let span = |(from, to, reason): &(Instant, Instant, String)| {
-            Span::new(
-                (position(*from), position(*to)),
-                Label::new(reason, Tone::Leader)
-                    .or(reason.split_once(" waited ").map_or(reason.as_str(), |it| it.1)),
-                None,
-            )
+        let span = |WaitPeriod { from, to, reason, brief, .. }: &WaitPeriod| {
+            let label = Label::new(reason, Tone::Leader).or(brief.as_ref().unwrap_or(reason));
+            Span::new((position(*from), position(*to)), label, None)
         };
         Lane { name: WAITS.to_owned(), spans: self.waits.iter().map(span).collect() }
     }

@@ -49,7 +49,7 @@ mod walkthrough_tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use tribunal_core::ids::TopicPartition;
+use tribunal_core::ids::{Offset, TopicPartition};
 use tribunal_core::scenario::FigureKind;
 use tribunal_core::time::Instant;
 
@@ -57,7 +57,7 @@ use tribunal_core::Verdict;
 use tribunal_core::event::{Event, Fact, FaultFact, Names, WorldFact};
 use tribunal_core::ids::{ProcessId, Step};
 use tribunal_core::internal::{NoteKind, replayed_notes, trace_notes};
-use tribunal_core::scenario::{Region, Scenario};
+use tribunal_core::scenario::{Reference, Region, Scenario};
 use tribunal_core::trace::{Trace, View};
 
 pub use align::align;
@@ -99,6 +99,14 @@ pub struct FlowInput<'a> {
     pub is_brief: bool,
 }
 
+#[derive(Clone, Debug)]
+pub(crate) struct FlowViolation {
+    pub check: String,
+    pub detail: String,
+    /// The record that the check has reported.
+    pub place: Option<(TopicPartition, Offset)>,
+}
+
 /// The index from which the Flow view of any step of a run is computed.
 #[derive(Clone, Debug, Default)]
 pub struct Flow {
@@ -114,7 +122,7 @@ pub struct Flow {
     /// The shown steps, which are equally far apart below the stage.
     axis: Vec<(Step, Instant)>,
     /// The periods in which the subject of the main incident waited, each with its reason.
-    pub(crate) waits: Vec<(Instant, Instant, String)>,
+    pub(crate) waits: Vec<tribunal_core::internal::WaitPeriod>,
     walkthrough: Option<Walkthrough>,
     scenario: Option<Arc<Scenario>>,
     /// Whether the run has so few records that each of them is shown and named.
@@ -125,7 +133,7 @@ pub struct Flow {
     pub(crate) is_directed: bool,
     /// The scenario's description, or an empty string if it does not apply to this run.
     description: String,
-    violations: BTreeMap<Step, (String, String)>,
+    violations: BTreeMap<Step, FlowViolation>,
     regions: Vec<Region>,
     read_committed: BTreeSet<ProcessId>,
 }
@@ -133,7 +141,11 @@ pub struct Flow {
 impl Flow {
     #[must_use]
     pub fn new(input: FlowInput<'_>) -> Self {
-        Self::with_walkthrough(input, None, None, None)
+        let violations =
+            input.violations.iter().cloned().map(|(step, (check, detail))| {
+                (step, FlowViolation { check, detail, place: None })
+            });
+        Self::with_walkthrough(input, violations.collect(), None, None, None)
     }
 
     /// Returns the steps up to `last` at which an application or a service printed a line.
@@ -143,8 +155,10 @@ impl Flow {
     }
 
     /// Only the `trace` of the events has the harm of a recovery phase that it does not contain.
+    /// `findings` replaces the violations of `input`.
     pub(crate) fn with_walkthrough(
         input: FlowInput<'_>,
+        findings: Vec<(Step, FlowViolation)>,
         trace: Option<&Trace>,
         mut walkthrough: Option<Walkthrough>,
         theme: Option<Theme>,
@@ -166,7 +180,7 @@ impl Flow {
             .map(|scenario| LessonScript::from_scenario(scenario, events, is_as_written))
             .unwrap_or_default();
         let is_lesson = !script.texts.is_empty() || !script.lesson.title.is_empty();
-        let mut violations: Vec<Step> = input.violations.iter().map(|(step, _)| *step).collect();
+        let mut violations: Vec<Step> = findings.iter().map(|(step, _)| *step).collect();
         if let Some(walkthrough) = &mut walkthrough {
             walkthrough.resolve_faults(events, |fact| {
                 matches!(
@@ -210,7 +224,7 @@ impl Flow {
                 .filter(|_| is_as_written)
                 .map(|scenario| scenario.story.clone())
                 .unwrap_or_default(),
-            violations: input.violations.iter().rev().cloned().collect(),
+            violations: findings.into_iter().rev().collect(),
             regions: scenario
                 .map(|scenario| scenario.geography.regions.clone())
                 .unwrap_or_default(),
@@ -315,6 +329,17 @@ impl Flow {
 
     pub(crate) fn captioned_step(&self, index: usize) -> Option<(&FlowStep, &str)> {
         Some((self.steps.get(index)?, &self.captions.get(index)?.text))
+    }
+
+    /// Like [`Flow::captioned_step`], without a remark about a check.
+    pub(crate) fn step_with_action(&self, index: usize) -> Option<(&FlowStep, &str)> {
+        Some((self.steps.get(index)?, &self.captions.get(index)?.action))
+    }
+
+    /// Returns whether the author's introduction refers to an offset.
+    pub(crate) fn opens_with_offset(&self) -> bool {
+        let mut references = self.script.lesson.flow.references.iter();
+        references.any(|reference| matches!(reference, Reference::Partition(_, _, Some(_))))
     }
 
     /// Returns the longest captions of the shown steps, for which a layout must leave room.

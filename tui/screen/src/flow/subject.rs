@@ -13,6 +13,8 @@ use super::{Flow, FlowStep, StepKind};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Caption {
     pub text: String,
+    /// The part of the text that says what happens, without a remark about a check.
+    pub action: String,
     pub subject: Subject,
 }
 

@@ -387,6 +387,7 @@ impl Flow {
             .filter(|timer| (timer.limit.0 / 2..timer.limit.0).contains(&timer.elapsed.0));
         timers.min_by_key(|timer| timer.limit.0 - timer.elapsed.0).map(|timer| Caption {
             text: timer.caption.clone(),
+            action: timer.caption.clone(),
             subject: Subject { processes: timer.processes.clone(), ..Subject::default() },
         })
     }

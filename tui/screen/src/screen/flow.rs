@@ -2,7 +2,7 @@
 //! the arrow keys visit.
 
 use crate::flow::diagram::Snapshot;
-use crate::flow::{FlowStep, StepKind};
+use crate::flow::{FlowStep, FlowViolation, StepKind};
 use std::sync::{Arc, OnceLock};
 
 use tribunal_core::ids::{Offset, Step};
@@ -55,14 +55,19 @@ impl Recording {
         let follows_record =
             walkthrough.as_ref().is_some_and(|walkthrough| walkthrough.record.is_some());
         let violated = self.violated_checks().filter(|_| !follows_record);
-        let violations: Vec<_> = violated
-            .map(|(step, finding)| (step, (finding.name.clone(), finding.detail.clone())))
-            .collect();
+        let violations = violated.map(|(step, finding)| {
+            let (check, detail) = (finding.name.clone(), finding.detail.clone());
+            (step, FlowViolation { check, detail, place: finding.place })
+        });
         let (events, names, scenario) = (self.events(), &self.names, self.scenario.as_deref());
-        let input =
-            FlowInput { events, names, scenario, violations: &violations, is_as_written, is_brief };
-        let mut flow =
-            Flow::with_walkthrough(input, Some(&self.trace), walkthrough, self.flow.0.theme);
+        let input = FlowInput { events, names, scenario, violations: &[], is_as_written, is_brief };
+        let mut flow = Flow::with_walkthrough(
+            input,
+            violations.collect(),
+            Some(&self.trace),
+            walkthrough,
+            self.flow.0.theme,
+        );
         if let Some(count) = self.flow.0.steps_max.filter(|_| !follows_record) {
             flow.limit_steps(count);
         }
@@ -122,16 +127,10 @@ impl Model {
             .steps()
             .first()
             .is_some_and(|it| it.step == self.cursor() && it.kind == StepKind::Opening);
-        let names_offset = || {
-            let story = flow.captioned_step(0).map_or("", |it| it.1);
-            story
-                .split("offset ")
-                .skip(1)
-                .any(|rest| rest.starts_with(|it: char| it.is_ascii_digit()))
-        };
         let shows_problem = flow.has_walkthrough()
             && flow.followed().is_none()
-            && ((is_opening && (!flow.is_directed || names_offset())) || self.is_at_ending());
+            && ((is_opening && (!flow.is_directed || flow.opens_with_offset()))
+                || self.is_at_ending());
         let find = || {
             let step = self.step_of_problem().or(flow.steps().last())?;
             Some((step.step, Arc::new(recording.course.view_at(recording.events(), step.shown))))

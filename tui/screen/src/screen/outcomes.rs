@@ -151,8 +151,7 @@ fn pair(runs: [&Model; 2]) -> Vec<PairedStep> {
 
 /// Returns the caption of a run at one of its steps, without a remark about a check.
 fn caption_at(run: &Model, step: Step) -> Option<(&FlowStep, &str)> {
-    let (step, text) = run.flow().captioned_step(run.flow().index_of(step)?)?;
-    Some((step, text.split(" This violates").next().unwrap_or(text)))
+    run.flow().step_with_action(run.flow().index_of(step)?)
 }
 
 impl Model {

@@ -35,6 +35,18 @@ use crate::trace::excerpt::NOTABLE_DELAY;
 use crate::trial::claims::Claim;
 use phrases::Phrases;
 pub use phrases::{describe_wait, describe_work};
+
+/// A part of a wait that has one reason.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct WaitPeriod {
+    pub from: Instant,
+    pub to: Instant,
+    /// A clause that states the reason.
+    pub reason: String,
+    /// A shorter phrase, such as `for b2`.
+    pub brief: Option<String>,
+}
 pub(super) use queue::queueing;
 
 /// The number of parts that always get a separate line.
@@ -283,7 +295,7 @@ impl Recorded<'_> {
     }
 
     /// Returns the periods in which the wait had the same origin, apart from the brief ones.
-    fn periods(&self) -> Vec<(Instant, Instant, String)> {
+    fn periods(&self) -> Vec<WaitPeriod> {
         let mut periods = Vec::<(Period, Wait)>::new();
         for span in &self.spans {
             // The lane of the faults already shows the end of a chain.
@@ -298,8 +310,14 @@ impl Recorded<'_> {
             }
         }
         periods.retain(|(it, _)| it.length().0 >= self.period.length().0 / MINOR_FRACTION);
-        let describe = |wait| describe_wait(&self.run.verdict.names, self.run.events, wait);
-        periods.into_iter().map(|(it, wait)| (it.from, it.to, describe(wait))).collect()
+        let names = &self.run.verdict.names;
+        let describe = |(Period { from, to }, wait): (Period, Wait)| WaitPeriod {
+            from,
+            to,
+            reason: describe_wait(names, self.run.events, wait),
+            brief: phrases::awaited(names, wait.1),
+        };
+        periods.into_iter().map(describe).collect()
     }
 
     fn parts(&self, subject: &str) -> (Vec<WaitPart>, Option<Mechanism>) {

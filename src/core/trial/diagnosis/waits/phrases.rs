@@ -284,6 +284,23 @@ pub fn describe_wait(names: &Names, events: &[Event], (process, reason): Wait) -
     }
 }
 
+/// Returns a short phrase that says what was awaited, if the reason has one.
+pub(super) fn awaited(names: &Names, reason: WaitReason) -> Option<String> {
+    Some(match reason {
+        WaitReason::Client(reason) => client(names, reason),
+        WaitReason::Consumer(ConsumerReason::Commit) => "for its offset commit".to_owned(),
+        WaitReason::Partition(_, PartitionReason::Replica(follower)) => format!("for {follower}"),
+        WaitReason::Partition(_, PartitionReason::IsrChange) => "for the controller".to_owned(),
+        WaitReason::Group(GroupReason::InitialDelay) => "for more members".to_owned(),
+        WaitReason::Group(
+            GroupReason::Rejoin(member)
+            | GroupReason::Sync(member)
+            | GroupReason::Reconciliation(member),
+        ) => format!("for {}", names.process(member)),
+        _ => return None,
+    })
+}
+
 /// Returns a phrase that follows `waited`.
 fn client(names: &Names, reason: ClientReason) -> String {
     match reason {

@@ -166,10 +166,7 @@ impl TestSummary {
         } else if doubtful.len() == self.runs.len() {
             (
                 VerdictStatus::NoVerdict,
-                format!(
-                    "nothing failed in {runs}, but {}",
-                    doubtful.first().map_or("", |it| it.trim_start_matches("NO VERDICT: "))
-                ),
+                format!("nothing failed in {runs}, but no run had a verdict"),
             )
         } else {
             let hit = self.header.outages.len() - never_hit.len();
@@ -235,9 +232,7 @@ impl TestSummary {
                 .filter(|run| run.failure.is_none())
                 .filter_map(|run| Some((run, run.conclusion.as_ref()?)))
         };
-        if let Some((first, conclusion)) =
-            doubtful().next().filter(|_| doubtful().count() < self.runs.len())
-        {
+        if let Some((first, conclusion)) = doubtful().next() {
             let runs = counted(doubtful().count(), "run");
             line(&format!(
                 "\n! {runs} had no verdict, such as:\n  {}\n  {}",

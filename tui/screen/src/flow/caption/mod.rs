@@ -23,7 +23,7 @@ use tribunal_core::trace::narration::join_names;
 use super::participants::{PartitionRow, format_truncated};
 use super::phrases::inflect;
 use super::subject::{Caption, Subject, include, place};
-use super::{Flow, FlowStep, StepKind};
+use super::{Flow, FlowStep, FlowViolation, StepKind};
 
 /// The maximum number of events of a step that a caption examines.
 const EVENTS_MAX: usize = 256;
@@ -47,17 +47,19 @@ pub(super) fn caption(flow: &Flow, events: &[Event], view: &View, index: usize) 
         step.events.iter().take(EVENTS_MAX).filter_map(|step| event_at(events, *step)).collect();
     let narrator =
         CaptionWriter { flow, events, view, step, step_events, subject: RefCell::default() };
-    Caption { text: text(&narrator, index), subject: narrator.into_subject() }
+    let (action, text) = match narrator.given_caption() {
+        Some(text) => (text.clone(), text),
+        None => {
+            let action = action(&narrator, index);
+            (action.clone(), narrator.with_violation(action))
+        }
+    };
+    let [action, text] = [action, text].map(|text| one_line(text).into_owned());
+    Caption { text, action, subject: narrator.into_subject() }
 }
 
-fn text(narrator: &CaptionWriter<'_>, index: usize) -> String {
+fn action(narrator: &CaptionWriter<'_>, index: usize) -> String {
     let CaptionWriter { flow, step, .. } = *narrator;
-    if let Some(text) = step.stop.and_then(|guide_step| flow.script.texts.get(guide_step)) {
-        return one_line(text.as_str()).into_owned();
-    }
-    if let Some(text) = narrator.followed_caption() {
-        return one_line(text).into_owned();
-    }
     let text = match step.kind {
         StepKind::Opening if flow.has_walkthrough() && !flow.is_directed => {
             Some(narrator.intro() + " The figure shows the outcome.")
@@ -68,14 +70,14 @@ fn text(narrator: &CaptionWriter<'_>, index: usize) -> String {
                 .walkthrough
                 .as_ref()
                 .filter(|it| it.record.is_none())
-                .map(|it| format!("{}. ", narrator.quote(&it.symptom)));
+                .map(|it| format!("{}. ", it.symptom));
             Some(problem.unwrap_or_default() + &narrator.result())
         }
         StepKind::Summary => Some(narrator.summary(
             index.checked_sub(1).and_then(|before| flow.steps.get(before)).unwrap_or(step),
         )),
-        StepKind::Violation => flow.violations.get(&step.step).map(|(check, reason)| {
-            format!("The check \"{check}\" is violated: {}.", narrator.quote(reason))
+        StepKind::Violation => flow.violations.get(&step.step).map(|violation| {
+            format!("The check \"{}\" is violated: {}.", violation.check, narrator.quote(violation))
         }),
         _ => narrator
             .share_group_caption()
@@ -83,19 +85,7 @@ fn text(narrator: &CaptionWriter<'_>, index: usize) -> String {
             .or_else(|| narrator.cluster_caption())
             .or_else(|| narrator.group_caption()),
     };
-    let mut text = text.unwrap_or_else(|| narrator.default_caption());
-    if let Some((check, reason)) = step
-        .events
-        .iter()
-        .find_map(|event| flow.violations.get(event))
-        .filter(|_| step.kind != StepKind::Violation)
-    {
-        text = match tribunal_core::check::check_info(check) {
-            Some(_) => format!("{text} This violates the check \"{check}\"."),
-            None => format!("This violates \"{check}\": {}. {text}", narrator.quote(reason)),
-        };
-    }
-    one_line(text).into_owned()
+    text.unwrap_or_else(|| narrator.default_caption())
 }
 
 /// Groups values by key, keeping the keys in the order in which they first appear.
@@ -191,32 +181,31 @@ impl CaptionWriter<'_> {
         subject
     }
 
-    /// Adds the offsets in a message to the subject. The trace stores the message of a check or of a
-    /// process only as text.
-    fn quote<'t>(&self, message: &'t str) -> &'t str {
-        let number = |rest: &str| rest.split(|it: char| !it.is_ascii_digit()).next()?.parse().ok();
-        let offsets = Vec::from_iter(
-            message
-                .split("offset ")
-                .skip(1)
-                .filter_map(number)
-                .map(tribunal_core::ids::Offset)
-                .take(4),
-        );
-        if offsets.is_empty() {
-            return message;
-        }
-        let is_named = |id: &TopicPartition| {
-            let name = self.flow.names.partition(*id);
-            message.split([' ', ':', ',', ')', '(']).any(|word| word == name)
+    /// Returns the author's caption, or that of the followed record.
+    fn given_caption(&self) -> Option<String> {
+        let authored = self.step.stop.and_then(|stop| self.flow.script.texts.get(stop));
+        authored.cloned().or_else(|| self.followed_caption())
+    }
+
+    /// Adds a remark to the caption of a step whose events violate a check.
+    fn with_violation(&self, action: String) -> String {
+        let violation = self.step.events.iter().find_map(|event| self.flow.violations.get(event));
+        let Some(violation) = violation.filter(|_| self.step.kind != StepKind::Violation) else {
+            return action;
         };
-        let named = self.flow.participants.partition_rows.iter().map(|it| it.id).find(is_named);
-        let is_metadata = message.contains("metadata")
-            || self.step_events.iter().any(|it| matches!(it.fact, tribunal_core::Fact::Raft(_)));
-        if let Some(id) = named.or(is_metadata.then_some(TopicPartition::METADATA)) {
-            self.subject.borrow_mut().add_place(id, offsets);
+        let check = &violation.check;
+        match tribunal_core::check::check_info(check) {
+            Some(_) => format!("{action} This violates the check \"{check}\"."),
+            None => format!("This violates \"{check}\": {}. {action}", self.quote(violation)),
         }
-        message
+    }
+
+    /// Returns the description of a violation, and adds its record to the subject.
+    fn quote<'v>(&self, violation: &'v FlowViolation) -> &'v str {
+        if let Some((partition, offset)) = violation.place {
+            self.subject.borrow_mut().add_place(partition, [offset]);
+        }
+        &violation.detail
     }
 
     fn name(&self, process: ProcessId) -> String {
@@ -304,10 +293,10 @@ impl CaptionWriter<'_> {
     fn default_caption(&self) -> String {
         let sentence = |event: &&Event| {
             let text = event_text(event, &self.flow.names, self.events).words;
-            let text = self.quote(&text);
+            self.subject.borrow_mut().add_event(self.flow, event);
             match event.process {
                 ProcessId::World => {
-                    format!("{}.", capitalized(text))
+                    format!("{}.", capitalized(&text))
                 }
                 ProcessId::Controller(_)
                     if matches!(event.fact, tribunal_core::Fact::Controller(_)) =>
