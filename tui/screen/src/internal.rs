@@ -7,6 +7,7 @@ use crate::screen::Recording;
 
 #[cfg(not(target_family = "wasm"))]
 pub use crate::launch::models::{compared_model, single_model};
+pub use crate::panes::picture::Picture;
 pub use crate::screen::source::{RecordingSource, frame_options};
 
 /// Returns whether a run has a failure that is worth reducing. A lesson is already small.

@@ -57,7 +57,7 @@ pub fn show_end(recorded: RecordedRun) -> Result<(), Problem> {
     let name = format!("{}.toml", recorded.scenario.name);
     let mut model = Model::new(Arc::new(recording(recorded).with_run(RunReference::new(&name))));
     last.into_iter().for_each(|step| model.move_to(step));
-    model.shows = ViewKind::default();
+    model.set_picture(ViewKind::default());
     if std::io::stdout().is_terminal() && std::io::stdin().is_terminal() {
         // The command that the frame displays works only after the session has been saved to this
         // file.

@@ -204,11 +204,11 @@ impl Export {
             .iter()
             .map(|text| source::resolve_step(&recorded.trace, text))
             .collect::<Result<Vec<_>, _>>()?;
-        let mut model = match self.view.into() {
+        let mut model = match self.view.0.kind() {
             ViewKind::Futures => compared_model(recorded, &self.reference())?,
             _ => single_model(recorded, &self.reference()),
         };
-        model.shows = self.view.into();
+        model.set_picture(self.view.0);
         launch::choose_partition(&mut model, self.partition.as_deref())?;
         match from {
             Some(step) => model.move_to(step),

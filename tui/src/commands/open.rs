@@ -115,10 +115,10 @@ impl Open {
             scenario_for(&run, scenario)?;
         }
         let mut link = FrameLink::from(&run);
-        let view = ViewKind::from(self.frame.view);
+        let view = self.frame.view.0;
         let frame = [
             ("at", self.frame.at.clone()),
-            ("view", Some(view.option().to_owned()).filter(|_| view != ViewKind::default())),
+            ("view", Some(view.option().to_owned()).filter(|_| view != ViewKind::default().into())),
             ("partition", self.frame.partition.clone()),
             ("follow", self.frame.follow.clone()),
         ];

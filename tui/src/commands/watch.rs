@@ -12,7 +12,7 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes, RandomnessArg, ScenarioOptions};
 use tribunal_course::learn::RunSpec;
 use tribunal_screen::export::Format;
-use tribunal_screen::internal::compared_model;
+use tribunal_screen::internal::{Picture, compared_model};
 use tribunal_screen::launch::{self, choose_partition, detect_appearance, recording, size};
 use tribunal_screen::narrate::narrate;
 use tribunal_screen::screen::theme::Colors;
@@ -73,23 +73,17 @@ pub(crate) struct FrameOptions {
 
 /// A view of the terminal UI that is selected on the command line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ViewChoice(ViewKind);
+pub(crate) struct ViewChoice(pub(crate) Picture);
 
 impl ValueEnum for ViewChoice {
     fn value_variants<'a>() -> &'a [Self] {
         static VIEWS: LazyLock<Vec<ViewChoice>> =
-            LazyLock::new(|| ViewKind::ALL.map(ViewChoice).to_vec());
+            LazyLock::new(|| Picture::ALL.iter().copied().map(ViewChoice).collect());
         &VIEWS
     }
 
     fn to_possible_value(&self) -> Option<PossibleValue> {
         Some(PossibleValue::new(self.0.option()).help(self.0.about()))
-    }
-}
-
-impl From<ViewChoice> for ViewKind {
-    fn from(view: ViewChoice) -> Self {
-        view.0
     }
 }
 
@@ -185,7 +179,7 @@ impl Watch {
             return Ok(ExitVerdict::Met);
         }
         let mut model = compared_model(recorded, &run)?;
-        model.shows = self.frame.view.into();
+        model.set_picture(self.frame.view.0);
         choose_partition(&mut model, self.frame.partition.as_deref())?;
         if let Some(text) = &self.frame.follow {
             let records = source::records(&model.recording.trace, &model.recording.names, text)?;

@@ -114,7 +114,7 @@ impl PlayScreen {
         match record() {
             Ok((recording, _)) => {
                 let mut model = Model::new(recording.with_command("Playground".to_owned()).into());
-                model.shows = ViewKind::Flow;
+                model.set_picture(ViewKind::Flow);
                 model.move_to(self.playground.cursor.step);
                 screen::update(&mut model, message.clone());
                 self.recorded = Some(Box::new(model));

@@ -53,7 +53,7 @@ impl ScreenView for ComparisonView {
 
     fn open(&self, model: &mut Model) {
         match model.fork {
-            Some(_) => model.shows = ViewKind::Logs,
+            Some(_) => model.set_picture(ViewKind::Logs),
             None => try_change(model),
         }
     }

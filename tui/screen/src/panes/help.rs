@@ -6,7 +6,6 @@ use tribunal_console::text::wrapped;
 use tribunal_core::trace::find::Kind;
 
 use super::canvas::{Pane, width};
-use super::symbols;
 use super::targets::{ClickTarget, Targets};
 use crate::screen::command::{ClusterCommand, Command};
 use crate::screen::keys::help_rows;
@@ -91,7 +90,7 @@ pub fn overlay(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&
         ScreenOverlay::Help => {
             keys_page((area, targets), buffer, |message| is_available(model, message));
         }
-        ScreenOverlay::Shapes => symbols_page((area, targets), buffer, model.shows),
+        ScreenOverlay::Shapes => picture_symbols_page((area, targets), buffer, model.picture()),
         ScreenOverlay::WhatIf(menu) => what_if(menu, model, (area, targets), buffer),
         ScreenOverlay::Setting(prompt) => setting(prompt, (area, targets), buffer),
         ScreenOverlay::Kinds(selection) => {
@@ -223,7 +222,11 @@ pub fn keys_page(
 }
 
 pub fn symbols_page(area: Screen<'_>, buffer: &mut Buffer, view: ViewKind) {
-    page(area, buffer, &symbols::title(view), &symbols::for_view(view));
+    picture_symbols_page(area, buffer, view.into());
+}
+
+fn picture_symbols_page(area: Screen<'_>, buffer: &mut Buffer, picture: super::picture::Picture) {
+    page(area, buffer, &picture.symbols_title(), &picture.symbols());
 }
 
 /// Draws a list of terms and descriptions, using two columns if the list is too long for one. A row

@@ -1,11 +1,7 @@
 //! The panes of the terminal UI. Each pane is a pure function that draws the model into part of a
 //! buffer.
 //!
-//! To add a view, implement [`ScreenView`] in a new file and append a line to `views!`, which
-//! generates the values of `--view`. Add the view to `ViewKind::next` in `view.rs`, and to
-//! `ViewKind::TABS` if it needs a tab. Bind its number key in `screen/keys.rs`. If the view reads
-//! the recording, list it in `needs_recording` (`tui/play/src/terminal/keys.rs`). Then regenerate
-//! the snapshots and the book.
+//! `CONTRIBUTING.md` describes how to add a view.
 //!
 //! Invariant: a pane draws only through [`canvas::Pane`], so it never writes outside its area and
 //! never panics.
@@ -48,7 +44,10 @@ use targets::Targets;
 use view::ScreenView;
 
 macro_rules! views {
-    ($($(#[$default:ident])? $kind:ident: $view:expr,)*) => {
+    (
+        $($(#[$default:ident])? $kind:ident: $view:expr,)*
+        [$($added:ident as $nearest:ident: $added_view:expr,)*]
+    ) => {
         /// A view of the terminal UI.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
         pub enum ViewKind { $($(#[$default])? $kind),* }
@@ -56,16 +55,43 @@ macro_rules! views {
         impl ViewKind {
             /// All views, in the order of their number keys.
             pub const ALL: [Self; [$(stringify!($kind)),*].len()] = [$(Self::$kind),*];
+        }
 
-            pub(crate) fn view(self) -> &'static dyn ScreenView {
-                match self { $(Self::$kind => &$view),* }
+        pub(crate) mod picture {
+            use super::*;
+
+            /// A view of the terminal UI. Unlike [`ViewKind`], this type can grow.
+            #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+            #[non_exhaustive]
+            pub enum Picture { $($(#[$default])? $kind,)* $($added,)* }
+
+            impl Picture {
+                pub const ALL: &[Self] = &[$(Self::$kind,)* $(Self::$added,)*];
+
+                /// Returns the kind as which programs see this view, and whose tab and steps it has.
+                #[must_use]
+                pub fn kind(self) -> ViewKind {
+                    match self {
+                        $(Self::$kind => ViewKind::$kind,)*
+                        $(Self::$added => ViewKind::$nearest,)*
+                    }
+                }
+
+                pub(crate) fn view(self) -> &'static dyn ScreenView {
+                    match self { $(Self::$kind => &$view,)* $(Self::$added => &$added_view,)* }
+                }
             }
 
-
+            impl From<ViewKind> for Picture {
+                fn from(kind: ViewKind) -> Self {
+                    match kind { $(ViewKind::$kind => Self::$kind),* }
+                }
+            }
         }
     };
 }
 
+// `ViewKind` is exhaustive and public, so a new view goes into the brackets.
 // The order determines the number in each label, which must match the key in `screen/keys.rs`.
 views! {
     #[default] Flow: flow::FlowView::Automatic,
@@ -75,13 +101,14 @@ views! {
     Groups: groups::GroupsView,
     Story: text::StepsView,
     Futures: comparison::ComparisonView,
+    []
 }
 
 /// Returns the areas of the panes, or `None` if the screen is too small.
 #[must_use]
 pub fn areas(model: &Model, area: Rect) -> Option<Areas> {
     let rows = |rows: i32| u16::try_from(rows).unwrap_or(u16::MAX);
-    let view = model.shows.view();
+    let view = model.picture().view();
     let mut areas =
         layout::areas(area, title::rows(model, area.width, area.height), |body| BodyRows {
             rows: rows(view.preferred_rows(model, i32::from(body))),
@@ -106,7 +133,7 @@ pub fn draw(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&Tar
         draw(&mut Pane::new(buffer, area).with_targets(targets));
     };
     pane(areas.title, &|pane| title::draw(model, pane));
-    let view = model.shows.view();
+    let view = model.picture().view();
     let body = if view.covers_side() { areas.logs.union(areas.side) } else { areas.logs };
     if !body.is_empty() {
         pane(body, &|pane| view.draw(model, pane));

@@ -28,7 +28,7 @@ impl ScreenView for StepsView {
     }
 
     fn open(&self, model: &mut Model) {
-        model.shows = ViewKind::Flow;
+        model.set_picture(ViewKind::Flow);
     }
 }
 

@@ -3,6 +3,7 @@
 
 use super::ViewKind;
 use super::canvas::Pane;
+use super::picture::Picture;
 use crate::screen::Model;
 
 /// The name and help text of a view.
@@ -69,7 +70,7 @@ pub(crate) trait ScreenView {
 
     /// Handles `Enter`, which opens the selection.
     fn open(&self, model: &mut Model) {
-        model.shows = ViewKind::Logs;
+        model.set_picture(ViewKind::Logs);
     }
 }
 
@@ -88,7 +89,38 @@ pub(super) fn move_wrapping(index: usize, delta: isize, count: usize) -> usize {
     (index + count).saturating_add_signed(delta) % count.max(1)
 }
 
+impl Picture {
+    /// Returns the view's name on the command line.
+    #[must_use]
+    pub fn option(self) -> &'static str {
+        self.view().text().option
+    }
+
+    /// Returns a description of the view, without a final period.
+    #[must_use]
+    pub fn about(self) -> &'static str {
+        self.view().text().about
+    }
+}
+
+impl Model {
+    /// Returns the current view. A program can select another one by assigning [`Model::shows`].
+    pub(crate) fn picture(&self) -> Picture {
+        if self.picture.kind() == self.shows { self.picture } else { self.shows.into() }
+    }
+
+    #[doc(hidden)]
+    pub fn set_picture(&mut self, picture: impl Into<Picture>) {
+        self.picture = picture.into();
+        self.shows = self.picture.kind();
+    }
+}
+
 impl ViewKind {
+    pub(crate) fn view(self) -> &'static dyn ScreenView {
+        Picture::from(self).view()
+    }
+
     /// Returns the view's number key and name, such as `2 Logs`.
     #[must_use]
     pub fn name(self) -> String {

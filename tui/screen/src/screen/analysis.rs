@@ -307,7 +307,7 @@ mod tests {
     #[ignore = "slow"]
     fn small_version_is_found_in_the_background_and_one_key_switches() {
         let mut model = model(LOSS);
-        model.shows = crate::screen::ViewKind::Flow;
+        model.set_picture(crate::screen::ViewKind::Flow);
         let header = |model: &Model| {
             snapshot(model, Size::new(100, 30), Format::Text, Appearance::default())
                 .lines()

@@ -35,7 +35,7 @@ pub fn click(model: &mut Model, area: Rect, position: Position) -> bool {
         && let Some(view) =
             panes::title::view_at(model, i32::from(areas.title.width), i32::from(position.x))
     {
-        model.shows = view;
+        model.set_picture(view);
         return true;
     }
     if !areas.timeline.contains(position) || areas.timeline.height == 1 {

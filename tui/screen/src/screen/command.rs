@@ -45,7 +45,8 @@ impl Model {
             }
             Command::Select(object) => self.select(Some(object)),
             Command::Inspect => {
-                (self.with_internals, self.shows) = (!self.with_internals, ViewKind::Flow);
+                self.with_internals = !self.with_internals;
+                self.set_picture(ViewKind::Flow);
             }
             Command::AllSteps => {
                 self.unfolds_all = !self.unfolds_all;
@@ -85,7 +86,7 @@ impl Model {
     /// Handles `Esc` when no dialog is open, by undoing the most specific choice.
     pub(super) fn go_back(&mut self) {
         if self.shows != ViewKind::Flow {
-            self.shows = ViewKind::Flow;
+            self.set_picture(ViewKind::Flow);
         } else if self.with_internals {
             self.with_internals = false;
         } else if self.selection.object.is_some() || self.chosen.is_some() {

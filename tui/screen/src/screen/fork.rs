@@ -141,11 +141,11 @@ impl Model {
         self.guide = GuideState::default();
         self.compare(original, undo, true);
         if self.shows.is_flow() {
-            (self.shows, self.selection.arrangement, self.with_internals) =
-                (ViewKind::Flow, None, false);
+            self.set_picture(ViewKind::Flow);
+            (self.selection.arrangement, self.with_internals) = (None, false);
             self.move_to_difference();
         } else {
-            self.shows = ViewKind::Futures;
+            self.set_picture(ViewKind::Futures);
         }
         Ok(())
     }
@@ -199,9 +199,8 @@ impl Model {
         self.fork.clone_from(&fork.undo.fork);
         self.reset_after_swap(fork.undo.cursor.unwrap_or_default());
         if self.fork.is_none() && self.shows == ViewKind::Futures {
-            self.shows = Some(fork.undo.view_kind)
-                .filter(|view_kind| *view_kind != ViewKind::Futures)
-                .unwrap_or_default();
+            let earlier = Some(fork.undo.view_kind).filter(|kind| *kind != ViewKind::Futures);
+            self.set_picture(earlier.unwrap_or_default());
         }
         if fork.undo.cursor.is_none() {
             self.move_to_initial_step();

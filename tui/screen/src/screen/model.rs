@@ -49,6 +49,8 @@ pub struct Model {
     pub before: View,
     pub story: EventExplanation,
     pub shows: ViewKind,
+    /// The view that was selected last. It applies while `shows` is its kind.
+    pub(crate) picture: crate::panes::picture::Picture,
     /// No view uses this field anymore (see `selection`).
     pub focus: Focus,
     /// No view uses this field anymore (see `selection`).
@@ -244,6 +246,7 @@ impl Model {
             before: View::new(),
             story: EventExplanation::default(),
             shows: ViewKind::Logs,
+            picture: ViewKind::Logs.into(),
             focus: Focus::Partitions,
             server: 0,
             chosen: None,

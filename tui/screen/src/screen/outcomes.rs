@@ -158,7 +158,7 @@ impl Model {
     /// Shows the two compared runs side by side, or else the run and its fix. Returns the reason if
     /// there is no second run.
     pub fn show_outcomes(&mut self) -> Result<(), String> {
-        self.shows = ViewKind::Flow;
+        self.set_picture(ViewKind::Flow);
         match &mut self.fork {
             Some(fork) => _ = std::sync::Arc::make_mut(fork).pairs.get_or_insert_default(),
             None => self.fork(&self.fix_change().ok_or("no fix is known for this run")?)?,

@@ -61,8 +61,8 @@ pub fn frame_options(model: &Model) -> Vec<(&'static str, String)> {
     if !is_opening || model.shows.is_flow() {
         options.push(("at", model.cursor().0.to_string()));
     }
-    if model.shows != ViewKind::default() {
-        options.push(("view", model.shows.option().to_owned()));
+    if model.picture() != ViewKind::default().into() {
+        options.push(("view", model.picture().option().to_owned()));
     }
     if let Some(followed) = &model.followed {
         options.push(("follow", followed.place.clone()));

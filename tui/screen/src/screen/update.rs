@@ -86,16 +86,16 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::Slower => model.speed = model.speed.saturating_sub(1).max(SLOWEST),
         ScreenMessage::Passed(span) => advance_playback(model, span),
         ScreenMessage::Show(view) => show(model, view),
-        ScreenMessage::NextView => model.shows = next_view(model),
+        ScreenMessage::NextView => model.set_picture(next_view(model)),
         ScreenMessage::NextPane if matches!(model.overlay, ScreenOverlay::WhatIf(_)) => {
             overlay::update(model, &message);
         }
-        ScreenMessage::NextPane => model.shows.view().next_pane(model, 1),
-        ScreenMessage::PreviousPane => model.shows.view().next_pane(model, -1),
-        ScreenMessage::SelectNext => model.shows.view().select(model, 1),
-        ScreenMessage::SelectPrevious => model.shows.view().select(model, -1),
-        ScreenMessage::Open => model.shows.view().open(model),
-        ScreenMessage::Zoom => model.shows.view().zoom(model),
+        ScreenMessage::NextPane => model.picture().view().next_pane(model, 1),
+        ScreenMessage::PreviousPane => model.picture().view().next_pane(model, -1),
+        ScreenMessage::SelectNext => model.picture().view().select(model, 1),
+        ScreenMessage::SelectPrevious => model.picture().view().select(model, -1),
+        ScreenMessage::Open => model.picture().view().open(model),
+        ScreenMessage::Zoom => model.picture().view().zoom(model),
         ScreenMessage::ScrollLeft if model.followed.is_some() => follow_neighbor(model, -1),
         ScreenMessage::ScrollRight if model.followed.is_some() => follow_neighbor(model, 1),
         ScreenMessage::ScrollLeft => scroll(model, -5),
@@ -165,7 +165,7 @@ fn next_view(model: &Model) -> ViewKind {
 }
 
 fn show(model: &mut Model, view: ViewKind) {
-    model.shows = view;
+    model.set_picture(view);
     view.view().enter(model);
 }
 

@@ -14,7 +14,7 @@ use tribunal_core::scenario::{Scenario, embedded};
 use tribunal_core::trace::fingerprint::RunDigest;
 use tribunal_core::trace::internal::{InvalidOption, RunReference};
 use tribunal_core::trial::reporting::scenario_digest;
-use tribunal_screen::internal::RecordingSource as _;
+use tribunal_screen::internal::{Picture, RecordingSource as _};
 use tribunal_screen::screen::record::{TooLong, record as record_run};
 use tribunal_screen::screen::{Model, Recording, ViewKind};
 
@@ -143,12 +143,13 @@ pub(super) fn record(scenario: Scenario, seed: Option<u64>) -> Result<Recording,
 /// Moves to the frame that a link selects.
 pub(super) fn show(model: &mut Model, link: &FrameLink) -> Result<(), PageError> {
     if let Some(name) = link.get("view") {
-        let view = ViewKind::ALL.into_iter().find(|view| view.option() == name);
-        let names = || ViewKind::ALL.map(ViewKind::option).join(", ");
-        model.shows =
-            view.ok_or_else(|| format!("there is no view `{name}`; expected one of: {}", names()))?;
+        let view = Picture::ALL.iter().copied().find(|view| view.option() == name);
+        let names = || Vec::from_iter(Picture::ALL.iter().map(|view| view.option())).join(", ");
+        model.set_picture(
+            view.ok_or_else(|| format!("there is no view `{name}`; expected one of: {}", names()))?,
+        );
     } else if model.fork.is_none() {
-        model.shows = ViewKind::default();
+        model.set_picture(ViewKind::default());
     }
     // Compute the default start position even if the link selects another step, because the UI
     // needs to know that position. A comparison of two runs is already at its default start

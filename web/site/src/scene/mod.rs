@@ -158,7 +158,7 @@ pub(crate) fn animation_model(
     followed: Option<SentRecord>,
 ) -> Model {
     let mut model = Model::new(Arc::new(recording.for_animation(is_as_written, followed)));
-    model.shows = ViewKind::Flow;
+    model.set_picture(ViewKind::Flow);
     model
 }
 

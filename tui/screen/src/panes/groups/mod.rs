@@ -98,7 +98,7 @@ impl ScreenView for GroupsView {
             .iter()
             .position(|recorded| recorded.id.is_some() && recorded.id == selected);
         (model.chosen, model.hand) = (Some(index.unwrap_or(model.partition())), None);
-        model.shows = ViewKind::Logs;
+        model.set_picture(ViewKind::Logs);
     }
 }
 
