@@ -53,7 +53,7 @@ use tribunal_model::context::{
 };
 use tribunal_model::event::{Event, FaultIndex, WorldFact};
 use tribunal_model::ids::{BrokerId, ProcessId};
-use tribunal_model::internal::{Note, Recording, Rules};
+use tribunal_model::internal::{KafkaError, Note, Recording, Rules};
 use tribunal_model::protocol::Response;
 use tribunal_model::time::{CausalContext, Duration, Instant};
 use tribunal_scenario::internal::{Fault, typed_faults};
@@ -134,6 +134,8 @@ struct TurnState {
     is_for_skip: bool,
     /// The throttle time in the response that is being handled.
     throttle: Duration,
+    /// The reason for the end of the connection that is being handled.
+    connection_error: Option<KafkaError>,
     failed_assertion: Option<String>,
 }
 
@@ -153,6 +155,7 @@ impl TurnState {
             is_for_heartbeat: false,
             is_for_skip: false,
             throttle: Duration::ZERO,
+            connection_error: None,
             failed_assertion: None,
         })
     }
@@ -381,6 +384,9 @@ impl World {
                 context.set_client_id(
                     self.transport.client_id(reply_to.connection).unwrap_or_else(name),
                 );
+            }
+            Input::Message(Message::Unconnected { .. }) => {
+                context.set_connection_error(turn.connection_error.take());
             }
             _ => context.set_throttle_time(turn.throttle),
         }

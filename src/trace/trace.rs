@@ -6,10 +6,11 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::attachments::Attachment;
+use crate::attachments::{Attachment, read_notes};
 pub use tribunal_model::event::event_at;
 use tribunal_model::event::{Event, Fact, Names, RunFacts, WorldFact};
 use tribunal_model::ids::Step;
+use tribunal_model::internal::NoteKind;
 use tribunal_model::time::Instant;
 
 /// A location in the source code.
@@ -105,7 +106,9 @@ impl Trace {
     /// Returns the names of the run's processes and topics.
     #[must_use]
     pub fn names(&self) -> Names {
-        Names::from_events(&self.events)
+        let mut names = Names::from_events(&self.events);
+        read_notes(self, NoteKind::Error).iter().for_each(|note| names.observe_note(note));
+        names
     }
 
     /// Returns whether the run was recorded to its end.

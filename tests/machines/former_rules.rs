@@ -70,6 +70,10 @@ chaos = { kinds = ['crash'], every = '20ms', lasts = ['80s', '90s'], overlap = 1
         |run| run.events().iter().any(|event| event.fact.name() == "LeaderElected"
             && (3_000_000..6_000_000).contains(&event.at.0));
 
+    wrong_password_blocks_a_send: FailAuthentication,
+        input("wrong-password"),
+        |run| has!(run, Fact::Client(ClientFact::SendRefused { code: ErrorCode::RequestTimedOut, .. }));
+
     idle_connection_stays_until_a_request_times_out: CloseIdleConnections,
         input("broker-idle"),
         |run| has!(run, Fact::Client(ClientFact::SendAcknowledged { .. }), from 290);

@@ -589,7 +589,10 @@ impl Live {
 
     /// Processes the simulator's new events. Returns whether any event satisfied `is_done`.
     fn observe_events(&mut self, is_done: &mut dyn FnMut(&Event) -> bool) -> bool {
-        take_notes(&mut self.world).iter().for_each(|note| self.timers.observe(note));
+        for note in take_notes(&mut self.world) {
+            self.timers.observe(&note);
+            self.names.observe_note(&note);
+        }
         let mut events = std::mem::take(&mut self.events);
         self.world.take_events(&mut events);
         let mut is_found = false;

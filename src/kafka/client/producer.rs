@@ -67,6 +67,7 @@ pub struct Producer {
     choosers: Vec<PartitionChooser>,
     waiting: VecDeque<WaitingSend>,
     sends: u32,
+    is_for_service: bool,
     jumps: JumpDetector,
     /// Whether the application is flushing, in which case batches do not wait for `linger.ms`.
     pub(super) is_flushing: bool,
@@ -85,6 +86,7 @@ impl Producer {
             choosers: Vec::new(),
             waiting: VecDeque::new(),
             sends: 0,
+            is_for_service: false,
             jumps: JumpDetector::default(),
             is_flushing: false,
             sticky_linger: setup.config.linger.plus(setup.config.linger),
@@ -102,7 +104,7 @@ impl Producer {
     /// Creates a producer for a service. `client` is the producer's index within the service.
     pub(super) fn for_service(setup: Arc<ProducerSetup>, client: u8) -> Self {
         let producer = Self::new(setup);
-        Self { sender: producer.sender.for_service(client), ..producer }
+        Self { sender: producer.sender.for_service(client), is_for_service: true, ..producer }
     }
 
     pub(super) fn is_transactional(&self) -> bool {
@@ -386,8 +388,25 @@ impl Producer {
             }
             Message::Unconnected { from, .. } => {
                 self.sender.handle_connect_failure(broker(from), cx);
+                if cx.follows(Rule::FailAuthentication) {
+                    self.fail_unauthenticated(cx);
+                }
             }
             Message::Request { from, .. } => unreachable!("{from} sent a request to a producer"),
+        }
+    }
+
+    /// Fails the sends that wait for metadata if a broker has rejected the producer's credentials
+    /// (`Metadata.fatalError`). Records in the buffer are retried until their delivery timeout.
+    fn fail_unauthenticated(&mut self, cx: &mut Context<'_>) {
+        // librdkafka only reports the error, and keeps the records.
+        let Some(error) = cx.connection_error().filter(|_| !self.is_for_service) else { return };
+        while let Some(first) = self.waiting.front()
+            && self.sender.topic(first.topic).is_none()
+        {
+            let code = cx.note_error(error);
+            self.fail_send(first.send, code, cx);
+            self.waiting.pop_front();
         }
     }
 

@@ -170,6 +170,7 @@ pub struct Context<'a> {
     rule_setup: rules::RuleSetup<'a>,
     client_id: &'a str,
     throttle_time: Duration,
+    connection_error: Option<crate::error::table::KafkaError>,
     /// The value of [`Context::set_edition`]. State machines read only the rules.
     pub(crate) edition: u32,
     clock_jumps: ClockJumps,
@@ -198,6 +199,7 @@ impl<'a> Context<'a> {
             rule_setup: rules::RuleSetup::default(),
             client_id: "",
             throttle_time: Duration::ZERO,
+            connection_error: None,
             edition: 1,
             clock_jumps: ClockJumps::default(),
             batch_cache: None,

@@ -3,12 +3,27 @@
 use std::sync::Arc;
 
 use super::{Context, Effect, Outgoing, Payload, ReplyTo};
+use crate::error::table::KafkaError;
 use crate::event::{Fact, MessageFacts, NetworkFact};
 use crate::ids::Step;
 use crate::protocol::Response;
 use crate::security::Peer;
 
 impl Context<'_> {
+    /// Returns the reason for which the server has closed the connection of the current
+    /// [`Message::Unconnected`](super::Message::Unconnected), if the server has stated one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn connection_error(&self) -> Option<KafkaError> {
+        self.connection_error
+    }
+
+    #[doc(hidden)]
+    #[inline]
+    pub fn set_connection_error(&mut self, error: Option<KafkaError>) {
+        self.connection_error = error;
+    }
+
     /// Returns the client whose request is being handled. Returns `None` if security is disabled.
     /// Also returns `None` for servers and the operator, which have unrestricted access.
     #[must_use]

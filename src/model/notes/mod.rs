@@ -13,6 +13,8 @@ pub(crate) mod waits;
 use std::sync::Arc;
 
 use crate::error::StorageError;
+use crate::error::table::KafkaError;
+use crate::event::Names;
 use crate::event::canonical::Field;
 use crate::ids::{ProcessId, Step};
 use crate::time::Instant;
@@ -71,6 +73,8 @@ notes! {
     [101] FinalRead(Arc<FinalRead>) "final read",
     /// A timer has started, restarted or stopped.
     [102] Timer(TimerChange) "list of timers",
+    /// The process reports an error for which `ErrorCode` has no variant.
+    [103] Error(KafkaError) "list of errors",
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,6 +85,16 @@ pub struct Note {
     pub at: Instant,
     pub process: ProcessId,
     pub content: NoteContent,
+}
+
+impl Names {
+    /// Adds any name that the note defines.
+    #[doc(hidden)]
+    pub fn observe_note(&mut self, note: &Note) {
+        if let NoteContent::Error(error) = note.content {
+            self.set_error(note.process, error);
+        }
+    }
 }
 
 impl Note {

@@ -1,18 +1,9 @@
 //! The requests and responses that processes exchange. Each API family has its own file, and fields
 //! use Kafka's names.
 //!
-//! To add an API:
-//!
-//! 1. Define its messages with `describes!`, `error_responses!` and `record_fields!`, as
-//!    `producer_id.rs` does. Export the types here, and add a row to `apis!`.
-//! 2. Implement `Handler` (`src/kafka/handler.rs`), or `TryHandler` for a coordinator.
-//! 3. Add its permission to `authorize_request` in `src/kafka/controller/authorization`. If the
-//!    response can name other resources than the request, also filter it there.
-//! 4. If the request names partitions or a group, add it to `targets.rs`, so that faults can select
-//!    it.
-//! 5. Send the request from `src/kafka/client`, or from `serve/src/apis` for real clients.
-//! 6. Run `.ci/stable-api --update`. `ApiKey` is exhaustive, so `.ci/api` reports the new variant
-//!    as an incompatible change.
+//! `ApiKey`, `Request` and `Response` are exhaustive and public, and every message between two
+//! processes holds one of them, so no row can be added to `apis!`. `CONTRIBUTING.md` describes how
+//! to support a new API without one.
 //!
 //! Kafka differs: messages are structs rather than bytes, and only record batches use Kafka's
 //! binary format. Each API has a single version that contains all modeled fields.

@@ -550,6 +550,12 @@ with_group_rules! {
         former: "the unsent records of a failed transaction get the retriable error of the failed \
                  batch",
     }
+    FailAuthentication {
+        edition: 3, revision: 14,
+        source: "Metadata.fatalError",
+        former: "a send that needs metadata waits for `max.block.ms` although a broker has rejected \
+                 the producer's credentials",
+    }
 
     // Faults
     SkipAfterClosedConnection {

@@ -18,7 +18,7 @@
 use std::sync::Arc;
 
 use super::Transport;
-use super::network::InFlightMessage;
+use super::network::{Body, InFlightMessage};
 use super::retransmission::Direction;
 use super::tokens::UserToken;
 use crate::env::SimEnv;
@@ -30,6 +30,7 @@ use tribunal_model::event::{
     CloseReason, ConnectionNumber, DropReason, FaultIndex, NetworkFact, WorldFact,
 };
 use tribunal_model::ids::{ProcessId, Step};
+use tribunal_model::internal::KafkaError;
 use tribunal_model::protocol::{
     AlterUserScramCredentialsRequest, CreateAclsRequest, CredentialChange, DeleteAclsRequest,
 };
@@ -72,6 +73,8 @@ struct AuthSession {
     /// The time at which a simulated client must reauthenticate.
     expires_at: Option<Instant>,
     is_rejected: bool,
+    /// The error in the response that has rejected the credentials. A TLS handshake has none.
+    error: Option<KafkaError>,
     /// Whether the session's connection had already been removed when sessions were last cleaned
     /// up. The session is kept until the next cleanup, because requests from the connection may
     /// still be in a server's inbox.
@@ -283,7 +286,7 @@ impl Transport {
         if was_rejected || rejection.is_some() {
             rejection
                 .into_iter()
-                .for_each(|cause| self.reject_connection(message.connection, cause, env));
+                .for_each(|cause| self.reject_connection(message.connection, cause, None, env));
             message.report_drop(DropReason::Closed, None, env);
             return Err(());
         }
@@ -333,15 +336,28 @@ impl Transport {
         }
         handshakes.sessions.insert(
             connection,
-            AuthSession { peer, expires_at, is_rejected: false, is_stale: false },
+            AuthSession { peer, expires_at, is_rejected: false, error: None, is_stale: false },
         );
+    }
+
+    /// Returns the error with which the server has refused a connection, if the message ends it.
+    #[inline]
+    pub fn connection_error(&self, message: &InFlightMessage) -> Option<KafkaError> {
+        let Body::Reset(CloseReason::Refused) = message.body else { return None };
+        self.handshakes.as_ref()?.sessions.get(&message.connection)?.error
     }
 
     /// Closes a connection whose credentials were rejected. `cause` is the step of the event that
     /// reports the rejection.
-    pub fn reject_connection(&mut self, number: ConnectionNumber, cause: Step, env: &mut SimEnv) {
+    pub fn reject_connection(
+        &mut self,
+        number: ConnectionNumber,
+        cause: Step,
+        error: Option<KafkaError>,
+        env: &mut SimEnv,
+    ) {
         let rejected =
-            AuthSession { peer: None, expires_at: None, is_rejected: true, is_stale: false };
+            AuthSession { peer: None, expires_at: None, is_rejected: true, error, is_stale: false };
         self.handshakes
             .iter_mut()
             .for_each(|handshakes| drop(handshakes.sessions.insert(number, rejected.clone())));

@@ -11,6 +11,7 @@ use tribunal_kafka::client::application::PROCESSING_FAILED;
 use tribunal_model::context::{Command, Effect, Input, StepInfo};
 use tribunal_model::event::{CloseReason, CrashKind, FaultIndex, Purpose, WorldFact};
 use tribunal_model::ids::Step;
+use tribunal_model::internal::KafkaError;
 use tribunal_model::time::{CausalContext, Duration};
 
 /// The time until a halted broker is restarted, which is the default of systemd's `RestartSec`.
@@ -174,7 +175,8 @@ impl World {
                     transport.close_by_server(to.connection, Step::NONE, CloseReason::Reset, env);
                 }
                 Effect::RefuseLogin { reply_to, cause } => {
-                    transport.reject_connection(reply_to.connection, cause, env);
+                    let error = KafkaError::SaslAuthenticationFailed;
+                    transport.reject_connection(reply_to.connection, cause, Some(error), env);
                 }
                 Effect::Mute { connection, time, has_response } => {
                     transport.mute(connection, time, has_response, env);
@@ -276,9 +278,11 @@ impl World {
             return self.begin_request(index, in_flight);
         }
         let throttle = in_flight.throttle;
+        let connection_error = self.transport.connection_error(&in_flight);
         let (message, causal_context) = self.transport.read_response(in_flight, &mut self.env)?;
         let mut turn = self.new_turn(index, Input::Message(message), causal_context);
         turn.0.throttle = throttle;
+        turn.0.connection_error = connection_error;
         Some(turn)
     }
 

@@ -140,6 +140,21 @@ fn password_change_applies_at_reauthentication() {
 }
 
 #[test]
+fn wrong_password_fails_a_send_that_needs_metadata() {
+    let scenario =
+        tribunal_tests::parse_valid(include_str!("../../data/differences/wrong-password.toml"));
+    let outcome = Trial::new(&scenario).run(1);
+    let trace = outcome.trace.as_ref().expect("the run has a trace");
+    let refusal = trace.events.iter().find(|event| event.fact.name() == "SendRefused");
+    let refusal = refusal.expect("the send fails");
+    assert!(refusal.at < tribunal::Instant(7_000_000), "{refusal:?}");
+    assert_eq!(
+        refusal.text(&trace.names(), &trace.events).words,
+        "cannot queue a record: SASL_AUTHENTICATION_FAILED"
+    );
+}
+
+#[test]
 fn expired_certificate_affects_only_new_connections() {
     for holder in ["b1", "shop"] {
         let expires = format!("certificates = [{{ of = \"{holder}\", until = \"3s\" }}]\n");

@@ -141,7 +141,8 @@ impl ProducerWork {
             return None;
         }
         let producer = self.0.get(&process);
-        let error = producer.and_then(|it| it.last_error).map(|code| format!(" ({code})"));
+        let error = producer.and_then(|it| it.last_error);
+        let error = error.map(|code| format!(" ({})", shared.names.error(process, code)));
         let detail =
             format!("{} {problem}{}", shared.names.process(process), error.unwrap_or_default());
         let mut detection = Detection::new(ViolationKind(kind), None, detail).for_process(process);

@@ -134,7 +134,10 @@ impl LiveFlow {
     /// Adds the notes of the next events.
     #[doc(hidden)]
     pub fn add_notes(&mut self, notes: Vec<tribunal_core::internal::Note>) {
-        notes.into_iter().for_each(|note| self.flow.history.activity.observe_note(note));
+        for note in notes {
+            self.flow.names.observe_note(&note);
+            self.flow.history.activity.observe_note(note);
+        }
     }
 
     /// Adds the next events, which must be all events up to the time `end`.

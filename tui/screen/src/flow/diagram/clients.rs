@@ -98,9 +98,8 @@ impl Builder<'_> {
             .map(|problem| bad(*problem));
         let error =
             history.activity.errors.get(&process).and_then(|errors| *errors.at(self.step)?);
-        object.add(
-            error.map(|code| bad(code.name()).or(code.name().to_lowercase().replace('_', " "))),
-        );
+        let name = error.map(|code| self.flow.names.error(process, code).name());
+        object.add(name.map(|name| bad(name).or(name.to_lowercase().replace('_', " "))));
     }
 
     pub(super) fn producers(&self, groups: &[Group]) -> Vec<Object> {
