@@ -46,12 +46,6 @@ pub fn rules(scenario: &Scenario) -> Rules {
     context.exception.map_or(rules, |(rule, is_followed)| rules.with(rule, is_followed))
 }
 
-/// Returns whether the runs of a scenario have the corrected behavior that `rule` names.
-#[must_use]
-pub fn follows(scenario: &Scenario, rule: Rule) -> bool {
-    rules(scenario).contains(rule)
-}
-
 impl Scenario {
     /// Returns one warning for each difference from Kafka that affects this scenario and that a
     /// later edition corrects.

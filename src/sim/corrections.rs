@@ -58,7 +58,7 @@ impl CorrectionSetup {
     /// Returns the `connections.max.idle.ms` of a server. The default value is returned only with
     /// `or_default`.
     pub(super) fn idle_limit(&self, server: ProcessIndex, or_default: bool) -> Option<Duration> {
-        if !self.rules.contains(Rule::CloseIdleConnections) {
+        if !self.rules.follows(Rule::CloseIdleConnections) {
             return None;
         }
         Some(self.server(server)?.connection_idle_max)

@@ -172,19 +172,19 @@ impl Setup {
     /// Returns whether a jump of the wall clock moves a process's deadlines. Services use
     /// librdkafka, whose timers are monotonic.
     pub(super) fn has_wall_clock_timers(&self, index: ProcessIndex) -> bool {
-        self.corrections.rules.contains(Rule::WallClockTimeouts)
+        self.corrections.rules.follows(Rule::WallClockTimeouts)
             && !matches!(self.process(index).setup, ProcessSetup::Service(_))
     }
 
     /// Returns whether a process reads its wall clock even if it has no deadline.
     pub(super) fn polls_its_clock(&self, index: ProcessIndex) -> bool {
-        self.corrections.rules.contains(Rule::PollNoticesClockJump)
+        self.corrections.rules.follows(Rule::PollNoticesClockJump)
             && matches!(self.process(index).setup, ProcessSetup::Consumer(_))
     }
 
     /// Returns whether a backward clock jump can stop a timer that a skip of idle time would move.
     pub(super) fn has_stoppable_timers(&self, index: ProcessIndex) -> bool {
-        !(self.corrections.rules.contains(Rule::SkipDespiteProducerClock)
+        !(self.corrections.rules.follows(Rule::SkipDespiteProducerClock)
             && matches!(self.process(index).setup, ProcessSetup::Producer(_)))
     }
 

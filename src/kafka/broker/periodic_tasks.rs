@@ -90,6 +90,11 @@ impl PeriodicTasks {
         for task in tasks {
             self.schedule(task, core, cx);
         }
+        self.apply_initial_delay(core, cx);
+    }
+
+    /// Postpones the work on the logs, so that it does not compete with the broker's startup.
+    fn apply_initial_delay(&mut self, core: &BrokerCore, cx: &Context<'_>) {
         // Kafka differs: Kafka also applies `log.initial.task.delay.ms` to checkpoints, checks
         // `flush.ms` once even without a scheduler interval, and runs the cleaner once more, right
         // at the start.

@@ -19,7 +19,7 @@ pub(super) struct DecisionContext<'a> {
 
 impl DecisionContext<'_> {
     pub(super) fn follows(&self, rule: Rule) -> bool {
-        self.rules.contains(rule)
+        self.rules.follows(rule)
     }
 
     /// Returns the behavior variants in effect. Variants that are implemented as feature levels are

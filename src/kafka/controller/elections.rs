@@ -149,7 +149,7 @@ impl<'a> LeaderElector<'a> {
         // Complete any reassignment first, because only the remaining replicas can be elected.
         // A replica that is being both added and removed never counts as in sync.
         let is_blocked = target.adding.iter().any(|broker| target.removing.contains(broker));
-        if !(is_blocked && self.rules.contains(Rule::AwaitRemovedAddition)) {
+        if !(is_blocked && self.rules.follows(Rule::AwaitRemovedAddition)) {
             target.complete_reassignment(self.variants.reassignment_end);
         }
         let replicas: BrokerSet = target.replicas.iter().copied().collect();
@@ -160,7 +160,7 @@ impl<'a> LeaderElector<'a> {
             is_enabled: self.has_elr,
             rules: self.rules,
             min_isr,
-            replication_factor: first.filter(|_| self.rules.contains(Rule::MinIsrOfFirstPartition)),
+            replication_factor: first.filter(|_| self.rules.follows(Rule::MinIsrOfFirstPartition)),
             unclean_shutdown: self.unclean_shutdown,
         };
         let mut elr = elr::compute_elr(partition_state, target.isr, replicas, rule);

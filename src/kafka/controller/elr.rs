@@ -47,7 +47,7 @@ pub(super) fn compute_elr(
     replicas: BrokerSet,
     inputs: ElrInputs,
 ) -> BrokerSet {
-    let keeps_removed = inputs.rules.contains(Rule::RemovedReplicaStaysEligible);
+    let keeps_removed = inputs.rules.follows(Rule::RemovedReplicaStaysEligible);
     // Cap `min.insync.replicas` at the replication factor, as the high watermark calculation does
     // (KAFKA-15583). Kafka counts the replicas before the change.
     let factor = if keeps_removed { partition_state.replicas.len() } else { replicas.len() };
@@ -85,10 +85,10 @@ pub(super) fn last_known(
     // a new leader is elected.
     let previous_leader = partition_state
         .leader
-        .filter(|_| isr.is_empty() || inputs.rules.contains(Rule::LastKnownLeaderInIsr))
+        .filter(|_| isr.is_empty() || inputs.rules.follows(Rule::LastKnownLeaderInIsr))
         .map(|leader| BrokerSet::EMPTY.with(leader));
     let candidates = previous_leader.unwrap_or(partition_state.last_known_elr);
-    let keeps_removed = inputs.rules.contains(Rule::LastKnownLeaderMayBeRemoved);
+    let keeps_removed = inputs.rules.follows(Rule::LastKnownLeaderMayBeRemoved);
     candidates.iter().filter(|broker| keeps_removed || replicas.contains(*broker)).collect()
 }
 

@@ -121,6 +121,6 @@ pub(super) fn classic_group_from(
         members: handover.members.iter().map(member).collect(),
     };
     let mut group = ClassicGroup::from_value(id.clone(), &value);
-    group.followed = ctx.rule_setup().rules;
+    group.rules = ctx.rule_setup().rules;
     group
 }

@@ -28,8 +28,9 @@ use tribunal_model::event::{GroupFact, GroupId, GroupState, LeaveReason, MemberI
 use tribunal_model::ids::{Offset, Step, TopicPartition};
 use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
-    ConsumerGroupHeartbeatRequest, HeartbeatRequest, HeartbeatResponse, JoinGroupRequest,
-    LeaveGroupRequest, LeaveGroupResponse, Request, Response, SyncGroupRequest,
+    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, HeartbeatRequest,
+    HeartbeatResponse, JoinGroupRequest, LeaveGroupRequest, LeaveGroupResponse, Request, Response,
+    SyncGroupRequest,
 };
 use tribunal_model::security::Permissions;
 use tribunal_model::time::CausalContext;
@@ -207,6 +208,37 @@ impl TryHandler<LeaveGroupRequest> for GroupCoordinator {
 }
 
 impl GroupCoordinator {
+    /// Removes an empty consumer-protocol group, which becomes a classic group as soon as a classic
+    /// member joins it (KIP-848).
+    fn remove_empty_consumer_group(
+        &mut self,
+        shard_id: TopicPartition,
+        request: &JoinGroupRequest,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) -> Result<(), ErrorCode> {
+        let id = &request.group;
+        let tombstones = match self.shard_mut(shard_id).groups.get(id) {
+            Some(Group::Consumer(group)) if group.members().is_empty() => group.tombstones(),
+            _ => return Ok(()),
+        };
+        let record = |tombstone| GroupRecord::Consumer(id.clone(), tombstone);
+        let records = Vec::from_iter(tombstones.into_iter().map(record));
+        // A request with a member ID is going to be rejected, but Kafka has removed the group from
+        // its memory by then.
+        let hides = !request.member.is_empty() && ctx.follows(Rule::RejectedJoinHidesOffsets);
+        let unwritten = if hides && ctx.follows(Rule::RejectedJoinWritesNothing) {
+            records
+        } else {
+            self.append(shard_id, &records, ctx)?;
+            Vec::new()
+        };
+        self.shard_mut(shard_id).groups.remove(id);
+        if hides {
+            self.shard_mut(shard_id).hidden.insert(id.clone(), unwritten);
+        }
+        Ok(())
+    }
+
     fn join_group(
         &mut self,
         request: JoinGroupRequest,
@@ -219,28 +251,7 @@ impl GroupCoordinator {
         ClassicGroup::check_session_timeout(&request, ctx.classic_rules())?;
         let new_member_id = self.generate_member_id(&request.client, ctx);
         let id = request.group.clone();
-        if let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get(&id)
-            && group.members().is_empty()
-        {
-            // An empty consumer-protocol group becomes a classic group as soon as a classic member
-            // joins it (KIP-848).
-            let records: Vec<_> = group
-                .tombstones()
-                .into_iter()
-                .map(|record| GroupRecord::Consumer(id.clone(), record))
-                .collect();
-            let hides = !request.member.is_empty() && ctx.follows(Rule::RejectedJoinHidesOffsets);
-            let unwritten = if hides && ctx.follows(Rule::RejectedJoinWritesNothing) {
-                records
-            } else {
-                self.append(shard_id, &records, ctx)?;
-                Vec::new()
-            };
-            self.shard_mut(shard_id).groups.remove(&id);
-            if hides {
-                self.shard_mut(shard_id).hidden.insert(id.clone(), unwritten);
-            }
-        }
+        self.remove_empty_consumer_group(shard_id, &request, ctx)?;
         if !self.shard_mut(shard_id).groups.contains_key(&id) {
             self.create_classic_group(shard_id, &request, ctx)?;
         }
@@ -284,7 +295,7 @@ impl GroupCoordinator {
             return Err(ErrorCode::UnknownMemberId);
         }
         let mut group = ClassicGroup::new(request.group.clone(), ctx.wall());
-        group.followed = ctx.rule_setup().rules;
+        group.rules = ctx.rule_setup().rules;
         // As in Kafka, persist the empty group, so that the next coordinator loads it and can
         // delete it if it stays empty. A group that a commit has recreated is not new to Kafka.
         if !self.shard_mut(shard_id).unwritten.contains_key(&request.group) {
@@ -342,12 +353,8 @@ impl GroupCoordinator {
     ) -> Result<(), ErrorCode> {
         let id = &request.group;
         let shard_id = self.shard_of(id, ctx)?;
-        let environment = ctx.environment(id);
-        let is_joining = request.epoch == JOIN_GROUP_MEMBER_EPOCH;
-        let rules = ctx.rule_setup().rules;
         self.resolve_patterns(shard_id, id, ctx);
-        let is_deferred = ctx.follows(Rule::ResolvePatternsAfterHeartbeat);
-        let resolves = is_deferred
+        let resolves = ctx.follows(Rule::ResolvePatternsAfterHeartbeat)
             && request.epoch >= JOIN_GROUP_MEMBER_EPOCH
             && match self.shard_mut(shard_id).groups.get_mut(id) {
                 Some(Group::Consumer(group)) => {
@@ -355,34 +362,7 @@ impl GroupCoordinator {
                 }
                 _ => request.pattern.as_ref().is_some_and(|pattern| !pattern.is_empty()),
             };
-        let new_group = || {
-            let mut group = ConsumerGroup::new(id.clone());
-            if is_deferred {
-                group.rules = rules;
-            }
-            group
-        };
-
-        let decision = match self.shard_mut(shard_id).groups.get(id) {
-            Some(Group::Consumer(group)) => group.heartbeat(request, environment)?,
-            None if is_joining => new_group().heartbeat(request, environment)?,
-            // An empty classic group is replaced regardless of the migration policy, whereas a
-            // group with members is upgraded (KIP-848).
-            Some(Group::Classic(group)) if is_joining && group.state() == GroupState::Empty => {
-                new_group().heartbeat(request, environment)?
-            }
-            Some(Group::Classic(group)) if is_joining => {
-                let classic = snapshot_classic_group(group, ctx);
-                ConsumerGroup::upgrade_with(id, &classic, request, environment, rules)
-                    .map_err(|code| self.reject_upgrade(shard_id, id, code, ctx))?
-            }
-            None | Some(Group::Classic(_)) if !rules.contains(Rule::RejectMemberOfDeletedGroup) => {
-                return Err(ErrorCode::UnknownMemberId);
-            }
-            None | Some(Group::Classic(_) | Group::Share(_)) => {
-                return Err(ErrorCode::GroupIdNotFound);
-            }
-        };
+        let decision = self.decide_heartbeat(shard_id, request, ctx)?;
         if ctx.follows(Rule::UpgradeNeedsAssignor)
             && let Some(Group::Classic(group)) = self.shard_mut(shard_id).groups.get_mut(id)
             && let Some(out) = group.fail_upgrade()
@@ -402,26 +382,75 @@ impl GroupCoordinator {
         }
         // The group's first pattern has just been resolved against all topics.
         self.resolve_patterns(shard_id, id, ctx);
-        if resolves
-            && let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get_mut(id)
-        {
-            let client = ctx.peer().filter(|_| ctx.follows(Rule::PatternNeedsDescribe));
-            let permissions =
-                client.map(|peer| Permissions::new(&peer.identity, ctx.config, ctx.image.acls()));
-            let (decision, patterns) =
-                group.refresh_matches(ctx.topics, permissions, ctx.mono(), ctx.wall());
-            // The resolution is a background task, so the heartbeat's response does not await it.
-            let heartbeat = ctx.causal_context();
-            if ctx.follows(Rule::PersistResolvedPatterns) {
-                ctx.resume(CausalContext { origin: Step::NONE, ..heartbeat });
-            }
-            // If this write fails, a later heartbeat repeats the work.
-            let _ = self.apply_decision_with_patterns(shard_id, id, decision, patterns, ctx);
-            if ctx.follows(Rule::PersistResolvedPatterns) {
-                ctx.resume(heartbeat);
-            }
+        if resolves {
+            self.resolve_after_heartbeat(shard_id, id, ctx);
         }
         Ok(())
+    }
+
+    /// Passes a heartbeat to its group, which a joining member may first create or upgrade.
+    fn decide_heartbeat(
+        &mut self,
+        shard_id: TopicPartition,
+        request: &ConsumerGroupHeartbeatRequest,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) -> Result<Decision<ConsumerGroupHeartbeatResponse>, ErrorCode> {
+        let id = &request.group;
+        let environment = ctx.environment(id);
+        let is_joining = request.epoch == JOIN_GROUP_MEMBER_EPOCH;
+        let rules = ctx.rule_setup().rules;
+        let new_group = || {
+            let mut group = ConsumerGroup::new(id.clone());
+            if rules.follows(Rule::ResolvePatternsAfterHeartbeat) {
+                group.rules = rules;
+            }
+            group
+        };
+        match self.shard_mut(shard_id).groups.get(id) {
+            Some(Group::Consumer(group)) => group.heartbeat(request, environment),
+            None if is_joining => new_group().heartbeat(request, environment),
+            // An empty classic group is replaced regardless of the migration policy, whereas a
+            // group with members is upgraded (KIP-848).
+            Some(Group::Classic(group)) if is_joining && group.state() == GroupState::Empty => {
+                new_group().heartbeat(request, environment)
+            }
+            Some(Group::Classic(group)) if is_joining => {
+                let classic = snapshot_classic_group(group, ctx);
+                ConsumerGroup::upgrade_with(id, &classic, request, environment, rules)
+                    .map_err(|code| self.reject_upgrade(shard_id, id, code, ctx))
+            }
+            None | Some(Group::Classic(_)) if !rules.follows(Rule::RejectMemberOfDeletedGroup) => {
+                Err(ErrorCode::UnknownMemberId)
+            }
+            None | Some(Group::Classic(_) | Group::Share(_)) => Err(ErrorCode::GroupIdNotFound),
+        }
+    }
+
+    /// Matches the group's patterns against the topics that the heartbeat's sender may describe.
+    fn resolve_after_heartbeat(
+        &mut self,
+        shard_id: TopicPartition,
+        id: &GroupId,
+        ctx: &mut CoordinatorContext<'_, '_>,
+    ) {
+        let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get_mut(id) else {
+            return;
+        };
+        let client = ctx.peer().filter(|_| ctx.follows(Rule::PatternNeedsDescribe));
+        let permissions =
+            client.map(|peer| Permissions::new(&peer.identity, ctx.config, ctx.image.acls()));
+        let (decision, patterns) =
+            group.refresh_matches(ctx.topics, permissions, ctx.mono(), ctx.wall());
+        // The resolution is a background task, so the heartbeat's response does not await it.
+        let heartbeat = ctx.causal_context();
+        if ctx.follows(Rule::PersistResolvedPatterns) {
+            ctx.resume(CausalContext { origin: Step::NONE, ..heartbeat });
+        }
+        // If this write fails, a later heartbeat repeats the work.
+        let _ = self.apply_decision_with_patterns(shard_id, id, decision, patterns, ctx);
+        if ctx.follows(Rule::PersistResolvedPatterns) {
+            ctx.resume(heartbeat);
+        }
     }
 
     fn resolve_patterns(

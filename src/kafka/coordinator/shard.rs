@@ -98,7 +98,7 @@ impl Group {
         match self {
             Self::Classic(group) => {
                 self.is_empty()
-                    && (group.followed.contains(Rule::ExpireDespitePendingMember)
+                    && (group.rules.follows(Rule::ExpireDespitePendingMember)
                         || group.pending_members().is_empty())
             }
             Self::Consumer(_) => self.is_empty(),

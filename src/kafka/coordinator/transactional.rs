@@ -51,7 +51,7 @@ impl CoordinatorShard {
         end: Offset,
     ) {
         let id = record.group();
-        if self.rules.contains(Rule::PendingOffsetsBelongToGroup) && !self.groups.contains_key(id) {
+        if self.rules.follows(Rule::PendingOffsetsBelongToGroup) && !self.groups.contains_key(id) {
             self.offsets.entry(id.clone()).or_default();
         }
         let pending = PendingOffset { record, committer, end, is_overridden: false };
@@ -62,7 +62,7 @@ impl CoordinatorShard {
     /// retains only the later record, so every coordinator must prefer that one.
     pub(super) fn override_pending(&mut self, record: &GroupRecord, end: Offset) {
         let GroupRecord::Offset(group, partition, value) = record else { return };
-        if !self.rules.contains(Rule::NewestCommitWins) {
+        if !self.rules.follows(Rule::NewestCommitWins) {
             return;
         }
         for offsets in self.pending_offsets.values_mut() {
@@ -93,7 +93,7 @@ impl CoordinatorShard {
 
     /// Returns the partitions of a group whose pending offsets a deletion or an expiry considers.
     pub(super) fn pending_partitions(&self, group: &GroupId) -> SortedSet<&NamedPartition> {
-        if !self.rules.contains(Rule::PendingOffsetsBelongToGroup) {
+        if !self.rules.follows(Rule::PendingOffsetsBelongToGroup) {
             return SortedSet::new();
         }
         self.pending_offsets.values().flatten().filter_map(|it| it.partition_in(group)).collect()

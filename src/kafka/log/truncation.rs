@@ -71,6 +71,18 @@ impl PartitionLog {
         }
     }
 
+    /// Rebuilds the producer state for a log that now ends at `end`. Kafka starts from the latest
+    /// snapshot, which holds only the last batch of each producer, and replays the rest of the log.
+    fn reload_producers(&mut self, end: Offset, cx: &Context<'_>) {
+        let before = Arc::clone(&self.producers);
+        self.rebuild_producers(&before);
+        if cx.follows(Rule::SnapshotKeepsOneBatch) && cx.follows(Rule::TruncationReloadsSnapshot) {
+            let loaded = Some(before.loaded_at).filter(|offset| *offset <= end);
+            let snapshot = self.active.base().max(loaded.unwrap_or_default());
+            Arc::make_mut(&mut self.producers).limit_to_snapshot(snapshot);
+        }
+    }
+
     /// Removes the end of the log. All partial truncations go through this method.
     fn truncate_segments(
         &mut self,
@@ -100,15 +112,7 @@ impl PartitionLog {
             || self.producers.first_offset > end
             || self.producers.first_unstable(end).is_some()
         {
-            let before = Arc::clone(&self.producers);
-            self.rebuild_producers(&before);
-            if cx.follows(Rule::SnapshotKeepsOneBatch)
-                && cx.follows(Rule::TruncationReloadsSnapshot)
-            {
-                let loaded = Some(before.loaded_at).filter(|offset| *offset <= end);
-                let snapshot = self.active.base().max(loaded.unwrap_or_default());
-                Arc::make_mut(&mut self.producers).limit_to_snapshot(snapshot);
-            }
+            self.reload_producers(end, cx);
         }
         // Any new records at the truncated offsets will need to be flushed.
         self.flushed = self.flushed.min(end);

@@ -42,7 +42,7 @@ impl<'a> Context<'a> {
     #[inline]
     #[must_use]
     pub fn follows(&self, rule: Rule) -> bool {
-        self.rule_setup.rules.contains(rule)
+        self.rule_setup.rules.follows(rule)
     }
 
     #[inline]

@@ -10,7 +10,6 @@
 //! Tests: `tests/machines/former_rules.rs`.
 
 mod declaration;
-mod group_table;
 mod table;
 
 use std::fmt;
@@ -116,9 +115,17 @@ impl Rules {
         self.filter(|info| info.revision <= revision)
     }
 
+    /// Returns whether a run has all of these rules. A function with several rules asks once, and
+    /// leaves the other runs to its `former` module.
+    #[must_use]
+    pub fn follows_all(self, rules: &[Rule]) -> bool {
+        rules.iter().all(|rule| self.follows(*rule))
+    }
+
+    /// Returns whether a run has the corrected behavior that `rule` names.
     #[inline]
     #[must_use]
-    pub fn contains(self, rule: Rule) -> bool {
+    pub fn follows(self, rule: Rule) -> bool {
         self.0.get(rule.word()).is_some_and(|word| word & rule.bit() != 0)
     }
 
@@ -142,7 +149,7 @@ impl Rules {
 
     /// Returns the rules in the order of the table.
     pub fn iter(self) -> impl Iterator<Item = Rule> {
-        Rule::ALL.iter().copied().filter(move |rule| self.contains(*rule))
+        Rule::ALL.iter().copied().filter(move |rule| self.follows(*rule))
     }
 
     fn filter(self, is_kept: impl Fn(RuleInfo) -> bool) -> Self {

@@ -1,6 +1,6 @@
 //! Collects the settings from which the checks derive the obligations of each process.
 
-use crate::editions::follows;
+use crate::editions::rules;
 use crate::{DiskSpec, Scenario};
 use tribunal_checks::internal::{ConsumerSettings, ProcessSettings};
 use tribunal_kafka::client::application::CommitMode;
@@ -14,7 +14,7 @@ pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
     let consumers = scenario.consumers.iter().map(|it| &it.setup).filter(|it| it.share.is_none());
     // An external client appears as a consumer that has nothing to do. Its settings are unknown.
     let consumers = consumers.filter(|it| it.config.group_id.is_some() || !it.assign.is_empty());
-    let has_producer_timer = follows(scenario, Rule::ProducerExpiryTimer);
+    let has_producer_timer = rules(scenario).follows(Rule::ProducerExpiryTimer);
     let producer_check_interval = |server| {
         let config = scenario.extra_config(server).filter(|_| has_producer_timer)?;
         Some((server, config.producer_expiration_check_interval))
@@ -25,9 +25,9 @@ pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
         producers: scenario.all_producers().map(|(process, it)| (process, it.clone())).collect(),
         consumers: consumers.map(|setup| (setup.process, consumer_settings(setup))).collect(),
         disk_latency: longest_latency(&scenario.disk),
-        checks_sessions_periodically: follows(scenario, Rule::CheckSessionsPeriodically),
+        checks_sessions_periodically: rules(scenario).follows(Rule::CheckSessionsPeriodically),
         has_mixed_releases: !scenario.releases.servers.is_empty(),
-        flushes_markers: follows(scenario, Rule::FlushAfterMarker),
+        flushes_markers: rules(scenario).follows(Rule::FlushAfterMarker),
         producer_check_intervals: cluster.servers().filter_map(producer_check_interval).collect(),
     }
 }

@@ -2,7 +2,7 @@
 
 use super::guarantees::prevents_convergence;
 use super::tolerances::{consumer_recovery, default_heal_time, election, server_recovery};
-use crate::editions::follows;
+use crate::editions::rules;
 use crate::{ConsumerSpec, FaultAction, ProducerSpec, Scenario, Target};
 use tribunal_checks::internal::{
     ConsumerPlan, HARMLESS_DELAY_DIVISOR, ProducerPlan, RecoveryPlan, deadline_length,
@@ -122,7 +122,7 @@ fn longest_wait(scenario: &Scenario) -> Duration {
         if setup.pattern.is_some()
             && config.group_protocol == GroupProtocol::Consumer
             && cluster.config.has_authorizer()
-            && follows(scenario, Rule::PatternNeedsDescribe)
+            && rules(scenario).follows(Rule::PatternNeedsDescribe)
         {
             waits.push(PATTERN_REFRESH_INTERVAL);
         }

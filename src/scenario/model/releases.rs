@@ -139,13 +139,13 @@ impl ReleaseInstaller {
     /// Returns whether a server with `release` supports the cluster's `metadata.version`.
     pub fn can_start(&self, release: Release) -> bool {
         release >= self.cluster_release
-            && !(self.rules.contains(Rule::MinimumMetadataVersion)
+            && !(self.rules.follows(Rule::MinimumMetadataVersion)
                 && is_too_new(release, self.cluster_release))
     }
 
     /// Applies the topic defaults in which `release` differs from the cluster's release.
     pub fn install_topic_defaults(&self, release: Release, defaults: &mut TopicConfig) {
-        if !self.rules.contains(Rule::ReleaseTopicDefaults)
+        if !self.rules.follows(Rule::ReleaseTopicDefaults)
             || self.releases.explicit_keys.iter().any(|(_, key)| key == FUTURE_TIMESTAMP_LIMIT)
         {
             return;

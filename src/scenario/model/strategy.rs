@@ -1,7 +1,7 @@
 //! The options of `[chaos]` that help a search to find bugs sooner, and the part of them that each
 //! seed decides.
 
-use crate::editions::follows;
+use crate::editions::rules;
 use crate::model::types::Scenario;
 use crate::parser::vary::splitmix64;
 use tribunal_model::internal::Rule;
@@ -160,7 +160,7 @@ impl Scenario {
     /// service are not visible to the simulator.
     #[must_use]
     pub fn skips_idle_time(&self) -> bool {
-        follows(self, Rule::SkipIdleTime)
+        rules(self).follows(Rule::SkipIdleTime)
             && !self.resolved().options.simulates_idle_time
             && self.services.is_empty()
     }

@@ -4,7 +4,7 @@
 //! recovers. With the default timeouts, no sum exceeds the default `heal-time`.
 
 use crate::Scenario;
-use crate::editions::follows;
+use crate::editions::rules;
 use crate::model::data_loss;
 use crate::model::expectation::nearest_expectation;
 use crate::model::process_settings::process_settings;
@@ -40,7 +40,7 @@ impl Scenario {
     pub fn tolerances(&self) -> Tolerances {
         let mut tolerances = Tolerances::default();
         tolerances.plan = super::recovery::plan(self);
-        tolerances.has_wall_clock_timers = follows(self, Rule::WallClockTimeouts);
+        tolerances.has_wall_clock_timers = rules(self).follows(Rule::WallClockTimeouts);
         tolerances.clients = super::client_plan::client_plan(self);
         tolerances.has_scripted_disk_loss = data_loss::servers_at_risk(self)
             .iter()
@@ -49,7 +49,8 @@ impl Scenario {
         tolerances.has_scripted_disk_loss |= self.strategy.overlap.is_some();
         tolerances.settings = Some(process_settings(self).into());
         for setup in self.consumers.iter().map(|consumer| &consumer.setup) {
-            if setup.config.client_rack.is_some() && follows(self, Rule::RackAwareAssignment) {
+            if setup.config.client_rack.is_some() && rules(self).follows(Rule::RackAwareAssignment)
+            {
                 tolerances.rack_refresh.insert(setup.process, setup.config.metadata_max_age);
             }
         }

@@ -8,7 +8,7 @@
 //! Tests: `tests/runs/parity/setting_validity.rs`.
 
 use crate::changes::settings::{AppliedConfig, KeyValue, Settings};
-use crate::editions::follows;
+use crate::editions::rules;
 use crate::error::{ParseResult, ScenarioError};
 use crate::format::client_tables::{CONSUMER, PRODUCER};
 use crate::format::document::ValidatedTable;
@@ -149,10 +149,10 @@ pub(super) fn apply<'a>(
         topic.config.iter().for_each(|(key, value)| _ = config.set(key, value));
         validity = validity.and_then(|()| check_compaction_lags(&stated, &config));
     }
-    if follows(scenario, Rule::SchedulerFlushInterval) {
+    if rules(scenario).follows(Rule::SchedulerFlushInterval) {
         set_default_flush_interval(&cluster, scenario);
     }
-    if follows(scenario, Rule::AssignorClassNames) {
+    if rules(scenario).follows(Rule::AssignorClassNames) {
         shorten_assignor_names(scenario);
     }
     let mut result = read_servers(root, &cluster, scope, scenario);

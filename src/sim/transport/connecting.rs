@@ -168,7 +168,7 @@ impl Transport {
             matches!(effect, Effect::Close { server: peer, purpose: closed }
                 if *peer == slots[server].id && *closed == purpose)
         });
-        if is_closing && env.setup.corrections.rules.contains(Rule::AbandonHandshakeOnClose) {
+        if is_closing && env.setup.corrections.rules.follows(Rule::AbandonHandshakeOnClose) {
             self.attempts.insert(number, attempt);
             return None;
         }

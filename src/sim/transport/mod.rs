@@ -115,7 +115,7 @@ impl Transport {
     /// Returns whether every heartbeat and fetch would succeed for as long as nothing else changes.
     pub(super) fn is_idle(&self, rules: Rules) -> bool {
         // A connection that both ends have closed retransmits nothing.
-        let ignores_closed = rules.contains(Rule::SkipAfterClosedConnection);
+        let ignores_closed = rules.follows(Rule::SkipAfterClosedConnection);
         let is_over = |(number, _): &(ConnectionNumber, Direction)| {
             ignores_closed && self.network.get(*number).is_none()
         };

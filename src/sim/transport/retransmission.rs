@@ -251,7 +251,7 @@ impl Transport {
                 && recovery.blocked.is_empty()
                 && slots[to].incarnation != connection.server_incarnation;
             if is_forgotten
-                && env.setup.corrections.rules.contains(Rule::ResetAfterLostAcknowledgment)
+                && env.setup.corrections.rules.follows(Rule::ResetAfterLostAcknowledgment)
             {
                 self.reset(number, Step::NONE, CloseReason::Reset, env);
             }

@@ -65,7 +65,7 @@ impl World {
     /// keeps its events.
     #[doc(hidden)]
     pub fn use_kafka_group_errors(&mut self) {
-        if !self.rules.contains(Rule::GroupErrors) {
+        if !self.rules.follows(Rule::GroupErrors) {
             self.rules = self.rules.with(Rule::GroupErrors, true);
             self.inputs.record(|| WorldInput::KafkaGroupErrors);
         }

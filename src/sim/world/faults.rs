@@ -91,7 +91,7 @@ impl World {
         let (setup, now) = (&self.env.setup, self.env.now);
         self.chaos.is_setup_done = self.chaos.is_setup_done || self.env.roles.has_user_topic();
         let is_blocked = !self.chaos.is_setup_done && setup.has_topics && now >= SETUP_LIMIT;
-        if is_blocked && setup.corrections.rules.contains(Rule::UnblockSetup) {
+        if is_blocked && setup.corrections.rules.follows(Rule::UnblockSetup) {
             let end = now.plus(Duration(1));
             self.faults.shorten_random(end);
             self.env.queue.reschedule_faults(|task, at| match task {

@@ -51,7 +51,7 @@ impl World {
             _ if task.ends_fault() => Some(at.min(now.plus(Duration(1)))),
             _ => Some(at),
         });
-        if self.env.setup.corrections.rules.contains(Rule::RestoreAclsAgain) {
+        if self.env.setup.corrections.rules.follows(Rule::RestoreAclsAgain) {
             self.restore_acls();
         }
         self.faults.skip_absent_targets(&self.slots, &mut self.env);

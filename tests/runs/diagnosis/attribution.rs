@@ -69,7 +69,7 @@ fn one_setting_turns_on_every_repair() {
     let in_file = parse_valid(&format!("variants = {{ repairs = 'on' }}\n{text}"));
     for scenario in [on_command_line, in_file] {
         let followed =
-            |(rule, _): &(Rule, _)| tribunal_scenario::internal::follows(&scenario, *rule);
+            |(rule, _): &(Rule, _)| tribunal_scenario::internal::rules(&scenario).follows(*rule);
         assert_eq!(Rule::repairs().find(followed), None);
         let verdict = Trial::new(&scenario).run(scenario.seed).verdict;
         assert_eq!(verdict.lost_records, 0, "{verdict}");

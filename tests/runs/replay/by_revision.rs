@@ -13,7 +13,7 @@ use tribunal_core::internal::{
     FIRST_REPLAYABLE, LaterCorrections, Rule, at_revision, later_corrections, recorded_version,
     run_revision, shipped_text, trace_scenario,
 };
-use tribunal_scenario::internal::{follows, rules, with_revision};
+use tribunal_scenario::internal::{rules, with_revision};
 use tribunal_tests::{parse_valid, sample};
 
 const SMALL: &str = "name = 'small'\nedition = 3\nduration = '3s'\ncluster = { brokers = 1 }\n\
@@ -121,7 +121,9 @@ fn revision_survives_edits_and_is_stored_in_the_trace() {
         .with_fault("at = '2s', crash = 'b1'")
         .and_then(|it| it.with_settings(&[("topic.t.flush.ms".to_owned(), "5".to_owned())]))
         .expect("the edits are valid");
-    assert!(follows(&edited, Rule::GroupErrors) && !follows(&edited, Rule::SleepInPoll));
+    assert!(
+        rules(&edited).follows(Rule::GroupErrors) && !rules(&edited).follows(Rule::SleepInPoll)
+    );
     assert_eq!(tribunal::run(&edited, 1).trace.and_then(|trace| trace.revision()), Some(3));
 
     let earlier_edition = parse_valid(&SMALL.replace("edition = 3", "edition = 2"));
@@ -148,7 +150,7 @@ fn note_names_only_the_corrections_that_change_the_run() {
 fn corrections_can_matter_alone_together_or_not_at_all() {
     let scenario = with_revision(&parse_valid(SMALL), 4);
     let find = |needed: &[Rule]| {
-        LaterCorrections::find(&scenario, |it| needed.iter().all(|rule| follows(it, *rule)))
+        LaterCorrections::find(&scenario, |it| needed.iter().all(|rule| rules(it).follows(*rule)))
             .map(|later| later.rules)
     };
     let both = [Rule::LastKnownLeaderInIsr, Rule::RetryOnlyFinalWrite];

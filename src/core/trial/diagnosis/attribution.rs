@@ -17,7 +17,7 @@ use super::statement::Statement;
 use super::{Incident, Mechanism};
 use crate::check::{Harm, KnownKafkaBug, Violation, check_info};
 use crate::scenario::Scenario;
-use crate::scenario::internal::follows;
+use crate::scenario::internal::rules;
 use crate::trial::shrink::Goal;
 use crate::trial::shrink::example::{Example, FailingRun};
 use crate::trial::shrink::reducer::Limits;
@@ -99,7 +99,7 @@ pub(super) struct RepairSearch<'a> {
 impl RepairSearch<'_> {
     /// Returns `None` if the budget ends first. `example` is the small example, if it is known.
     pub fn run(&mut self, whole: &Scenario, example: Option<&Scenario>) -> Option<Attribution> {
-        let unrepaired = Rule::ALL.iter().filter(|rule| follows(whole, **rule));
+        let unrepaired = Rule::ALL.iter().filter(|rule| rules(whole).follows(**rule));
         let repairs = Vec::from_iter(unrepaired.filter_map(|rule| rule.info().failure));
         if repairs.is_empty() || !self.is_removed(whole, &repairs)? {
             return Some(Attribution::Unknown);

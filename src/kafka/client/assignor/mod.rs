@@ -134,7 +134,7 @@ pub(crate) fn assign_by_rules(
     topics: &BTreeMap<String, u32>,
     rules: Rules,
 ) -> Assignment {
-    let is_greedy = rules.contains(Rule::StickyMovesOnePartition);
+    let is_greedy = rules.follows(Rule::StickyMovesOnePartition);
     assign_with(strategy, members, topics, AssignorContext { racks: None, is_greedy })
 }
 

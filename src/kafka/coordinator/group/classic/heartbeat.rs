@@ -171,14 +171,14 @@ impl ClassicGroup {
     pub(crate) fn reject_pending_requests(&mut self) -> ClassicOutcome {
         let mut out = ClassicOutcome::default();
         let mut members = std::mem::take(&mut self.members);
-        let rejects_syncs = self.followed.contains(Rule::RejectedUpgradeEndsRequests);
+        let rejects_syncs = self.rules.follows(Rule::RejectedUpgradeEndsRequests);
         for (id, member) in &mut members {
             if member.awaiting_join.is_none() && !(rejects_syncs && member.awaiting_sync.is_some())
             {
                 continue;
             }
             self.reject_waiting(id, member, ErrorCode::RebalanceInProgress, &mut out);
-            if self.followed.contains(Rule::FailedUpgradeKeepsSessions) && !member.is_new {
+            if self.rules.follows(Rule::FailedUpgradeKeepsSessions) && !member.is_new {
                 self.has_failed_upgrade = true;
             } else {
                 let timeout = Some(self.idle_timeout(member));
@@ -192,14 +192,14 @@ impl ClassicGroup {
     /// Suspends a member's session while its request is pending. Kafka leaves the timer running, and
     /// ignores it if it fires in the meantime.
     pub(super) fn suspend_session(&self, id: &MemberId, out: &mut ClassicOutcome) {
-        if !self.followed.contains(Rule::FailedUpgradeKeepsSessions) {
+        if !self.rules.follows(Rule::FailedUpgradeKeepsSessions) {
             out.timers.push((ClassicTimer::Session(id.clone()), None));
         }
     }
 
     /// Returns the time after which a member without a pending request expires.
     pub(crate) fn idle_timeout(&self, member: &ClassicMember) -> Duration {
-        if member.is_new && self.followed.contains(Rule::FailedUpgradeKeepsNewMember) {
+        if member.is_new && self.rules.follows(Rule::FailedUpgradeKeepsNewMember) {
             return NEW_MEMBER_JOIN_TIMEOUT.max(member.session_timeout);
         }
         member.session_timeout
@@ -225,7 +225,7 @@ impl ClassicGroup {
     pub(super) fn remove(&mut self, id: &MemberId, reason: LeaveReason, out: &mut ClassicOutcome) {
         let Some(mut member) = self.members.remove(id) else { return };
         // Kafka completes only a pending JoinGroup request, so a SyncGroup request times out.
-        if self.followed.contains(Rule::DropSyncOfLeavingMember)
+        if self.rules.follows(Rule::DropSyncOfLeavingMember)
             && matches!(reason, LeaveReason::Left | LeaveReason::Removed)
         {
             member.awaiting_sync = None;
@@ -240,7 +240,7 @@ impl ClassicGroup {
         // The successor remains the leader if it rejoins before the join phase ends.
         if self.leader.as_ref() == Some(id) {
             let successor = self.members.keys().next().cloned();
-            self.leader = successor.filter(|_| self.followed.contains(Rule::ReplaceLeaderAtOnce));
+            self.leader = successor.filter(|_| self.rules.follows(Rule::ReplaceLeaderAtOnce));
         }
         out.timers.push((ClassicTimer::Session(id.clone()), None));
         out.facts.push(GroupFact::MemberLeft {

@@ -236,6 +236,16 @@ impl ClassicGroup {
         self.maybe_complete_join(rules, out);
     }
 
+    /// Updates what the group awaits from a static member that is being replaced. Kafka does not
+    /// treat the successor as a new member, and keeps waiting for the SyncGroup request of the old
+    /// member ID until the rebalance timeout expires.
+    fn release_barriers(&mut self, member: &mut ClassicMember) {
+        member.is_new &= !self.rules.follows(Rule::ReplacementIsNotNew);
+        if self.rules.follows(Rule::AwaitSyncOfReplacedMember) {
+            self.awaits_replaced_member |= !std::mem::replace(&mut member.has_synced, true);
+        }
+    }
+
     /// Replaces a static member with a new process that has the same instance ID, and fences all
     /// further requests with the old member ID (KAFKA-8500). As in Kafka, the group does not
     /// rebalance as long as the selected assignor stays the same, even if the subscription has
@@ -262,15 +272,12 @@ impl ClassicGroup {
             member: old.clone(),
             why: LeaveReason::Replaced,
         });
-        member.is_new &= !self.followed.contains(Rule::ReplacementIsNotNew);
-        if self.followed.contains(Rule::AwaitSyncOfReplacedMember) {
-            self.awaits_replaced_member |= !std::mem::replace(&mut member.has_synced, true);
-        }
+        self.release_barriers(&mut member);
         let replaced = member.clone();
         member.update(request);
         self.insert_successor(old, id, member, out);
         if self.state == GroupState::Stable && self.select_protocol() == self.protocol {
-            if self.followed.contains(Rule::RestoreUnstoredMemberId) {
+            if self.rules.follows(Rule::RestoreUnstoredMemberId) {
                 self.replaced_members.insert(id.clone(), (old.clone(), replaced));
             }
             self.respond_to_join(reply_to, id, out);
@@ -379,7 +386,7 @@ impl ClassicGroup {
         let wait = if self.is_in_initial_delay { delay } else { timeout };
         self.remaining_delay = Duration(timeout.0.saturating_sub(wait.0));
         // Kafka resets this flag only when it extends the delay.
-        self.has_new_member &= self.followed.contains(Rule::NewMemberExtendsNextDelay);
+        self.has_new_member &= self.rules.follows(Rule::NewMemberExtendsNextDelay);
         out.timers.push((ClassicTimer::Join, Some(wait)));
         self.transition_to(GroupState::PreparingRebalance, rules, out);
     }
@@ -513,7 +520,7 @@ impl ClassicGroup {
                 None => votes.push((name, 1)),
             }
         }
-        if self.followed.contains(Rule::HashOrderBreaksTiedVote) {
+        if self.rules.follows(Rule::HashOrderBreaksTiedVote) {
             votes.stable_sort_by_key(|(name, _)| hash_map_order(name));
         }
         let max_votes = votes.iter().map(|(_, count)| *count).max()?;

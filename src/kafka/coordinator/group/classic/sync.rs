@@ -82,7 +82,7 @@ impl ClassicGroup {
                 || self.members.iter().any(|(id, member)| {
                     assignment.get(id).map_or(&[][..], Vec::as_slice) != member.assignment
                 });
-            if differs && self.followed.contains(Rule::StoreEveryAssignment) {
+            if differs && self.rules.follows(Rule::StoreEveryAssignment) {
                 self.second_assignment = Some(assignment);
                 out.writes = true;
             }

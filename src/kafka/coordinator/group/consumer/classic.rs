@@ -65,18 +65,13 @@ impl ConsumerGroup {
         };
         let owned = owned_partitions(&before, subscription, environment, self.rules);
         let mut metadata = member_metadata(request, subscription);
-        if self.rules.contains(Rule::ClassicMemberInheritsAssignor) {
+        if self.rules.follows(Rule::ClassicMemberInheritsAssignor) {
             metadata.assignor.clone_from(&before.metadata.assignor);
         }
         let is_new =
             replaces.is_some() || !self.members.contains_key(id) || metadata != *before.metadata;
         let replaces_member = replaces.is_some();
-        let is_downgrade = self.rules.contains(Rule::DowngradeWithoutAssigning)
-            && replaces.as_ref().is_some_and(|old| {
-                allows_downgrade(environment)
-                    && self.members.len() <= environment.config.group_max_size as usize
-                    && self.members.iter().all(|(id, member)| id == old || member.is_classic())
-            });
+        let is_downgrade = replaces.as_ref().is_some_and(|old| self.downgrades(old, environment));
         let update = MemberUpdate {
             id: id.clone(),
             before,
@@ -87,21 +82,35 @@ impl ConsumerGroup {
         };
         let mut decision = update_member(self, update, environment)?;
         decision.timers.push(TimerUpdate::CancelJoin(id.clone()));
-        if !(is_downgrade && self.rules.contains(Rule::DowngradeStartsNoTimers)) {
+        if !(is_downgrade && self.rules.follows(Rule::DowngradeStartsNoTimers)) {
             decision.timers.push(TimerUpdate::Session(id.clone(), request.session_timeout));
             decision.timers.push(TimerUpdate::Sync(id.clone(), request.rebalance_timeout));
         }
         if replaces_member {
             maybe_downgrade(self, &mut decision, DowngradeCause::MemberReplaced, environment);
-            // The first member of the classic group becomes its leader.
-            if let Some(classic) = &mut decision.downgrade
-                && self.rules.contains(Rule::ReplacementJoinsLast)
-            {
-                classic.members.stable_sort_by_key(|it| it.member == *id);
-            }
+            self.order_after_downgrade(&mut decision, id);
         }
         let generation = decision.answer.epoch;
         Ok(decision.with_response(join_response(id, generation, Some(protocol.clone()), None)))
+    }
+
+    /// Returns whether the group becomes a classic group once a classic member has replaced `old`.
+    /// The coordinator then computes no target, because the classic leader assigns the partitions.
+    fn downgrades(&self, old: &MemberId, environment: Environment<'_>) -> bool {
+        self.rules.follows(Rule::DowngradeWithoutAssigning)
+            && allows_downgrade(environment)
+            && self.members.len() <= environment.config.group_max_size as usize
+            && self.members.iter().all(|(id, member)| id == old || member.is_classic())
+    }
+
+    /// Moves the member that has just joined to the end, because the first member of the classic
+    /// group becomes its leader.
+    fn order_after_downgrade<T>(&self, decision: &mut Decision<T>, joined: &MemberId) {
+        if let Some(classic) = &mut decision.downgrade
+            && self.rules.follows(Rule::ReplacementJoinsLast)
+        {
+            classic.members.stable_sort_by_key(|member| member.member == *joined);
+        }
     }
 
     fn check_join(
@@ -235,8 +244,8 @@ impl ConsumerGroup {
     /// If all members are classic, only a rejoin can trigger the next assignment. The partitions of
     /// a member that has left then stay unassigned, as in Kafka.
     fn rejoin_epoch(&self) -> i32 {
-        if self.rules.contains(Rule::RejoinAtTargetEpoch)
-            && (self.rules.contains(Rule::WaitForTargetEpoch)
+        if self.rules.follows(Rule::RejoinAtTargetEpoch)
+            && (self.rules.follows(Rule::WaitForTargetEpoch)
                 || !self.members.values().all(Member::is_classic))
         {
             self.target_epoch
@@ -338,7 +347,7 @@ impl ConsumerGroup {
                 *votes.entry(name).or_default() += 1;
             }
         }
-        let is_hashed = self.rules.contains(Rule::HashOrderBreaksTiedVote);
+        let is_hashed = self.rules.follows(Rule::HashOrderBreaksTiedVote);
         let winner = votes.iter().min_by_key(|(name, votes)| {
             (std::cmp::Reverse(**votes), is_hashed.then(|| hash_map_order(name)))
         });
@@ -382,6 +391,6 @@ fn owned_partitions(
     let is_current = subscription.generation == before.current.epoch;
     let is_assigned =
         owned.iter().all(|partition| before.current.held().any(|held| held == *partition));
-    let is_trusted = rules.contains(Rule::TrustOwnedPartitions) || is_current || is_assigned;
+    let is_trusted = rules.follows(Rule::TrustOwnedPartitions) || is_current || is_assigned;
     if is_trusted { owned } else { Vec::new() }
 }

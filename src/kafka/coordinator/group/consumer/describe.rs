@@ -20,7 +20,7 @@ impl ConsumerGroup {
         };
         let current = |member: &Member| {
             let mut partitions = member.current.assigned.clone();
-            if self.rules.contains(Rule::DescribeUnrevokedPartitions) {
+            if self.rules.follows(Rule::DescribeUnrevokedPartitions) {
                 partitions.extend(&member.current.revoking);
                 partitions.stable_sort();
             }

@@ -66,7 +66,7 @@ impl ConsumerGroup {
         let current = Arc::clone(&decision.answer);
         // Kafka sends a new assignment only once. If that response goes to a late heartbeat on an
         // abandoned connection, nothing consumes the new partitions although the group is stable.
-        let must_repeat = !self.rules.contains(Rule::SendAssignmentOnce)
+        let must_repeat = !self.rules.follows(Rule::SendAssignmentOnce)
             && !self.is_assignment_reported(request, &current);
         Ok(decision.with_response(build_response(
             request,
@@ -108,7 +108,7 @@ impl ConsumerGroup {
         // Existing members stay in the group even if the size limit is lowered.
         let is_new = !self.members.contains_key(&request.member)
             && (request.epoch == JOIN_GROUP_MEMBER_EPOCH
-                || self.rules.contains(Rule::CheckGroupSizeFirst));
+                || self.rules.follows(Rule::CheckGroupSizeFirst));
         if is_full && is_new { Err(ErrorCode::GroupMaxSizeReached) } else { Ok(()) }
     }
 
@@ -179,7 +179,7 @@ impl ConsumerGroup {
         }
         // Kafka does not recognize a member that rejoins because it missed its join response or was
         // fenced. That member gets the fatal error below.
-        if !self.rules.contains(Rule::RejectStaticRejoin)
+        if !self.rules.follows(Rule::RejectStaticRejoin)
             && *id == request.member
             && !member.has_left_temporarily()
         {

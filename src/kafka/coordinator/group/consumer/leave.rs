@@ -57,7 +57,7 @@ impl ConsumerGroup {
         }
         .with_assignment_epochs(&member.current);
         // The successor joins with the epoch 0, and may commit these partitions at once.
-        if self.rules.contains(Rule::ResetAssignmentEpochs) {
+        if self.rules.follows(Rule::ResetAssignmentEpochs) {
             current.since.iter_mut().for_each(|(_, epoch)| *epoch = 0);
         }
         let mut decision = Decision::from_response(());
@@ -75,7 +75,7 @@ impl ConsumerGroup {
         for (id, member) in &self.members {
             let timeout = member.metadata.rebalance_timeout;
             match &member.metadata.classic {
-                Some(classic) if !self.rules.contains(Rule::LoadWithGroupSessionTimeout) => {
+                Some(classic) if !self.rules.follows(Rule::LoadWithGroupSessionTimeout) => {
                     updates.push(TimerUpdate::Session(id.clone(), classic.session_timeout));
                 }
                 _ => updates

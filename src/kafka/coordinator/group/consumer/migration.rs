@@ -220,13 +220,13 @@ pub(super) fn maybe_downgrade<A>(
         .facts
         .push(GroupFact::GroupProtocolChanged { group: group.id.clone(), to: GroupKind::Classic });
     let mut classic = handover(&left, cause);
-    if group.rules.contains(Rule::DowngradeWithoutAssigning) {
+    if group.rules.follows(Rule::DowngradeWithoutAssigning) {
         classic.generation = group.epoch();
     }
     // The members' assignments are outdated if the group epoch is ahead of the target that existed
     // before this request (`classicGroupJoinToConsumerGroup`).
     classic.rebalances |=
-        group.rules.contains(Rule::RebalanceAfterDowngrade) && left.epoch() > group.target_epoch;
+        group.rules.follows(Rule::RebalanceAfterDowngrade) && left.epoch() > group.target_epoch;
     decision.downgrade = Some(classic);
 }
 

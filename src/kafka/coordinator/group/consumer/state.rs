@@ -116,10 +116,10 @@ impl ConsumerGroup {
         if let Some(after) = changed.and_then(|id| self.members.get(id)) {
             self.counts.add(after);
         }
-        if self.rules.contains(Rule::PersistResolvedPatterns) && !self.patterns.is_empty() {
+        if self.rules.follows(Rule::PersistResolvedPatterns) && !self.patterns.is_empty() {
             self.matches.get_or_insert_default();
         }
-        if self.rules.contains(Rule::StoreSubscriptionType) {
+        if self.rules.follows(Rule::StoreSubscriptionType) {
             match record {
                 // The tombstone of a dropped pattern follows this record, so its topics still count.
                 ConsumerRecord::Member(..) => self.update_subscription_type(true),
@@ -199,13 +199,13 @@ impl ConsumerGroup {
     pub(super) fn has_stale_metadata(&self, topics: &TopicsView) -> bool {
         let Some(version) = self.metadata_version else { return true };
         version != topics.version()
-            && (!self.rules.contains(Rule::RefreshOnlySubscribedTopics)
+            && (!self.rules.follows(Rule::RefreshOnlySubscribedTopics)
                 || topics.changed_since(version).any(|name| self.is_subscribed_to(name)))
     }
 
     /// Evaluates the changes of topics so far, which must happen before a subscription changes.
     pub(in crate::coordinator) fn note_topic_changes(&mut self, topics: &TopicsView) {
-        if self.rules.contains(Rule::RefreshOnlySubscribedTopics) {
+        if self.rules.follows(Rule::RefreshOnlySubscribedTopics) {
             self.metadata_version = (!self.has_stale_metadata(topics)).then_some(topics.version());
         }
     }
@@ -222,7 +222,7 @@ impl ConsumerGroup {
     pub(super) fn may_assign(&self, environment: Environment<'_>) -> bool {
         let interval = environment.timings.assignment_interval;
         self.target_epoch == 0
-            || interval == Duration::ZERO && self.rules.contains(Rule::PersistAssignmentTime)
+            || interval == Duration::ZERO && self.rules.follows(Rule::PersistAssignmentTime)
             || self.assigned_at.is_none_or(|at| environment.now >= at.plus(interval))
     }
 

@@ -12,6 +12,8 @@
 //!
 //! Kafka differs: Kafka repeats the resolution without an authorizer too, where it changes nothing.
 
+mod former;
+
 use std::sync::Arc;
 
 use tribunal_model::config::BrokerConfig;
@@ -68,7 +70,7 @@ impl Matches {
 }
 
 fn newest_topic(topics: &TopicsView, rules: Rules) -> Option<TopicId> {
-    if rules.contains(Rule::ResolveAfterDeletedTopic) {
+    if rules.follows(Rule::ResolveAfterDeletedTopic) {
         return topics.last_created;
     }
     topics.all().map(|(_, id, _)| id).max()
@@ -99,11 +101,11 @@ impl ConsumerGroup {
             return true;
         };
         let is_dropped =
-            self.rules.contains(Rule::ResolveAfterDroppedPattern) && self.drops_pattern(request);
+            self.rules.follows(Rule::ResolveAfterDroppedPattern) && self.drops_pattern(request);
         let remaining = self.patterns.len() - usize::from(is_dropped);
         // The persisted time is in whole milliseconds.
         let is_due = |age: Duration| {
-            if self.rules.contains(Rule::PersistResolvedPatterns) {
+            if self.rules.follows(Rule::PersistResolvedPatterns) {
                 age.as_millis() > RESOLUTION_INTERVAL.as_millis()
             } else {
                 age > RESOLUTION_INTERVAL
@@ -123,7 +125,7 @@ impl ConsumerGroup {
         config: &BrokerConfig,
     ) -> Option<Instant> {
         let depends_on_acls = config.has_authorizer()
-            && self.rules.contains(Rule::PatternNeedsDescribe)
+            && self.rules.follows(Rule::PatternNeedsDescribe)
             && !self.patterns.is_empty();
         let resolved_at = self.matches.as_ref()?.at.filter(|_| depends_on_acls)?;
         Some(resolved_at.plus(PATTERN_REFRESH_INTERVAL))
@@ -149,21 +151,35 @@ impl ConsumerGroup {
         wall: Timestamp,
     ) -> (Decision<()>, Vec<PatternRecord>) {
         let matches = Matches::new(self, topics, Some(now), permissions);
+        if !self.rules.follows_all(&former::RULES) {
+            return self.former_refresh_matches(matches, topics, wall);
+        }
+        // The group learns the result only from these records, so that the next coordinator has
+        // the same subscriptions after a failover.
+        let stored = self.pattern_records(&matches, wall);
+        (self.decide_epoch(matches, topics).0, stored)
+    }
+
+    fn pattern_records(&self, matches: &Matches, wall: Timestamp) -> Vec<PatternRecord> {
+        let records = matches.names.iter().map(|(text, names)| {
+            let topics = names.iter().cloned().collect();
+            self.pattern_record(text, Some(ResolvedPattern { topics, resolved_at: wall }))
+        });
+        records.collect()
+    }
+
+    /// Decides whether new matches need a new group epoch, and returns them. The group is unchanged.
+    fn decide_epoch(
+        &mut self,
+        matches: Matches,
+        topics: &TopicsView,
+    ) -> (Decision<()>, Option<Matches>) {
         let has_changed = matches.names.iter().any(|(text, names)| {
             let before = self.matches.as_ref().and_then(|last| last.names.get(text));
             before.map_or(!names.is_empty(), |before| before != names)
         });
-        let is_persisted = self.rules.contains(Rule::PersistResolvedPatterns);
-        let stored = matches.names.iter().filter(|_| is_persisted).map(|(text, names)| {
-            let topics = names.iter().cloned().collect();
-            self.pattern_record(text, Some(ResolvedPattern { topics, resolved_at: wall }))
-        });
-        let stored = stored.collect();
+        // The hash must cover the topics that the members will subscribe to.
         let before = self.matches.replace(matches);
-        let keeps_metadata = self.rules.contains(Rule::NewPatternKeepsMetadata);
-        if !keeps_metadata {
-            self.metadata_version = None;
-        }
         let members = self.members.values().map(|member| &*member.metadata);
         let metadata_hash =
             compute_metadata_hash(&SubscribedTopics::new(self, topics).partitions(members));
@@ -171,14 +187,9 @@ impl ConsumerGroup {
         if has_changed || metadata_hash != self.epoch.metadata_hash {
             let epoch = GroupEpoch { epoch: self.epoch.epoch + 1, metadata_hash };
             decision.records.push(ConsumerRecord::Group(Some(epoch)));
-            if keeps_metadata && self.rules.contains(Rule::RefreshOnlySubscribedTopics) {
-                decision.metadata_seen = Some(topics.version());
-            }
+            decision.metadata_seen = Some(topics.version());
         }
-        if is_persisted {
-            self.matches = before;
-        }
-        (decision, stored)
+        (decision, std::mem::replace(&mut self.matches, before))
     }
 
     /// Returns the tombstones of the resolved patterns that no member has after these records.
@@ -193,7 +204,7 @@ impl ConsumerGroup {
                 changed.insert(id, metadata.as_ref());
             }
         }
-        if changed.is_empty() || !self.rules.contains(Rule::PersistResolvedPatterns) {
+        if changed.is_empty() || !self.rules.follows(Rule::PersistResolvedPatterns) {
             return Vec::new();
         }
         let unchanged = self.members.iter().filter(|(id, _)| !changed.contains_key(id));
@@ -240,7 +251,7 @@ impl ConsumerGroup {
     /// Returns whether the group has only the empty target of a first member with a pattern. Kafka
     /// runs no assignor for that target, so it does not start the assignment interval.
     pub(in crate::coordinator) fn awaits_first_resolution(&self) -> bool {
-        self.rules.contains(Rule::PersistResolvedPatterns)
+        self.rules.follows(Rule::PersistResolvedPatterns)
             && self.epoch.epoch == 1
             && !self.patterns.is_empty()
             && self.members.values().all(|member| member.metadata.topics.is_empty())

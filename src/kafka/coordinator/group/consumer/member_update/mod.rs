@@ -12,6 +12,8 @@
 //!
 //! Source: Kafka's `GroupMetadataManager` and `TargetAssignmentBuilder`.
 
+mod former;
+
 use std::sync::Arc;
 use tribunal_model::internal::Rule;
 use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
@@ -184,7 +186,7 @@ impl<'a> UpdateDraft<'a> {
 
     /// Returns whether the member keeps its topic names and has a pattern that is not resolved yet.
     fn awaits_pattern(&self) -> bool {
-        self.group.rules.contains(Rule::ResolvePatternsAfterHeartbeat)
+        self.group.rules.follows(Rule::ResolvePatternsAfterHeartbeat)
             && self.metadata.topics == self.before.metadata.topics
             && self.metadata.pattern.as_ref().is_some_and(|it| !self.group.is_resolved(it))
     }
@@ -192,7 +194,7 @@ impl<'a> UpdateDraft<'a> {
     fn subscribed(&self) -> SubscribedTopics<'_> {
         let mut subscribed = SubscribedTopics::new(self.group, self.environment.topics);
         if let Some((text, pattern)) = &self.new_pattern
-            && !self.group.rules.contains(Rule::ResolvePatternsAfterHeartbeat)
+            && !self.group.rules.follows(Rule::ResolvePatternsAfterHeartbeat)
         {
             subscribed.resolve(text, pattern);
         }
@@ -216,28 +218,10 @@ impl<'a> UpdateDraft<'a> {
         let preferred = members.values().map(|metadata| metadata.assignor.as_deref());
         let assignor =
             Assignor::most_preferred(&self.environment.config.group_consumer_assignors, preferred);
-        let rules = self.group.rules;
-        let names = || members.values().map(|metadata| &metadata.topics);
-        let (common, is_heterogeneous) = if rules.contains(Rule::StoreSubscriptionType) {
-            let common = self.common_subscription(assignor);
-            (common, common.is_none() && rules.contains(Rule::MissingTopicCountsInSubscription))
+        let (assignment_spec, assignment) = if self.group.rules.follows_all(&former::RULES) {
+            self.assign(assignor)
         } else {
-            let has_different_names = rules.contains(Rule::MissingTopicCountsInSubscription)
-                && names().zip(names().skip(1)).any(|(left, right)| left != right);
-            (self.former_common_subscription(), has_different_names)
-        };
-        let assignment_spec = self.assignment_spec(common);
-        let assignment = match assignor {
-            Assignor::Range if rules.contains(Rule::ConsecutiveRanges) => {
-                assign_consecutive_ranges(&assignment_spec, &members)
-            }
-            Assignor::Uniform
-                if rules.contains(Rule::BalanceBySingleMoves)
-                    && (!assignment_spec.is_homogeneous() || is_heterogeneous) =>
-            {
-                heterogeneous::assign(&assignment_spec)
-            }
-            _ => assignor.assign(&assignment_spec),
+            self.former_assign(assignor)
         };
         assignment_spec.assert_satisfied_by(&assignment);
         let mut member_target = Arc::default();
@@ -265,6 +249,23 @@ impl<'a> UpdateDraft<'a> {
             self.decision.facts.push(decided);
         }
         member_target
+    }
+
+    /// Runs an assignor, and returns its input and the partitions of each member in that input.
+    fn assign(&self, assignor: Assignor) -> (AssignmentSpec, Vec<Vec<TopicPartition>>) {
+        let common = self.common_subscription(assignor);
+        let spec = self.assignment_spec(common);
+        let assignment = match assignor {
+            Assignor::Range => assign_consecutive_ranges(&spec, &self.members()),
+            // If all members have the same subscription, each can take any partition, so equal
+            // quotas balance the group. Otherwise, partitions move one at a time until no move
+            // improves the balance (`UniformHeterogeneousAssignmentBuilder`).
+            Assignor::Uniform if common.is_some() && spec.is_homogeneous() => {
+                assignor.assign(&spec)
+            }
+            Assignor::Uniform => heterogeneous::assign(&spec),
+        };
+        (spec, assignment)
     }
 
     /// Returns whether this request triggers a new target assignment. Only heartbeats trigger
@@ -309,25 +310,6 @@ impl<'a> UpdateDraft<'a> {
         typical.map(|(_, metadata)| metadata).filter(|_| is_homogeneous)
     }
 
-    /// Like [`Self::common_subscription`], without `Rule::StoreSubscriptionType`.
-    fn former_common_subscription(&self) -> Option<&MemberMetadata> {
-        let metadata = self.members();
-        let others = || metadata.iter().filter(|(id, _)| ***id != self.id).map(|(_, it)| *it);
-        others().next().filter(|first| {
-            let is_same =
-                |it: &MemberMetadata| it.topics == first.topics && it.pattern == first.pattern;
-            // A refresh of the metadata also refreshes the type of the subscription.
-            let was_same = !self.group.rules.contains(Rule::NewPatternKeepsMetadata)
-                || self.decision.metadata_seen.is_none()
-                    && self.group.members.values().all(|it| is_same(&it.metadata));
-            self.has_new_subscription
-                && was_same
-                && self.awaits_pattern()
-                && !self.group.has_dropped_pattern
-                && others().all(is_same)
-        })
-    }
-
     fn assignment_spec(&self, common: Option<&MemberMetadata>) -> AssignmentSpec {
         let subscribed = self.subscribed();
         let metadata = self.members();
@@ -347,7 +329,7 @@ impl<'a> UpdateDraft<'a> {
             ReconcileInputs { epoch: target_epoch, target, owned: self.owned.as_deref() };
         // The target can be older than the member's subscription.
         let may_change = self.has_new_subscription || !self.before.is_reconciled_to(target_epoch);
-        let topics = (may_change && self.group.rules.contains(Rule::RevokeUnsubscribedTopics))
+        let topics = (may_change && self.group.rules.follows(Rule::RevokeUnsubscribedTopics))
             .then(|| self.subscribed().for_member(&self.metadata));
         let subscribed_target: Vec<TopicPartition>;
         if let Some(topics) = &topics {
@@ -361,7 +343,7 @@ impl<'a> UpdateDraft<'a> {
         let revoked = &self.before.current.revoking;
         if !revoked.is_empty()
             && current.revoking.is_empty()
-            && self.group.rules.contains(Rule::ResetAssignmentEpochs)
+            && self.group.rules.follows(Rule::ResetAssignmentEpochs)
         {
             let returned =
                 Arc::make_mut(&mut current).since.iter_mut().filter(|(it, _)| revoked.contains(it));
@@ -391,10 +373,10 @@ impl<'a> UpdateDraft<'a> {
     /// Returns whether another member holds the partition. A replaced member's partitions are
     /// already part of its replacement's assignment.
     fn is_held(&self, partition: TopicPartition) -> bool {
-        let is_own = self.group.rules.contains(Rule::ReturnRevokedPartition)
+        let is_own = self.group.rules.follows(Rule::ReturnRevokedPartition)
             && self.before.current.revoking.contains(&partition);
         let is_inherited = |holder| {
-            self.group.rules.contains(Rule::SuccessorTakesRevokedPartition)
+            self.group.rules.follows(Rule::SuccessorTakesRevokedPartition)
                 && self.replaced.contains(holder)
         };
         self.group.holder(partition).is_some_and(|holder| !is_own && !is_inherited(holder))
