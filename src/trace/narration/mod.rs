@@ -12,13 +12,12 @@
 //! | [`timeline`] | `truncates offset 1 of orders-0 to match the new leader` | `run` |
 //! | [`fault`] | `b3 crashes and restarts 1.2 s later` | timelines and triggers |
 //! | [`explanation`] | a few sentences about an event, its causes and the next key event | the terminal UI |
-//! | [`caption`] | `b1 and b2 replicate Bob’s order.` | the animation |
 //! | [`record_history`] | the history of one record | `--follow` |
 //!
 //! All plurals come from [`counted`].
 
 #[doc(hidden)]
-pub mod caption;
+pub use crate::former_names::caption;
 #[doc(hidden)]
 pub mod explanation;
 #[doc(hidden)]

@@ -1,6 +1,8 @@
 //! The former names of renamed items, kept so that existing programs still compile. Do not use them
 //! in new code.
 
+pub mod caption;
+
 use crate::cursor::Cursor;
 use crate::dashboard::Dashboard;
 use crate::view::{

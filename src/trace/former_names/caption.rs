@@ -1,5 +1,5 @@
-//! The captions and badges of the animation, which follows one or two records from a producer
-//! through the brokers to the consumers.
+//! The captions and badges of an earlier animation, which followed one or two records from a
+//! producer through the brokers to the consumers. Only existing programs use this module.
 //!
 //! The animation builds, merges and compares [`Caption`] values, which are converted to English
 //! only by their `Display` implementations. Only one caption is visible at a time, so each caption
@@ -11,8 +11,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::Offset;
 use tribunal_model::time::Duration;
 
-use super::capitalized;
-use super::{counted, join_names, plural};
+use crate::narration::{capitalized, counted, join_names, plural};
 
 /// A process as it is named in a caption.
 #[derive(Clone, Debug, PartialEq, Eq)]
