@@ -114,3 +114,5 @@ pub fn conclusion_with(verdict: &crate::trial::verdict::Verdict, start: &str) ->
         _ => verdict.conclusion(),
     }
 }
+
+pub use crate::live::admin_call::{AdminCall, ConfigOwner};

@@ -2,6 +2,7 @@
 
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use tribunal_core::internal::AdminCall;
 use tribunal_core::live::Live;
 use tribunal_core::protocol::NewTopic;
 use tribunal_core::time::Duration;
@@ -81,11 +82,10 @@ pub fn create_topic(live: &mut Live, topic: &TopicOptions) -> Result<(), Control
         topic.partitions.unwrap_or(partitions),
         topic.replication_factor.unwrap_or(replication_factor),
     );
-    let pairs: String =
-        config.iter().chain(&topic.config).map(|(key, value)| format!(" {key}={value}")).collect();
-    let response = live.run_admin_command(&format!(
-        "create-topic {name} partitions={partitions} replication-factor={replicas}{pairs}"
-    ));
+    let config = config.into_iter().chain(topic.config.clone());
+    let config = &Vec::from_iter(config);
+    let response =
+        live.call_admin(AdminCall::CreateTopic { topic: name, partitions, replicas, config });
     let response = response.map_err(|error| match &error.help {
         Some(help) => rejected(&format!("{} ({help})", error.message)),
         None => rejected(&error.message),

@@ -10,6 +10,7 @@
 //! added to the session's [`Document`] and validated by the scenario reader before it is executed.
 //! Each client also gets an explicit `number`, assigned in start order.
 
+pub(crate) mod admin_call;
 mod client_options;
 mod cluster_definition;
 mod diverged;
@@ -339,6 +340,15 @@ impl Live {
         let end = self.now().max(self.faults_end).0;
         // End the run at the first whole millisecond after the last event.
         self.script.full_document(Duration((end / 1_000 + 1) * 1_000).min(DURATION_MAX))
+    }
+
+    /// Like [`Live::run_admin_command`], for a typed command.
+    #[doc(hidden)]
+    pub fn call_admin(
+        &mut self,
+        call: admin_call::AdminCall<'_>,
+    ) -> Result<AdminResult, ScenarioError> {
+        self.run_admin_command(&call.to_string())
     }
 
     /// Runs an admin command in the syntax of `[[admin]]` and waits for the response. An invalid

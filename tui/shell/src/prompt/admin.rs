@@ -6,6 +6,7 @@ use tribunal_core::event::keys::one_line;
 use tribunal_core::ids::{
     BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerIdentity, TopicId,
 };
+use tribunal_core::internal::AdminCall;
 use tribunal_core::live::{AdminResult, Live};
 use tribunal_core::protocol::{
     DescribedConfig, DescribedGroup, DescribedProducer, FetchedOffset, MetadataTopic,
@@ -35,12 +36,12 @@ pub(super) struct TopicBounds {
 /// the command cannot be parsed, it fails with the error code in `invalid`.
 pub(super) fn request(
     live: &mut Live,
-    command: &str,
+    call: AdminCall<'_>,
     subject: &str,
     invalid: ErrorCode,
 ) -> Result<Vec<Response>, CommandError> {
     let AdminResult { code, responses } = live
-        .run_admin_command(command)
+        .call_admin(call)
         .map_err(|error| CommandError::from_scenario_error(invalid, &error))?;
     match code {
         None => Ok(responses),
@@ -52,7 +53,7 @@ pub(super) fn request(
 pub(super) fn topic(live: &mut Live, name: &str) -> Result<MetadataTopic, CommandError> {
     check_topic_name(name)?;
     let responses =
-        request(live, &format!("describe-topic {name}"), name, ErrorCode::InvalidTopicException)?;
+        request(live, AdminCall::DescribeTopic(name), name, ErrorCode::InvalidTopicException)?;
     // Search backward from the last response, because the client resends a request after a
     // retriable error.
     let described = responses.into_iter().rev().find_map(|response| match response {
@@ -66,7 +67,7 @@ pub(super) fn topic(live: &mut Live, name: &str) -> Result<MetadataTopic, Comman
 
 /// Describes all topics, sorted by name.
 pub(super) fn topics(live: &mut Live) -> Result<Vec<MetadataTopic>, CommandError> {
-    let responses = request(live, "list-topics", "the topics", ErrorCode::InvalidRequest)?;
+    let responses = request(live, AdminCall::ListTopics, "the topics", ErrorCode::InvalidRequest)?;
     let topics = responses.into_iter().rev().find_map(|response| match response {
         Response::Metadata(metadata) => Some(metadata.topics),
         _ => None,
@@ -81,7 +82,7 @@ pub(super) fn topics(live: &mut Live) -> Result<Vec<MetadataTopic>, CommandError
 pub(super) fn bounds(live: &mut Live, topic: &str) -> Result<TopicBounds, CommandError> {
     check_topic_name(topic)?;
     let responses =
-        request(live, &format!("list-offsets {topic}"), topic, ErrorCode::InvalidTopicException)?;
+        request(live, AdminCall::ListOffsets(topic), topic, ErrorCode::InvalidTopicException)?;
     let mut id = None;
     let mut offsets: SortedMap<PartitionIndex, Vec<Offset>> = SortedMap::new();
     for response in responses {
@@ -128,13 +129,9 @@ pub(super) fn offsets_for_time(
     check_topic_name(topic)?;
     // ListOffsets has special meanings for negative timestamps: -1 is the latest offset, -2 the
     // earliest.
-    let ms = at.0.max(0);
-    let responses = request(
-        live,
-        &format!("list-offsets {topic} {ms}"),
-        topic,
-        ErrorCode::InvalidTopicException,
-    )?;
+    let at = Timestamp(at.0.max(0));
+    let responses =
+        request(live, AdminCall::OffsetsAt { topic, at }, topic, ErrorCode::InvalidTopicException)?;
     let listed = responses.into_iter().filter_map(|response| match response {
         Response::ListOffsets(listed) => Some(listed.partitions),
         _ => None,
@@ -153,7 +150,7 @@ pub(super) fn group(
 ) -> Result<(Option<BrokerId>, DescribedGroup), CommandError> {
     check_group_id(group)?;
     let responses =
-        request(live, &format!("describe-group {group}"), group, ErrorCode::InvalidGroupId)?;
+        request(live, AdminCall::DescribeGroup(group), group, ErrorCode::InvalidGroupId)?;
     let coordinator = responses.iter().rev().find_map(|response| match response {
         Response::FindCoordinator(found) => {
             found.coordinators.first().and_then(|(_, result)| result.ok())
@@ -177,7 +174,7 @@ pub(super) fn group(
 /// Returns all transactional IDs in the cluster, in sorted order.
 pub(super) fn transactional_ids(live: &mut Live) -> Result<Vec<String>, CommandError> {
     let responses =
-        request(live, "list-transactions", "the transactions", ErrorCode::InvalidRequest)?;
+        request(live, AdminCall::ListTransactions, "the transactions", ErrorCode::InvalidRequest)?;
     // Every broker lists the transactions that it coordinates.
     let listed = responses.iter().filter_map(|response| match response {
         Response::ListTransactions(listed) => Some(&listed.transactions),
@@ -194,7 +191,7 @@ pub(super) fn transaction(
 ) -> Result<(Option<BrokerId>, TransactionFacts), CommandError> {
     check_transactional_id(id)?;
     let responses =
-        request(live, &format!("describe-transaction {id}"), id, ErrorCode::InvalidRequest);
+        request(live, AdminCall::DescribeTransaction(id), id, ErrorCode::InvalidRequest);
     let error_message = || {
         let failed = format!("Failed to describe transaction state of transactional-id `{id}`");
         let reason = format!(
@@ -225,7 +222,7 @@ pub(super) fn transaction(
 /// Fences the producer with the given transactional ID, and aborts its transaction.
 pub(super) fn terminate_transaction(live: &mut Live, id: &str) -> Result<(), CommandError> {
     check_transactional_id(id)?;
-    request(live, &format!("terminate-transaction {id}"), id, ErrorCode::InvalidRequest).map(drop)
+    request(live, AdminCall::TerminateTransaction(id), id, ErrorCode::InvalidRequest).map(drop)
 }
 
 /// Returns the producer state of a partition's replica on `broker`, or of the leader if `broker` is
@@ -235,9 +232,8 @@ pub(super) fn producers(
     partition: &str,
     broker: Option<BrokerId>,
 ) -> Result<Vec<DescribedProducer>, CommandError> {
-    let broker = broker.map(|broker| format!(" b{}", broker.0)).unwrap_or_default();
-    let command = format!("describe-producers {partition}{broker}");
-    let responses = request(live, &command, partition, ErrorCode::InvalidTopicException)?;
+    let call = AdminCall::DescribeProducers { partition, replica: broker };
+    let responses = request(live, call, partition, ErrorCode::InvalidTopicException)?;
     let described = responses.into_iter().rev().find_map(|response| match response {
         Response::DescribeProducers(described) => {
             described.partitions.into_iter().find_map(|(_, result)| result.ok())
@@ -254,12 +250,8 @@ pub(super) fn abort_transaction(
     producer: ProducerIdentity,
     coordinator_epoch: i32,
 ) -> Result<(), CommandError> {
-    let ProducerIdentity { id, epoch } = producer;
-    let command = format!(
-        "abort-transaction {partition} producer={id} epoch={epoch} \
-         coordinator-epoch={coordinator_epoch}"
-    );
-    request(live, &command, partition, ErrorCode::InvalidTopicException).map(drop)
+    let call = AdminCall::AbortTransaction { partition, producer, coordinator_epoch };
+    request(live, call, partition, ErrorCode::InvalidTopicException).map(drop)
 }
 
 /// An offset that a consumer group has committed.
@@ -277,7 +269,7 @@ pub(super) fn committed(
     group: &str,
 ) -> Result<SortedMap<(String, PartitionIndex), CommittedOffset>, CommandError> {
     let responses =
-        request(live, &format!("group-offsets {group}"), group, ErrorCode::InvalidGroupId)?;
+        request(live, AdminCall::GroupOffsets(group), group, ErrorCode::InvalidGroupId)?;
     let fetched = responses.into_iter().rev().find_map(|response| match response {
         Response::OffsetFetch(fetched) => Some(fetched.partitions),
         _ => None,
@@ -296,8 +288,8 @@ pub(super) fn configs(
     live: &mut Live,
     resource: &ConfigEntity,
 ) -> Result<Vec<DescribedConfig>, CommandError> {
-    let command = format!("describe-configs {resource}");
-    let responses = request(live, &command, &resource.subject(), ErrorCode::InvalidRequest)?;
+    let call = AdminCall::DescribeConfigs(resource.to_owner());
+    let responses = request(live, call, &resource.subject(), ErrorCode::InvalidRequest)?;
     let described = responses.into_iter().rev().find_map(|response| match response {
         Response::DescribeConfigs(described) => described.result.ok(),
         _ => None,

@@ -7,6 +7,7 @@ use tribunal_core::config::{Lookup, Owner};
 use tribunal_core::error::ErrorCode;
 use tribunal_core::ids::{BrokerId, ProcessId};
 use tribunal_core::internal::validate_settings;
+use tribunal_core::internal::{AdminCall, ConfigOwner};
 use tribunal_core::live::Live;
 use tribunal_core::protocol::{ConfigResource, ConfigSource, DescribedConfig, NewTopic};
 use tribunal_core::sorted::StableSort;
@@ -30,15 +31,19 @@ pub(super) enum ConfigEntity {
 /// Formats the resource as it is written in an admin command.
 impl fmt::Display for ConfigEntity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Topic(topic) => write!(f, "topic {topic}"),
-            Self::Broker(broker) => write!(f, "broker {broker}"),
-            Self::Cluster => f.write_str("cluster"),
-        }
+        self.to_owner().fmt(f)
     }
 }
 
 impl ConfigEntity {
+    pub(super) fn to_owner(&self) -> ConfigOwner<'_> {
+        match self {
+            Self::Topic(topic) => ConfigOwner::Topic(topic),
+            Self::Broker(broker) => ConfigOwner::Broker(broker),
+            Self::Cluster => ConfigOwner::Cluster,
+        }
+    }
+
     /// Returns the name to use for this resource in error messages.
     pub(super) fn subject(&self) -> String {
         if let Self::Topic(topic) = self { topic.clone() } else { self.to_string() }
@@ -259,20 +264,18 @@ fn alter(
     // request (KIP-339), but the shell sends two requests.
     check_deleted(resource, deleted)?;
     if !set.is_empty() {
-        let pairs: String = set.iter().map(|(key, value)| format!(" {key}={value}")).collect();
         admin::request(
             live,
-            &format!("set {resource}{pairs}"),
+            AdminCall::SetConfigs(resource.to_owner(), set),
             &resource.subject(),
             ErrorCode::InvalidConfig,
         )
         .map_err(|error| missing_broker(error, resource, "incrementalAlterConfigs"))?;
     }
     if !deleted.is_empty() {
-        let keys: String = deleted.iter().map(|key| format!(" {key}")).collect();
         admin::request(
             live,
-            &format!("unset {resource}{keys}"),
+            AdminCall::UnsetConfigs(resource.to_owner(), deleted),
             &resource.subject(),
             ErrorCode::InvalidConfig,
         )

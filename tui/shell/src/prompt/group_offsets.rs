@@ -7,6 +7,7 @@ use toml::value::{Datetime, Offset as ZoneOffset, Time};
 use tribunal_core::config::iso_duration;
 use tribunal_core::error::ErrorCode;
 use tribunal_core::ids::{Offset, PartitionIndex};
+use tribunal_core::internal::AdminCall;
 use tribunal_core::live::Live;
 use tribunal_core::sorted::{SortedMap, SortedSet};
 use tribunal_core::time::{Duration, Timestamp};
@@ -226,9 +227,9 @@ pub(super) fn reset(live: &mut Live, reset: &Reset) -> Result<String, CommandErr
         // The coordinator rejects this request while the group has members, because they would
         // continue from their own positions and overwrite the new offsets.
         for NewOffset { topic, partition, offset } in &new {
-            let command =
-                format!("reset-offsets {group} {topic}-{} to-offset {offset}", partition.0);
-            admin::request(live, &command, group, ErrorCode::InvalidRequest)?;
+            let partition = &format!("{topic}-{}", partition.0);
+            let call = AdminCall::ResetOffset { group, partition, to: *offset };
+            admin::request(live, call, group, ErrorCode::InvalidRequest)?;
         }
     }
     if reset.mode == ResetMode::Unspecified {
@@ -344,7 +345,7 @@ pub(super) fn delete(
             let partition_name = format!("{topic}-{partition}");
             let deleted = admin::request(
                 live,
-                &format!("delete-offsets {group} {partition_name}"),
+                AdminCall::DeleteOffset { group, partition: &partition_name },
                 &partition_name,
                 ErrorCode::InvalidRequest,
             );

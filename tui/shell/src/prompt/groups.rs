@@ -8,6 +8,7 @@ use tribunal_core::error::ErrorCode;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::event::{GroupKind, GroupState, MemberId};
 use tribunal_core::ids::{Offset, PartitionIndex};
+use tribunal_core::internal::AdminCall;
 use tribunal_core::live::Live;
 use tribunal_core::protocol::{DescribedGroup, DescribedMember, NamedPartition, Response};
 use tribunal_core::sorted::{SortedMap, SortedSet};
@@ -256,7 +257,8 @@ fn canonical_values(
 fn list_groups(
     live: &mut Live,
 ) -> Result<SortedMap<String, (GroupKind, GroupState)>, CommandError> {
-    let responses = admin::request(live, "list-groups", "the groups", ErrorCode::InvalidRequest)?;
+    let responses =
+        admin::request(live, AdminCall::ListGroups, "the groups", ErrorCode::InvalidRequest)?;
     let mut groups = SortedMap::new();
     // Every broker lists the groups that it coordinates.
     for response in responses {
@@ -485,7 +487,7 @@ fn delete(live: &mut Live, groups: &GroupFilter) -> Result<String, CommandError>
         admin::check_group_id(&group)?;
         match admin::request(
             live,
-            &format!("delete-group {group}"),
+            AdminCall::DeleteGroup(&group),
             &group,
             ErrorCode::InvalidGroupId,
         ) {

@@ -7,6 +7,7 @@ use serde_json::Value;
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::is_internal;
 use tribunal_core::ids::{Offset, PartitionIndex};
+use tribunal_core::internal::AdminCall;
 use tribunal_core::live::Live;
 use tribunal_core::protocol::{MetadataTopic, Response};
 use tribunal_core::sorted::SortedMap;
@@ -228,12 +229,12 @@ fn delete_records(live: &mut Live, file: &Path) -> Result<String, CommandError> 
     let mut has_failed = false;
     for DeletionItem { topic, partition, before } in read_deletions(file)? {
         admin::check_topic_name(&topic)?;
-        let before = before.map_or_else(|| "end".to_owned(), |offset| offset.to_string());
         let partition_name = format!("{topic}-{partition}");
-        let command = format!("delete-records {partition_name} to {before}");
+        let call =
+            AdminCall::DeleteRecords { partition: &partition_name, before: before.map(Offset) };
         text += &match admin::request(
             live,
-            &command,
+            call,
             &partition_name,
             ErrorCode::UnknownTopicOrPartition,
         ) {

@@ -7,6 +7,7 @@ use tribunal_core::config::Owner;
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::is_internal;
 use tribunal_core::ids::{BrokerId, ProcessId, TopicPartition};
+use tribunal_core::internal::AdminCall;
 use tribunal_core::internal::ConfigLevel;
 use tribunal_core::live::Live;
 use tribunal_core::pattern::Pattern;
@@ -226,14 +227,18 @@ fn create(cluster: &mut PromptCluster, new: &TopicToCreate) -> Result<String, Co
     }
     configs::check_topic(live, topic, &new.configs)?;
     // An admin command accepts only the values that the simulator can run with.
-    let mut pairs = String::new();
+    let mut config = Vec::new();
     for (key, value) in &new.configs {
-        pairs += &format!(" {key}={}", ConfigLevel::Topic.usable_value(key, value));
+        config.push((key.clone(), ConfigLevel::Topic.usable_value(key, value).to_string()));
     }
-    let command =
-        format!("create-topic {topic} partitions={partitions} replication-factor={factor}{pairs}");
+    let call = AdminCall::CreateTopic {
+        topic,
+        partitions: partitions.into(),
+        replicas: factor,
+        config: &config,
+    };
     let response = live
-        .run_admin_command(&command)
+        .call_admin(call)
         .map_err(|error| CommandError::from_scenario_error(ErrorCode::InvalidConfig, &error))?;
     let text = match response.code {
         None => {
@@ -440,7 +445,7 @@ fn delete(
     for MetadataTopic { name, .. } in topics.find(&mut cluster.live, if_exists)? {
         admin::request(
             &mut cluster.live,
-            &format!("delete-topic {name}"),
+            AdminCall::DeleteTopic(&name),
             &name,
             ErrorCode::InvalidRequest,
         )
@@ -484,7 +489,7 @@ fn alter(
         }
         admin::request(
             live,
-            &format!("create-partitions {name} {count}"),
+            AdminCall::CreatePartitions { topic: &name, count },
             &name,
             ErrorCode::InvalidPartitions,
         )
