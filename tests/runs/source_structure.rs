@@ -16,6 +16,7 @@ const PROGRAM: &[&str] = &[
     "../tui/console/src",
     "../tui/play/src",
     "../tui/screen/src",
+    "../tui/serving/src",
     "../tui/shell/src",
     "../web/search/src",
     "../web/site/src",
