@@ -4,6 +4,32 @@
 #[cfg(not(target_family = "wasm"))]
 use tribunal_core::renamed_methods;
 
+#[cfg(not(target_family = "wasm"))]
+use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
+
+/// The [`RunReference`] of a search, in the form in which a results file stores it. Released
+/// structs have fields of this type.
+#[cfg(not(target_family = "wasm"))]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RerunCommand {
+    /// The scenario's name or path, as given on the command line.
+    pub scenario: String,
+    /// The command-line arguments that come after the seed in the command that reproduces a run.
+    pub arguments: String,
+}
+
+#[cfg(not(target_family = "wasm"))]
+impl RerunCommand {
+    pub fn command(&self, seed: u64) -> String {
+        self.decode().with_seed(seed).command(Verb::Run).to_string()
+    }
+
+    pub(crate) fn decode(&self) -> RunReference {
+        let arguments = CommandLine::decode(&self.arguments);
+        RunReference::from_arguments(&self.scenario, arguments.arguments())
+    }
+}
+
 tribunal_core::renamed_items! {
     crate {
         #[cfg(not(target_family = "wasm"))]
@@ -84,7 +110,7 @@ impl crate::search::file::ResultsFile {
 #[doc(hidden)]
 impl crate::search::results::ResultsHeader {
     renamed_methods! {
-        fn repeat(&self) -> crate::search::report::RerunCommand = rerun;
+        fn repeat(&self) -> RerunCommand = rerun;
         fn is_like(&self, other: &Self) -> bool = is_same_search;
     }
 }

@@ -6,13 +6,12 @@ use serde_json::{Value, json};
 use tribunal_core::event::counted;
 use tribunal_core::internal::{CaseReport, search_cases};
 use tribunal_core::scenario::Scenario;
-use tribunal_core::trace::internal::CommandLine;
+use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_core::trial::batch::Batch;
 use tribunal_core::trial::diagnosis::Remedy;
 use tribunal_core::{ChaosKind, Failure};
 
 use super::diagnosis::{ExplainedExample, FailedSearch};
-use super::report::RerunCommand;
 use super::run::SeedSearch;
 use crate::progress::ProgressBar;
 use crate::shutdown;
@@ -62,10 +61,8 @@ pub(super) fn header(scenario: &Scenario, batch: &Batch, cases: &CaseReport) -> 
     format!("{}: {runs} with {faults}, {overlap}", scenario.name)
 }
 
-pub(super) fn command(search: &RerunCommand, case: u64) -> String {
-    let line =
-        CommandLine::default().argument("tribunal").argument("explore").argument(&search.scenario);
-    format!("{line}{} --case {case}", search.arguments)
+pub(super) fn command(search: &RunReference, case: u64) -> String {
+    format!("{} --case {case}", search.command(Verb::Explore))
 }
 
 fn noun(kind: ChaosKind) -> String {

@@ -2,7 +2,6 @@
 
 use tribunal_core::Verdict;
 use tribunal_core::event::counted;
-use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
 use tribunal_core::trial::batch::Batch;
 
 use super::commands::ReplayCommands;
@@ -15,27 +14,7 @@ use crate::run::page::{Page, Rank};
 use crate::run::printer::{Color, Printer};
 use crate::verdict;
 
-/// The scenario and the options of a search, in the form in which a results file stores them.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RerunCommand {
-    /// The scenario's name or path, as given on the command line.
-    pub scenario: String,
-    /// The command-line arguments that come after the seed in the command that reproduces a run.
-    pub arguments: String,
-}
-
-impl RerunCommand {
-    pub fn command(&self, seed: u64) -> String {
-        self.decode().with_seed(seed).command(Verb::Run).to_string()
-    }
-
-    pub(crate) fn decode(&self) -> RunReference {
-        RunReference::from_arguments(
-            &self.scenario,
-            CommandLine::decode(&self.arguments).arguments(),
-        )
-    }
-}
+pub use crate::former_names::RerunCommand;
 
 /// The text report of a search.
 pub struct SearchReport<'a> {

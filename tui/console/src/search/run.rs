@@ -237,8 +237,10 @@ impl SeedSearch<'_> {
             commands.changed_runs(scenario, &batch).iter().try_for_each(ReplayNotice::print)?;
             let explanation =
                 example.as_ref().map_or(incident.as_ref().into(), Explanation::Example);
-            let command =
-                cases.as_ref().map(|cases| cases::command(rerun, cases.runs)).unwrap_or_default();
+            let command = cases
+                .as_ref()
+                .map(|cases| cases::command(&rerun.decode(), cases.runs))
+                .unwrap_or_default();
             let explanation =
                 case.as_ref().map_or(explanation, |case| Explanation::Case(case, &command));
             let failures = Failures::distinct(scenario, &batch);
