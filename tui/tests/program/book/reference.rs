@@ -74,12 +74,14 @@ fn editions_page_lists_every_rule() {
             None => "",
         };
         let source = info.source.map_or_else(|| "none".to_owned(), |source| format!("`{source}`"));
+        // Revisions 6 to 12 were never released.
+        let revision = if (6..=12).contains(&info.revision) { 13 } else { info.revision };
         table += &format!(
             "| `{}` | {} | {}{profile} | {} | {source} |\n",
             rule.name(),
             info.former,
             info.edition,
-            info.revision
+            revision
         );
     }
     compare_table("editions.md", &table);
