@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use tribunal::event::{Fact, FaultFact};
+
 use proptest::prelude::*;
 use tribunal::event::Event;
 use tribunal::scenario::builtin_scenarios;
@@ -29,10 +31,19 @@ fn events(outcome: &Outcome) -> impl Iterator<Item = &Event> {
         .filter(|event| event.fact.name() == "FaultHealed")
         .map(|event| event.at)
         .collect();
-    outcome.events().iter().filter(move |event| match event.fact.name() {
-        "RunStarted" | "RunEnded" | "FaultDrawn" | "FaultMissed" => false,
-        "LinkCut" | "LinkHealed" => !ends.contains(&event.at),
-        _ => true,
+    // A random fault without a duration, such as a reset, also reports its end.
+    let mut starts = BTreeSet::new();
+    outcome.events().iter().filter(move |event| match &event.fact {
+        Fact::Fault(FaultFact::FaultStruck { fault, .. }) => {
+            starts.insert((*fault, event.at));
+            true
+        }
+        Fact::Fault(FaultFact::FaultHealed { fault, .. }) => !starts.contains(&(*fault, event.at)),
+        fact => match fact.name() {
+            "RunStarted" | "RunEnded" | "FaultDrawn" | "FaultMissed" => false,
+            "LinkCut" | "LinkHealed" => !ends.contains(&event.at),
+            _ => true,
+        },
     })
 }
 

@@ -8,12 +8,14 @@
 use std::collections::BTreeMap;
 
 use toml::{Table, Value};
-use tribunal::event::{ClientFact, Fact};
+use tribunal::event::{ClientFact, Fact, LogFact};
 use tribunal::ids::ProcessId;
 use tribunal::scenario::{FOUND, MUSEUM, Target};
 use tribunal::trace::narration::line::line;
 use tribunal::trial::Outcome;
 use tribunal::{Duration, Scenario, Trial};
+use tribunal_sim::host::{RunOptions, Session};
+use tribunal_sim::internal::recover;
 use tribunal_tests::generated::bugs::{BUGS, Bug, Cause};
 use tribunal_tests::generated::{Random, TOPIC_SETTINGS, add, cases, list};
 use tribunal_tests::{parse_valid, sample};
@@ -39,12 +41,15 @@ const OUTCOMES: &[&str] = &[
     "QuorumLeaderElected",
     "SegmentCleaned",
     "RecordsAppended",
+    "RecordsAcquired",
 ];
 
 /// Counts the outcomes for each server and for the clients, ignoring internal topics and everything
 /// that was added.
 fn outcomes(outcome: &Outcome) -> BTreeMap<(String, &'static str), usize> {
     let mut counts = BTreeMap::new();
+    // A record that precedes its marker leaves no transaction open, although the counts are equal.
+    let mut is_open = BTreeMap::new();
     for event in outcome.events().iter().filter(|event| OUTCOMES.contains(&event.fact.name())) {
         let text = line(event, &outcome.verdict.names, &[]);
         if !["extra", "__", "metadata"].iter().any(|word| text.contains(word)) {
@@ -54,8 +59,16 @@ fn outcomes(outcome: &Outcome) -> BTreeMap<(String, &'static str), usize> {
                     event.fact.name(),
                 ))
                 .or_default() += 1;
+            if let Fact::Log(
+                fact @ (LogFact::TransactionBegan { partition, producer, .. }
+                | LogFact::TransactionEnded { partition, producer, .. }),
+            ) = &event.fact
+            {
+                is_open.insert((*partition, *producer), fact.name() == "TransactionBegan");
+            }
         }
     }
+    counts.insert((String::new(), "open"), is_open.values().filter(|is_open| **is_open).count());
     counts
 }
 
@@ -261,7 +274,8 @@ fn unrelated_changes_never_hide_a_failure() {
             // Overlapping delays can excuse a stall for a while, and the recovery phase then reports it.
             Some(&"converges") if failed.contains(&"recovery-completes") => reported += 1,
             // The final read asks the last leader, which can have a record that its predecessor lacks.
-            Some(&"final-read") if !outcome.verdict.is_passed() && has_late_election(&outcome) => {}
+            Some(&"final-read")
+                if !outcome.verdict.is_passed() && has_late_election(&changed, original) => {}
             Some(check) if is_excused(check) || outcomes(&outcome) == original.outcomes => {
                 println!("# case {case}\n{}", changed.text);
 
@@ -428,7 +442,8 @@ fn no_fault_or_setting_turns_the_same_damage_into_a_pass() {
             && !is_obstructed
         {
             println!("# case {case}\n{}", changed.text);
-            hidden.push(format!("case {case} hides {:?}: {}", original.checks, outcome.verdict));
+            let (checks, verdict) = (&original.checks, &outcome.verdict);
+            hidden.push(format!("case {case} hides {checks:?}: {verdict} ({recovery})"));
         }
     }
     println!("# {statuses:?}, and {} passed with the same damage", hidden.len());
@@ -436,10 +451,16 @@ fn no_fault_or_setting_turns_the_same_damage_into_a_pass() {
 }
 
 /// Returns whether an original partition got another leader during the recovery phase.
-fn has_late_election(outcome: &Outcome) -> bool {
-    let mut events = outcome.trace.iter().flat_map(|it| &it.events).skip(outcome.events().len());
-    events.any(|it| {
-        it.fact.name() == "LeaderElected"
-            && !line(it, &outcome.verdict.names, &[]).contains("extra")
+fn has_late_election(changed: &Scenario, original: &FailingRun) -> bool {
+    let scenario = original.bug.map_or_else(|| changed.clone(), |bug| bug.add_to(changed));
+    let sampled = scenario.for_seed(original.seed);
+    let mut checks = sampled.checks();
+    let mut session = Session::new(&scenario, &RunOptions::from_seed(original.seed));
+    session.run_to_end(&mut |event, _| checks.observe(event));
+    // A trace has the events of the phase only if they change the verdict.
+    let mut events = Vec::new();
+    recover(session, &sampled, original.seed, &mut checks, Some(&mut events));
+    events.iter().any(|(event, _)| {
+        event.fact.name() == "LeaderElected" && !line(event, checks.names(), &[]).contains("extra")
     })
 }
