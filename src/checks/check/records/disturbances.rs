@@ -201,14 +201,17 @@ impl RunState<'_> {
             }
             exposed_until = exposed_until.max(end.unwrap_or(state.now));
         }
+        let last_send = self.history().sent.iter().rfind(|record| !record.is_probe());
         let mut commands = state.tolerances.clients.admin_commands.iter();
         let idle = commands.find(|(at, command)| match command {
             Command::Ask(Request::IncrementalAlterConfigs(_)) => *at > exposed_until,
-            Command::Ask(
-                Request::CreatePartitions(_)
-                | Request::AlterPartitionReassignments(_)
-                | Request::ElectLeaders(_),
-            ) => !(traffic.start..=exposed_until).contains(at),
+            // Only a later send can move a key, however late the earlier records are processed.
+            Command::Ask(Request::CreatePartitions(_)) => {
+                *at < traffic.start || last_send.is_none_or(|send| send.at < *at)
+            }
+            Command::Ask(Request::AlterPartitionReassignments(_) | Request::ElectLeaders(_)) => {
+                !(traffic.start..=exposed_until).contains(at)
+            }
             Command::Ask(Request::DeleteRecords(_) | Request::DeleteTopics(_))
             | Command::Group(
                 GroupAdminCommand::Reset { .. }
