@@ -1,7 +1,8 @@
 //! The subject of a step: what its caption names, and the figure that shows it.
 
 use tribunal_core::event::{
-    ClientFact, ControllerFact, Event, Fact, GroupFact, LogFact, ReplicaFact, ShareFact, event_at,
+    ClientFact, ControllerFact, Event, Fact, GroupFact, LogFact, RaftFact, ReplicaFact, ShareFact,
+    event_at,
 };
 use tribunal_core::ids::{Digest, Offset, ProcessId, TopicPartition};
 use tribunal_core::scenario::{FigureKind, Reference};
@@ -75,7 +76,12 @@ pub(super) fn place(event: &Event) -> Option<(TopicPartition, Option<[Offset; 2]
         Fact::Client(
             ClientFact::PositionSet { partition, offset, .. }
             | ClientFact::RecordProcessed { partition, offset, .. }
-            | ClientFact::RecordFailed { partition, offset },
+            | ClientFact::RecordFailed { partition, offset }
+            | ClientFact::ReadFailed { partition, offset, .. },
+        )
+        | Fact::Share(
+            ShareFact::ShareRecordFailed { partition, offset, .. }
+            | ShareFact::SharePartitionLoaded { partition, start: offset, .. },
         )
         | Fact::Group(
             GroupFact::OffsetCommitted { partition, offset, .. }
@@ -85,6 +91,15 @@ pub(super) fn place(event: &Event) -> Option<(TopicPartition, Option<[Offset; 2]
             LogFact::TransactionBegan { partition, first: offset, .. }
             | LogFact::TransactionEnded { partition, marker: offset, .. },
         ) => (*partition, Some([*offset; 2])),
+        Fact::Client(ClientFact::TruncationDetected { partition, position, end }) => {
+            (*partition, Some([*end, *position]))
+        }
+        Fact::Raft(RaftFact::VotersChanged { voters }) => {
+            (TopicPartition::METADATA, Some([voters.offset; 2]))
+        }
+        Fact::Raft(RaftFact::MetadataCommitted { end, .. }) => {
+            (TopicPartition::METADATA, Some([*end; 2]))
+        }
         Fact::Share(ShareFact::RecordsAcquired { partition, records, .. }) => {
             (*partition, records.first().zip(records.last()).map(|(a, b)| [a.first, b.last]))
         }
@@ -95,9 +110,7 @@ pub(super) fn place(event: &Event) -> Option<(TopicPartition, Option<[Offset; 2]
             ClientFact::SendInvoked { partition, .. }
             | ClientFact::SendRetried { partition, .. }
             | ClientFact::SendFailed { partition, .. }
-            | ClientFact::SendUnknown { partition, .. }
-            | ClientFact::ReadFailed { partition, .. }
-            | ClientFact::TruncationDetected { partition, .. },
+            | ClientFact::SendUnknown { partition, .. },
         )
         | Fact::Log(LogFact::CleaningFailed { partition, .. })
         | Fact::Controller(
