@@ -11,6 +11,8 @@
 //! Invariant: a request that changes nothing produces no records.
 //!
 //! Source: Kafka's `GroupMetadataManager` and `TargetAssignmentBuilder`.
+//!
+//! Tests: golden scripts in `tests/machines/golden/consumer_group`.
 
 mod former;
 

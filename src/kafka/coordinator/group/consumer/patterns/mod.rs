@@ -10,6 +10,8 @@
 //! Source: `GroupMetadataManager.maybeUpdateRegularExpressions` and
 //! `handleRegularExpressionsResult`; `TopicRegexResolver`.
 //!
+//! Tests: golden scripts in `tests/machines/golden/consumer_group`.
+//!
 //! Kafka differs: Kafka repeats the resolution without an authorizer too, where it changes nothing.
 
 mod former;
