@@ -411,18 +411,10 @@ fn pattern_may_rebalance_only_when_its_metadata_changes() {
 
 #[test]
 pub(super) fn restarted_leader_misses_only_partitions_from_before_its_sync() {
-    // The seed has this case only with the rules under which it was found.
-    let mut scenario = tribunal_scenario::internal::with_revision(
-        &parse_valid(&super::text_of("groups-aimed")),
-        7,
-    );
-    scenario.seed = 8_100_193;
-    scenario.duration = tribunal::Duration::from_secs(60);
-    let run =
-        Accepted::from_scenario(scenario).excusing("no-owner", ExcuseReason::RestartedGroupLeader);
+    let run = Accepted::from_scenario(super::exempt("restarted-group-leader"))
+        .excusing("no-owner", ExcuseReason::RestartedGroupLeader);
     run.fails_after("no-owner", |event| {
-        if let Fact::Controller(ControllerFact::PartitionsAdded { partitions: 13, .. }) = event.fact
-        {
+        if let Fact::Controller(ControllerFact::PartitionsAdded { .. }) = event.fact {
             event.step.0 += 1_000;
         }
     });

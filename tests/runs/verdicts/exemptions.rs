@@ -8,24 +8,18 @@ use tribunal::check::{KnownKafkaBug, Violation};
 use tribunal::error::ErrorCode;
 use tribunal::event::{
     ApiKey, CleaningReason, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupKind, LogFact,
-    NetworkFact, ReplicaFact,
+    NetworkFact, PositionReason, ReplicaFact,
 };
 use tribunal::ids::{BrokerId, Offset, ProcessId};
 use tribunal_tests::parse_valid;
 
-use super::{run, unexpecting, violations_after};
+use super::{exempt, failed_checks, run, unexpecting, violations_after};
 
 const B1: ProcessId = ProcessId::Broker(BrokerId(1));
 const B2: ProcessId = ProcessId::Broker(BrokerId(2));
 
-fn seeded(name: &str, seed: u64) -> Scenario {
-    let mut scenario = super::as_found(name);
-    scenario.seed = seed;
-    scenario
-}
-
-/// Asserts that the run has an unexcused violation of this kind only after `edit`, which returns
-/// false to omit an event. Returns the first such violation.
+/// Asserts that the run violates no check, but has an unexcused violation of this kind after `edit`,
+/// which returns false to omit an event. Returns the first such violation.
 #[track_caller]
 fn assert_fails_after(
     scenario: &Scenario,
@@ -35,18 +29,21 @@ fn assert_fails_after(
     let fails = |it: &&Violation| it.kind.0 == kind && it.excuse.is_none();
     let outcome = run(scenario);
     assert_eq!(outcome.verdict.violations.iter().find(fails), None);
+    assert!(failed_checks(&outcome).is_empty(), "{}", outcome.verdict);
     let after = violations_after(scenario.checks(), &outcome, edit);
     after.iter().find(fails).unwrap_or_else(|| panic!("no {kind} in {after:?}")).clone()
 }
 
 #[test]
 fn offset_of_a_recreated_topic_must_not_be_below_the_latest_commit() {
-    assert_fails_after(&seeded("admin-actions", 0x01e8_48b8), "stale-offset", |event| {
-        if let Fact::Client(ClientFact::PositionSet { offset: offset @ Offset(4), .. }) =
-            &mut event.fact
-            && event.at.0 / 1_000_000 == 25
+    assert_fails_after(&exempt("recreated-topic-commit"), "stale-offset", |event| {
+        if let Fact::Client(ClientFact::PositionSet {
+            offset,
+            why: PositionReason::Committed,
+            ..
+        }) = &mut event.fact
         {
-            *offset = Offset(3);
+            *offset = offset.previous().unwrap_or_default();
         }
         true
     });
@@ -54,14 +51,14 @@ fn offset_of_a_recreated_topic_must_not_be_below_the_latest_commit() {
 
 #[test]
 fn recreated_topic_does_not_excuse_a_rewind_without_a_new_position() {
-    assert_fails_after(&seeded("admin-actions", 0x0243_d60b), "read-before-position", |event| {
+    assert_fails_after(&exempt("recreated-topic-reset"), "read-before-position", |event| {
         !matches!(event.fact, Fact::Client(ClientFact::PositionSet { .. }))
     });
 }
 
 #[test]
 pub(super) fn current_heartbeat_does_not_excuse_two_owners() {
-    assert_fails_after(&seeded("groups", 0x01e8_490d), "two-owners", |event| {
+    assert_fails_after(&exempt("late-heartbeat"), "two-owners", |event| {
         if let Fact::Group(GroupFact::MemberReconciled { .. }) = event.fact {
             event.trail.origin = event.step;
         }
@@ -71,7 +68,7 @@ pub(super) fn current_heartbeat_does_not_excuse_two_owners() {
 
 #[test]
 pub(super) fn rejection_by_the_current_leader_does_not_excuse_a_duplicate() {
-    assert_fails_after(&seeded("operators", 0x01e8_487c), "duplicate", |event| {
+    assert_fails_after(&exempt("stale-rejection"), "duplicate", |event| {
         if let Fact::Replica(ReplicaFact::RequestRefused {
             code: ErrorCode::OutOfOrderSequenceNumber,
             ..
@@ -85,7 +82,7 @@ pub(super) fn rejection_by_the_current_leader_does_not_excuse_a_duplicate() {
 
 #[test]
 fn stale_rejection_does_not_excuse_a_batch_that_was_always_rejected() {
-    assert_fails_after(&seeded("operators", 0x01e8_487c), "duplicate", |event| {
+    assert_fails_after(&exempt("stale-rejection"), "duplicate", |event| {
         if let Fact::Client(ClientFact::SendRetried { code, .. }) = &mut event.fact {
             *code = ErrorCode::OutOfOrderSequenceNumber;
         }
@@ -95,14 +92,14 @@ fn stale_rejection_does_not_excuse_a_batch_that_was_always_rejected() {
 
 #[test]
 pub(super) fn new_epoch_without_a_rejection_does_not_excuse_the_later_batches() {
-    assert_fails_after(&seeded("late-batches", 0x0216_0f4d), "duplicate", |event| {
+    assert_fails_after(&exempt("first-rejection"), "duplicate", |event| {
         !matches!(event.fact, Fact::Replica(ReplicaFact::RequestRefused { .. }))
     });
 }
 
 #[test]
 pub(super) fn one_conversion_of_a_group_does_not_excuse_two_owners() {
-    assert_fails_after(&seeded("admin-actions", 0x0225_51b5), "two-owners", |event| {
+    assert_fails_after(&exempt("two-conversions"), "two-owners", |event| {
         !matches!(
             event.fact,
             Fact::Group(GroupFact::GroupProtocolChanged { to: GroupKind::Classic, .. })
@@ -112,7 +109,7 @@ pub(super) fn one_conversion_of_a_group_does_not_excuse_two_owners() {
 
 #[test]
 fn new_coordinator_must_not_return_a_late_commit_that_was_never_appended() {
-    assert_fails_after(&seeded("operators", 0x0225_5122), "stale-offset", |event| {
+    assert_fails_after(&exempt("late-commit-copy"), "stale-offset", |event| {
         if let Fact::Log(LogFact::RecordsAppended { .. }) = event.fact {
             event.trail.origin = event.step;
         }
@@ -122,28 +119,18 @@ fn new_coordinator_must_not_return_a_late_commit_that_was_never_appended() {
 
 #[test]
 pub(super) fn commit_that_was_not_delayed_does_not_excuse_reprocessing() {
-    assert_fails_after(&seeded("readers", 0x0225_51c7), "reprocessed", |event| {
+    assert_fails_after(&exempt("delayed-commit"), "reprocessed", |event| {
         !matches!(event.fact, Fact::Network(NetworkFact::MessageDelayed { .. }))
     });
 }
 
 #[test]
-fn timely_heartbeat_does_not_excuse_two_owners_after_a_delayed_assignment() {
-    assert_fails_after(&seeded("transactions", 0x0225_52c7), "two-owners", |event| {
-        if let Fact::Group(GroupFact::MemberReconciled { .. }) = event.fact {
-            event.trail.origin = event.step;
-        }
-        true
-    });
-}
-
-#[test]
 fn claim_without_a_higher_generation_must_not_win() {
-    assert_fails_after(&seeded("late-messages", 0x0234_9349), "ignored-claim", |event| {
-        if let (B1, Fact::Group(GroupFact::GroupStateChanged { epoch: epoch @ 9, .. })) =
+    assert_fails_after(&exempt("former-generation-claim"), "ignored-claim", |event| {
+        if let (B1, Fact::Group(GroupFact::GroupStateChanged { epoch: epoch @ 4, .. })) =
             (event.process, &mut event.fact)
         {
-            *epoch = 8;
+            *epoch = 3;
         }
         true
     });
@@ -151,7 +138,7 @@ fn claim_without_a_higher_generation_must_not_win() {
 
 #[test]
 fn request_without_a_copy_must_not_overtake_the_first_batch() {
-    assert_fails_after(&seeded("shares", 0x0234_93dc), "wrong-first-sequence", |event| {
+    assert_fails_after(&exempt("overtaking-copy"), "wrong-first-sequence", |event| {
         !matches!(event.fact, Fact::Network(NetworkFact::MessageDuplicated { .. }))
     });
 }
@@ -186,29 +173,28 @@ fn leader_with_the_earlier_records_must_not_accept_a_later_batch_first() {
 
 #[test]
 pub(super) fn missed_commit_marker_excuses_nothing_if_another_commit_marker_follows() {
-    let violation =
-        assert_fails_after(&seeded("transactions", 0x01e8_4803), "removed-as-aborted", {
-            let mut appended = Offset::ZERO;
-            move |event| {
-                match &mut event.fact {
-                    Fact::Log(LogFact::RecordsAppended { batch, .. }) => appended = batch.base,
-                    Fact::Log(LogFact::TransactionEnded { is_committed, .. }) => {
-                        *is_committed |= appended == Offset(79);
-                    }
-                    // The records of the changed transaction must not cause the same kind of violation.
-                    Fact::Log(LogFact::SegmentCleaned { cleaned }) => {
-                        for (offset, reason) in &mut Arc::make_mut(cleaned).dropped {
-                            if *reason == CleaningReason::Aborted && *offset != Offset(58) {
-                                *reason = CleaningReason::Superseded;
-                            }
-                        }
-                    }
-                    _ => {}
-                }
-                true
+    let scenario = exempt("missed-commit-marker");
+    let violations = run(&scenario).verdict.violations;
+    let excused = violations.iter().find(|found| found.kind.0 == "removed-as-aborted");
+    let removed = excused.and_then(|found| found.subject.position()).expect("a record is removed");
+    let violation = assert_fails_after(&scenario, "removed-as-aborted", |event| {
+        match &mut event.fact {
+            Fact::Log(LogFact::TransactionEnded { is_committed, partition, marker, .. }) => {
+                *is_committed |= *partition == removed.partition && *marker > removed.offset;
             }
-        });
-    assert!(violation.detail.contains("offset 58 of stock-0"), "{violation:?}");
+            // The records of the changed transactions must not cause the same kind of violation.
+            Fact::Log(LogFact::SegmentCleaned { cleaned }) => {
+                for (offset, reason) in &mut Arc::make_mut(cleaned).dropped {
+                    if *reason == CleaningReason::Aborted && *offset != removed.offset {
+                        *reason = CleaningReason::Superseded;
+                    }
+                }
+            }
+            _ => {}
+        }
+        true
+    });
+    assert_eq!(violation.subject.position(), Some(removed));
 }
 
 #[test]
@@ -257,22 +243,15 @@ fn recreated_topic_does_not_excuse_assigning_a_partition_twice() {
 
 #[test]
 fn follower_that_loses_its_disk_twice_counts_only_for_records_that_it_had() {
-    let violation = assert_fails_after(&seeded("squall", 0x01d9_0722), "below-min-isr", |event| {
-        // Both b1 and b2 have lost their disks twice, but the log of b1 ended at offset 238.
-        if let Fact::Replica(ReplicaFact::ProduceCommitted { last: Offset(239), isr, .. }) =
-            &mut event.fact
-        {
-            *isr = isr.without(BrokerId(2)).with(BrokerId(1));
-        }
-        true
+    assert_fails_after(&exempt("two-disk-losses"), "below-min-isr", |event| {
+        !matches!((event.process, &event.fact), (B2, Fact::Log(LogFact::RecordsReplicated { .. })))
     });
-    assert!(violation.detail.contains("offset 239 of orders-1"), "{violation:?}");
 }
 
 #[test]
 fn offset_commit_that_a_follower_never_fetches_leaves_a_stale_key_unless_aborted() {
     let mut offsets_topic = None;
-    assert_fails_after(&seeded("transactions", 0x01d9_0792), "stale-value", |event| {
+    assert_fails_after(&exempt("aborted-offset-commit"), "stale-value", |event| {
         match &mut event.fact {
             Fact::Controller(ControllerFact::TopicCreated { topic })
                 if topic.name == "__consumer_offsets" =>

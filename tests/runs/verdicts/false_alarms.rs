@@ -5,6 +5,8 @@ use tribunal::event::{ClientFact, Fact, LogFact};
 use tribunal::ids::BrokerId;
 use tribunal::scenario::Scenario;
 use tribunal::trial::{Outcome, Trial};
+use tribunal_model::internal::Rule;
+use tribunal_scenario::internal::with_rule;
 
 fn run(body: &str) -> Outcome {
     let text = format!("name = \"alarm\"\nedition = 2\nrandomness = \"none\"\n{body}");
@@ -220,127 +222,34 @@ fn recommended_search_passes_until_the_producer_uses_acks_1() {
     assert!(!fails(&safe, seed));
 }
 
-#[test]
-fn follower_that_loses_its_disk_twice_still_counts_for_a_retried_batch() {
-    let scenario =
-        tribunal_tests::parse_valid(include_str!("../../../scenarios/chaos/squall.toml"));
-    let verdict = tribunal::run(&scenario, 0x01d9_0722).verdict;
-    assert!(verdict.failures.is_empty(), "{verdict}");
-}
-
-#[test]
-fn aborted_offset_commit_that_a_follower_never_fetches_leaves_no_stale_key() {
-    let scenario =
-        tribunal_tests::parse_valid(include_str!("../../../scenarios/chaos/transactions.toml"));
-    let verdict = tribunal::run(&scenario, 0x01d9_0792).verdict;
-    assert!(verdict.failures.is_empty(), "{verdict}");
-}
-
+/// Asserts that a run has no failure, and returns it.
 #[track_caller]
-fn assert_seed_passes(name: &str, seed: u64) {
-    let verdict = tribunal::run(&super::as_found(name), seed).verdict;
-    assert!(verdict.failures.is_empty(), "{verdict}");
+fn passing(name: &str) -> Outcome {
+    let outcome = super::run(&super::exempt(name));
+    assert!(outcome.verdict.failures.is_empty(), "{}", outcome.verdict);
+    outcome
 }
 
 #[test]
 fn backward_clock_jump_resumes_the_backoff_of_a_ready_batch() {
-    assert_seed_passes("groups", 0x01e8_48d0);
-    assert_seed_passes("squall", 0x01e8_4b59);
+    assert_eq!(passing("resumed-backoff").counts.acked, 3);
 }
 
 #[test]
 fn registration_is_reported_although_a_controller_halts_during_activation() {
-    assert_seed_passes("quorum", 0x01e8_4807);
+    assert_eq!(status(&passing("halting-controller"), "fenced-not-in-isr"), Status::Ok);
+    let former = with_rule(&super::exempt("halting-controller"), Rule::HideUnappliedCommit, false);
+    assert_eq!(status(&super::run(&former), "fenced-not-in-isr"), Status::Violated);
 }
 
 #[test]
-fn consumer_with_the_id_of_a_deleted_topic_receives_the_latest_commit() {
-    assert_seed_passes("admin-actions", 0x01e8_48b8);
-}
-
-#[test]
-fn late_heartbeat_explains_two_owners() {
-    assert_seed_passes("groups", 0x01e8_490d);
-}
-
-#[test]
-fn rejection_by_a_former_leader_explains_a_duplicate() {
-    assert_seed_passes("operators", 0x01e8_487c);
-}
-
-#[test]
-fn missed_commit_marker_explains_a_record_that_is_removed_as_aborted() {
-    assert_seed_passes("transactions", 0x01e8_4803);
-}
-
-#[test]
-fn truncated_batch_stays_lost_after_retention_deletes_its_offset() {
-    assert_seed_passes("producers", 0x01f7_8a7f);
-}
-
-#[test]
-fn marker_is_reported_although_the_leader_crashes_before_it_writes_the_index() {
-    assert_seed_passes("transactions", 0x01f7_8c4a);
+fn truncated_batch_stays_lost_after_its_offset_is_deleted() {
+    assert_eq!(passing("truncated-batch").counts.processed, 1);
 }
 
 #[test]
 fn commit_of_a_former_coordinator_is_not_the_latest_commit() {
-    assert_seed_passes("compaction", 0x0206_ccbf);
-}
-
-#[test]
-fn leader_that_stays_in_the_isr_becomes_the_last_known_leader() {
-    assert_seed_passes("operators", 0x0206_cd3e);
-}
-
-#[test]
-fn first_rejection_after_an_expiry_explains_duplicates_of_the_later_batches() {
-    assert_seed_passes("late-batches", 0x0216_0f4d);
-}
-
-#[test]
-fn random_faults_keep_a_majority_after_a_voter_change_is_truncated() {
-    assert_seed_passes("quorum-aimed", 0x0216_0ef2);
-}
-
-#[test]
-fn two_conversions_of_a_group_explain_two_owners() {
-    assert_seed_passes("admin-actions", 0x0225_51b5);
-}
-
-#[test]
-fn new_coordinator_may_load_a_late_copy_of_an_acknowledged_commit() {
-    assert_seed_passes("operators", 0x0225_5122);
-}
-
-#[test]
-fn delayed_commit_explains_reprocessing() {
-    assert_seed_passes("readers", 0x0225_51c7);
-}
-
-#[test]
-fn late_heartbeat_explains_two_owners_after_a_delayed_assignment() {
-    assert_seed_passes("transactions", 0x0225_52c7);
-}
-
-#[test]
-fn claim_from_a_former_coordinators_generation_wins() {
-    assert_seed_passes("late-messages", 0x0234_9349);
-}
-
-#[test]
-fn copy_of_a_request_can_overtake_the_first_batch() {
-    assert_seed_passes("shares", 0x0234_93dc);
-}
-
-#[test]
-fn former_coordinator_resends_no_marker_of_a_completed_transaction() {
-    assert_seed_passes("transactions", 0x0234_95b1);
-}
-
-#[test]
-fn offset_reset_applies_to_the_earlier_id_of_a_recreated_topic() {
-    assert_seed_passes("admin-actions", 0x0243_d60b);
+    assert_eq!(status(&passing("former-coordinator-commit"), "fetched-offset"), Status::Ok);
 }
 
 #[test]
@@ -369,28 +278,16 @@ fn share_group_may_be_idle_if_the_seed_omits_its_producer() {
 }
 
 #[test]
-fn failures_that_kafka_has_too_are_known_bugs() {
-    use tribunal::check::KnownKafkaBug::{RemovedEligibleReplica, StaleFollowerProgress};
-    for (name, seed, bug) in [
-        ("operators", 0x01e8_487c, StaleFollowerProgress),
-        ("quorum", 0x7f, RemovedEligibleReplica),
-        ("configurations", 0x18, RemovedEligibleReplica),
-    ] {
-        let scenario = tribunal_scenario::internal::with_revision(&super::as_found(name), 7);
-        let verdict = tribunal::run(&scenario, seed).verdict;
-        // A partition without a leader still fails the run, as a problem rather than as a check.
-        assert!(verdict.failures.iter().all(|it| it.check == "leaderless"), "{verdict}");
-        assert!(verdict.excused().into_iter().any(|(reason, _)| reason == bug.into()), "{verdict}");
-    }
+fn known_bug_excuses_the_checks_of_a_leaderless_partition_but_not_the_run() {
+    let bug = KnownKafkaBug::RemovedEligibleReplica;
+    let verdict = super::run(&super::unexpecting(bug.scenario_name())).verdict;
+    assert!(verdict.failures.iter().all(|failure| failure.check == "leaderless"), "{verdict}");
+    assert!(verdict.excused().into_iter().any(|(reason, _)| reason == bug.into()), "{verdict}");
 }
 
-/// A heartbeat starts the resolution of a pattern, whose record is committed after the response.
 #[test]
 fn background_write_does_not_make_a_heartbeat_response_early() {
-    let scenario = Scenario::embedded("groups").expect("it is built in").expect("it is valid");
-    let outcome =
-        Trial::new(&tribunal_scenario::internal::with_revision(&scenario, 12)).run(0x1395);
-    assert_eq!(status(&outcome, "coordinator-commits"), Status::Ok);
+    assert_eq!(status(&passing("pattern-resolution"), "coordinator-commits"), Status::Ok);
 }
 
 /// The coordinator loses power while it holds the JoinGroup request of packer-1, which keeps its

@@ -41,9 +41,9 @@ fn text_of(name: &str) -> String {
         .map_or_else(file, |(_, text)| text.to_owned())
 }
 
-/// Returns a scenario with the rules under which the seeds in these tests were found.
-fn as_found(name: &str) -> Scenario {
-    tribunal_scenario::internal::with_revision(&parse_valid(&text_of(name)), 6)
+/// Returns a scenario of `data/verdicts/exempt`.
+fn exempt(name: &str) -> Scenario {
+    parse_valid(&text_of(&format!("exempt/{name}")))
 }
 
 fn unexpecting(name: &str) -> Scenario {

@@ -479,8 +479,12 @@ fn deleted_records_need_no_flush() {
 
 #[test]
 fn transactional_commit_may_renew_session() {
-    // Such a commit renews the session only before revision 7.
-    let outcome = run(&super::as_found("stale-offset"));
+    // Such a commit renews the session only in the saved runs of revision 5.
+    let outcome = run(&tribunal_scenario::internal::with_rule(
+        &parse_valid(&text_of("stale-offset")),
+        tribunal_model::internal::Rule::TransactionalCommitIsNoHeartbeat,
+        false,
+    ));
     let recording = Recording { text: text_of("stale-offset"), outcome };
     assert_eq!(recording.edited(|_| true), BTreeSet::new());
     recording.assert_without(LateSessionExpiry, |fact| {

@@ -314,8 +314,8 @@ fn assert_stall_needs(scenario: &Scenario, seed: u64, reason: &str, edit: fn(&mu
 #[test]
 pub(super) fn recreated_topic_excuses_a_stall_only_if_it_had_a_higher_leader_epoch() {
     assert_stall_needs(
-        &super::as_found("admin-actions"),
-        9_000_114,
+        &super::exempt("inherited-leader-epoch"),
+        1,
         "inherited-leader-epoch",
         |event| {
             if let Fact::Controller(tribunal::ControllerFact::LeaderElected { epoch, .. }) =
@@ -329,7 +329,8 @@ pub(super) fn recreated_topic_excuses_a_stall_only_if_it_had_a_higher_leader_epo
 
 #[test]
 fn stuck_send_is_excused_only_by_a_rejected_sequence() {
-    assert_stall_needs(&super::as_found("safe-settings"), 9_000_158, "forgotten-batch", |event| {
+    let scenario = super::unexpecting("excused/forgotten-batch");
+    assert_stall_needs(&scenario, 1, "forgotten-batch", |event| {
         if let Fact::Replica(tribunal::ReplicaFact::RequestRefused { code, .. }) = &mut event.fact {
             *code = tribunal::error::ErrorCode::NotEnoughReplicas;
         }
