@@ -36,24 +36,27 @@ fn repeats(current: Scenario, seed: u64, settings: &[(String, String)], fingerpr
         && saved.check.is_none_or(|check| outcome.failure_detail(&check).is_some())
 }
 
-/// Returns the scenario, the seed and the fingerprint of five runs of each built-in scenario, as
-/// `tribunal run NAME --seed SEED --json` printed them at commit 66ba6638.
-fn released_runs() -> Vec<(String, u64, String)> {
-    let table =
-        fs::read_to_string("data/frozen/66ba6638/fingerprints.tsv").expect("the file exists");
+/// The released commits, each with the number of its recorded runs.
+const RELEASES: [(&str, usize); 2] = [("66ba6638", 5 * 224), ("82cde502", 161)];
+
+/// Returns the scenario, the seed and the fingerprint of some runs of each built-in scenario, as
+/// `tribunal run NAME --seed SEED --json` printed them at a released commit.
+fn released_runs((commit, count): (&str, usize)) -> Vec<(String, u64, String)> {
+    let path = format!("data/frozen/{commit}/fingerprints.tsv");
+    let table = fs::read_to_string(path).expect("the file exists");
     let parse = |row: &str| {
         let [name, seed, fingerprint] =
             row.split('\t').collect::<Vec<_>>().try_into().expect("a row has three columns");
         (name.to_owned(), seed.parse().expect("the seed is a number"), fingerprint.to_owned())
     };
     let runs: Vec<_> = table.lines().skip(1).map(parse).collect();
-    assert_eq!(runs.len(), 5 * 224);
+    assert_eq!(runs.len(), count);
     runs
 }
 
 #[test]
 fn released_fingerprints_repeat() {
-    let changed: Vec<_> = sample(released_runs(), 53)
+    let changed: Vec<_> = sample(RELEASES.into_iter().flat_map(released_runs), 53)
         .filter(|(name, seed, fingerprint)| !repeats(built_in(name), *seed, &[], fingerprint))
         .collect();
     assert!(
@@ -65,7 +68,7 @@ fn released_fingerprints_repeat() {
 /// This test runs nothing, so it covers every scenario even if the runs are sampled.
 #[test]
 fn released_scenario_texts_are_kept() {
-    for (name, seed, fingerprint) in released_runs().into_iter().step_by(5) {
+    for (name, seed, fingerprint) in RELEASES.into_iter().flat_map(released_runs) {
         let saved: Fingerprint = fingerprint.parse().expect("the fingerprint is valid");
         let (_, text) = shipped_text(&name, saved.revision).expect(&name);
         assert_eq!(

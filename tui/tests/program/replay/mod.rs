@@ -2,6 +2,7 @@
 
 mod fingerprints;
 mod options;
+mod released;
 mod requirements;
 mod revision;
 mod same_finding;
