@@ -143,7 +143,7 @@ impl RandomCases {
         };
         let mut run = CheckedRun::new(Arc::clone(&setup), source);
         let injected = self.inject(&mut run, faults, BURSTS_MAX);
-        run.settle(setup.planned_end());
+        run.complete(setup.planned_end());
         (run, injected)
     }
 

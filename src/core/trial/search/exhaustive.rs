@@ -263,8 +263,10 @@ impl<'a> ExhaustiveSearch<'a> {
             successors.recovered_at =
                 (self.space.overlap < self.space.depth && run.recover()).then(|| run.driver.now());
         }
-        run.settle(self.min_end);
-        if !is_leaf {
+        if is_leaf {
+            run.complete(self.min_end);
+        } else {
+            run.settle(self.min_end);
             // The next fault can also hit any process together with this fault, or after the
             // cluster has settled.
             let mut steps = vec![ProtocolStep::anywhere(injected_at)];

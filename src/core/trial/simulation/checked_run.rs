@@ -1,4 +1,8 @@
-//! A run with its checks, which can be forked and which ends when the cluster has settled.
+//! A run with its checks, which can be forked and whose end is not known in advance.
+//!
+//! The recovery phase finishes the clients' work and decides whether it is stuck. A test's own
+//! properties see only the scripted part, so for them that part continues until the phase would
+//! have nothing left to drain. The run has then *settled*.
 
 use std::sync::Arc;
 
@@ -136,15 +140,27 @@ impl<'a> CheckedRun<'a> {
     /// Advances the run until the cluster has recovered from its faults, although the workload may
     /// continue.
     pub fn recover(&mut self) -> bool {
-        let timeouts = self.driver.setup.timeouts;
-        self.wait(Instant::ZERO, &|run| {
-            run.driver.session.world().is_healed()
-                && run.checks.has_recovered(timeouts.broker_session)
-        })
+        self.wait(Instant::ZERO, &Self::has_recovered)
+    }
+
+    fn has_recovered(&self) -> bool {
+        self.driver.session.world().is_healed()
+            && self.checks.has_recovered(self.driver.setup.timeouts.broker_session)
+    }
+
+    /// Advances the run at least to `min_end`, and then until the recovery phase can take over.
+    pub fn complete(&mut self, min_end: Instant) {
+        if self.custom.names().is_empty() {
+            self.is_stuck = !self.wait(min_end.max(self.driver.min_end), &|run| {
+                run.has_recovered() && run.state().dead_partitions().next().is_none()
+            });
+        } else {
+            self.settle(min_end);
+        }
     }
 
     /// Advances the run at least to `min_end`, and then until nothing is left to do. Returns
-    /// `false` if that does not happen before the deadlines of the liveness checks.
+    /// `false` if that takes longer than the recovery phase would wait.
     pub fn settle(&mut self, min_end: Instant) -> bool {
         self.is_stuck = !self.wait(min_end.max(self.driver.min_end), &Self::is_settled);
         !self.is_stuck
@@ -179,6 +195,8 @@ impl<'a> CheckedRun<'a> {
         let setup = Arc::clone(&self.driver.setup);
         let (start, interval) =
             (self.driver.now().max(min_end), setup.timeouts.brief().max(INTERVAL_MIN));
+        let patience = recovery_state(&self.checks).patience();
+        let limit = patience.plus(setup.timeouts.longest()).plus(setup.quiet_time);
         while !self.driver.is_over() {
             let next = self.driver.now().max(start).max(self.driver.busy_until).plus(interval);
             // A round time is easier to read in the `duration` of a counterexample.
@@ -189,9 +207,7 @@ impl<'a> CheckedRun<'a> {
             if is_done(self) {
                 return true;
             }
-            if self.driver.now().since(start.max(self.driver.busy_until))
-                > setup.recovery_limit.plus(setup.timeouts.longest()).plus(setup.quiet_time)
-            {
+            if self.driver.now().since(start.max(self.driver.busy_until)) > limit {
                 break;
             }
         }

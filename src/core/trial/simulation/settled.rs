@@ -12,8 +12,8 @@ use crate::trial::options::CheckSource;
 use crate::trial::shrink::Schedule;
 use crate::trial::{Outcome, Trial};
 
-/// Runs a scenario until it has settled. With `keeps_duration`, the run lasts at least for the
-/// scenario's duration.
+/// Runs a scenario until it has settled, because a saved regression may fail only that late. With
+/// `keeps_duration`, the run lasts at least for the scenario's duration.
 pub(in crate::trial) fn run(
     scenario: &Scenario,
     keeps_duration: bool,

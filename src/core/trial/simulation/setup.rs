@@ -25,8 +25,6 @@ pub(in crate::trial) struct RunSetup {
     pub last_scheduled: Instant,
     /// The time without a protocol step after which no retry or commit is still pending.
     pub quiet_time: Duration,
-    /// The time after the last fault by which the liveness checks have reached a result.
-    pub recovery_limit: Duration,
     /// The producers that can send additional records. Producers with scripted transactions and
     /// tables with `count` cannot.
     senders: Vec<ProcessId>,
@@ -60,11 +58,6 @@ impl RunSetup {
             scenario.listed_checks().iter().any(|check| Harm::from_check(check) == Harm::Stalled);
         let quiet_period = needs_quiet_period.then_some(scenario.heal_time.plus(POSTPONEMENT));
         let quiet_time = consumers.chain(quiet_period).fold(timeouts.brief(), Duration::max);
-        // A timeout such as `delivery.timeout.ms` can last for weeks, and the recovery phase decides sooner.
-        let tolerances = scenario.tolerances();
-        let longest = tolerances.longest().min(tolerances.plan.patience);
-        let recovery_limit =
-            scenario.heal_time.plus(scenario.heal_time.max(longest)).plus(POSTPONEMENT);
         let has_table = |name: &str| resolved(original).producer_table(name).is_none();
         let senders = scenario
             .producers
@@ -80,7 +73,6 @@ impl RunSetup {
             timeouts,
             last_scheduled,
             quiet_time,
-            recovery_limit,
             senders,
         }
     }

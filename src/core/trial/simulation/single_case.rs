@@ -34,7 +34,7 @@ impl Trial<'_> {
         } else {
             let setup = Arc::new(RunSetup::new(self.scenario, self.scenario.seed));
             let mut run = CheckedRun::new(Arc::clone(&setup), source).with_details();
-            run.settle(setup.planned_end());
+            run.complete(setup.planned_end());
             run.finish()
         };
         let replayed =
