@@ -152,6 +152,9 @@ fn wrong_password_fails_a_send_that_needs_metadata() {
         refusal.text(&trace.names(), &trace.events).words,
         "cannot queue a record: SASL_AUTHENTICATION_FAILED"
     );
+    let diagnosis = tribunal::trial::diagnosis::Diagnosis::from_outcome(&scenario, &outcome);
+    let mut symptoms = diagnosis.incidents.iter().map(|incident| incident.symptom.as_str());
+    assert!(symptoms.any(|text| text.starts_with("1 send of p ended with SASL")), "{diagnosis:?}");
 }
 
 #[test]

@@ -80,8 +80,14 @@ pub(super) fn failures(run: &Run<'_>) -> Vec<Incident> {
     }
     for (process, events) in run.index.clients.iter() {
         let mut origins = SortedMap::new();
+        // The client summary omits the records with which the recovery phase tests the producer.
+        let name = run.verdict.names.process(process);
+        let summary = run.summary.producers.iter().find(|producer| producer.client == name);
+        let mut remaining = summary.map(|producer| producer.failed.clone()).unwrap_or_default();
         for event in events {
             let Fact::Client(ClientFact::SendRefused { code, .. }) = event.fact else { continue };
+            let Some(count @ 1..) = remaining.get_mut(&code) else { continue };
+            *count -= 1;
             let origin = *origins.entry(code).or_insert(event.step);
             cases.entry((process, code)).or_default().add(run, (origin, event), 1, || {
                 permanent_error(run, event, code, None).or_else(|| blocked(run, event))
