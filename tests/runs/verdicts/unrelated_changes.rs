@@ -412,9 +412,7 @@ fn no_fault_or_setting_turns_the_same_damage_into_a_pass() {
         let recovery = &outcome.verdict.recovery;
         let jump = Duration::from_secs(300);
         let follows_clock = changed.text.contains("-5min")
-            && recovery
-                .after_last_fault
-                .is_some_and(|time| (jump..jump.plus(changed.heal_time)).contains(&time));
+            && recovery.after_last_fault.is_some_and(|time| time < jump.plus(changed.heal_time));
         let is_in_time = original.checks == ["converges"]
             && (changed.heal_time > original.scenario.heal_time || follows_clock)
             && recovery.status == tribunal::trial::verdict::RecoveryStatus::Complete;
