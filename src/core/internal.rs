@@ -12,7 +12,7 @@ pub use tribunal_checks::internal::{
     Call, Direction, Guarantee, GuaranteeStatus, Obligation, SETTINGS_WITHOUT_OBLIGATION,
 };
 pub use tribunal_kafka::internal::{ConfigValidator, PatternRecord, ResolvedPattern, config_level};
-pub use tribunal_model::internal::{ConfigLevel, ConfigRejection, PatternKey, Rule};
+pub use tribunal_model::internal::{ConfigLevel, ConfigRejection, PatternKey, Rule, ServerConfig};
 pub use tribunal_model::internal::{Note, NoteContent, NoteKind, Timer, TimerChange};
 pub use tribunal_scenario::internal::revision;
 pub use tribunal_sim::internal::validate_settings;

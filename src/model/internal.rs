@@ -1,6 +1,7 @@
 //! The items that this crate shares with Tribunal's other crates. They are not part of any API, and
 //! can change in any release.
 
+pub use crate::config::server::{AddedBrokerConfig, ServerConfig};
 pub use crate::config::validation::{ConfigLevel, ConfigLimits, ConfigProposal, ConfigRejection};
 pub use crate::context::recording::Recording;
 pub use crate::context::rules::RuleSetup;

@@ -81,7 +81,7 @@ fn server_configs(scenario: &Scenario) -> impl Iterator<Item = &BrokerConfig> {
 }
 
 fn extra_configs(scenario: &Scenario) -> impl Iterator<Item = &ExtraBrokerConfig> {
-    scenario.resolved().options.extra_configs.iter().map(|(_, config)| config)
+    scenario.resolved().options.extra_configs.iter().map(|(_, config)| &config.extra)
 }
 
 fn share_consumers(scenario: &Scenario) -> impl Iterator<Item = &ConsumerSpec> {

@@ -16,6 +16,7 @@ pub use crate::former::{former_versions, shipped_text};
 pub use crate::former_names::resolved_with_edits;
 pub use crate::listing::Listing;
 pub use crate::model::expectation::{demands_predictions, nearest_expectation};
+pub use crate::model::releases::server_config;
 pub use crate::model::unsafe_settings::{Weakness, weakness};
 pub use crate::parser::admin::COMMANDS as ADMIN_EXAMPLES;
 pub use crate::parser::units::signed_time;

@@ -3,9 +3,9 @@
 use std::cell::Cell;
 use std::sync::LazyLock;
 
-use tribunal::config::{ExtraBrokerConfig, Profile};
+use tribunal::config::Profile;
 use tribunal::context::Context;
-use tribunal_model::internal::{Rule, RuleSetup, Rules};
+use tribunal_model::internal::{Rule, RuleSetup, Rules, ServerConfig};
 
 thread_local! {
     static OMITTED: Cell<Option<Rule>> = const { Cell::new(None) };
@@ -40,8 +40,9 @@ pub fn test_rules(profile: Profile) -> Rules {
 /// timeouts of the `fast` profile.
 #[must_use]
 pub fn with_server_rules(mut context: Context<'_>) -> Context<'_> {
-    static SERVER: LazyLock<ExtraBrokerConfig> =
-        LazyLock::new(|| ExtraBrokerConfig::of(Profile::Fast));
-    context.set_rule_setup(RuleSetup::new(test_rules(Profile::Fast), Some(&SERVER), &[]));
+    static SERVER: LazyLock<ServerConfig> = LazyLock::new(|| ServerConfig::of(Profile::Fast));
+    let mut setup = RuleSetup::new(test_rules(Profile::Fast), Some(&SERVER.extra), &[]);
+    setup.added = Some(&SERVER.added);
+    context.set_rule_setup(setup);
     context
 }

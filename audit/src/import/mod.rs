@@ -22,7 +22,8 @@ mod variables;
 use std::path::PathBuf;
 
 use tribunal_console::problem::Problem;
-use tribunal_core::config::{ExtraBrokerConfig, Owner, Release};
+use tribunal_core::config::{Owner, Release};
+use tribunal_core::internal::ServerConfig;
 use tribunal_core::scenario::{Document, Scenario};
 
 pub use findings::{Defect, Gap, SettingSource};
@@ -96,7 +97,7 @@ pub(crate) fn unmodeled_settings(
     let mut notes = Notes::default();
     let is_modeled = |key: &str| {
         owner.keys().iter().any(|known| known.name == key)
-            || (edition >= 3 && ExtraBrokerConfig::has_key(key))
+            || (edition >= 3 && ServerConfig::has_key(key))
             || key.ends_with("message.timestamp.difference.max.ms")
     };
     for (key, value) in config.entries().filter(|(key, _)| !is_modeled(key)) {

@@ -77,8 +77,9 @@ impl PeriodicTasks {
     }
 
     pub(super) fn begin(&mut self, core: &BrokerCore, cx: &Context<'_>) {
-        let server = cx.rule_setup().server.filter(|_| cx.follows(Rule::ProducerExpiryTimer));
-        self.producer_check_interval = server.map(|it| it.producer_expiration_check_interval);
+        let added = cx.rule_setup().added.filter(|_| cx.follows(Rule::ProducerExpiryTimer));
+        self.producer_check_interval =
+            added.map(|config| config.producer_expiration_check_interval);
         let tasks = [
             PeriodicTask::IsrCheck,
             PeriodicTask::HighWatermarkCheckpoint,

@@ -14,8 +14,6 @@ config! {
         "connections.max.idle.ms" connection_idle_max: Duration = "600000" | "60000" in -1..=LONG,
         /// Whether a broker transfers the leadership of its partitions before it shuts down.
         "controlled.shutdown.enable" controlled_shutdown: bool = "true" | "true",
-        /// The interval at which a broker removes the state of expired producers.
-        "producer.id.expiration.check.interval.ms" producer_expiration_check_interval: Duration = "600000" | "60000" in 1..=INT,
         /// The lowest session timeout of a group that uses the consumer protocol.
         "group.consumer.min.session.timeout.ms" session_timeout_min: Duration = "45000" | "4500" in 1..=INT,
         /// The highest session timeout of a group that uses the consumer protocol.

@@ -4,7 +4,7 @@
 //! Kafka defines it but it has no effect in the simulator (see [`known`]). Any other key is unknown
 //! and produces an error that suggests the closest valid key.
 //!
-//! To model a server key, add an entry to `extra.rs`, and read it through `cx.rule_setup().server`.
+//! To model a server key, add an entry to `server.rs`, and read it through `cx.rule_setup().added`.
 //! Do not add a field to the stable configuration structs, because programs construct them field by
 //! field. Scenarios could already set the key, so its effect needs a rule in
 //! `src/model/rules/table.rs`. Vary the key in `scenarios/chaos/configurations.toml`, or list it in
@@ -29,6 +29,7 @@ mod producer;
 mod profile;
 mod range;
 mod release;
+pub(crate) mod server;
 mod share;
 mod spelling;
 mod topic;

@@ -1,6 +1,7 @@
 //! The [`Context`] methods that select between a corrected behavior and the former one.
 
 use super::Context;
+use crate::config::server::AddedBrokerConfig;
 use crate::config::{ExtraBrokerConfig, Rack};
 use crate::ids::BrokerId;
 use crate::rules::{Rule, Rules};
@@ -12,6 +13,7 @@ pub struct RuleSetup<'a> {
     pub rules: Rules,
     /// The additional configuration of a server.
     pub server: Option<&'a ExtraBrokerConfig>,
+    pub added: Option<&'a AddedBrokerConfig>,
     /// The racks of the brokers, for rack-aware assignment (KIP-881). A broker's rack never
     /// changes, so the simulator's Metadata response does not contain it.
     pub racks: &'a [(BrokerId, Rack)],
@@ -32,7 +34,7 @@ impl<'a> RuleSetup<'a> {
         server: Option<&'a ExtraBrokerConfig>,
         racks: &'a [(BrokerId, Rack)],
     ) -> Self {
-        Self { rules, server, racks }
+        Self { rules, server, added: None, racks }
     }
 }
 

@@ -16,8 +16,9 @@ pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
     let consumers = consumers.filter(|it| it.config.group_id.is_some() || !it.assign.is_empty());
     let has_producer_timer = rules(scenario).follows(Rule::ProducerExpiryTimer);
     let producer_check_interval = |server| {
-        let config = scenario.extra_config(server).filter(|_| has_producer_timer)?;
-        Some((server, config.producer_expiration_check_interval))
+        let config =
+            super::releases::server_config(scenario, server).filter(|_| has_producer_timer)?;
+        Some((server, config.added.producer_expiration_check_interval))
     };
     ProcessSettings {
         cluster: cluster.config.clone(),

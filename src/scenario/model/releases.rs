@@ -12,7 +12,7 @@ use tribunal_model::config::{
     BrokerConfig, ExtraBrokerConfig, Owner, Release, TopicConfig, TransactionRules, Variants,
 };
 use tribunal_model::ids::ProcessId;
-use tribunal_model::internal::{Rule, Rules};
+use tribunal_model::internal::{Rule, Rules, ServerConfig};
 
 /// The variants that depend on `metadata.version`, `kraft.version` or
 /// `eligible.leader.replicas.version`.
@@ -70,17 +70,19 @@ pub(crate) fn is_too_new(release: Release, cluster: Release) -> bool {
     release.major >= 4 && cluster < Release { major: 3, minor: 3 }
 }
 
+/// Returns the additional configuration of a server, or `None` before edition 3.
+#[must_use]
+pub fn server_config(scenario: &Scenario, server: ProcessId) -> Option<&ServerConfig> {
+    let mut configs = scenario.resolved().options.extra_configs.iter();
+    let found = configs.find(|(scope, _)| scope.is_none_or(|scope| scope == server));
+    found.map(|(_, config)| config).filter(|_| scenario.edition >= 3)
+}
+
 impl Scenario {
     /// Returns the additional configuration of a server, or `None` before edition 3.
     #[doc(hidden)]
     pub fn extra_config(&self, server: ProcessId) -> Option<&ExtraBrokerConfig> {
-        let found = self
-            .resolved()
-            .options
-            .extra_configs
-            .iter()
-            .find(|(scope, _)| scope.is_none_or(|scope| scope == server));
-        found.map(|(_, config)| config).filter(|_| self.edition >= 3)
+        server_config(self, server).map(|config| &config.extra)
     }
 
     /// Returns the release that determines the cluster's `metadata.version`. No server can start

@@ -20,7 +20,7 @@ use tribunal_model::config::{
     BrokerConfig, ConfigError, ConsumerConfig, ExtraBrokerConfig, GroupProtocol, Owner, Profile,
     TopicConfig,
 };
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::{Rule, ServerConfig};
 use tribunal_model::time::Duration;
 
 const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
@@ -98,8 +98,8 @@ impl<'a> Stated<'a> {
         Ok(unset.map(|key| (key.to_owned(), pair.value.trim().to_owned())).collect())
     }
 
-    fn apply_extra_keys(&self, extra: &mut ExtraBrokerConfig) -> ParseResult<()> {
-        for key in ExtraBrokerConfig::KEYS {
+    fn apply_extra_keys(&self, extra: &mut ServerConfig) -> ParseResult<()> {
+        for key in ServerConfig::keys() {
             let Some(pair) = self.get(key.name) else { continue };
             let value = Owner::Broker.standard_spelling(key.name, &pair.value);
             if let (Some((low, high)), Ok(number)) = (key.range, value.parse::<i64>())
@@ -197,7 +197,7 @@ fn shorten_assignor_names(scenario: &mut Scenario) {
     }
 }
 
-/// Reads and validates the [`ExtraBrokerConfig`] of the cluster and of each entry in `[[servers]]`.
+/// Reads and validates the [`ServerConfig`] of the cluster and of each entry in `[[servers]]`.
 fn read_servers(
     root: &ValidatedTable<'_>,
     cluster: &Stated<'_>,
@@ -205,25 +205,23 @@ fn read_servers(
     scenario: &mut Scenario,
 ) -> ParseResult<()> {
     let has_groups = scenario.cluster.has_consumer_protocol();
-    let mut shared = ExtraBrokerConfig::of(scenario.profile);
-    shared.has_kafka_timing = scenario.profile == Profile::Kafka;
+    let mut shared = ServerConfig::of(scenario.profile);
+    shared.extra.has_kafka_timing = scenario.profile == Profile::Kafka;
     cluster.apply_extra_keys(&mut shared)?;
-    check_server(cluster, &scenario.cluster.config, &shared, has_groups)?;
+    check_server(cluster, &scenario.cluster.config, &shared.extra, has_groups)?;
     let mut applied: Vec<String> =
         cluster.config.pairs.iter().map(|pair| pair.key.clone()).collect();
-    applied.retain(|key| ExtraBrokerConfig::has_key(key));
+    applied.retain(|key| ServerConfig::has_key(key));
     for table in root.tables("servers", &SERVER)? {
         let id = table.required("id");
-        let (server, stated, mut extra) =
+        let (server, stated, mut own) =
             (scope.process(&id)?, Stated::new(table, Vec::new())?, shared.clone());
-        stated.apply_extra_keys(&mut extra)?;
+        stated.apply_extra_keys(&mut own)?;
         let config =
             scenario.cluster.spec_of(server).map_or(&scenario.cluster.config, |spec| &spec.config);
-        check_server(&stated, config, &extra, has_groups)?;
-        applied.extend(
-            ExtraBrokerConfig::KEYS.iter().map(|key| format!("{}.{}", id.raw_text(), key.name)),
-        );
-        scenario.resolved_mut().options.extra_configs.push((Some(server), extra));
+        check_server(&stated, config, &own.extra, has_groups)?;
+        applied.extend(ServerConfig::keys().map(|key| format!("{}.{}", id.raw_text(), key.name)));
+        scenario.resolved_mut().options.extra_configs.push((Some(server), own));
     }
     scenario.resolved_mut().options.extra_configs.push((None, shared));
     if scenario.edition >= 3 {

@@ -28,8 +28,8 @@ use crate::model::types::Scenario;
 use crate::parser::aliases::Aliases;
 use crate::parser::read::read_with;
 use tribunal_checks::internal::RequiredGuarantee;
-use tribunal_model::config::ExtraBrokerConfig;
 use tribunal_model::ids::ProcessId;
+use tribunal_model::internal::ServerConfig;
 
 /// The private part of a [`Scenario`].
 #[derive(Clone, Debug, Default)]
@@ -50,7 +50,7 @@ pub(crate) struct Options {
     /// The options of each consumer, by its name.
     pub consumers: BTreeMap<String, ConsumerOptions>,
     /// The additional configuration of individual servers, followed by that of all other servers.
-    pub extra_configs: Vec<(Option<ProcessId>, ExtraBrokerConfig)>,
+    pub extra_configs: Vec<(Option<ProcessId>, ServerConfig)>,
     /// The reason why Kafka would reject the settings of a scenario whose edition accepts them.
     pub invalid_setting: Option<String>,
     pub tokens: Vec<TokenSpec>,

@@ -3,8 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::config::{ExtraBrokerConfig, Owner};
+use tribunal::config::Owner;
 use tribunal::trial::batch::run_seeds;
+use tribunal_model::internal::ServerConfig;
 
 use super::embedded;
 
@@ -97,7 +98,7 @@ fn every_setting_is_varied_or_has_a_reason() {
         let mut keys = owner.keys().to_vec();
         let mut varied: BTreeSet<&str> = BTreeSet::new();
         if owner == Owner::Broker {
-            keys.extend(ExtraBrokerConfig::KEYS);
+            keys.extend(ServerConfig::keys());
             varied.extend(selected.iter().map(String::as_str));
         } else {
             let settings = selected.iter().filter(|setting| setting.starts_with(owner.as_str()));

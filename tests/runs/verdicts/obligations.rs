@@ -113,6 +113,7 @@ fn every_timeout_and_background_setting_has_obligation_or_reason() {
     let keys = [
         BrokerConfig::KEYS,
         ExtraBrokerConfig::KEYS,
+        tribunal_model::internal::AddedBrokerConfig::KEYS,
         TopicConfig::KEYS,
         ProducerConfig::KEYS,
         ConsumerConfig::KEYS,

@@ -5,9 +5,10 @@ pub(super) mod weakest;
 
 use tribunal_console::problem::Problem;
 use tribunal_core::config::{
-    BrokerConfig, ConfigError, ConsumerConfig, ExtraBrokerConfig, Key, Owner, ProducerConfig,
-    Profile, TopicConfig, known,
+    BrokerConfig, ConfigError, ConsumerConfig, Key, Owner, ProducerConfig, Profile, TopicConfig,
+    known,
 };
+use tribunal_core::internal::ServerConfig;
 use tribunal_core::sorted::{SortedMap, StableSort};
 
 use super::inventory::Entry;
@@ -60,10 +61,7 @@ pub(super) fn add_sources(prefix: &str, settings: &Settings, notes: &mut Notes) 
 
 /// Returns the keys that take effect in an imported scenario.
 fn modeled_keys(owner: Owner) -> impl Iterator<Item = &'static Key> {
-    owner
-        .keys()
-        .iter()
-        .chain(ExtraBrokerConfig::KEYS.iter().filter(move |_| owner == Owner::Broker))
+    owner.keys().iter().chain(ServerConfig::keys().filter(move |_| owner == Owner::Broker))
 }
 
 /// Validates the keys that the simulator models, and lists all other keys as gaps or as having no
@@ -287,7 +285,7 @@ fn canonical(owner: Owner, key: &str, value: &str) -> Result<String, String> {
     let value = &owner.standard_spelling(key, value);
     owner.check_range(key, value)?;
     let parsed = match owner {
-        Owner::Broker if ExtraBrokerConfig::has_key(key) => through!(ExtraBrokerConfig),
+        Owner::Broker if ServerConfig::has_key(key) => through!(ServerConfig),
         Owner::Broker => through!(BrokerConfig),
         Owner::Topic => through!(TopicConfig),
         Owner::Producer => through!(ProducerConfig),

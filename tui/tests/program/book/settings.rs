@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_core::config::{ExtraBrokerConfig, GroupTimings, Key, Owner, known};
+use tribunal_core::config::{GroupTimings, Key, Owner, known};
+use tribunal_core::internal::ServerConfig;
 use tribunal_serve::limits::HOST_KEYS;
 
 const INTRODUCTION: &str = "# Kafka settings: which ones are simulated
@@ -45,10 +46,10 @@ pub fn settings() -> String {
     let for_real_clients = || HOST_KEYS.into_iter().chain(["sasl.enabled.mechanisms"]);
     for owner in Owner::ALL {
         let (name, is_broker) = (owner.as_str(), owner == Owner::Broker);
-        let extra = if is_broker { ExtraBrokerConfig::KEYS } else { &[] };
+        let extra = ServerConfig::keys().filter(|_| is_broker);
         page += &format!(
             "\n## Simulated {name} settings\n\n{}",
-            table(owner.keys().iter().chain(extra))
+            table(owner.keys().iter().chain(extra.clone()))
         );
         let mut ignored: Vec<&str> = owner.ignored_keys().to_vec();
         if is_broker {
@@ -57,11 +58,11 @@ pub fn settings() -> String {
                  These settings take effect in scenarios from [edition 3](editions.md): {}.\n\n\
                  These settings apply to the connections of [real clients](serve.md): {}.\n",
                 list(owner.synonyms().iter().map(|synonym| synonym.server)),
-                list(extra.iter().map(|key| key.name)),
+                list(extra.map(|key| key.name)),
                 list(for_real_clients()),
             );
             ignored.retain(|key| {
-                !ExtraBrokerConfig::has_key(key) && !for_real_clients().any(|other| other == *key)
+                !ServerConfig::has_key(key) && !for_real_clients().any(|other| other == *key)
             });
             ignored.extend(UNUSED);
         }
