@@ -152,7 +152,9 @@ impl<'a> CheckedRun<'a> {
     pub fn complete(&mut self, min_end: Instant) {
         if self.custom.names().is_empty() {
             self.is_stuck = !self.wait(min_end.max(self.driver.min_end), &|run| {
-                run.has_recovered() && run.state().dead_partitions().next().is_none()
+                let has_leaders = run.state().dead_partitions().next().is_none();
+                // A message can stay blocked on a connection that nothing uses any more.
+                has_leaders && (run.has_recovered() || run.is_settled())
             });
         } else {
             self.settle(min_end);
