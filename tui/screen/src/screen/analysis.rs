@@ -8,7 +8,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use tribunal_core::event::counted;
-use tribunal_core::event::{Fact, WorldFact};
+use tribunal_core::event::{ClientFact, Fact, WorldFact};
 use tribunal_core::internal::{
     Example, FailingRun, Limits, failure_to_shrink, fingerprint, following_goal,
 };
@@ -56,6 +56,11 @@ impl Recording {
         end.map_or(self.events().len(), |index| index + 1)
     }
 
+    fn sends(&self) -> usize {
+        let is_send = |fact: &Fact| matches!(fact, Fact::Client(ClientFact::SendInvoked { .. }));
+        self.events().iter().filter(|event| is_send(&event.fact)).count()
+    }
+
     /// Returns the smallest run that fails in the same way, or the reason why there is none.
     pub(crate) fn small_version(
         &self,
@@ -81,7 +86,9 @@ impl Recording {
             .map_err(|TooLong { most }| {
                 format!("even the smallest run has more than {most} events")
             })?;
-        if recording.scripted_length() > self.scripted_length() {
+        // An example of a stall lasts until the stall is overdue, so it can have more events.
+        if recording.scripted_length() > self.scripted_length() && recording.sends() >= self.sends()
+        {
             return Err("no smaller run was found".to_owned());
         }
         let shrink = self.source().run.command(Verb::Shrink);

@@ -141,7 +141,11 @@ fn assert_small_version_fails(directory: &Directory, mut model: Model, check: &s
     let message = model.shrink_run(&mut |_| ControlFlow::Continue(()));
     // The recovery phase of a small run is long if its permanent faults leave work stuck.
     let end = |run: &Recording| run.events().iter().position(|it| it.fact.name() == "RunEnded");
-    assert!(end(&model.recording) < end(&full), "{message}");
+    let sends = |run: &Recording| {
+        run.events().iter().filter(|event| event.fact.name() == "SendInvoked").count()
+    };
+    let small = &model.recording;
+    assert!(end(small) < end(&full) || sends(small) < sends(&full), "{message}");
     let [_, result] = ending(&mut model);
     let [original, small]: [Finding; 2] =
         [&full, &model.recording].map(|it| verdict(it).findings().remove(0));
