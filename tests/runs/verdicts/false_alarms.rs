@@ -244,7 +244,7 @@ fn registration_is_reported_although_a_controller_halts_during_activation() {
 
 #[test]
 fn truncated_batch_stays_lost_after_its_offset_is_deleted() {
-    assert_eq!(passing("truncated-batch").counts.processed, 1);
+    assert_eq!(passing("truncated-batch").counts.reads, 1);
 }
 
 #[test]
