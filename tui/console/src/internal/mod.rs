@@ -7,6 +7,7 @@ mod wrap;
 use tribunal_core::{Scenario, time::Instant, trace::Trace};
 
 pub use self::wrap::wrap_words;
+#[cfg(not(target_family = "wasm"))]
 pub use crate::example::describe_size;
 #[cfg(not(target_family = "wasm"))]
 pub use crate::example::save_case;
