@@ -22,6 +22,7 @@ mod log;
 #[doc(hidden)]
 pub mod names;
 mod network;
+pub(crate) mod output_value;
 mod protocol_step;
 mod raft;
 mod replica;

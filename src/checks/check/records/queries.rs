@@ -6,9 +6,9 @@ use std::vec::IntoIter;
 use super::{PropertyNote, Record, RecordHistory, SendHistory};
 use crate::check::RunState;
 use crate::check::final_read::ReaderPlan;
-use crate::check::transactions::exactly_once::named_input;
 use tribunal_model::event::{PartitionFacts, is_internal};
 use tribunal_model::ids::{BrokerId, PartitionIndex, TopicPartition};
+use tribunal_model::internal::named_input;
 use tribunal_model::time::Instant;
 
 pub(super) const FOUND: u8 = 1;
@@ -153,8 +153,6 @@ impl<'a> RunState<'a> {
     /// Returns the record that a simulated consumer was processing when it sent `output`, unless
     /// `output` is a tombstone.
     pub fn input_of(self, output: &Record) -> Option<&'a Record> {
-        // Only transactions have an event that links the two records, but every output value ends
-        // with the position of its input.
         let (source, offset) = named_input(output.value_bytes()?)?;
         let history = self.history();
         let indexes = history.received_at.get(&offset)?;

@@ -24,6 +24,7 @@ use crate::check::shared::ledger::PartitionLedger;
 use crate::check::violation::{Detection, Particulars};
 use tribunal_model::event::{ClientFact, Fact, GroupFact, GroupId, SentRecord};
 use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
+use tribunal_model::internal::named_input;
 use tribunal_model::sorted::SortedSet;
 
 /// An input record, identified by the consuming group, the partition and the offset.
@@ -49,12 +50,6 @@ pub(in super::super) struct ExactlyOnce {
     /// marker.
     awaited: SortedSet<InputRecord>,
     finding: Finding,
-}
-
-/// Returns the partition's name and the offset of the input that an output value ends with.
-pub(in crate::check) fn named_input(value: &[u8]) -> Option<(&str, Offset)> {
-    let (source, offset) = str::from_utf8(value).ok()?.rsplit_once(" record ")?;
-    Some((source.rsplit_once(" from ")?.1, Offset(offset.parse().ok()?)))
 }
 
 impl ExactlyOnce {

@@ -22,6 +22,7 @@ use tribunal_model::context::{
     Command, ConsumerCommand, Context, IdleSkip, Input, JumpDetector, Machine, Message,
 };
 use tribunal_model::event::{Purpose, ReadRecord, TransactionCall};
+use tribunal_model::internal::input_location;
 use tribunal_model::time::Instant;
 
 /// A consumer together with the application that drives it.
@@ -151,8 +152,7 @@ impl Consumer {
         {
             let output = |record: &ReadRecord, value: Option<&Bytes>| {
                 let writes = self.kafka.setup.application.writes.as_ref()?;
-                let location =
-                    format!("{topic}-{} record {}", poll.partition.partition, record.offset.0);
+                let location = input_location(topic, poll.partition.partition, record.offset);
                 writes.output(&location, record.key.as_ref(), value).map(Box::new)
             };
             records.extend(poll.records.iter().enumerate().map(|(index, record)| PolledRecord {

@@ -30,6 +30,7 @@ use bytes::Bytes;
 use tribunal_model::config::ProducerConfig;
 use tribunal_model::context::NewRecord;
 use tribunal_model::ids::PartitionIndex;
+use tribunal_model::internal::output_value;
 use tribunal_model::time::Duration;
 
 /// The reason with which a process halts if it crashes at a record.
@@ -83,7 +84,7 @@ impl WriteSetup {
             let number = text.as_deref().and_then(|text| text.trim().parse::<i64>().ok());
             number.filter(|number| *number > threshold)?;
         }
-        let value = text.map(|text| Bytes::from(format!("{text} from {location}")));
+        let value = text.map(|text| Bytes::from(output_value(&text, location)));
         Some(NewRecord { key: key.cloned(), value, ..NewRecord::default() })
     }
 }
