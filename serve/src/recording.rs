@@ -15,6 +15,7 @@ use bytes::Bytes;
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::{Acks, ClientFact, ConnectionNumber, Event, Fact, RunFacts, SentRecord};
 use tribunal_core::ids::{BrokerId, Digest, Offset, ProcessId, SendId, TopicPartition};
+use tribunal_core::internal::{NoteContent, RecordHeaders, note_for_client};
 use tribunal_core::protocol::{ProduceRequest, ProduceResponse, Response};
 use tribunal_core::record::{BatchHeader, RecordBatch, digest};
 use tribunal_core::sim::world::World;
@@ -148,6 +149,11 @@ impl SessionRecording {
                 let (send, digest) =
                     (SendId(self.sends), digest(record.key.as_deref(), record.value.as_deref()));
                 let (partition, acks) = (item.partition, request.acks);
+                // A header shares the memory of its whole request, which a note would keep alive.
+                let copy = |bytes: &Bytes| Bytes::copy_from_slice(bytes);
+                let headers = Vec::from_iter(
+                    record.headers.iter().map(|(key, value)| (copy(key), value.as_ref().map(copy))),
+                );
                 let record = SentRecord {
                     key: record.key,
                     value: record.value,
@@ -158,6 +164,10 @@ impl SessionRecording {
                     client,
                     ClientFact::SendInvoked { partition, send, acks, record: Arc::new(record) },
                 );
+                if !headers.is_empty() {
+                    let headers = Arc::new(RecordHeaders { digest, headers });
+                    note_for_client(world, client, NoteContent::Headers(headers));
+                }
                 if acks == Acks::None {
                     // With acks=0, a producer considers a record delivered as soon as it is sent.
                     world.emit_client_event(

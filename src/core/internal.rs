@@ -7,16 +7,47 @@ pub use crate::revisions::{
     stamp, trace_scenario,
 };
 pub use crate::scenario::internal::shipped_text;
+use crate::sorted::SortedSet;
 pub use crate::trace::internal::FIRST_REPLAYABLE;
 pub use tribunal_checks::internal::{
     Call, Direction, Guarantee, GuaranteeStatus, Obligation, SETTINGS_WITHOUT_OBLIGATION,
 };
 pub use tribunal_kafka::internal::{ConfigValidator, PatternRecord, ResolvedPattern, config_level};
 pub use tribunal_model::internal::{ConfigLevel, ConfigRejection, PatternKey, Rule, ServerConfig};
-pub use tribunal_model::internal::{Note, NoteContent, NoteKind, Timer, TimerChange};
+pub use tribunal_model::internal::{
+    Note, NoteContent, NoteKind, RecentHeaders, RecordHeaders, Timer, TimerChange,
+};
 pub use tribunal_scenario::internal::revision;
 pub use tribunal_sim::internal::validate_settings;
-pub use tribunal_sim::internal::{note_timers, take_notes};
+pub use tribunal_sim::internal::{note_for_client, note_timers, take_notes};
+
+/// Returns the clients that the scenario itself runs. A consumer with nothing to read or to do only
+/// reserves a name for an external client.
+pub(crate) fn simulated_clients(scenario: &crate::Scenario) -> SortedSet<crate::ids::ProcessId> {
+    let consumers = scenario.consumers.iter().filter(|spec| {
+        spec.setup.config.group_id.is_some()
+            || !spec.setup.assign.is_empty()
+            || !spec.setup.subscribe.is_empty()
+            || !spec.commands.is_empty()
+    });
+    let producers = scenario.producers.iter().map(|spec| spec.setup.process);
+    let consumers = consumers.map(|spec| spec.setup.process);
+    consumers.chain(producers).chain([scenario.admin.process]).collect()
+}
+
+/// Returns whether an external application has sent or fetched records in a run. Its scenario alone
+/// does not repeat such a run.
+#[must_use]
+pub fn has_applications(scenario: &crate::Scenario, events: &[crate::event::Event]) -> bool {
+    use crate::event::{ClientFact, Fact};
+    let simulated = simulated_clients(scenario);
+    events.iter().any(|event| {
+        matches!(
+            event.fact,
+            Fact::Client(ClientFact::SendInvoked { .. } | ClientFact::RecordsFetched { .. })
+        ) && !simulated.contains(&event.process)
+    })
+}
 
 /// Records that the run of `history` was interrupted, which its events do not show.
 pub fn mark_interrupted(history: &mut crate::history::History) {

@@ -8,8 +8,10 @@ pub use crate::context::rules::RuleSetup;
 pub use crate::error::table::KafkaError;
 pub use crate::event::fault_notation::{FaultNotation, mask_names};
 pub use crate::event::group_key::PatternKey;
+pub use crate::event::output_value::{input_location, named_input, output_value};
 pub use crate::event::source_path::source_path;
 pub use crate::notes::final_read::{FinalRead, GroupRead, PartitionRead, ShareRead};
+pub use crate::notes::headers::{RecentHeaders, RecordHeaders};
 pub use crate::notes::timer::{LongTimers, Timer, TimerChange};
 pub use crate::notes::waits::{
     ClientReason, ClusterReason, ConsumerReason, CoordinatorKind, FaultReason, GroupReason,

@@ -9,7 +9,8 @@ pub use crate::recovery::{
 pub use crate::world::waits::record_notes;
 use crate::world::{Turn, World};
 use tribunal_kafka::internal::ConfigValidator;
-use tribunal_model::internal::{ConfigRejection, Note, Recording, Rule};
+use tribunal_model::ids::ProcessId;
+use tribunal_model::internal::{ConfigRejection, Note, NoteContent, Recording, Rule};
 use tribunal_scenario::internal::{Action, Fault};
 
 /// Like [`World::inject`], but accepts every kind of fault.
@@ -20,6 +21,11 @@ pub fn inject(world: &mut World, fault: Fault) {
 /// Returns the notes that the processes have attached since the previous call, in order.
 pub fn take_notes(world: &mut World) -> Vec<Note> {
     world.take_notes()
+}
+
+/// Attaches a note of an external client to the latest event.
+pub fn note_for_client(world: &mut World, client: ProcessId, content: NoteContent) {
+    world.note_for_client(client, content);
 }
 
 /// Makes the processes note their timers from now on. The caller must take the notes regularly.

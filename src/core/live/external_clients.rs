@@ -34,6 +34,9 @@ pub trait Gateway {
     fn admit(&mut self, name: &str, process: ProcessId);
     /// Called for every event, in order.
     fn observe(&mut self, event: &Event, source: &'static Location<'static>);
+    /// Called for every note, before the event to which it is attached.
+    #[doc(hidden)]
+    fn observe_note(&mut self, _note: &tribunal_model::internal::Note) {}
     /// Writes the session's trace so far, and returns whether the trace is complete. Returns an
     /// error if the file cannot be written.
     fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError>;
@@ -127,6 +130,13 @@ impl Live {
         self.verdict = verdict;
     }
 
+    /// Returns the notes that a saved session keeps, because no replay can record them.
+    pub(super) fn note_attachments(&self) -> Vec<Source> {
+        let mut notes = self.timers.notes();
+        notes.extend(self.headers.notes().cloned());
+        tribunal_trace::internal::note_sources(&notes)
+    }
+
     /// Writes the trace of a session with external clients. A scenario file alone cannot reproduce
     /// the requests of external clients. Returns whether the trace is complete, or `None` if no
     /// [`Gateway`] is attached.
@@ -142,9 +152,10 @@ impl Live {
         }
         self.record_external_topics();
         let run = self.run_facts();
+        let attachments = self.note_attachments();
         let gateway = self.gateway.as_mut()?;
         gateway.set_verdict(self.verdict.clone());
-        gateway.set_attachments(tribunal_trace::internal::note_sources(&self.timers.notes()));
+        gateway.set_attachments(attachments);
         Some(run.and_then(|run| gateway.save(file, run).map_err(|error| error.to_string())))
     }
 

@@ -44,7 +44,7 @@ use crate::sim::report::FaultEffect;
 use crate::sim::world::{LocatedEvent, World};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant, Timestamp};
-use tribunal_model::internal::LongTimers;
+use tribunal_model::internal::{LongTimers, RecentHeaders};
 use tribunal_sim::internal::{note_timers, take_notes};
 
 pub use client_options::{ConsumerOptions, RecordOptions, ShareConsumerOptions};
@@ -105,6 +105,7 @@ pub struct Live {
     writer: Option<SessionWriter>,
     /// The timers for the trace of a session with external clients, which no replay can record.
     timers: LongTimers,
+    headers: RecentHeaders,
     /// See [`Live::set_verdict`].
     verdict: Option<crate::trace::Source>,
 }
@@ -176,6 +177,7 @@ impl Live {
             has_active_application: false,
             writer: None,
             timers: LongTimers::default(),
+            headers: RecentHeaders::default(),
             verdict: None,
             fetched: SortedMap::new(),
         };
@@ -601,7 +603,9 @@ impl Live {
     fn observe_events(&mut self, is_done: &mut dyn FnMut(&Event) -> bool) -> bool {
         for note in take_notes(&mut self.world) {
             self.timers.observe(&note);
+            self.headers.observe(&note);
             self.names.observe_note(&note);
+            self.gateway.iter_mut().for_each(|gateway| gateway.observe_note(&note));
         }
         let mut events = std::mem::take(&mut self.events);
         self.world.take_events(&mut events);

@@ -30,6 +30,9 @@ use crate::trace::container::{self, CHECKSUM_BYTES, ContainerError, Kind};
 use crate::trace::stream::boundary_events;
 use crate::trace::{PROGRAM, Recorder, Source, Trace, revision};
 
+/// The room for the timers and the record headers of a session.
+const NOTE_BYTES_MAX: u64 = 32 << 20;
+
 /// An error from reading or replaying a session file.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SessionError {
@@ -92,9 +95,9 @@ impl SessionFile {
         if bytes != KIND.magic {
             return Err(SessionError::OtherKind);
         }
-        // The size limit includes the scenario text and the names from it, which are stored after
-        // the last input.
-        let bytes_max = BYTES_MAX + 4 * scenario::BYTES_MAX + 1_024;
+        // The size limit includes the notes, the scenario text and the names from it, which are
+        // stored after the last input.
+        let bytes_max = BYTES_MAX + NOTE_BYTES_MAX + 4 * scenario::BYTES_MAX + 1_024;
         file.take(bytes_max).read_to_end(&mut bytes).map_err(read_error)?;
         if bytes.len() as u64 > bytes_max {
             return Err(SessionError::TooLarge);

@@ -176,13 +176,13 @@ impl SessionWriter {
         world: &mut World,
         text: String,
         run: Option<RunFacts>,
-        verdict: Option<Source>,
+        attachments: Vec<Source>,
     ) -> io::Result<RecordingExtent> {
         self.write(world);
         if let Some(error) = self.error {
             return Err(error);
         }
-        if let Some(Source { file, line }) = verdict {
+        for Source { file, line } in attachments {
             SessionEntry::Source { file, line }.put(&mut self.inputs);
         }
         if let Some(run) = run {
@@ -228,7 +228,9 @@ impl Live {
         let writer = self.writer.take()?;
         let (path, text) = (writer.path.clone(), crate::scenario::run_text(&self.save()));
         let run = super::replay::final_run_facts(&text, self.seed()).ok();
-        let finished = writer.finish(&mut self.world, text, run, self.verdict.clone());
+        let mut attachments = self.note_attachments();
+        attachments.extend(self.verdict.clone());
+        let finished = writer.finish(&mut self.world, text, run, attachments);
         self.world.stop_recording_inputs();
         Some(finished.map_err(|error| write_error(&path, &error)))
     }

@@ -7,6 +7,7 @@
 //! Invariant: saved traces contain notes, so a tag never changes its meaning or its encoding.
 
 pub(crate) mod final_read;
+pub(crate) mod headers;
 pub(crate) mod timer;
 pub(crate) mod waits;
 
@@ -19,6 +20,7 @@ use crate::event::canonical::Field;
 use crate::ids::{ProcessId, Step};
 use crate::time::Instant;
 use final_read::FinalRead;
+use headers::RecordHeaders;
 use timer::TimerChange;
 use waits::WaitLog;
 
@@ -75,6 +77,8 @@ notes! {
     [102] Timer(TimerChange) "list of timers",
     /// The process reports an error for which `ErrorCode` has no variant.
     [103] Error(KafkaError) "list of errors",
+    /// The headers of the record that an external application sends at this step.
+    [104] Headers(Arc<RecordHeaders>) "list of record headers",
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,8 +8,8 @@ use crate::clock::Clock;
 use crate::external_clients::{Arrival, ExternalChange, Reachable};
 use crate::inputs::{InputLog, WorldInput};
 use tribunal_model::event::{ClientFact, ConnectionNumber, CrashKind, RunFacts, WorldFact};
-use tribunal_model::ids::{CorrelationId, ProcessId};
-use tribunal_model::internal::Rule;
+use tribunal_model::ids::{CorrelationId, ProcessId, Step};
+use tribunal_model::internal::{Note, NoteContent, Rule};
 use tribunal_model::protocol::Request;
 use tribunal_model::security::{Authentication, Identity, Peer, Secret};
 use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
@@ -105,6 +105,12 @@ impl World {
     pub fn emit_client_event(&mut self, client: ProcessId, fact: ClientFact) {
         self.inputs.record(|| WorldInput::Tell { client, fact: fact.clone().into() });
         self.env.emit(client, CausalContext::NONE, fact);
+    }
+
+    /// A note changes no event, so it is not recorded as an input.
+    pub(crate) fn note_for_client(&mut self, process: ProcessId, content: NoteContent) {
+        let step = Step(self.next_step().0.saturating_sub(1));
+        self.env.notes.push(Note { step, at: self.now(), process, content });
     }
 
     /// Closes an external client's connection. Any responses still in flight are lost.

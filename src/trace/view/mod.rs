@@ -15,6 +15,7 @@ mod group;
 mod groups;
 mod link;
 mod metadata;
+pub(crate) mod overview;
 mod pages;
 mod partition;
 mod replicas;

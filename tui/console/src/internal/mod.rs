@@ -13,6 +13,7 @@ pub use crate::example::describe_size;
 pub use crate::example::save_case;
 #[cfg(not(target_family = "wasm"))]
 pub use crate::guarantees::{RequireOption, guarantee_list};
+pub use crate::remote::exchange::{answer_saves, receive_notes, save_session, send_note};
 #[cfg(not(target_family = "wasm"))]
 pub use crate::replay::{
     compare, load, load_and_verify, record, reference, replay, saved_run, without_fingerprint,

@@ -6,11 +6,13 @@ use std::panic::Location;
 use std::path::Path;
 use std::sync::mpsc::channel;
 
+use tribunal_console::internal::{answer_saves, send_note};
 use tribunal_console::problem::Problem;
 use tribunal_console::remote::{Remote, RemoteCommand, RemoteReceiver, RemoteSender, RemoteUpdate};
 use tribunal_console::shutdown;
 use tribunal_core::event::{Event, RunFacts};
 use tribunal_core::ids::ProcessId;
+use tribunal_core::internal::Note;
 use tribunal_core::live::external_clients::{ExchangeStatus, Gateway};
 use tribunal_core::sim::world::World;
 use tribunal_core::time::{Duration, Instant, Timestamp};
@@ -67,6 +69,10 @@ impl<G: Gateway> Gateway for Tap<G> {
     fn observe(&mut self, event: &Event, source: &'static Location<'static>) {
         self.batch.extend(self.view.is_some().then(|| event.clone()));
         self.gate.observe(event, source);
+    }
+
+    fn observe_note(&mut self, note: &Note) {
+        self.view.iter().for_each(|view| send_note(view, note.clone()));
     }
 
     fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
@@ -129,6 +135,7 @@ impl LiveView {
             if control.is_some_and(|control| !control.execute_pending(session)) {
                 break;
             }
+            answer_saves(&view, &mut |file| session.save_trace(file));
             for command in commands.try_iter() {
                 let reply = match command {
                     Some(RemoteCommand::Line(line)) => session.execute(&line),

@@ -12,7 +12,6 @@ use crate::event::{
     LogFact, NetworkFact, SentRecord, keys,
 };
 use crate::ids::{Digest, Offset, ProcessId, SendId, Step, TopicId, TopicPartition};
-use crate::scenario::ConsumerSpec;
 use crate::sorted::{SortedMap, SortedSet};
 
 /// The maximum number of characters that are shown of a record's key or value.
@@ -108,27 +107,10 @@ pub(super) struct Traffic<'a> {
     pub changes: Vec<&'a Event>,
 }
 
-/// Returns whether a consumer only reserves a name for an external client.
-fn is_placeholder(spec: &ConsumerSpec) -> bool {
-    let setup = &spec.setup;
-    setup.config.group_id.is_none()
-        && setup.assign.is_empty()
-        && setup.subscribe.is_empty()
-        && spec.commands.is_empty()
-}
-
 impl<'a> Traffic<'a> {
     /// Returns `None` if no application connected to the cluster.
     pub fn collect(run: &'a Run<'a>) -> Option<Self> {
-        let scenario = run.scenario;
-        let consumers = scenario
-            .consumers
-            .iter()
-            .filter(|spec| !is_placeholder(spec))
-            .map(|spec| spec.setup.process);
-        let producers = scenario.producers.iter().map(|spec| spec.setup.process);
-        let simulated: SortedSet<ProcessId> =
-            consumers.chain(producers).chain([scenario.admin.process]).collect();
+        let simulated = crate::internal::simulated_clients(run.scenario);
         let processes = run.verdict.names.processes().map(|(process, _)| process);
         let applications: SortedSet<_> = processes
             .filter(|it| matches!(it, ProcessId::Client(_)) && !simulated.contains(it))
@@ -153,7 +135,7 @@ impl<'a> Traffic<'a> {
             changes: Vec::new(),
         };
         traffic.index();
-        for spec in &scenario.consumers {
+        for spec in &run.scenario.consumers {
             traffic.groups.retain(|name, _| {
                 spec.setup.config.group_id.as_ref().is_none_or(|group| group.as_str() != *name)
             });
@@ -404,13 +386,9 @@ impl<'a> Traffic<'a> {
 fn track(run: &Run<'_>, applications: &SortedSet<ProcessId>) -> Applications {
     let mut tracker = Applications::from_checks(run.scenario.checks());
     applications.iter().for_each(|process| tracker.register_client(&run.name(*process), *process));
-    let external: SortedSet<_> = run
-        .scenario
-        .consumers
-        .iter()
-        .filter(|it| is_placeholder(it))
-        .map(|it| it.setup.process)
-        .collect();
+    let simulated = crate::internal::simulated_clients(run.scenario);
+    let consumers = run.scenario.consumers.iter().map(|spec| spec.setup.process);
+    let external: SortedSet<_> = consumers.filter(|process| !simulated.contains(process)).collect();
     let (requests, mut producers) = (produce_connections(run.events), SortedMap::new());
     for event in run.events {
         let mut sender = ConnectionNumber(u32::MAX - event.step.0);
