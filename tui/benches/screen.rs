@@ -1,6 +1,7 @@
 //! Benchmarks the terminal UI on long runs. Run it with
 //! `cargo bench -p tribunal-tui --bench screen`. The benchmark prints median and maximum times.
-//! With `-- shrink`, it measures the small versions of failing seeds instead.
+//! With `-- shrink`, it measures the small versions of failing seeds instead, and with `-- large`
+//! only the cluster with 2,000 partitions.
 //! Slow results never fail the benchmark, because the times depend on the machine.
 
 #![allow(
@@ -70,6 +71,9 @@ fn main() {
     if std::env::args().any(|it| it == "shrink") {
         return small_versions();
     }
+    if std::env::args().any(|argument| argument == "large") {
+        return large_cluster();
+    }
     let trace = storm(SHORT_RUN_EVENTS, &[]);
     let events = trace.events.len();
     let opened = (0..5).map(|_| {
@@ -96,6 +100,11 @@ fn main() {
     print("building the comparison, in ms", both, 1_000, "none");
     measure(model.compared_with(run));
 
+    large_cluster();
+}
+
+/// Measures the stage and the table of a cluster with 2,000 partitions.
+fn large_cluster() {
     let wide = Arc::new(Recording::new(large_cluster_trace(), &[], Vec::new()));
     println!(
         "run with {} events, 20 brokers and 2,000 partitions (median and maximum, in µs)",
@@ -109,20 +118,29 @@ fn main() {
         "none",
     );
     model.shows = ViewKind::Flow;
-    // The steps of the Flow view are the expensive frames, because they have captions and moving
-    // records.
+    // The steps are the expensive frames, because they have captions and moving records.
     let steps: Vec<Step> = model
         .flow()
         .steps()
         .iter()
         .map(|step| step.step)
         .step_by(1 + model.flow().steps().len() / 100)
+        .chain(positions())
         .collect();
-    let frames = steps.into_iter().chain(positions()).filter_map(|position| {
-        model.move_to(position);
-        (0..3).map(|_| micros(|| frame(&model, LARGE_SCREEN))).min()
-    });
-    print("200x60 frame: 0 Flow", frames.collect(), 1, "2000");
+    for picture in ["stage", "table"] {
+        let (mut frames, mut presses) = (Vec::new(), Vec::new());
+        for position in &steps {
+            model.move_to(*position);
+            frames.extend((0..3).map(|_| micros(|| frame(&model, LARGE_SCREEN))).min());
+            presses.push(micros(|| {
+                update(&mut model, ScreenMessage::BeatForward);
+                frame(&model, LARGE_SCREEN)
+            }));
+        }
+        print(&format!("200x60 frame: {picture}"), frames, 1, "2000");
+        print(&format!("next step and its frame: {picture}"), presses, 1, "50000");
+        update(&mut model, ScreenMessage::NextPane);
+    }
 }
 
 /// Runs a cluster with 20 brokers and 2,000 partitions, in which one broker crashes, until the run

@@ -2,13 +2,12 @@
 
 use serde::Serialize;
 use tribunal_core::check::{CheckResult, Status};
-use tribunal_core::event::{counted, is_internal};
-use tribunal_core::ids::{ProcessId, TopicPartition};
-use tribunal_core::scenario::Layer;
+use tribunal_core::event::counted;
+use tribunal_core::ids::ProcessId;
 use tribunal_core::sorted::StableSort;
-use tribunal_core::trace::view::{PartitionView, ProcessState};
 use tribunal_screen::flow::diagram::Snapshot;
 use tribunal_screen::flow::{FlowFrame, FlowOptions, StepKind, Totals};
+use tribunal_screen::internal::is_problem;
 
 use crate::challenge::CHALLENGES;
 use crate::menu::{Menu, MenuId};
@@ -35,7 +34,7 @@ pub struct Caption {
     pub mood: Severity,
 }
 
-/// An action or a loss on the timeline.
+/// An action, a fault or a loss on the timeline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct TimelineMarker {
@@ -84,7 +83,11 @@ impl Playground {
     }
 
     fn totals(&self) -> Vec<(String, Severity)> {
-        let totals = self.record_totals();
+        let mut totals = self.record_totals();
+        // Whether a real application has retried a send or processed a record is not visible.
+        if self.session().is_none() {
+            (totals.repeated, totals.skipped, totals.failed) = (0, 0, 0);
+        }
         let problems = [
             (totals.lost, "lost"),
             (totals.duplicates, "duplicated"),
@@ -150,10 +153,12 @@ impl Playground {
             label: it.action.label(),
             mood: Severity::Plain,
         });
-        let losses = self
-            .flow()
-            .steps()
-            .filter(|(step, _)| step.kind == StepKind::Loss && step.at <= self.end());
+        // A playground marks its faults as actions.
+        let losses = self.flow().steps().filter(|(step, _)| {
+            let is_marked =
+                step.kind == StepKind::Loss || (self.session().is_none() && is_problem(step));
+            is_marked && step.at <= self.end()
+        });
         actions
             .chain(losses.map(|(step, text)| TimelineMarker {
                 ms: step.at.0 / 1_000,
@@ -166,6 +171,9 @@ impl Playground {
     #[must_use]
     pub fn display(&self) -> Display {
         let playback = match (&self.source, self.slowdown()) {
+            _ if !self.is_running() && self.cursor.now < self.flow().retained_from() => {
+                "paused at a snapshot".to_owned()
+            }
             _ if !self.is_running() => "paused".to_owned(),
             (Source::Served(_), _) => "live".to_owned(),
             _ if self.is_fast_forwarding() => "fast-forwarding".to_owned(),
@@ -206,75 +214,6 @@ impl Playground {
         }
     }
 
-    fn visible_partitions(&self) -> impl Iterator<Item = &PartitionView> {
-        let is_visible = |it: &&PartitionView| {
-            it.committed.is_some() && !is_internal(&self.flow().names().topic(it.partition.topic))
-        };
-        self.cursor
-            .view
-            .partitions()
-            .filter(|it| it.partition != TopicPartition::METADATA)
-            .filter(is_visible)
-    }
-
-    pub(crate) fn select(&mut self, is_next: bool) {
-        let count = self.visible_partitions().count().max(1);
-        self.selected = Some(
-            self.selected.map_or(0, |index| (index + if is_next { 1 } else { count - 1 }) % count),
-        );
-    }
-
-    /// Returns the first partition with a replica that is down or cut off, or whose ISR has shrunk.
-    fn unhealthy_partition(&self) -> Option<TopicPartition> {
-        // After an election, the partition is no worse off than others, but is what the user has hit.
-        let steps = self.flow().steps().rev().map(|(step, _)| step);
-        let elected = steps
-            .skip_while(|step| step.step > self.cursor.step)
-            .find(|step| matches!(step.kind, StepKind::Election | StepKind::Loss))
-            .and_then(|step| step.partition);
-        let view = &self.cursor.view;
-        let is_broken = |process: ProcessId| {
-            let is_partitioned = view
-                .partitioned_peers(process)
-                .iter()
-                .any(|peer| !matches!(peer, ProcessId::Client(_)));
-            is_partitioned
-                || view
-                    .process(process)
-                    .is_some_and(|process_view| process_view.state != ProcessState::Up)
-        };
-        let severity = |partition: &&PartitionView| {
-            let replicas =
-                || partition.committed.iter().flat_map(|metadata| &metadata.replicas).copied();
-            let has_loss = self.flow().has_loss(partition.partition, view);
-            let is_leader_broken =
-                partition.leader_id().is_none_or(|leader| is_broken(ProcessId::Broker(leader)));
-            let is_behind = replicas().any(|broker| {
-                is_broken(ProcessId::Broker(broker)) || !partition.is_in_sync(broker)
-            });
-            let unreachable_followers = partition
-                .leader_id()
-                .map_or(0, |leader| view.partitioned_peers(ProcessId::Broker(leader)).len());
-            (is_behind || is_leader_broken).then_some((
-                has_loss,
-                is_leader_broken,
-                unreachable_followers,
-                elected == Some(partition.partition),
-                std::cmp::Reverse(partition.partition),
-            ))
-        };
-        self.visible_partitions()
-            .filter_map(|partition| severity(&partition))
-            .max()
-            .map(|(.., partition)| partition.0)
-    }
-
-    pub(crate) fn has_replicas(&self) -> bool {
-        self.shows_replicas.unwrap_or_else(|| {
-            self.unhealthy_partition().is_some() || self.visible_partitions().count() == 1
-        })
-    }
-
     /// Returns the diagram for a grid of the given size, and how far its records have traveled in
     /// thousandths of their way.
     #[must_use]
@@ -302,21 +241,6 @@ impl Playground {
     #[must_use]
     pub fn record_totals(&self) -> Totals {
         self.flow().totals(&self.cursor.view)
-    }
-
-    /// Returns the partition and the layers that the diagram must show.
-    #[must_use]
-    pub fn flow_options(&self) -> FlowOptions {
-        let selected = self
-            .selected
-            .and_then(|index| self.visible_partitions().nth(index))
-            .map(|it| it.partition);
-        FlowOptions {
-            selected: selected.or_else(|| self.unhealthy_partition()),
-            toggled: self.has_replicas().then_some(Layer::Replicas).into_iter().collect(),
-            hidden: self.cluster_state().hidden(),
-            ..FlowOptions::default()
-        }
     }
 
     /// Returns the name and the menu of a process in the diagram, unless the user has removed the

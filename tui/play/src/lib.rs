@@ -15,7 +15,7 @@
 //!   `challenge` grades the run.
 //! * `journal` stores a session as its actions, from which a browser restores it.
 //! * `waiting` finds the times that playback passes quickly.
-//! * `display` and `explanation` produce what both front ends show.
+//! * `picture`, `display` and `explanation` produce what both front ends show.
 //!
 //! Invariant: the scenario that [`Playground::save`] returns produces the same events as the
 //! session, apart from the first event, which contains the scenario's text.
@@ -29,8 +29,11 @@ mod display;
 mod edit;
 mod explanation;
 mod former_names;
+#[doc(hidden)]
+pub mod internal;
 mod journal;
 mod menu;
+mod picture;
 mod plan;
 mod playback;
 mod playground;

@@ -286,29 +286,24 @@ impl ClusterState<'_> {
             }
             _ if self.plan.is_none() => return None,
             MenuId::Producers => {
-                let loads = RATES
-                    .into_iter()
-                    .map(Action::StartLoad)
-                    .chain(self.has_load().then_some(Action::StopLoad));
-                let sends = self
+                let loads = RATES.into_iter().map(Action::StartLoad);
+                let mut sends = self
                     .default_producer()
                     .map(|producer| self.send_choices(&producer))
                     .unwrap_or_default();
-                let calls = self
+                let mut calls = self
                     .default_producer()
                     .map(|it| self.transaction_and_tombstone_choices(&it))
                     .unwrap_or_default();
                 let producers =
                     self.submenus(|it| self.producers().any(|producer| producer.name == it.name));
-                (
-                    "Producers",
-                    vec![
-                        sends,
-                        calls,
-                        to_choices(loads.chain([Action::AddProducer]).collect()),
-                        producers,
-                    ],
-                )
+                // The rows that come and go follow the others, which therefore keep their numbers.
+                let last = sends.len().saturating_sub(1);
+                let other_keys = sends.drain(1.min(last)..last).collect();
+                let other_calls = calls.split_off(calls.len().min(1));
+                let fixed = to_choices(loads.chain([Action::AddProducer]).collect());
+                let stop = to_choices(Vec::from_iter(self.has_load().then_some(Action::StopLoad)));
+                ("Producers", vec![sends, calls, fixed, stop, other_calls, other_keys, producers])
             }
             MenuId::Topic => {
                 ("Topic", vec![to_choices(vec![Action::AddPartition, Action::RemovePartition])])

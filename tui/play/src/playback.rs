@@ -8,6 +8,7 @@ use tribunal_core::ids::Step;
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::View;
 use tribunal_screen::flow::{FlowStep, StepKind};
+use tribunal_screen::internal::{LiveHistory as _, is_problem};
 
 use crate::display::Severity;
 
@@ -110,10 +111,7 @@ impl Playground {
 
     /// Returns the earliest time that the cursor can move to.
     pub(crate) fn start(&self) -> Instant {
-        match &self.source {
-            Source::Simulated(_) => self.cursor.start_time,
-            Source::Served(served) => served.flow.retained_from(),
-        }
+        self.cursor.start_time
     }
 
     fn simulate_to(&mut self, time: Instant) -> Instant {
@@ -154,8 +152,39 @@ impl Playground {
 
     pub(crate) fn move_to(&mut self, time: Instant) {
         let time = self.simulate_to(time);
-        let step = self.flow().last_event_by(time).map_or(self.cursor.step, |event| event.step);
-        self.show(time, (step, step));
+        match self.flow().last_event_by(time) {
+            Some(event) => self.show(time, (event.step, event.step)),
+            None => {
+                let snapshot =
+                    self.flow().state_at(time).and_then(|view| Some((view.at(), view.step()?)));
+                let (now, step) = snapshot.unwrap_or((time, self.cursor.step));
+                self.show(now, (step, step));
+            }
+        }
+    }
+
+    /// Moves to a time that the user has chosen. A served cluster is live at the end of the timeline,
+    /// and paused anywhere else.
+    pub(crate) fn seek(&mut self, time: Instant) {
+        if self.session().is_none() {
+            self.cursor.is_playing = time >= self.end();
+        }
+        self.move_to(time.min(self.end()));
+    }
+
+    pub(crate) fn move_to_problem(&mut self, is_next: bool) -> Result<(), String> {
+        let mut problems =
+            self.flow().steps().map(|(step, _)| step).filter(|step| is_problem(step));
+        let problem = match is_next {
+            true => problems.find(|step| step.step > self.cursor.step),
+            false => problems.rfind(|step| step.step < self.cursor.step),
+        };
+        let direction = if is_next { "later" } else { "earlier" };
+        let problem = problem.cloned().ok_or(format!("There is no {direction} fault or loss."))?;
+        drop(problems);
+        self.cursor.is_playing = false;
+        self.move_to_step(&problem);
+        Ok(())
     }
 
     fn move_to_step(&mut self, step: &FlowStep) {
@@ -273,9 +302,10 @@ impl Playground {
     /// Lets wall-clock time pass.
     pub(crate) fn advance(&mut self, elapsed: Duration) {
         if let Source::Served(served) = &mut self.source {
+            served.flow.pause_at(Some(&self.cursor.view));
             let (message, latest) = (served.receive(), served.flow.final_until());
             message.into_iter().for_each(|message| self.notify(Severity::Plain, message));
-            self.cursor.furthest = latest;
+            // While the view is paused, even its timeline stands still.
             if self.is_running() {
                 self.move_to(latest);
             }
@@ -318,6 +348,9 @@ impl Playground {
     pub(crate) fn step_forward(&mut self) {
         self.cursor.is_playing = false;
         let now = self.cursor.now;
+        if let Some(step) = self.next_step(Instant(u64::MAX)).filter(|_| self.session().is_none()) {
+            return self.move_to_step(&step);
+        }
         for lookahead in (0..STEP_SEARCH_WINDOW.0).step_by(500_000) {
             let until = self.simulate_to(now.plus(Duration(lookahead))).plus(LOOKAHEAD);
             if let Some(step) = self.next_step(until) {
@@ -325,7 +358,11 @@ impl Playground {
             }
         }
         let next = now.plus(Duration::from_secs(1));
-        self.move_to(if self.session().is_some() { next } else { next.min(self.end()) });
+        self.move_to(if self.session().is_some() {
+            next
+        } else {
+            next.min(self.flow().final_until())
+        });
         let text = if self.session().is_some() {
             "Nothing happens in the next minute."
         } else {

@@ -8,12 +8,14 @@ use tribunal_console::remote::Remote;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::{Duration, Instant};
 use tribunal_screen::flow::LiveFlow;
+use tribunal_screen::internal::{RecordingLimits, TableOptions};
 
 use crate::action::Action;
 use crate::challenge::{Progress, Replayed};
 use crate::cluster_state::ClusterState;
 use crate::display::Severity;
 use crate::menu::MenuId;
+use crate::picture::{FILTER_MAX, PictureState};
 use crate::plan::Plan;
 use crate::playback::Cursor;
 use crate::remote::ServedCluster;
@@ -75,6 +77,18 @@ pub enum Message {
     WaitADay,
     /// Reveals the solution of this challenge.
     Solution(usize),
+    /// Shows the table, or the stage.
+    Table(bool),
+    /// Sorts the table by `name`, `lag` or `trouble`.
+    Sort(String),
+    /// Shows only the rows of the table that match this text.
+    Filter(String),
+    /// Shows the replicas of this partition on the stage.
+    Partition(String),
+    /// Moves to the next fault or loss, or to the previous one.
+    Problem {
+        is_next: bool,
+    },
 }
 
 /// A side effect that the front end must perform.
@@ -119,9 +133,7 @@ pub struct Playground {
     /// The producer for which the user is entering a key.
     pub(crate) key_prompt: Option<String>,
     pub(crate) shows_explanation: bool,
-    /// Whether the replicas are shown, or `None` to show them while something is broken.
-    pub(crate) shows_replicas: Option<bool>,
-    pub(crate) selected: Option<usize>,
+    pub(crate) picture: PictureState,
     pub(crate) notice: Option<(Severity, String)>,
     /// The notice that stays until the user dismisses it or changes the run. Another notice covers
     /// it only until the next input.
@@ -188,13 +200,22 @@ impl Playground {
         if at.is_some_and(|at| playground.now() < at) {
             return too_late();
         }
+        playground.choose_picture();
         Ok(playground)
     }
 
     /// Shows a served cluster.
     #[must_use]
     pub fn from_remote(remote: Remote) -> Self {
-        Self::new(Source::Served(Box::new(ServedCluster::new(remote))), Instant::ZERO)
+        Self::served(remote, RecordingLimits::default())
+    }
+
+    pub(crate) fn served(remote: Remote, limits: RecordingLimits) -> Self {
+        let start = remote.started.0;
+        let served = Source::Served(Box::new(ServedCluster::new(remote, limits)));
+        let mut playground = Self::new(served, start);
+        playground.choose_picture();
+        playground
     }
 
     fn new(source: Source, start_time: Instant) -> Self {
@@ -210,8 +231,7 @@ impl Playground {
             menu: None,
             key_prompt: None,
             shows_explanation: false,
-            shows_replicas: None,
-            selected: None,
+            picture: PictureState::default(),
             notice: None,
             pinned: None,
             effect: None,
@@ -298,6 +318,7 @@ impl Playground {
             self.notify(Severity::Bad, reason);
         }
         self.grade();
+        self.follow_size();
     }
 
     fn handle(&mut self, message: Message, was_explaining: bool) -> Result<(), String> {
@@ -329,7 +350,14 @@ impl Playground {
             Message::Slower => self.cursor.change_speed(false),
             Message::Back => self.step_back(),
             Message::Forward => self.step_forward(),
-            Message::Seek(ms) => self.move_to(Instant(ms.saturating_mul(1_000)).min(self.end())),
+            Message::Seek(ms) => self.seek(Instant(ms.saturating_mul(1_000))),
+            Message::Problem { is_next } => self.move_to_problem(is_next)?,
+            Message::Table(is_table) => self.picture.is_table = is_table,
+            Message::Sort(name) => self.picture.table.order = TableOptions::order_named(&name)?,
+            Message::Filter(text) => {
+                self.picture.table.filter = text.trim().chars().take(FILTER_MAX).collect();
+            }
+            Message::Partition(name) => self.show_partition(&name)?,
             Message::Passed(ms) => self.advance(Duration::from_millis(ms.min(1_000))),
             Message::WaitADay => self.wait_a_day()?,
             Message::Undo => self.undo()?,
@@ -343,7 +371,7 @@ impl Playground {
                 self.restart_at(self.cursor.start_time);
             }
             Message::Why => self.explain(!was_explaining),
-            Message::Replicas => self.shows_replicas = Some(!self.has_replicas()),
+            Message::Replicas => self.picture.shows_replicas = Some(!self.has_replicas()),
             Message::Select { is_next } => self.select(is_next),
             Message::Challenge(index) => self.choose_challenge(index),
             Message::Solution(index) => self.show_solution(index),
@@ -358,6 +386,11 @@ impl Playground {
 
     fn act(&mut self, action: &Action) -> Result<(), String> {
         if let Source::Served(served) = &self.source {
+            if self.cursor.now < served.flow.final_until() && !self.cursor.is_playing {
+                return Err(
+                    "A fault can only happen now. Press End to return to the present.".to_owned()
+                );
+            }
             self.check_available(action)?;
             served.perform(action, &self.cluster_state());
             self.notify(
@@ -547,7 +580,7 @@ impl Playground {
     /// been stored.
     pub fn save(&self) -> Result<SavedSession, String> {
         let session =
-            self.session().ok_or("To record a served cluster, start it with --session FILE.")?;
+            self.session().ok_or("No scenario can repeat what real applications have done.")?;
         let scenario = session.to_saved_scenario()?;
         if self.later_corrections().is_some() {
             let warning = "The file does not replay this session exactly, because the session \
@@ -572,4 +605,5 @@ fn start_of_burst(times: impl DoubleEndedIterator<Item = Instant>) -> Option<Ins
     times.rev().reduce(|start, at| if start.since(at) <= BURST_GAP { at } else { start })
 }
 
-const NO_REWIND: &str = "A served cluster cannot be rewound, because its clients are real.";
+const NO_REWIND: &str =
+    "The past of a served cluster cannot be changed, because its clients are real.";

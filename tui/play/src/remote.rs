@@ -1,8 +1,13 @@
-//! Shows a served cluster, which runs in real time on another thread and cannot be rewound.
+//! Records a served cluster, which runs in real time on another thread. The user can look at its
+//! past, but cannot change it.
 
+use std::path::Path;
+
+use tribunal_console::internal::{receive_notes, save_session};
 use tribunal_console::remote::{Remote, RemoteCommand, RemoteUpdate};
 use tribunal_core::time::{Duration, Timestamp};
 use tribunal_screen::flow::LiveFlow;
+use tribunal_screen::internal::{Coarseness, LiveHistory as _, RecordingLimits};
 
 use crate::action::Action;
 use crate::cluster_state::ClusterState;
@@ -19,11 +24,24 @@ pub(crate) struct ServedCluster {
     pub has_ended: bool,
 }
 
+/// Returns the notice about a limit that the recording has just reached.
+fn coarseness_notice(before: Coarseness, now: Coarseness) -> Option<&'static str> {
+    if now.has_stopped_counting && !before.has_stopped_counting {
+        return Some(
+            "The view has reached its limit of records, and no longer counts lost or duplicated ones.",
+        );
+    }
+    (now.snapshots_until.is_some() && before.snapshots_until.is_none()).then_some(
+        "The view has reached its memory limit. Older history now keeps only each fault and regular snapshots.",
+    )
+}
+
 impl ServedCluster {
-    pub fn new(remote: Remote) -> Self {
+    pub fn new(remote: Remote, limits: RecordingLimits) -> Self {
         let (started, wall) = remote.started;
         let mut flow = LiveFlow::new(started);
         flow.set_correct_clock(wall.0 - Timestamp::RUN_START.plus(Duration(started.0)).0);
+        flow.keep_history(limits);
         Self { flow, remote, has_ended: false }
     }
 
@@ -34,6 +52,8 @@ impl ServedCluster {
     /// Takes the cluster's new events. Returns its latest message for the user, if any.
     pub fn receive(&mut self) -> Option<String> {
         let mut message = None;
+        let before = self.flow.coarseness();
+        self.flow.add_notes(receive_notes(&self.remote));
         for _ in 0..UPDATES_PER_FRAME {
             match self.remote.receive() {
                 Some(RemoteUpdate::Events(events, until)) => self.flow.extend(events, until),
@@ -43,7 +63,16 @@ impl ServedCluster {
                 None => break,
             }
         }
-        message
+        message.or_else(|| coarseness_notice(before, self.flow.coarseness()).map(str::to_owned))
+    }
+
+    pub fn event_count(&self) -> u64 {
+        self.flow.events().last().map_or(0, |last| last.step.0.into())
+    }
+
+    /// Saves the session so far as a trace. Returns whether the trace is complete.
+    pub fn save(&self, file: &Path) -> Result<bool, String> {
+        save_session(&self.remote, file)
     }
 
     /// Injects a fault through the cluster's shell.

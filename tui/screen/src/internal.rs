@@ -3,12 +3,40 @@
 
 use std::ops::ControlFlow;
 
-use crate::screen::Recording;
+use crate::screen::{Model, Recording};
 
+pub use crate::flow::live::archive::{Explanation, is_problem};
+pub use crate::flow::live::retention::{Coarseness, LiveHistory, RecordingLimits};
+pub use crate::flow::table::{Table, TableLayout, TableOptions, TablePiece, TableTarget};
 #[cfg(not(target_family = "wasm"))]
 pub use crate::launch::models::{compared_model, single_model};
+pub use crate::panes::cluster::painter::draw_table;
+pub use crate::panes::help::pages::{FILTER_EXAMPLES, HelpPage};
 pub use crate::panes::picture::Picture;
+pub use crate::screen::live::LiveDetail;
 pub use crate::screen::source::{RecordingSource, frame_options};
+
+/// Selects a picture, or without one the picture that fits the run.
+pub fn show(model: &mut Model, picture: Option<Picture>) {
+    model.set_picture(picture.unwrap_or_else(|| model.fitting_picture()));
+}
+
+/// Returns the table at the cursor, if the model shows the table.
+#[must_use]
+pub fn shown_table(model: &Model) -> Option<Table<'_>> {
+    (model.picture() == Picture::Cluster).then(|| model.cluster_table())
+}
+
+pub fn table_options(model: &mut Model) -> &mut TableOptions {
+    &mut model.table
+}
+
+/// Returns whether the stage has room for every partition and broker of a run that is going to have
+/// at least `declared` partitions.
+#[must_use]
+pub fn fits_stage(run: crate::flow::diagram::Snapshot<'_>, declared: usize) -> bool {
+    run.has_room_for(declared)
+}
 
 /// Returns whether a run has a failure that is worth reducing. A lesson is already small.
 #[must_use]

@@ -15,7 +15,7 @@ use crate::screen::layout::SIZE_MIN;
 use crate::screen::source::RecordingSource as _;
 use crate::screen::terminal::Playground;
 use crate::screen::theme::{Colors, TerminalEnvironment};
-use crate::screen::{self, Appearance, Model, Recording, ViewKind};
+use crate::screen::{self, Appearance, Model, Recording};
 
 /// The maximum number of columns or rows in a printed frame.
 const SIDE_MAX: u16 = 1_000;
@@ -57,7 +57,7 @@ pub fn show_end(recorded: RecordedRun) -> Result<(), Problem> {
     let name = format!("{}.toml", recorded.scenario.name);
     let mut model = Model::new(Arc::new(recording(recorded).with_run(RunReference::new(&name))));
     last.into_iter().for_each(|step| model.move_to(step));
-    model.set_picture(ViewKind::default());
+    model.set_picture(model.fitting_picture());
     if std::io::stdout().is_terminal() && std::io::stdin().is_terminal() {
         // The command that the frame displays works only after the session has been saved to this
         // file.

@@ -35,7 +35,7 @@ pub(crate) struct Export {
     /// The output format.
     #[arg(long, value_enum, default_value_t = ExportFormat::Cast)]
     format: ExportFormat,
-    /// Export the Flow view as an animated SVG image instead of the terminal UI. Records move from
+    /// Export the walkthrough as an animated SVG image instead of the terminal UI. Records move from
     /// the producers through the partitions to the consumers, and each step has a caption.
     #[arg(
         long,
@@ -105,9 +105,9 @@ pub(crate) struct Export {
     /// The size in columns and rows.
     #[arg(long, value_name = "WxH", value_parser = launch::size, default_value = "80x24")]
     size: Size,
-    /// The view to show.
-    #[arg(long, value_enum, default_value_t = ViewChoice::default())]
-    view: ViewChoice,
+    /// The view to show. Defaults to the stage for a small run, and to the table for a large one.
+    #[arg(long, value_enum)]
+    view: Option<ViewChoice>,
     /// The partition to show, such as `orders-1`. Defaults to the first partition that receives a
     /// record.
     #[arg(long, value_name = "TOPIC-N")]
@@ -204,11 +204,12 @@ impl Export {
             .iter()
             .map(|text| source::resolve_step(&recorded.trace, text))
             .collect::<Result<Vec<_>, _>>()?;
-        let mut model = match self.view.0.kind() {
-            ViewKind::Futures => compared_model(recorded, &self.reference())?,
+        let picture = self.view.map(|view| view.0);
+        let mut model = match picture.map(tribunal_screen::internal::Picture::kind) {
+            Some(ViewKind::Futures) => compared_model(recorded, &self.reference())?,
             _ => single_model(recorded, &self.reference()),
         };
-        model.set_picture(self.view.0);
+        tribunal_screen::internal::show(&mut model, picture);
         launch::choose_partition(&mut model, self.partition.as_deref())?;
         match from {
             Some(step) => model.move_to(step),

@@ -12,7 +12,6 @@ use tribunal_core::internal::scenario_for;
 use tribunal_core::scenario::embedded;
 use tribunal_core::trace::internal::run_options::SEED;
 use tribunal_course::learn::Pack;
-use tribunal_screen::screen::ViewKind;
 use tribunal_site::html;
 use tribunal_site::page::Page;
 use tribunal_site::page::animation::{self as moving, ANIMATION, AnimationRequest};
@@ -115,10 +114,9 @@ impl Open {
             scenario_for(&run, scenario)?;
         }
         let mut link = FrameLink::from(&run);
-        let view = self.frame.view.0;
         let frame = [
             ("at", self.frame.at.clone()),
-            ("view", Some(view.option().to_owned()).filter(|_| view != ViewKind::default().into())),
+            ("view", self.frame.view.map(|view| view.0.option().to_owned())),
             ("partition", self.frame.partition.clone()),
             ("follow", self.frame.follow.clone()),
         ];

@@ -12,7 +12,7 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes, RandomnessArg, ScenarioOptions};
 use tribunal_course::learn::RunSpec;
 use tribunal_screen::export::Format;
-use tribunal_screen::internal::{Picture, compared_model};
+use tribunal_screen::internal::{Picture, compared_model, show};
 use tribunal_screen::launch::{self, choose_partition, detect_appearance, recording, size};
 use tribunal_screen::narrate::narrate;
 use tribunal_screen::screen::theme::Colors;
@@ -54,13 +54,14 @@ pub(crate) struct Watch {
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct FrameOptions {
     /// The step (`412`) or time (`1.284s`) to show first. By default, the UI opens at the first
-    /// record or just before the first problem. A snapshot of any view except `flow` shows the
-    /// start of the run.
+    /// record or just before the first problem. A snapshot of any view except `flow` and `cluster`
+    /// shows the start of the run.
     #[arg(long, value_name = "STEP|TIME")]
     pub(crate) at: Option<String>,
-    /// The view to show.
-    #[arg(long, value_enum, default_value_t = ViewChoice::default())]
-    pub(crate) view: ViewChoice,
+    /// The view to show. By default, a small run opens on the stage (`flow`) and a large one in the
+    /// table (`cluster`).
+    #[arg(long, value_enum)]
+    pub(crate) view: Option<ViewChoice>,
     /// The partition to show, such as `orders-1`. Defaults to the first partition that receives a
     /// record.
     #[arg(long, value_name = "TOPIC-N")]
@@ -72,7 +73,7 @@ pub(crate) struct FrameOptions {
 }
 
 /// A view of the terminal UI that is selected on the command line.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ViewChoice(pub(crate) Picture);
 
 impl ValueEnum for ViewChoice {
@@ -179,12 +180,12 @@ impl Watch {
             return Ok(ExitVerdict::Met);
         }
         let mut model = compared_model(recorded, &run)?;
-        model.set_picture(self.frame.view.0);
         choose_partition(&mut model, self.frame.partition.as_deref())?;
         if let Some(text) = &self.frame.follow {
             let records = source::records(&model.recording.trace, &model.recording.names, text)?;
             records.first().into_iter().for_each(|record| model.follow(*record));
         }
+        show(&mut model, self.frame.view.map(|view| view.0));
         match at {
             Some(step) => model.move_to(step),
             // The model is already positioned at the first step of the followed record's history,
@@ -192,8 +193,9 @@ impl Watch {
             None if model.followed.is_some()
                 || (model.fork.is_some() && !model.shows.is_flow()) => {}
             None if model.is_paired() => model.move_to_difference(),
-            // A snapshot of any view except Flow shows the start of the run unless `--at` is given.
-            None if self.snapshot.is_some() && model.shows != ViewKind::Flow => {}
+            // A snapshot of a detail view shows the start of the run unless `--at` is given.
+            None if self.snapshot.is_some()
+                && !matches!(model.shows, ViewKind::Flow | ViewKind::Cluster) => {}
             None => {
                 model.move_to_initial_step();
                 model.open_at_first_record();

@@ -6,7 +6,7 @@ interface PageError { message: string; help?: string; place?: [line: number, sta
 interface PageDownload { name: string; text: string }
 
 type Control = "send" | "topic" | "add-consumer" | "add-broker";
-interface Subject { process?: string; link?: [string, string]; record?: object; control?: Control; act?: object }
+interface Subject { process?: string; link?: [string, string]; record?: object; partition?: string; group?: string; control?: Control; act?: object }
 interface Hotspot {
   subject: Subject;
   label: string;

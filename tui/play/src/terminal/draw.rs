@@ -1,7 +1,7 @@
 //! Draws the playground into a buffer.
 //!
 //! ```text
-//! Playground   playing 1×               [Flow] Logs  Messages  Groups     title
+//! Playground             [Stage] Table  Logs  Messages  Groups           title
 //! …                                                                       stage
 //! ───────────────────────── 3 acknowledged ─ no check violated ─          totals
 //! 4.120s  b1 crashes.                                                     captions, or a notice
@@ -10,16 +10,25 @@
 //! p Producers  t Topic  c Consumers  …                                    menus
 //! s send  + - consumer  Space pause  …                                    keys
 //! ```
+//!
+//! The table and the details need more rows, so they have the frame of `tribunal watch`: the totals
+//! are in the title, and the caption is above the picture.
 
 use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::Rect;
 use ratatui_core::style::{Modifier, Style};
+use tribunal_core::event::keys::one_line;
+use tribunal_core::time::Duration;
+use tribunal_screen::flow::StepKind;
 use tribunal_screen::flow::diagram::ObjectId;
+use tribunal_screen::internal::{
+    FILTER_EXAMPLES, LiveDetail, LiveHistory as _, Picture, Table, draw_table,
+};
 use tribunal_screen::panes::canvas::{Pane, width, wrapped};
 use tribunal_screen::panes::stage::{LISTED_STEPS, Stage, StepList};
-use tribunal_screen::panes::targets::Targets;
-use tribunal_screen::panes::{ViewKind, help, title};
-use tribunal_screen::screen::model::ScreenOverlay;
+use tribunal_screen::panes::targets::{ClickTarget, Targets};
+use tribunal_screen::panes::{ViewKind, title};
+use tribunal_screen::screen::keys::{BINDINGS, Binding, KeyContext};
 use tribunal_screen::screen::theme;
 
 use super::PlayScreen;
@@ -34,6 +43,11 @@ const SIZE_MIN: (i32, i32) = (60, 20);
 const WINDOW_MAX: i32 = 78;
 /// The number of rows below a menu for the equivalent command.
 const DETAIL_ROWS: i32 = 2;
+const CAPTION_ROWS: i32 = 2;
+/// The time for which the caption above the table stays with a step.
+const CAPTION_TIME: Duration = Duration::from_secs(3);
+/// The columns for the time in front of the timeline.
+const TIME_WIDTH: i32 = 11;
 
 /// The areas that send a message when they are clicked. A later area covers an earlier one.
 type Buttons = Vec<(Rect, Message)>;
@@ -57,6 +71,14 @@ fn rows(count: usize) -> i32 {
     i32::try_from(count).unwrap_or(i32::MAX / 2)
 }
 
+fn picture(screen: &PlayScreen) -> Picture {
+    match &screen.detail {
+        Some(detail) => detail.picture(),
+        None if screen.playground.picture.is_table => Picture::Cluster,
+        None => Picture::Flow,
+    }
+}
+
 pub(super) fn frame(
     screen: &PlayScreen,
     area: Rect,
@@ -72,12 +94,10 @@ pub(super) fn frame(
     };
     painter.draw_all();
     let buttons = painter.buttons;
-    match screen.help {
-        ScreenOverlay::Help => {
-            help::keys_page((area, None), &mut buffer, |message| is_available(screen, message));
-        }
-        ScreenOverlay::Shapes => help::symbols_page((area, None), &mut buffer, ViewKind::Flow),
-        _ => {}
+    if let Some(page) = screen.help {
+        page.draw((area, None), &mut buffer, picture(screen), |message| {
+            is_available(screen, message)
+        });
     }
     (buffer, buttons)
 }
@@ -98,7 +118,6 @@ impl Painter<'_> {
             self.pane.put_wrapped(0, 0, height, &text, theme::text());
             return;
         }
-        self.title();
         let mut top = 1;
         if let Some((goal, _)) = self.display.challenge {
             self.pane.put_within(
@@ -110,11 +129,93 @@ impl Painter<'_> {
             );
             top += 1;
         }
+        if picture(self.screen) == Picture::Flow {
+            self.stage_frame(top);
+        } else {
+            self.table_frame(top);
+        }
+        self.keys(height - 1);
+        self.windows();
+    }
+
+    /// Draws the table or a detail, between the caption and the timeline.
+    fn table_frame(&mut self, top: i32) {
+        let (columns, screen) = (self.pane.width(), self.screen);
+        let timeline = self.pane.height() - 2;
+        let (detail, table) =
+            (screen.current_detail(), screen.playground.table(screen.selection.object));
+        self.pane.row_style(0, theme::text().bg(theme::BAR));
+        let mut end = columns - 1;
+        let harm =
+            self.display.totals.iter().rev().filter(|(_, severity)| *severity != Severity::Good);
+        for (text, severity) in harm.take(3) {
+            self.pane.put_left_of(end, 0, text, style(*severity));
+            end -= width(text) + 2;
+        }
+        let title = self.display.title.clone()
+            + &detail.as_ref().map(LiveDetail::title_suffix).unwrap_or_default();
+        self.pane.put_within(1, 0, end - 1, &title, theme::strong());
+
+        let (severity, caption) =
+            self.display.notice.clone().unwrap_or_else(|| self.caption(&table));
+        self.pane.put_wrapped(
+            1,
+            top,
+            CAPTION_ROWS,
+            &caption,
+            style(severity).add_modifier(Modifier::BOLD),
+        );
+        let body = top + CAPTION_ROWS;
+        let pane = &mut self.pane.part(0, body, columns, timeline - body);
+        match detail {
+            Some(detail) => detail.draw(pane),
+            None => draw_table(&table, pane),
+        }
+        if self.display.menu.is_some() {
+            return self.menu_bar(timeline);
+        }
+        let time = screen.playground.cursor.now.to_string();
+        self.pane.put(1, timeline, &time, theme::strong());
+        self.pane.put_left_of(columns - 1, timeline, &self.display.playback, theme::leader());
+        self.timeline(
+            timeline,
+            (TIME_WIDTH, columns - 3 - width(&self.display.playback).max(TIME_WIDTH)),
+        );
+    }
+
+    /// Returns the caption of the step at the cursor or of a recent one, followed by the state of the
+    /// partitions.
+    fn caption(&self, table: &Table<'_>) -> (Severity, String) {
+        let playground = &self.screen.playground;
+        let latest = playground
+            .past_steps()
+            .find(|(step, _)| !step.kind.is_traffic() && step.kind != StepKind::Summary);
+        let recent = latest.filter(|(step, _)| playground.now().since(step.at) <= CAPTION_TIME);
+        let text = match (recent, &self.display.captions.first()) {
+            (Some((_, caption)), _) => {
+                let longer = table.trouble_sentence().map(|trouble| format!("{caption} {trouble}"));
+                let fits = |text: &String| {
+                    rows(wrapped(text, self.pane.width() - 2).len()) <= CAPTION_ROWS
+                };
+                longer.filter(fits).unwrap_or_else(|| caption.to_owned())
+            }
+            (None, Some(invitation)) if playground.past_steps().next().is_none() => {
+                invitation.text.clone()
+            }
+            (None, _) => table.summary(),
+        };
+        let is_loss = recent.is_some_and(|(step, _)| step.kind == StepKind::Loss);
+        (if is_loss { Severity::Bad } else { Severity::Plain }, text)
+    }
+
+    fn stage_frame(&mut self, top: i32) {
+        let (columns, height) = (self.pane.width(), self.pane.height());
+        self.title();
         let caption_rows = 2 + i32::from(height >= 30);
         let rule = height - 5 - caption_rows;
         self.stage(top, rule - top);
         self.totals(rule);
-        self.timeline(height - 3);
+        self.timeline(height - 3, (0, columns - 1));
         // A notice takes the row of the latest action, so that the caption that it refers to stays
         // readable.
         let action = self.display.action.clone().filter(|_| self.display.notice.is_none());
@@ -136,18 +237,12 @@ impl Painter<'_> {
             );
         }
         self.menu_bar(height - 2);
-        self.keys(height - 1);
-        self.windows();
     }
 
     fn title(&mut self) {
         self.pane.row_style(0, theme::text().bg(theme::BAR));
         let scenario = self.screen.playground.cluster_state().plan.map(|plan| &plan.scenario);
-        let end = if scenario.is_some() {
-            title::draw_tabs(ViewKind::Flow, false, &mut self.pane)
-        } else {
-            self.pane.width()
-        };
+        let end = title::draw_tabs(ViewKind::Flow, false, &mut self.pane);
         let note = scenario.map(|scenario| title::differences(scenario)).unwrap_or_default();
         let x = self.pane.put_within(
             1,
@@ -208,27 +303,34 @@ impl Painter<'_> {
         }
     }
 
-    fn timeline(&mut self, y: i32) {
-        let (last, [start, now, end]) = (self.pane.width() - 1, self.display.times);
+    /// Draws the timeline from the column `first` to the column `last`.
+    fn timeline(&mut self, y: i32, (first, last): (i32, i32)) {
+        let [start, now, end] = self.display.times;
+        let snapshots = self.screen.playground.flow().coarseness().snapshots_until;
+        // The line must not change while the view is paused.
+        let snapshots = snapshots.filter(|_| self.display.is_playing).map(|until| until.0 / 1_000);
         // The timeline covers at least ten seconds, so that the cursor visibly moves at the start
         // of a session.
-        let (span, columns) =
-            (end.saturating_sub(start).max(10_000), u64::try_from(last).unwrap_or(1));
+        let (span, columns) = (
+            end.saturating_sub(start).max(10_000),
+            u64::try_from(last - first).unwrap_or(1).max(1),
+        );
         let column = |ms: u64| {
-            i32::try_from(ms.saturating_sub(start).min(span) * columns / span).unwrap_or(0)
+            first + i32::try_from(ms.saturating_sub(start).min(span) * columns / span).unwrap_or(0)
         };
-        for x in 0..=last {
+        for x in first..=last {
             let is_past = x <= column(now);
+            let past = if snapshots.is_some_and(|until| x < column(until)) { '─' } else { '━' };
             self.pane.glyph(
                 x,
                 y,
-                if is_past { '━' } else { '╌' },
+                if is_past { past } else { '╌' },
                 if is_past { theme::dim() } else { theme::faint() },
             );
             self.button(
                 (x, y),
                 1,
-                Message::Seek(start + u64::try_from(x).unwrap_or(0) * span / columns),
+                Message::Seek(start + u64::try_from(x - first).unwrap_or(0) * span / columns),
             );
         }
         for marker in &self.display.signs {
@@ -324,8 +426,23 @@ impl Painter<'_> {
             self.screen.playground.session().is_some(),
         );
         let if_simulated = |label| if is_simulated { label } else { "" };
+        if self.screen.asks_filter {
+            let x = self.pane.put(1, y, "filter: ", theme::dim());
+            let x = self.pane.put(
+                x,
+                y,
+                &format!("{}█", one_line(self.screen.input.as_str())),
+                theme::strong(),
+            );
+            self.pane.put(x + 3, y, FILTER_EXAMPLES, theme::faint());
+            return;
+        }
+        let picture = picture(self.screen);
+        let is_past = !is_simulated && !self.display.is_playing;
+        let has_actions =
+            if is_simulated { self.screen.selection.object.is_some() } else { !is_past };
         let keys = match () {
-            () if self.screen.help != ScreenOverlay::None => vec![("any key", "close")],
+            () if self.screen.help.is_some() => vec![("?", "next page"), ("Esc", "close")],
             () if self.display.asks_key.is_some() => vec![("Enter", "send"), ("Esc", "cancel")],
             () if self.display.menu.is_some() => {
                 vec![
@@ -336,6 +453,26 @@ impl Painter<'_> {
                 ]
             }
             () if !self.display.why.is_empty() => vec![("←→", "step"), ("Esc", "close")],
+            () if picture != Picture::Flow => {
+                let if_table = |label| if picture == Picture::Cluster { label } else { "" };
+                vec![
+                    ("End", if is_past { "live" } else { "" }),
+                    ("↑↓", "select"),
+                    ("Enter", if picture == Picture::Record { "" } else { "open" }),
+                    ("Esc", if picture == Picture::Cluster { "" } else { "back" }),
+                    ("f", if has_actions { if_table("actions") } else { "" }),
+                    ("Space", if is_past { "" } else { play }),
+                    ("p t c b", if_simulated("menus")),
+                    ("{}", if is_simulated { "" } else { "faults" }),
+                    ("w", "why"),
+                    ("←→", "step"),
+                    ("/", if_table("filter")),
+                    ("z", if_table("sort")),
+                    ("Tab", if_table("stage")),
+                    ("?", "help"),
+                    ("q", "quit"),
+                ]
+            }
             () => vec![
                 ("s", if_simulated("send")),
                 ("+ -", if_simulated(subject)),
@@ -349,7 +486,7 @@ impl Painter<'_> {
             ],
         };
         let mut keys: Vec<_> = keys.into_iter().filter(|(_, label)| !label.is_empty()).collect();
-        while keys.len() > 6
+        while (keys.len() > 6 && picture == Picture::Flow)
             || keys.len() > 3
                 && keys.iter().map(|(key, label)| width(key) + width(label) + 3).sum::<i32>()
                     > self.pane.width()
@@ -358,8 +495,17 @@ impl Painter<'_> {
         }
         let mut x = 1;
         for (key, label) in keys {
+            let start = x;
             x = self.pane.put(x, y, key, theme::leader()) + 1;
             x = self.pane.put(x, y, label, theme::dim()) + 2;
+            let is_named = |own: &&Binding| {
+                own.context == KeyContext::Screen && own.name.split(' ').next() == Some(key)
+            };
+            if let Some(binding) =
+                BINDINGS.iter().find(is_named).filter(|_| self.pane.collects_targets())
+            {
+                self.pane.target(start, y, x - start - 2, 1, ClickTarget::Key((binding.action)()));
+            }
         }
     }
 
@@ -390,10 +536,7 @@ impl Painter<'_> {
             self.pane.put(
                 2,
                 y,
-                &format!(
-                    "Key: {}█",
-                    tribunal_core::event::keys::one_line(self.screen.input.as_str())
-                ),
+                &format!("Key: {}█", one_line(self.screen.input.as_str())),
                 theme::text(),
             );
         } else if let Some(menu) = self.display.menu.take() {

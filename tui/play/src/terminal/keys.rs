@@ -2,6 +2,7 @@
 
 use tribunal_core::ids::ProcessId;
 use tribunal_screen::flow::diagram::ObjectId;
+use tribunal_screen::internal::{HelpPage, LiveDetail};
 use tribunal_screen::screen::command::{ClusterCommand, Command};
 use tribunal_screen::screen::keys::{self, KeyCode, PressedKey};
 use tribunal_screen::screen::model::ScreenOverlay;
@@ -16,7 +17,7 @@ use crate::playground::Message;
 /// uses too.
 pub const KEYS: [(&str, &str); 15] = [
     ("↑ ↓", "select an object"),
-    ("Enter", "list the actions for the selected object"),
+    ("Enter", "open the selected object, or list its actions"),
     ("Esc", "go back"),
     ("p t c b f g o", "open a menu, in which a digit chooses a row"),
     ("s T", "send a record; start or stop a steady load"),
@@ -24,7 +25,7 @@ pub const KEYS: [(&str, &str); 15] = [
     ("Space", "pause or play"),
     ("← →", "go to the previous or the next step"),
     ("< >", "play slower or faster"),
-    ("Tab", "arrange the diagram by topic, by broker or by quorum"),
+    ("Tab", "change between the stage and the table"),
     ("1 2 3 4", "choose a view"),
     ("u", "undo the last action"),
     ("w", "explain why the last step happened"),
@@ -47,11 +48,8 @@ pub(super) fn shortcut_key(menu: &MenuId) -> char {
 
 pub(super) fn press(screen: &mut PlayScreen, key: PressedKey) {
     let is_quit = matches!(key, PressedKey::Char('q') | PressedKey::Control('c'));
-    let help = std::mem::take(&mut screen.help);
-    if help != ScreenOverlay::None && !is_quit {
-        if help == ScreenOverlay::Help && key == PressedKey::Char('?') {
-            screen.help = ScreenOverlay::Shapes;
-        }
+    if let Some(page) = screen.help.take().filter(|_| !is_quit) {
+        screen.help = page.next().filter(|_| key == PressedKey::Char('?'));
         return;
     }
     let menu = screen.playground.menu.as_ref().and_then(|id| screen.playground.menu(id));
@@ -60,7 +58,14 @@ pub(super) fn press(screen: &mut PlayScreen, key: PressedKey) {
             Some(Message::Discard)
         }
         (PressedKey::Control('c'), ..) => Some(Message::Quit),
-        (_, Some(producer), _) => handle_prompt_key(screen, key, producer),
+        _ if screen.asks_filter => {
+            let message = handle_prompt_key(screen, key, Message::Filter);
+            screen.asks_filter = message.is_none();
+            message
+        }
+        (_, Some(producer), _) => {
+            handle_prompt_key(screen, key, |key| Message::Act(Action::Send { producer, key }))
+        }
         (_, _, Some(menu)) => handle_menu_key(screen, key, &menu),
         _ => handle_diagram_key(screen, key),
     };
@@ -70,14 +75,12 @@ pub(super) fn press(screen: &mut PlayScreen, key: PressedKey) {
 fn handle_prompt_key(
     screen: &mut PlayScreen,
     key: PressedKey,
-    producer: String,
+    submit: impl FnOnce(String) -> Message,
 ) -> Option<Message> {
     match key {
         PressedKey::Char(ch) if screen.input.len() < 200 => screen.input.push(ch),
         PressedKey::Code(KeyCode::Backspace) => _ = screen.input.pop(),
-        PressedKey::Code(KeyCode::Enter) => {
-            return Some(Message::Act(Action::Send { producer, key: screen.input.clone() }));
-        }
+        PressedKey::Code(KeyCode::Enter) => return Some(submit(screen.input.clone())),
         PressedKey::Code(KeyCode::Esc) => return Some(Message::Close),
         _ => {}
     }
@@ -159,7 +162,11 @@ pub(super) fn selected_menus(screen: &PlayScreen) -> (MenuId, MenuId) {
         MenuId::Applications
     };
     let Some(selected) = screen.selection.object else { return (clients.clone(), clients) };
-    let ObjectId::Process(process) = selected else { return (MenuId::Topic, MenuId::Topic) };
+    let process = match selected {
+        ObjectId::Process(process) => process,
+        ObjectId::Partition(_) => return (MenuId::Topic, MenuId::Topic),
+        _ => return (clients.clone(), clients),
+    };
     let kind = match process {
         ProcessId::Client(_)
             if screen.playground.cluster_state().producers().any(|it| it.process == process) =>
@@ -170,6 +177,19 @@ pub(super) fn selected_menus(screen: &PlayScreen) -> (MenuId, MenuId) {
         _ => MenuId::Brokers,
     };
     (screen.playground.menu_of(process).map_or_else(|| kind.clone(), |(_, menu)| menu), kind)
+}
+
+/// Returns the actions of the selection. Those of a row in the table are the actions of its leader.
+fn selected_actions(screen: &PlayScreen) -> Option<MenuId> {
+    let process = match screen.selection.object.filter(|_| screen.playground.picture.is_table)? {
+        ObjectId::Process(process) => process,
+        ObjectId::Partition(id) => {
+            let facts = screen.playground.cursor.view.partition(id)?.committed.as_ref()?;
+            ProcessId::Broker(facts.leader.or(facts.replicas.first().copied())?)
+        }
+        _ => return Some(selected_menus(screen).0),
+    };
+    Some(screen.playground.menu_of(process)?.1)
 }
 
 /// Returns the playground's equivalent of a key's action, if it has one.
@@ -192,9 +212,13 @@ fn translate(screen: &PlayScreen, message: &ScreenMessage) -> Option<Message> {
         ScreenMessage::Command(Command::Change(ClusterCommand::Clients)) => {
             open(MenuId::Consumers).or_else(|| open(MenuId::Applications))?
         }
-        ScreenMessage::Undo => Message::Undo,
+        ScreenMessage::VerdictBack => Message::Problem { is_next: false },
+        ScreenMessage::VerdictForward => Message::Problem { is_next: true },
         ScreenMessage::Save => Message::Save,
+        ScreenMessage::TryFault if let Some(menu) = selected_actions(screen) => Message::Open(menu),
+        ScreenMessage::TryFault if !is_simulated => Message::Open(MenuId::Brokers),
         _ if !is_simulated => return None,
+        ScreenMessage::Undo => Message::Undo,
         ScreenMessage::Slower => Message::Slower,
         ScreenMessage::Faster => Message::Faster,
         ScreenMessage::Playground => open(MenuId::Producers)?,
@@ -214,30 +238,42 @@ fn translate(screen: &PlayScreen, message: &ScreenMessage) -> Option<Message> {
     })
 }
 
-/// Returns whether an action needs the recording of the session.
-fn needs_recording(message: &ScreenMessage) -> bool {
-    matches!(
-        message,
-        ScreenMessage::NextView
-            | ScreenMessage::Show(
-                ViewKind::Logs | ViewKind::Messages | ViewKind::Groups | ViewKind::Story
-            )
-    )
-}
-
 pub(super) fn is_available(screen: &PlayScreen, message: &ScreenMessage) -> bool {
     let is_local = matches!(
         message,
         ScreenMessage::SelectNext
             | ScreenMessage::SelectPrevious
             | ScreenMessage::NextPane
+            | ScreenMessage::PreviousPane
+            | ScreenMessage::NextView
+            | ScreenMessage::AskText
+            | ScreenMessage::Zoom
+            | ScreenMessage::ScrollLeft
+            | ScreenMessage::ScrollRight
             | ScreenMessage::Help
             | ScreenMessage::Command(Command::Inspect)
     );
-    let is_view = needs_recording(message) || *message == ScreenMessage::Show(ViewKind::Flow);
-    is_local
-        || translate(screen, message).is_some()
-        || (is_view && screen.playground.session().is_some())
+    let is_view = matches!(message, ScreenMessage::Show(view) if *view != ViewKind::Futures);
+    is_local || is_view || translate(screen, message).is_some()
+}
+
+fn show(screen: &mut PlayScreen, view: ViewKind) -> Option<Message> {
+    screen.detail = None;
+    let is_partition = |object: &ObjectId| matches!(object, ObjectId::Partition(_));
+    match view {
+        ViewKind::Flow | ViewKind::Cluster => {
+            screen.selection.object.take_if(|object| matches!(object, ObjectId::Group(_)));
+            return Some(Message::Table(view == ViewKind::Cluster));
+        }
+        ViewKind::Logs => {
+            let first = || screen.playground.flow_options().selected.map(ObjectId::Partition);
+            screen.open_detail(screen.selection.object.filter(is_partition).or_else(first)?);
+        }
+        ViewKind::Groups => screen.open_detail(screen.playground.table(None).first_group()?),
+        ViewKind::Messages | ViewKind::Story => screen.open_recording(&ScreenMessage::Show(view)),
+        ViewKind::Futures => {}
+    }
+    None
 }
 
 /// Performs the action of a key or a click. Returns the message for the playground, unless the
@@ -245,26 +281,64 @@ pub(super) fn is_available(screen: &PlayScreen, message: &ScreenMessage) -> bool
 pub(super) fn execute(screen: &mut PlayScreen, message: &ScreenMessage) -> Option<Message> {
     let (playground, options) = (&screen.playground, screen.playground.flow_options());
     let run = playground.flow().snapshot(&playground.cursor.view, playground.cursor.step);
+    let is_table = playground.picture.is_table;
+    let table = || playground.table(screen.selection.object);
     match message {
+        ScreenMessage::Close if playground.shows_explanation => return Some(Message::Close),
+        _ if screen.detail.is_some() && LiveDetail::handles(message) => {
+            screen.update_detail(message.clone());
+        }
+        ScreenMessage::SelectNext | ScreenMessage::SelectPrevious if is_table => {
+            screen.selection.object = table().neighbor(*message == ScreenMessage::SelectNext);
+        }
         ScreenMessage::SelectNext | ScreenMessage::SelectPrevious => {
             run.select(&options, &mut screen.selection, *message == ScreenMessage::SelectNext);
         }
-        ScreenMessage::NextPane => run.rearrange(&options, &mut screen.selection),
+        ScreenMessage::ScrollLeft | ScreenMessage::ScrollRight if is_table => {
+            screen.selection.object = table().distant_row(*message == ScreenMessage::ScrollRight);
+        }
+        ScreenMessage::Zoom if is_table => screen.playground.picture.table.next_order(),
+        ScreenMessage::Command(Command::Sort(order)) => {
+            screen.playground.picture.table.order = *order;
+        }
+        ScreenMessage::AskText if is_table => screen.asks_filter = screen.detail.is_none(),
+        ScreenMessage::NextPane => {
+            return show(screen, if is_table { ViewKind::Flow } else { ViewKind::Cluster });
+        }
+        ScreenMessage::PreviousPane => run.rearrange(&options, &mut screen.selection),
+        ScreenMessage::Show(view) => return show(screen, *view),
+        ScreenMessage::NextView => {
+            let current = screen.detail.as_ref().map(|detail| detail.picture().kind());
+            return show(screen, current.unwrap_or_default().next());
+        }
+        ScreenMessage::Open
+            if let Some(object @ (ObjectId::Partition(_) | ObjectId::Group(_))) =
+                screen.selection.object =>
+        {
+            screen.open_detail(object);
+        }
+        ScreenMessage::Open if is_table && screen.selection.object.is_none() => {
+            screen.selection.object = table().neighbor(true);
+        }
         ScreenMessage::Command(Command::Select(object)) => {
             let was_selected = screen.selection.object.replace(*object) == Some(*object);
-            return was_selected.then(|| Message::Open(selected_menus(screen).0));
+            return was_selected.then(|| execute(screen, &ScreenMessage::Open))?;
+        }
+        ScreenMessage::Why if !playground.shows_explanation => {
+            return (!screen.open_diagnosis()).then_some(Message::Why);
         }
         ScreenMessage::Command(Command::Inspect) => {
             screen.shows_inspector = !screen.shows_inspector;
         }
-        ScreenMessage::Help => screen.help = ScreenOverlay::Help,
-        ScreenMessage::Close if playground.shows_explanation => return Some(Message::Close),
+        ScreenMessage::Help => screen.help = Some(HelpPage::Essentials),
+        ScreenMessage::Close if is_table && !playground.picture.table.filter.is_empty() => {
+            return Some(Message::Filter(String::new()));
+        }
         ScreenMessage::Close if screen.shows_inspector => screen.shows_inspector = false,
         ScreenMessage::Close if screen.selection.object.is_some() => screen.selection.object = None,
         ScreenMessage::Close if screen.has_parent && playground.notice.is_none() => {
             return Some(Message::Quit);
         }
-        _ if needs_recording(message) => screen.open_view(message),
         _ => return translate(screen, message),
     }
     None

@@ -1,9 +1,11 @@
 //! The playground in a terminal.
 
+mod details;
 mod draw;
 mod keys;
 
 use std::io::{self, stdout};
+use std::path::Path;
 
 use crossterm::event::{self, Event, MouseEventKind};
 use ratatui_core::buffer::Buffer;
@@ -14,21 +16,17 @@ use tribunal_console::problem::Problem;
 use tribunal_console::remote::Remote;
 use tribunal_console::shutdown::Draft;
 use tribunal_screen::flow::diagram::Selection;
+use tribunal_screen::internal::{HelpPage, LiveDetail};
 use tribunal_screen::panes::targets::{ClickTarget, Targets};
 use tribunal_screen::screen::command::Command;
 use tribunal_screen::screen::keys::PressedKey;
-use tribunal_screen::screen::model::ScreenOverlay;
 use tribunal_screen::screen::terminal::{FRAME, key, present, with_raw_terminal};
-use tribunal_screen::screen::{self, Appearance, Model, ScreenMessage, ViewKind};
+use tribunal_screen::screen::{self, Appearance, Model, ScreenMessage};
 
 use crate::display::Severity;
 use crate::menu::MenuId;
 use crate::playground::{Effect, Message, Playground, Source};
 pub use keys::KEYS;
-
-/// The number of events up to which a session is recorded for the other views, which takes a few
-/// seconds at most.
-const RECORDED_EVENTS_MAX: u64 = 500_000;
 
 /// The playground together with the state that only a terminal needs.
 pub struct PlayScreen {
@@ -41,12 +39,16 @@ pub struct PlayScreen {
     parents: Vec<(MenuId, usize)>,
     input: String,
     /// The open page of the help.
-    help: ScreenOverlay,
+    help: Option<HelpPage>,
+    /// Whether `input` is the table's filter.
+    asks_filter: bool,
     selection: Selection,
     shows_inspector: bool,
     /// Whether `Esc` has a screen to return to.
     has_parent: bool,
-    /// The recording of the session, while the user looks at a view other than Flow.
+    /// The partition, record or group that the user has opened.
+    detail: Option<LiveDetail>,
+    /// The recording of the session, while the user looks at a view that needs every event.
     recorded: Option<Box<Model>>,
 }
 
@@ -61,10 +63,12 @@ impl PlayScreen {
             row: 0,
             parents: Vec::new(),
             input: String::new(),
-            help: ScreenOverlay::None,
+            help: None,
+            asks_filter: false,
             selection: Selection::default(),
             shows_inspector: false,
             has_parent: false,
+            detail: None,
             recorded: None,
         }
     }
@@ -93,52 +97,15 @@ impl PlayScreen {
             }
             message => message.into_iter().for_each(|message| screen::update(model, message)),
         }
-        self.leave_view();
-    }
-
-    /// Records the session, and shows that recording at the cursor.
-    fn open_view(&mut self, message: &ScreenMessage) {
-        let record = || {
-            let scenario = self
-                .playground
-                .session()
-                .ok_or("A served cluster has only the Flow view.")?
-                .to_saved_scenario()?;
-            let seed = scenario.seed;
-            screen::record::record(scenario, seed, RECORDED_EVENTS_MAX).map_err(|_| {
-                "This session is too long for that view. Save it, and open the file with `tribunal \
-                 watch`."
-                    .to_owned()
-            })
-        };
-        match record() {
-            Ok((recording, _)) => {
-                let mut model = Model::new(recording.with_command("Playground".to_owned()).into());
-                model.set_picture(ViewKind::Flow);
-                model.move_to(self.playground.cursor.step);
-                screen::update(&mut model, message.clone());
-                self.recorded = Some(Box::new(model));
-            }
-            Err(reason) => self.playground.notify(Severity::Bad, reason),
-        }
-    }
-
-    fn leave_view(&mut self) {
-        self.recorded.take_if(|model| model.shows == ViewKind::Flow || model.is_done);
-        if let Some(model) = &mut self.recorded
-            && model.effect.take().is_some()
-        {
-            model.notice =
-                Some("save the session, and open the file with `tribunal watch`".to_owned());
-        }
+        self.leave_recording();
     }
 
     pub fn click(&mut self, area: Rect, at: Position) {
         if let Some(model) = &mut self.recorded {
             screen::click(model, area, at);
-            return self.leave_view();
+            return self.leave_recording();
         }
-        if std::mem::take(&mut self.help) != ScreenOverlay::None {
+        if self.help.take().is_some() {
             return;
         }
         let targets = Targets::default();
@@ -150,6 +117,10 @@ impl PlayScreen {
         let message = match (button, targets.at(at).filter(|_| self.playground.menu.is_none())) {
             (Some((_, message)), _) => Some(message),
             (None, Some(ClickTarget::Key(message))) => keys::execute(self, &message),
+            (None, Some(ClickTarget::Record(_, offset, _))) => {
+                self.detail.iter_mut().for_each(|detail| detail.open_record(offset));
+                None
+            }
             (None, Some(ClickTarget::Step(step))) => self
                 .playground
                 .past_steps()
@@ -187,6 +158,20 @@ impl PlayScreen {
 
     /// Saves the session in the current directory. Returns a message for the user.
     fn save(&mut self) -> Result<String, String> {
+        if let Source::Served(served) = &self.playground.source {
+            let names = (1..).map(|number| format!("session-{number}.trace"));
+            let file = names.take(1_000).find(|name| !Path::new(name).exists());
+            let file = file.ok_or("This directory has too many saved sessions.")?;
+            let part = match served.save(Path::new(&file))? {
+                true => "",
+                false => {
+                    " The file has only the beginning of the session, which is too long for a trace."
+                }
+            };
+            return Ok(format!(
+                "Saved as {file}. Use `tribunal watch {file}` or `tribunal check {file}`.{part}"
+            ));
+        }
         let saved = self.playground.save()?;
         let file = tribunal_console::files::create("playground", &saved.text);
         let file = file.map_err(|error| format!("Cannot write playground.toml: {error}"))?;
@@ -208,20 +193,23 @@ impl PlayScreen {
         terminal.resize(terminal.size()?.into())?;
         let (mut last, mut saved) = (std::time::Instant::now(), None);
         let (draft, mut is_draft_stale) = (Draft::new("playground")?, true);
+        let mut is_frame_stale = true;
         loop {
             if std::mem::take(&mut is_draft_stale) {
                 let unsaved =
                     self.playground.session().filter(|_| self.playground.has_unsaved_actions());
                 draft.set(unsaved.and_then(|session| Some(session.to_saved_scenario().ok()?.text)));
             }
-            present(&mut terminal, appearance, |area| self.frame(area))?;
-            let needs_time = self.help == ScreenOverlay::None
-                && self.recorded.is_none()
-                && self.playground.is_running()
-                || self.playground.session().is_none();
+            if std::mem::take(&mut is_frame_stale) {
+                present(&mut terminal, appearance, |area| self.frame(area))?;
+            }
+            let needs_time =
+                self.help.is_none() && self.recorded.is_none() && self.playground.is_running()
+                    || self.playground.session().is_none();
             let mut has_input = !needs_time || event::poll(FRAME)?;
             while has_input {
                 let event = event::read()?;
+                is_frame_stale = true;
                 is_draft_stale |=
                     !matches!(event, Event::Mouse(it) if it.kind == MouseEventKind::Moved);
                 match event {
@@ -246,9 +234,15 @@ impl PlayScreen {
             }
             let elapsed = std::mem::replace(&mut last, std::time::Instant::now()).elapsed();
             if needs_time {
+                // A served cluster changes less often than frames are due, and not at all while its
+                // view is paused.
+                let state = |own: &Playground| (own.now(), own.notice.clone());
+                let before = state(&self.playground);
                 self.playground.update(Message::Passed(
                     u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),
                 ));
+                is_frame_stale |=
+                    self.playground.session().is_some() || before != state(&self.playground);
             }
             if matches!(&self.playground.source, Source::Served(served) if served.has_ended) {
                 return Ok(None);
@@ -289,6 +283,7 @@ pub fn continue_run(model: &Model, appearance: Appearance) -> String {
             has_parent: true,
             ..PlayScreen::new(playground)
         };
+        screen.playground.picture.is_table |= model.shows == screen::ViewKind::Cluster;
         if let Some(message) = model.pending.and_then(|command| {
             keys::execute(&mut screen, &ScreenMessage::Command(Command::Change(command)))
         }) {

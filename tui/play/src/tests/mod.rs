@@ -9,6 +9,7 @@ mod notices;
 mod records;
 mod screen;
 mod sequences;
+mod served;
 mod time;
 
 use tribunal_core::scenario::Scenario;

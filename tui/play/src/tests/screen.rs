@@ -37,13 +37,13 @@ fn frames_match_snapshots() {
 }
 
 #[test]
-fn stage_stays_on_the_partition_whose_leader_the_user_has_crashed() {
+fn stage_keeps_all_partitions_after_a_crash() {
     let mut screen = type_keys("");
     screen.playground.perform(crate::Action::Crash("b3".to_owned()));
     for _ in 0..8 {
         screen.playground.wait(2_000);
-        assert!(text(&screen).contains("orders-2"), "{}", text(&screen));
-        assert!(!text(&screen).contains("orders-0 "), "{}", text(&screen));
+        let frame = text(&screen);
+        assert!((0..3).all(|index| frame.contains(&format!("orders-{index} "))), "{frame}");
     }
 }
 
@@ -86,7 +86,7 @@ fn plus_and_minus_keys_add_and_remove_items_in_selected_column() {
 
 #[test]
 fn sends_typed_key_and_escape_closes_submenu() {
-    assert!(type_keys("p4q s+\n~").playground.narrative().contains("\"q s+\""));
+    assert!(type_keys("p2q s+\n~").playground.narrative().contains("\"q s+\""));
     assert_eq!(type_keys("b1\u{1b}").playground.menu, Some(MenuId::Brokers));
     assert_eq!(type_keys("b1\u{1b}\u{1b}").playground.menu, None);
 }
@@ -145,20 +145,23 @@ fn plus_adds_a_consumer_after_choosing_a_challenge() {
 #[test]
 fn number_keys_open_the_other_views_and_escape_returns() {
     assert!(
-        text(&type_keys("s~4")).contains("[Groups]")
+        text(&type_keys("s~4")).contains("Playground › group")
             && text(&type_keys("s~4")).contains("warehouse")
     );
     assert_eq!(text(&type_keys("s~2\u{1b}")), text(&type_keys("s~")));
 }
 
 #[test]
-fn lag_rises_only_when_a_record_is_written() {
+fn processed_record_is_not_committed_until_the_next_commit() {
     let mut screen = type_keys("s");
-    let lags = Vec::from_iter((0..30).map(|_| {
+    let frames = Vec::from_iter((0..30).map(|_| {
         screen.playground.wait(400);
-        text(&screen).split_once("lag ").and_then(|(_, rest)| rest.chars().next())
+        text(&screen)
     }));
-    assert!(lags.iter().rev().is_sorted() && lags.last() == Some(&Some('0')), "{lags:?}");
+    let labels = frames.iter().map(|frame| (frame.contains("1 to commit"), frame.contains("lag 0")));
+    let mut labels = Vec::from_iter(labels);
+    labels.dedup();
+    assert_eq!(labels, [(true, false), (false, true)], "{}", frames[0]);
 }
 
 #[test]

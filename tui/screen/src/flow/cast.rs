@@ -9,7 +9,7 @@ use tribunal_core::scenario::Reference;
 
 use tribunal_core::ids::{BrokerId, ProcessId, TopicPartition};
 use tribunal_core::scenario::FigureKind;
-use tribunal_core::sorted::{SortedMap, StableSort};
+use tribunal_core::sorted::{SortedMap, SortedSet, StableSort};
 
 use super::subject::{Subject, include};
 use super::{Flow, FlowStep, StepKind};
@@ -19,7 +19,7 @@ const STEPS_MAX: usize = 40;
 /// The number of partitions up to which each is drawn with its records.
 pub(super) const LOGS_MAX: usize = 3;
 const BANDS_MAX: usize = 12;
-const BROKERS_MAX: usize = 5;
+pub(super) const BROKERS_MAX: usize = 5;
 const PRODUCERS_MAX: usize = 3;
 const CONSUMERS_MAX: usize = 12;
 pub(super) const GROUPS_MAX: usize = 3;
@@ -39,7 +39,7 @@ pub(crate) struct Cast {
     pub subscribers: Vec<String>,
     pub has_controller: bool,
     pub has_coordinator: bool,
-    /// The arrangement of the whole cluster, if everyone is in the cast.
+    /// The arrangement of a small cluster, if everyone is in the cast.
     pub arrangement: Option<Arrangement>,
 }
 
@@ -119,25 +119,44 @@ impl Cast {
         cast
     }
 
-    /// Returns the cast of the whole cluster. `page` has the partitions that there is room for, and
-    /// `has_logs` says whether each of them can have its log.
+    /// Returns the replicas of one partition with their controller and their clients.
+    pub fn around(flow: &Flow, partition: Option<TopicPartition>) -> Self {
+        let participants = &flow.participants;
+        let row = partition.and_then(|id| participants.partition_row_index(id));
+        let uses = |rows: &SortedSet<usize>| row.is_some_and(|row| rows.contains(&row));
+        let producers = participants.producers.iter().filter(|own| uses(&own.partition_rows));
+        let subscribers = participants.subscribers.iter().filter(|own| uses(&own.partition_rows));
+        let subscribers = subscribers.take(GROUPS_MAX);
+        let members = subscribers.clone().flat_map(|subscriber| &subscriber.members);
+        Self {
+            figure: FigureKind::Replication,
+            logs: Logs::Replicas,
+            partitions: Vec::from_iter(partition),
+            producers: producers.map(|producer| producer.process).take(PRODUCERS_MAX).collect(),
+            consumers: members.copied().take(CONSUMERS_MAX).collect(),
+            subscribers: subscribers.map(|subscriber| subscriber.name.clone()).collect(),
+            has_controller: true,
+            ..Self::default()
+        }
+    }
+
+    /// Returns the cast of a small cluster, which has every process and the given partitions.
     pub fn everyone(
         flow: &Flow,
         arrangement: Arrangement,
-        (page, has_logs): (Vec<TopicPartition>, bool),
+        partitions: Vec<TopicPartition>,
     ) -> Self {
         let (figure, logs) = match arrangement {
             Arrangement::Brokers => (FigureKind::Replication, Logs::Replicas),
             Arrangement::Quorum => (FigureKind::Quorum, Logs::Single),
-            Arrangement::Topics if has_logs => (FigureKind::Commits, Logs::Several),
-            Arrangement::Topics => (FigureKind::Commits, Logs::Bands { has_log: true }),
+            Arrangement::Topics => (FigureKind::Commits, Logs::Several),
         };
         let participants = &flow.participants;
         let subscribers = || participants.subscribers.iter();
         Self {
             figure,
             logs,
-            partitions: page,
+            partitions,
             producers: participants.producers.iter().map(|it| it.process).collect(),
             consumers: subscribers().flat_map(|it| &it.members).copied().collect(),
             subscribers: subscribers().map(|it| it.name.clone()).collect(),
@@ -255,9 +274,7 @@ impl Casting<'_> {
             |process: &ProcessId| named.iter().position(|it| it == process).unwrap_or(usize::MAX);
         let rows = cast.partitions.iter().filter_map(|id| participants.partition_row_index(*id));
         let rows = Vec::from_iter(rows);
-        let is_drawn = |own: &tribunal_core::sorted::SortedSet<usize>| {
-            rows.iter().any(|row| own.contains(row))
-        };
+        let is_drawn = |own: &SortedSet<usize>| rows.iter().any(|row| own.contains(row));
         let has_logs = cast.logs != Logs::None;
         // Among random faults, only the clients that a caption names belong to the incident.
         let is_open = has_logs && !self.flow.is_random();

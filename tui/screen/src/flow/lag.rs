@@ -1,12 +1,13 @@
 //! Computes consumer lag.
 //!
-//! For a consumer group, this is the lag that `kafka-consumer-groups.sh` reports, and it is
-//! measured from the group's start position until the first commit. For any other consumer, the lag
-//! is measured from its position. The lag of a share group is the number of offsets from its start
+//! For a consumer group, this is the lag that `kafka-consumer-groups.sh` reports. Until the first
+//! commit, the group's start position stands for the committed offset. For any other consumer, the
+//! lag is measured from its position. The lag of a share group is the number of offsets from its start
 //! offset that are neither acknowledged nor archived.
 
 use tribunal_core::ids::Step;
 use tribunal_core::trace::View;
+use tribunal_core::trace::internal::end_offset;
 use tribunal_core::trace::view::PartitionView;
 
 use super::history::{ConsumerProgress, History};
@@ -101,8 +102,6 @@ fn consumer_lag(
             })
             .copied()
     };
-    partition
-        .committed_end()
-        .0
-        .saturating_sub(committed.or_else(position).unwrap_or_else(|| partition.start()).0)
+    let from = committed.or_else(position).unwrap_or_else(|| partition.start());
+    end_offset(partition).0.saturating_sub(from.0)
 }

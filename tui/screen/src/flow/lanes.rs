@@ -4,14 +4,13 @@
 //! The shown steps are equally far apart on the axis, so that a brief rebalance is as visible as a
 //! long outage.
 
-use tribunal_core::event::{
-    ClientFact, ControllerFact, CrashKind, Event, Fact, FaultFact, WorldFact,
-};
+use tribunal_core::event::{ControllerFact, CrashKind, Event, Fact, FaultFact, WorldFact};
 use tribunal_core::ids::{ProcessId, Step, TopicPartition};
 use tribunal_core::internal::WaitPeriod;
 use tribunal_core::scenario::FigureKind;
 use tribunal_core::sorted::SortedSet;
 use tribunal_core::time::Instant;
+use tribunal_core::trace::View;
 
 use super::cast::Cast;
 use super::diagram::Label;
@@ -74,25 +73,20 @@ impl Flow {
         u64::try_from((index as u128 * u128::from(AXIS_END) + part) / intervals).unwrap_or(AXIS_END)
     }
 
+    pub(crate) fn time_position(&self, events: &[Event], at: Instant) -> u64 {
+        let latest = events.get(events.partition_point(|event| event.at <= at).saturating_sub(1));
+        self.axis_position(latest.map_or(Step(0), |event| event.step), at)
+    }
+
     fn position(&self, event: &Event) -> u64 {
         self.axis_position(event.step, event.at)
     }
 
     /// Returns the lanes of the whole run that show a change, starting with the most important one.
-    pub(super) fn lanes(&self, events: &[Event], cast: &Cast) -> Vec<Lane> {
-        let is_change = |it: &&Event| {
-            matches!(
-                it.fact,
-                Fact::World(_)
-                    | Fact::Fault(_)
-                    | Fact::Controller(_)
-                    | Fact::Client(
-                        ClientFact::PartitionsAssigned { .. }
-                            | ClientFact::PartitionsRevoked { .. }
-                            | ClientFact::PartitionsLost { .. }
-                    )
-            )
-        };
+    /// `end` is the state of the cluster at the last shown step.
+    pub(super) fn lanes(&self, events: &[Event], end: &View, cast: &Cast) -> Vec<Lane> {
+        let is_change =
+            |it: &&Event| matches!(it.fact, Fact::World(_) | Fact::Fault(_) | Fact::Controller(_));
         let last = self.axis.last().map_or(Step(0), |(step, _)| *step);
         let changes =
             Vec::from_iter(events.iter().take_while(|it| it.step <= last).filter(is_change));
@@ -103,7 +97,7 @@ impl Flow {
         lanes.extend(cast.partitions.first().map(|id| self.leader_lane(&changes, *id)));
         if cast.figure != FigureKind::Ownership {
             let owned = cast.partitions.iter().take(OWNER_LANES_MAX);
-            lanes.extend(owned.map(|id| self.owner_lane(&changes, *id, cast)));
+            lanes.extend(owned.map(|id| self.owner_lane(events, end, *id, cast)));
         }
         lanes.retain(|lane| lane.spans.len() > 1);
         lanes.insert(lanes.len().min(1), self.fault_lane(&changes));
@@ -166,7 +160,7 @@ impl Flow {
         lane
     }
 
-    fn owner_lane(&self, changes: &[&Event], id: TopicPartition, cast: &Cast) -> Lane {
+    fn owner_lane(&self, events: &[Event], end: &View, id: TopicPartition, cast: &Cast) -> Lane {
         let name = if cast.partitions.len() > 1 {
             format!("owner #{}", id.partition)
         } else {
@@ -177,30 +171,21 @@ impl Flow {
             self.participants.subscribers.iter().find(|it| it.name == *name && it.group().is_some())
         });
         let Some(group) = groups.next() else { return lane };
-        let mut owner = None;
-        for event in changes.iter().filter(|it| group.members.contains(&it.process)) {
-            match &event.fact {
-                Fact::Client(ClientFact::PartitionsAssigned { partitions, .. })
-                    if partitions.contains(&id) =>
-                {
-                    owner = Some(event.process);
-                }
-                Fact::Client(
-                    ClientFact::PartitionsRevoked { partitions, .. }
-                    | ClientFact::PartitionsLost { partitions, .. },
-                ) if partitions.contains(&id) && owner == Some(event.process) => owner = None,
-                Fact::World(fact) if fact.is_end_of_process() && owner == Some(event.process) => {
-                    owner = None;
-                }
-                _ => continue,
-            }
-            let state = match group.members.iter().enumerate().find(|(_, it)| Some(**it) == owner) {
+        let owned = group.group().and_then(|name| end.group(name)?.owned(id));
+        let periods = owned.map_or(&[][..], |owned| &owned.holdings);
+        let bounds = periods.iter().flat_map(|period| [Some(period.from), period.end]).flatten();
+        for at in SortedSet::from_iter(bounds) {
+            let mut current =
+                periods.iter().filter(|period| period.overlaps(at, Instant(at.0 + 1)));
+            let owner = current.next_back().map(|period| period.process);
+            let state = match group.members.iter().enumerate().find(|(_, own)| Some(**own) == owner)
+            {
                 Some((index, member)) => {
                     (Label::new(self.names.process(*member), Tone::Plain), color(index))
                 }
                 None => (Label::new("no owner", Tone::Bad).or("none"), None),
             };
-            lane.change(self.position(event), Some(state));
+            lane.change(self.time_position(events, at), Some(state));
         }
         lane
     }
@@ -246,13 +231,18 @@ impl Flow {
         Some(label.or(format!("✗{name}")))
     }
 
-    fn scope_label(&self, scope: &FaultScope) -> Option<Label> {
+    pub(super) fn scope_label(&self, scope: &FaultScope) -> Option<Label> {
         let effects =
             [(&scope.cut, "cut off"), (&scope.lossy, "packet loss"), (&scope.slow, "slow link")];
         let (process, effect) = match effects.into_iter().find(|(links, _)| !links.is_empty()) {
             Some((links, effect)) => {
                 let ends = || links.iter().flat_map(|(from, to)| [*from, *to]);
-                (ends().max_by_key(|end| ends().filter(|it| it == end).count())?, effect)
+                let busiest = ends().max_by_key(|end| ends().filter(|it| it == end).count())?;
+                let is_alone = links.iter().all(|(from, to)| [from, to].contains(&&busiest));
+                if !is_alone && !scope.cut.is_empty() {
+                    return Some(Label::new("network partition", Tone::Bad).or("split"));
+                }
+                (busiest, effect)
             }
             None => (scope.disk?.0, "disk fault"),
         };
@@ -261,10 +251,7 @@ impl Flow {
     }
 
     fn wait_lane(&self, events: &[Event]) -> Lane {
-        let position = |at: Instant| {
-            let latest = events.get(events.partition_point(|it| it.at <= at).saturating_sub(1));
-            self.axis_position(latest.map_or(Step(0), |it| it.step), at)
-        };
+        let position = |at: Instant| self.time_position(events, at);
         let span = |WaitPeriod { from, to, reason, brief, .. }: &WaitPeriod| {
             let label = Label::new(reason, Tone::Leader).or(brief.as_ref().unwrap_or(reason));
             Span::new((position(*from), position(*to)), label, None)

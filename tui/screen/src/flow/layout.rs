@@ -91,6 +91,7 @@ pub(crate) fn lay_out(diagram: &Diagram, options: &FlowOptions) -> Layout {
             ObjectId::Partition(partition) => {
                 targets.push(Target::Partition { partition, at, width });
             }
+            ObjectId::Group(_) => {}
             ObjectId::Process(process) => {
                 let is_running = !matches!(process, ProcessId::Client(_))
                     && diagram.servers.iter().any(|it| it.process == Some(process) && !it.is_down);

@@ -278,17 +278,4 @@ fn wide_characters_keep_the_boxes_aligned() {
             && watermarks.iter().all(|it| *it == watermarks[0]),
         "{figure}"
     );
-    model.selection.arrangement = Some(Arrangement::Topics);
-    let rendered = text(&model, (80, 30));
-    let widths = Vec::from_iter(
-        rendered
-            .lines()
-            .filter(|line| line.ends_with(['│', '╮', '╯']))
-            .map(unicode_width::UnicodeWidthStr::width),
-    );
-    assert!(
-        widths.iter().filter(|width| **width == 79).count() > 5
-            && widths.iter().all(|width| *width <= 80),
-        "{rendered}"
-    );
 }

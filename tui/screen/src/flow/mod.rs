@@ -1,4 +1,4 @@
-//! The Flow view, which shows each step of a run on one stage.
+//! The two pictures of a run's steps: the stage for a few records, and the table for a cluster.
 //!
 //! [`Flow::new`] indexes a run. It lists the participants (`participants`), notes what happened to
 //! each record and process (`history`), chooses the steps that are worth showing (`steps`,
@@ -7,8 +7,8 @@
 //! without coordinates, which `stage` turns into pieces.
 //!
 //! ```text
-//! events ──▶ Flow ──▶ Diagram ──▶ stage ──┬─▶ FlowFrame ──▶ panes::flow (terminal)
-//!                                         └─▶ tribunal_site::scene (pixels)
+//! events ──▶ Flow ──┬─▶ Diagram ──▶ stage ──┬─▶ panes (terminal)
+//!                   └─▶ table ──────────────┴─▶ tribunal_site::scene (pixels)
 //! ```
 //!
 //! Invariant: the time that a frame takes depends on its size and on the number of partitions, but
@@ -32,15 +32,17 @@ mod lanes;
 pub(crate) mod layout;
 #[cfg(test)]
 mod layout_tests;
-mod live;
+pub(crate) mod live;
 mod participants;
 mod phrases;
 pub(crate) mod plan;
+pub(crate) mod record;
 #[doc(hidden)]
 pub mod stage;
 
 mod steps;
 mod subject;
+pub(crate) mod table;
 #[cfg(test)]
 mod tests;
 mod walkthrough;
@@ -283,6 +285,11 @@ impl Flow {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.participants.partition_rows.iter().all(|partition_row| partition_row.is_internal)
+    }
+
+    /// Returns the name of the group that [`ObjectId::Group`](diagram::ObjectId::Group) refers to.
+    pub(crate) fn group_id(&self, index: usize) -> Option<&tribunal_core::event::GroupId> {
+        self.participants.subscribers.get(index)?.group()
     }
 
     /// Returns whether the run has random faults, most of which are unrelated to any one step.

@@ -7,8 +7,8 @@ use tribunal_core::sorted::{SortedMap, SortedSet};
 use bytes::Bytes;
 use tribunal_core::event::keys::{one_line, readable};
 use tribunal_core::event::{
-    Acks, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupId, LogFact, Names, ShareFact,
-    event_at, is_internal,
+    Acks, ClientFact, ControllerFact, Event, Fact, GroupFact, GroupId, LogFact, MemberId, Names,
+    ShareFact, event_at, is_internal,
 };
 use tribunal_core::ids::{BrokerId, Offset, ProcessId, Step, TopicPartition};
 use tribunal_core::sorted::StableSort;
@@ -90,14 +90,39 @@ pub(super) struct Participants {
     pub has_several_topics: bool,
     /// Whether a leader sends any consumer to a follower.
     pub has_read_replicas: bool,
+    /// The largest number of replicas that a partition has at one time.
+    replicas_max: usize,
     by_id: SortedMap<SubscriberId, usize>,
     /// The reader of each simulated consumer and of each `client.id`.
     by_process: SortedMap<ProcessId, usize>,
     by_client: SortedMap<Arc<String>, usize>,
     /// The name of the client of each member ID.
     pub clients: SortedMap<Arc<String>, Arc<String>>,
+    /// The members that are external consumers.
+    external: SortedMap<MemberId, ExternalMember>,
     /// The steps at which an application or a service printed a line.
     pub output: Vec<Step>,
+}
+
+#[derive(Clone, Debug)]
+struct ExternalMember {
+    client: Arc<String>,
+    group: GroupId,
+    /// The lowest number that no other member of the group had when this one joined, so that a
+    /// consumer that rejoins keeps its number.
+    number: usize,
+    has_left: bool,
+}
+
+/// The largest sizes that a row of the table reaches in a run.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Extent {
+    /// The width of a partition's name.
+    pub name: i32,
+    pub replicas: usize,
+    /// The log end offset of a partition, and the sum of those offsets in a topic.
+    pub end: u64,
+    pub topic_end: u64,
 }
 
 impl Participants {
@@ -118,6 +143,7 @@ impl Participants {
                 && *partition != TopicPartition::METADATA
             {
                 partition_rows.entry(*partition).or_default().extend(now.replicas.iter().copied());
+                self.replicas_max = self.replicas_max.max(now.replicas.len());
             }
         }
         self.partition_rows.iter_mut().for_each(|partition_row| {
@@ -168,7 +194,10 @@ impl Participants {
 
     /// Adds the clients and records of `events`, whose partitions must have been added.
     pub fn observe(&mut self, events: &[Event], names: &Names) {
+        let producers = self.producers.len();
+        let mut has_joins = false;
         for event in events {
+            has_joins |= matches!(event.fact, Fact::Group(GroupFact::MemberJoined { .. }));
             match &event.fact {
                 Fact::Log(fact) => self.observe_log(fact, names),
                 Fact::Replica(tribunal_core::event::ReplicaFact::ReadReplicaChosen { .. }) => {
@@ -189,6 +218,50 @@ impl Participants {
                 );
             }
         }
+        if has_joins || self.producers.len() > producers {
+            self.name_external_members();
+        }
+    }
+
+    /// Real applications often leave `client.id` at its default. Members that share their ID with
+    /// another consumer or with a producer are therefore named after their group.
+    fn name_external_members(&mut self) {
+        let mut users = SortedMap::<&str, SortedSet<(&str, usize)>>::new();
+        for member in self.external.values() {
+            users.entry(&member.client).or_default().insert((&member.group, member.number));
+        }
+        for (id, ExternalMember { client, group, number, .. }) in &self.external {
+            let is_shared = users.get(client.as_str()).is_some_and(|users| users.len() > 1)
+                || self.producers.iter().any(|producer| producer.name == **client);
+            // The instances of a tested application already have names of their own.
+            if let Some(name) = self.clients.get_mut(id).filter(|name| is_shared && *name == client)
+            {
+                *name = Arc::new(format!("{group}#{number}"));
+            }
+        }
+    }
+
+    pub fn extent(&self, includes_internal: bool) -> Extent {
+        let mut extent = Extent::default();
+        let mut topic_end = 0;
+        let mut rows = self.partition_rows.as_slice();
+        while let [row, later @ ..] = rows {
+            rows = later;
+            if row.is_internal && !includes_internal {
+                continue;
+            }
+            topic_end += row.end;
+            if row.end > extent.end {
+                extent.end = row.end;
+            }
+            // The last partition of a topic has the longest name.
+            if !matches!(later, [next, ..] if next.id.topic.0 == row.id.topic.0) {
+                let name = format!("{}-{}", one_line(row.topic.as_str()), row.id.partition);
+                extent.name = extent.name.max(crate::panes::canvas::width(&name));
+                extent.topic_end = extent.topic_end.max(std::mem::take(&mut topic_end));
+            }
+        }
+        Extent { replicas: self.replicas_max, ..extent }
     }
 
     pub fn partition_row_index(&self, partition: TopicPartition) -> Option<usize> {
@@ -316,6 +389,13 @@ impl Participants {
                 let index = self.add(SubscriberId::Group(Arc::clone(group)), group);
                 self.by_client.entry(Arc::clone(&member.client)).or_insert(index);
                 self.clients.insert(Arc::clone(&member.member), Arc::clone(&member.client));
+                // A simulated consumer subscribes before it joins.
+                if self.subscribers.get(index).is_some_and(|own| own.members.is_empty()) {
+                    self.add_external_member(group, &member.member, &member.client);
+                }
+            }
+            GroupFact::MemberLeft { member, .. } => {
+                self.external.get_mut(member).into_iter().for_each(|own| own.has_left = true);
             }
             GroupFact::AssignmentDecided { group, assignment } => {
                 let subscriber = self.add(SubscriberId::Group(Arc::clone(group)), group);
@@ -327,6 +407,18 @@ impl Participants {
             }
             _ => {}
         }
+    }
+
+    fn add_external_member(&mut self, group: &GroupId, id: &MemberId, client: &Arc<String>) {
+        let others = self
+            .external
+            .iter()
+            .filter(|(other, member)| *other != id && member.group == *group && !member.has_left);
+        let taken = SortedSet::from_iter(others.map(|(_, member)| member.number));
+        let number = (1..=taken.len() + 1).find(|number| !taken.contains(number)).unwrap_or(1);
+        let (client, group) = (Arc::clone(client), Arc::clone(group));
+        let member = ExternalMember { client, group, number, has_left: false };
+        self.external.entry(Arc::clone(id)).or_insert(member).has_left = false;
     }
 
     fn observe_share(&mut self, process: ProcessId, fact: &ShareFact) {

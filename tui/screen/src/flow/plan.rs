@@ -1,24 +1,18 @@
 //! What stays the same on the stage of a run: its cast, its lanes and the room that they need.
 
-use super::cast::{LOGS_MAX, Logs};
+use super::cast::Logs;
 use super::diagram::ObjectId;
 use std::sync::{Arc, OnceLock};
-use tribunal_core::ids::Step;
 
 use tribunal_core::event::Event;
 use tribunal_core::scenario::FigureKind;
 use tribunal_core::trace::View;
 
 use super::cast::Cast;
-use super::diagram::{Arrangement, Selection};
+use super::diagram::Selection;
 use super::lanes::Lane;
 use super::stage::Room;
 use super::{Flow, FlowOptions};
-
-/// The rows that the servers and a coordinator take on the stage of the whole cluster, and the rows
-/// of a log without a border.
-const ROWS_ABOVE_LOGS: usize = 4;
-const LOG_ROWS: usize = 4;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
@@ -33,7 +27,7 @@ pub(crate) struct Plan {
 pub(super) struct Plans([OnceLock<Plan>; FigureKind::ALL.len()]);
 
 impl Flow {
-    /// Returns the plan of the run's own cast, or `None` if everyone is on the stage.
+    /// Returns the plan of the run's own cast, or `None` if each frame needs its own plan.
     pub(crate) fn plan(
         &self,
         events: &[Event],
@@ -44,8 +38,8 @@ impl Flow {
             (!options.toggled.is_empty())
                 .then(|| super::focus::figure_of(&Vec::from_iter(options.toggled.iter().copied())))
         };
-        let figure = selection.figure.or_else(layers);
-        if self.is_live || selection.arrangement.is_some() || figure == Some(FigureKind::Cluster) {
+        let figure = selection.figure.or_else(layers).filter(|own| *own != FigureKind::Cluster);
+        if self.is_live {
             return None;
         }
         let index = FigureKind::ALL.iter().position(|it| Some(*it) == figure).unwrap_or(0);
@@ -74,25 +68,11 @@ impl Flow {
         (!is_elsewhere && !is_empty && !is_partial).then_some(plan)
     }
 
-    /// Returns the plan with everyone in the cast. It has a page of partitions around the main one.
-    pub(super) fn whole_plan(
-        &self,
-        step: Step,
-        options: &FlowOptions,
-        arrangement: Arrangement,
-    ) -> Plan {
-        let (all, main) = self.partitions(step, options);
-        let rows = usize::try_from(options.rows).unwrap_or(0);
-        let has_logs = all.len() <= (rows.saturating_sub(ROWS_ABOVE_LOGS) / LOG_ROWS).max(LOGS_MAX);
-        let bands = rows.saturating_sub(ROWS_ABOVE_LOGS + 2 * LOG_ROWS).max(LOGS_MAX);
-        let mut pages = all.chunks(if has_logs { all.len().max(1) } else { bands });
-        let page = pages.find(|page| main.is_none_or(|it| page.contains(&it))).unwrap_or_default();
-        let cast = Cast::everyone(self, arrangement, (page.to_vec(), has_logs));
-        Plan { cast, lanes: Vec::new(), room: None }
-    }
-
     fn plan_for(&self, events: &[Event], cast: Cast) -> Plan {
-        let mut plan = Plan { lanes: self.lanes(events, &cast), cast, room: None };
+        let last =
+            self.axis.last().map_or(0, |(step, _)| events.partition_point(|own| own.step <= *step));
+        let end = View::from_events(events.get(..last).unwrap_or_default());
+        let mut plan = Plan { lanes: self.lanes(events, &end, &cast), cast, room: None };
         let options = FlowOptions { columns: 120, rows: 40, ..FlowOptions::default() };
         let mut room = Room::default();
         let mut view = View::new();

@@ -182,18 +182,14 @@ fn diagram_matches_caption() {
 }
 
 #[test]
-fn group_lag_includes_uncommitted_records() {
+fn group_lag_is_measured_from_the_committed_offset() {
     let (mut model, _) = walk(&RUNS["03-commit-crash"])
         .find(|it| it.1.contains("Group billers commits offset 10"))
         .expect("the group commits");
     update(&mut model, ScreenMessage::NextPane);
     let read = text(&model, (80, 30));
-    assert!(
-        read.split_once("group billers").is_some_and(|(packers, billers)| packers
-            .contains("lag 10")
-            && billers.contains("lag 0")),
-        "{read}"
-    );
+    // Like Kafka's tools, the table has no lag for a group that has never committed.
+    assert!(read.contains("packers 1 member, stable   billers 1 member, stable, lag 0"), "{read}");
 }
 
 #[test]
@@ -273,7 +269,6 @@ fn reported_loss_matches_client_summary() {
 #[test]
 fn animates_record_along_arrow() {
     let mut model = RUNS["05-two-seconds"].clone();
-    model.selection.figure = Some(tribunal_core::scenario::FigureKind::Cluster);
     model.unfolds_all = true;
     update(&mut model, ScreenMessage::BeatForward);
     update(&mut model, ScreenMessage::PlayOrPause);
@@ -291,12 +286,12 @@ fn animates_record_along_arrow() {
 }
 
 #[test]
-fn tab_shows_the_cluster_and_back_tab_the_other_figures() {
+fn tab_shows_the_table_and_back_tab_the_other_figures() {
     let mut model = RUNS["02-grow"].clone();
     update(&mut model, ScreenMessage::End);
-    for expected in [[true, false], [true, true], [false, false]] {
+    for is_table in [true, false] {
         update(&mut model, ScreenMessage::NextPane);
-        assert_eq!(["╭ b2", "follower"].map(|it| text(&model, (80, 24)).contains(it)), expected);
+        assert_eq!(text(&model, (80, 24)).contains("partition b1 b2 b3"), is_table);
     }
     update(&mut model, ScreenMessage::PreviousPane);
     update(&mut model, ScreenMessage::PreviousPane);
@@ -338,7 +333,7 @@ fn shows_notice_if_run_has_no_topics_or_no_consumers() {
     assert!(text(&empty, (80, 24)).contains("No topic is created in this run."));
     update(&mut empty, ScreenMessage::End);
     empty.selection.arrangement = Some(super::diagram::Arrangement::Topics);
-    assert!(text(&empty, (80, 24)).contains("╭ b3 broker"));
+    assert!(text(&empty, (80, 24)).contains("no topic yet"));
     let producer = "topics = [{ name = \"t\" }]\n\
                     producers = [{ id = \"p\", topic = \"t\", send = [{ at = \"1s\", value = \
                     \"v\" }] }]";
@@ -349,7 +344,7 @@ fn shows_notice_if_run_has_no_topics_or_no_consumers() {
 }
 
 #[test]
-fn paginates_partitions_of_large_run() {
+fn large_run_counts_the_partitions_that_it_does_not_show() {
     let mut model = read(
         "name = \"large\"\nedition = 2\nduration = \"4s\"\ncluster = { brokers = 12 }\n\
          topics = [{ name = \"orders\", partitions = 60, replication-factor = 3 }]\n\
@@ -363,13 +358,13 @@ fn paginates_partitions_of_large_run() {
         model.recording.partitions.iter().position(|partition| partition.name == "orders-47");
     let figure = text(&model, (80, 24));
     assert!(
-        ["orders-47", "b12 down", "+59 partitions"].iter().all(|it| figure.contains(it)),
+        ["orders-47", "b12 crashed", "+59 partitions"].iter().all(|it| figure.contains(it)),
         "{figure}"
     );
-    model.selection.arrangement = Some(super::diagram::Arrangement::Topics);
-    let rendered = text(&model, (80, 24));
-    assert!(rendered.contains("orders-47") && !rendered.contains("orders-0 "), "{rendered}");
-    assert!(rendered.contains("b12 down") && rendered.contains("+5"), "{rendered}");
+    let mut table = model.clone();
+    update(&mut table, ScreenMessage::NextPane);
+    let rendered = text(&table, (80, 24));
+    assert!(rendered.contains("▶orders-47") && rendered.contains(" in trouble"), "{rendered}");
     for (model, caption) in walk(&model) {
         SIZES.into_iter().for_each(|size| {
             assert_eq!(collisions(&frame(&model, size)), [""; 0], "{size:?}: {caption}");

@@ -1,7 +1,9 @@
 //! Turns the steps of a run into a walkthrough: it marks the steps that lead to an incident, adds a
 //! step for each long wait, writes the captions and merges repetitions.
 
+use super::cast::Cast;
 use super::diagram::Arrangement;
+use super::plan::Plan;
 use tribunal_core::event::{Event, Fact, FaultFact, GroupFact, LogFact, ReplicaFact, event_at};
 use tribunal_core::ids::ProcessId;
 use tribunal_core::ids::{Offset, Step, TopicPartition};
@@ -379,7 +381,9 @@ impl Flow {
     fn wait_caption(&self, events: &[Event], view: &View, step: Step) -> Option<Caption> {
         // The run's own cast depends on its captions, so it is not known yet.
         let options = FlowOptions::default();
-        let plan = self.whole_plan(step, &options, Arrangement::Topics);
+        let main = Vec::from_iter(self.partitions(step, &options).1);
+        let cast = Cast::everyone(self, Arrangement::Topics, main);
+        let plan = Plan { cast, lanes: Vec::new(), room: None };
         let diagram =
             self.snapshot(events, view, step).staged(&options, Selection::default(), &plan);
         let timers = diagram

@@ -112,10 +112,7 @@ fn ending_tries_the_fix_and_leads_to_the_next_lesson() {
         (text(&start, (80, 24)).matches("✗ 1 lost").count(), pair.matches("✗ 1 lost").count()),
         (0, 1)
     );
-    assert!(
-        text(&after(&end, [ScreenMessage::Show(ViewKind::Futures)]), (80, 24))
-            .contains("[Futures]")
-    );
+    assert_eq!(text(&after(&end, [ScreenMessage::Show(ViewKind::Futures)]), (80, 24)), pair);
     assert_eq!(
         after(&ending, [ScreenMessage::Command(Command::Leave(Exit::NextLesson))]).exit,
         Exit::NextLesson
@@ -133,7 +130,7 @@ fn action_on_selected_object_continues_the_run_and_escape_goes_back() {
             ScreenMessage::SelectNext,
         ],
     );
-    assert!(text(&after(&selected, [ScreenMessage::NextPane]), (80, 24)).contains("┏ b2"));
+    assert!(text(&selected, (80, 24)).contains("┏ b2"));
     let crashed = after(&selected, [ScreenMessage::Open, ScreenMessage::Accept]);
     assert!(
         crashed.is_paired() && text(&crashed, (120, 40)).matches("✖ crashed").count() == 1,

@@ -48,13 +48,7 @@ pub(super) fn draw_with_selection(
             }
             Shape::Arrow { .. } => {}
             Shape::Bar { width, fill } => {
-                let (glyph, style) = match fill {
-                    // A lower block leaves a gap between the bars of adjacent rows.
-                    Fill::Stored => ('▆', Style::new().fg(color(0))),
-                    Fill::Backlog => ('▒', Style::new().fg(color(1))),
-                    Fill::Pending => ('░', Style::new().fg(color(0))),
-                    Fill::Deleted => ('-', theme::faint()),
-                };
+                let (glyph, style) = bar(*fill);
                 pane.put(*x, *y, &repeated(glyph, *width), style);
             }
             Shape::Record { width, label, color, state, is_current } => {
@@ -172,6 +166,16 @@ fn arrows(frame: &FlowFrame, pane: &mut Pane<'_>) {
     for (tip, glyph) in heads {
         let cell = index(tip).and_then(|index| *cells.get(index)?);
         pane.glyph(tip.0, tip.1, glyph, style(cell.map_or(ArrowState::Idle, |(_, state)| state)));
+    }
+}
+
+pub(super) fn bar(fill: Fill) -> (char, Style) {
+    match fill {
+        // A lower block leaves a gap between the bars of adjacent rows.
+        Fill::Stored => ('▆', Style::new().fg(color(0))),
+        Fill::Backlog => ('▒', Style::new().fg(color(1))),
+        Fill::Pending => ('░', Style::new().fg(color(0))),
+        Fill::Deleted => ('-', theme::faint()),
     }
 }
 

@@ -1,5 +1,5 @@
-//! The Flow view of a recorded run: the caption of the step, the stage, and below it a question or
-//! the ending of the walkthrough.
+//! The stage of a recorded run, and the texts around any picture: the caption above it, and below
+//! it a question or the ending of the walkthrough.
 
 use ratatui_core::layout::Rect;
 use ratatui_core::style::Style;
@@ -8,71 +8,48 @@ use tribunal_core::scenario::FigureKind;
 
 use super::canvas::Pane;
 pub use super::diagram::draw;
+use super::picture::Picture;
 use super::stage::Stage;
 use super::view::{ScreenView, ViewText};
-use crate::flow::diagram::{Arrangement, Selection};
 use crate::flow::layout::SYMBOLS;
-use crate::screen::layout::Areas;
-use crate::screen::{Model, ViewKind, theme};
+use crate::screen::layout::{self, Areas};
+use crate::screen::{Model, theme};
 
 /// A width at which the diagram has room for all of its details. No caption is wider.
 pub const COLUMNS_MAX: i32 = 132;
 /// The number of rows that the text below the figure always gets if it needs them.
-const CAPTION_ROWS: u16 = 4;
+const TEXT_ROWS_MIN: i32 = 4;
 
 /// The column of a text that has a label.
 const LABELED_COLUMN: i32 = 10;
 
-pub(super) enum FlowView {
-    Automatic,
-    /// The view that `--view cluster` selects.
-    ByBroker,
-}
+pub(super) struct StageView;
 
-impl ScreenView for FlowView {
+impl ScreenView for StageView {
     fn text(&self) -> &'static ViewText {
-        match self {
-            Self::Automatic => &ViewText {
-                name: "Flow",
-                option: "flow",
-                about: "The actors of the run on one stage, below the caption of each step",
-                symbols: SYMBOLS,
-            },
-            Self::ByBroker => &ViewText {
-                name: "Flow",
-                option: "cluster",
-                about: "The whole cluster, arranged by broker",
-                symbols: SYMBOLS,
-            },
+        &ViewText {
+            name: "Stage",
+            option: "flow",
+            about: "A few actors with their records, and the messages between them",
+            symbols: SYMBOLS,
         }
     }
 
     fn draw(&self, model: &Model, pane: &mut Pane<'_>) {
-        match self {
-            Self::Automatic if model.is_paired() => super::outcomes::draw(model, pane),
-            Self::Automatic => draw_stage(model, model.selection, pane),
-            Self::ByBroker => super::cluster::draw(model, pane),
+        match model.is_paired() {
+            true => super::outcomes::draw(model, pane),
+            false => draw_stage(model, pane),
         }
-    }
-
-    fn covers_side(&self) -> bool {
-        true
     }
 
     fn next_pane(&self, model: &mut Model, by: isize) {
-        if std::mem::take(&mut model.shows) == ViewKind::Cluster {
-            model.selection.arrangement = Some(Arrangement::Brokers);
-        }
         if by > 0 {
-            let mut selection = model.selection;
-            model.snapshot().rearrange(&model.flow_options((0, 0)), &mut selection);
-            model.selection = selection;
-            return;
+            return model.show_base(Picture::Cluster);
         }
         let next = FigureKind::ALL
             .into_iter()
             .find(|it| *it > model.selection.figure.unwrap_or(FigureKind::Quorum));
-        (model.selection.figure, model.selection.arrangement) = (next, None);
+        model.selection.figure = next;
         model.notice =
             Some(format!("figure: {}", next.map_or("chosen by the run", FigureKind::name)));
     }
@@ -84,12 +61,39 @@ impl ScreenView for FlowView {
     }
 
     fn open(&self, model: &mut Model) {
-        crate::screen::update::try_change(model);
+        if !model.open_selection() {
+            crate::screen::update::try_change(model);
+        }
     }
 }
 
-pub(super) fn draw_stage(model: &Model, selection: Selection, pane: &mut Pane<'_>) {
-    let reserved = if model.shows_whole_cluster() { 0 } else { text_rows(pane.height()) };
+/// The name of the stage when it shows two outcomes.
+pub(super) struct OutcomesView;
+
+impl ScreenView for OutcomesView {
+    fn text(&self) -> &'static ViewText {
+        &ViewText {
+            name: "Stage",
+            option: "futures",
+            about: "The stage, with the original run next to the run with your changes",
+            symbols: SYMBOLS,
+        }
+    }
+
+    fn draw(&self, model: &Model, pane: &mut Pane<'_>) {
+        super::comparison::draw(model, pane);
+    }
+
+    /// Opens the what-if menu if there is no second run to compare.
+    fn enter(&self, model: &mut Model) {
+        if model.fork.is_none() && !model.is_future_hidden() {
+            crate::screen::update::try_change(model);
+        }
+    }
+}
+
+pub(super) fn draw_stage(model: &Model, pane: &mut Pane<'_>) {
+    let reserved = if model.has_lanes() { text_rows(pane.height()) } else { 0 };
     let metrics = || {
         let readings = model.recording.dashboard.at(model.recording.events(), &model.view);
         let all: Vec<String> =
@@ -99,7 +103,7 @@ pub(super) fn draw_stage(model: &Model, selection: Selection, pane: &mut Pane<'_
     Stage {
         run: model.snapshot(),
         options: model.flow_options((0, 0)),
-        selection,
+        selection: model.selection,
         progress: model.animation_progress(),
         steps: model.step_list(),
         inspector: model.with_internals.then(metrics),
@@ -107,13 +111,9 @@ pub(super) fn draw_stage(model: &Model, selection: Selection, pane: &mut Pane<'_
     .draw_above(pane, reserved);
 }
 
-/// Returns the caption if the Flow view shows one instead of the explanation of the event.
+/// Returns the caption of the current step, or `None` if the cursor is between two steps.
 #[must_use]
 pub fn caption(model: &Model) -> Option<String> {
-    let is_shown = model.shows.is_flow() && !model.shows_causes && model.followed.is_none();
-    if !is_shown {
-        return None;
-    }
     if let Some(text) = model.paired_caption().or_else(|| Some(model.guide_step()?.text.clone())) {
         return Some(text);
     }
@@ -121,15 +121,38 @@ pub fn caption(model: &Model) -> Option<String> {
     Some(model.flow().caption(model.recording.events(), &model.view, index))
 }
 
-pub(super) fn has_caption_on_top(model: &Model) -> bool {
-    model.doom.is_none() && caption(model).is_some()
+/// Returns the caption of the frame. Between two steps, the table describes its own state, and any
+/// other picture describes the event at the cursor.
+pub(crate) fn frame_caption(model: &Model, (columns, height): (i32, i32)) -> String {
+    let table = (model.picture() == Picture::Cluster).then(|| model.cluster_table());
+    match (caption(model), table) {
+        (Some(caption), Some(table)) => {
+            let longer = table.trouble_sentence().map(|trouble| format!("{caption} {trouble}"));
+            let is_wanted = model.guide_step().is_none() && !model.is_at_ending();
+            longer
+                .filter(|text| is_wanted && i32::from(rows(text, columns)) <= height)
+                .unwrap_or(caption)
+        }
+        (Some(caption), None) => caption,
+        (None, Some(table)) => table.summary(),
+        (None, None) => {
+            let model = model.model_with_event();
+            model.introduction().unwrap_or_else(|| model.story.what.clone())
+        }
+    }
 }
 
-/// Returns the text above the figure. At the ending of a walkthrough, that is the problem.
+/// Returns the text above the picture. At the ending of a walkthrough, that is the problem.
 fn headline(model: &Model, caption: &str) -> (String, Style) {
+    let violation = model.recording.violations_at(model.cursor()).next();
     match model.ending().into_iter().find(|(label, _)| *label == "Problem") {
         Some((_, problem)) => (problem, theme::fault()),
-        None => (caption.to_owned(), theme::strong()),
+        None => match violation.filter(|_| !model.shows.is_flow()) {
+            Some(check) => {
+                (format!("✗ {} is violated: {}", check.name, check.detail), theme::fault())
+            }
+            None => (caption.to_owned(), theme::strong()),
+        },
     }
 }
 
@@ -150,50 +173,41 @@ fn rows(text: &str, columns: i32) -> u16 {
 
 /// Returns the number of rows at the bottom of a stage that a question or an ending can cover.
 pub(crate) fn text_rows(stage_rows: i32) -> i32 {
-    (stage_rows / 3).clamp(CAPTION_ROWS.into(), 10).min(stage_rows / 2)
+    (stage_rows / 3).clamp(TEXT_ROWS_MIN, 10).min(stage_rows / 2)
 }
 
-/// Divides the body. The stage has the same area at every step, and a text covers its lanes.
+/// Gives the caption the rows that the run's longest one needs, and a question or an ending its
+/// rows below the picture. The stage keeps its area, because such a text covers its lanes.
 pub fn reserve_rows(model: &Model, areas: &mut Areas, height: u16) {
-    if !model.shows.is_flow() {
-        return;
-    }
-    if model.doom.is_none() {
-        (areas.timeline.y, areas.timeline.height) = (areas.timeline.bottom() - 1, 1);
-    }
-    let body = Rect { y: areas.logs.y, height: areas.timeline.y - areas.logs.y, ..areas.story };
-    if model.doom.is_some() || model.shows_causes || model.followed.is_some() {
-        if !model.shows_causes && model.followed.is_none() {
-            areas.story.height = CAPTION_ROWS;
-        }
-        areas.story.y = body.bottom() - areas.story.height;
-        areas.logs.height = body.height - areas.story.height;
-        areas.side.height = areas.logs.height;
-        return;
-    }
+    let body = areas.story.union(areas.logs);
     let width = body.width.min(COLUMNS_MAX.unsigned_abs().try_into().unwrap_or(0));
-    let margin = height / 30;
-    let longest = model.longest_captions().iter().map(|it| rows(it, width.into())).max();
-    let top = (margin + longest.unwrap_or(0).max(2)).min(body.height / 2);
-    let text = Rect { x: body.x + (body.width - width) / 2, width, ..body };
+    let is_stage = model.picture() == Picture::Flow;
+    let margin = if is_stage { height / 30 } else { 0 };
+    // The table needs its rows more than the end of a long caption, unless a lesson depends on it.
+    let is_brief = model.picture() == Picture::Cluster && model.recording.guide.moments.is_empty();
+    let longest = model.longest_captions().iter().map(|caption| rows(caption, width.into())).max();
+    let longest = longest.filter(|_| !is_brief);
+    // The sentence about an event is often longer than a step's caption.
+    let least = layout::CAPTION_ROWS + u16::from(!model.shows.is_flow() && width < 100);
+    let top = (margin + longest.unwrap_or(0).max(least)).min(body.height / 2);
+    let text =
+        Rect { x: body.x + if is_stage { (body.width - width) / 2 } else { 0 }, width, ..body };
     areas.story = Rect { y: body.y + margin, height: top - margin, ..text };
     areas.logs = Rect { y: body.y + top, height: body.height - top, ..body };
+    if model.shows_causes || model.followed.is_some() {
+        return;
+    }
     let needed = match super::guide::rows_below(model, width.into()) {
-        _ if caption(model).is_none() => CAPTION_ROWS,
         0 => paragraphs(model, width.into()).iter().map(|it| it.2).fold(0, u16::saturating_add),
         rows => rows,
     };
     let spare = u16::try_from(text_rows(areas.logs.height.into())).unwrap_or(0);
-    let is_whole = model.shows_whole_cluster();
-    let bottom = if needed > 0 && !is_whole { spare } else { needed.min(spare) };
-    areas.events = Rect { y: body.bottom() - bottom, height: bottom, ..body };
-    if is_whole {
-        areas.logs.height -= bottom;
-    }
-    areas.side = Rect { width: 0, ..areas.logs };
-    if caption(model).is_none() {
-        // An event between two steps has its explanation in place of the lanes.
-        areas.story = std::mem::take(&mut areas.events);
+    if needed > 0 && model.has_lanes() {
+        areas.events = Rect { y: body.bottom() - spare, height: spare, ..body };
+    } else if model.shows.is_flow() {
+        areas.take_rows(needed.min(spare), 0);
+    } else {
+        super::guide::reserve_rows(model, areas);
     }
 }
 
@@ -202,30 +216,14 @@ pub fn draw_caption(model: &Model, caption: &str, pane: &mut Pane<'_>) {
     pane.put_wrapped(1, 0, pane.height(), &text, style);
 }
 
-/// Draws the explanation of an event. In the Flow view, that covers the applications' output, so
-/// the output gets the rows that the explanation does not need.
-pub(super) fn draw_explanation(model: &Model, pane: &mut Pane<'_>) {
-    const EXPLANATION_ROWS: i32 = 5;
-    let (width, spare) = (pane.width(), pane.height() - EXPLANATION_ROWS);
-    let has_room = model.shows.is_flow() && spare >= 3;
-    let lines = if has_room { model.flow().output_until(model.cursor()) } else { &[] };
-    match lines {
-        [] => super::explanation::draw(model, pane),
-        lines => {
-            super::explanation::draw(model, &mut pane.part(0, 0, width, EXPLANATION_ROWS));
-            let below = &mut pane.part(0, EXPLANATION_ROWS, width, spare);
-            super::stage::output(model.snapshot(), lines, below);
-        }
-    }
-}
-
 /// Draws the question, its answer or the ending.
 pub(super) fn draw_conclusion(model: &Model, pane: &mut Pane<'_>) {
     pane.clear();
-    let margin = (pane.width() - COLUMNS_MAX).max(0) / 2;
+    let is_stage = model.picture() == Picture::Flow;
+    let margin = if is_stage { (pane.width() - COLUMNS_MAX).max(0) / 2 } else { 0 };
     let pane = &mut pane.part(margin, 0, COLUMNS_MAX, pane.height());
     if super::guide::rows_below(model, pane.width()) > 0 {
-        return super::guide::draw_below(model, pane);
+        return super::guide::draw(model, pane);
     }
     let (mut paragraphs, mut y) = (paragraphs(model, pane.width()), 0);
     let height = |all: &[(&str, String, u16)]| all.iter().map(|it| i32::from(it.2)).sum::<i32>();

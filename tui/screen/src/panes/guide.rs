@@ -1,10 +1,9 @@
-//! Draws the guide pane. At each stop of a lesson's guide, this pane replaces the explanation pane.
-//! The guide pane shows the stop's text, a question with its choices, or an answer with the steps
-//! that support it.
+//! Draws a question of a lesson's guide with its choices, or an answer with the steps that support
+//! it. The text of the guide's stop is the caption above the picture.
 
 use ratatui_core::style::Style;
 use tribunal_console::text::wrapped;
-use tribunal_core::guide::{GuideStep, Question, Reply};
+use tribunal_core::guide::{Question, Reply};
 use tribunal_core::trace::internal::{CommandLine, RunReference};
 
 use super::canvas::{Pane, shortened, width};
@@ -28,7 +27,7 @@ impl GuideParagraph {
     }
 }
 
-/// Returns whether the guide is shown instead of the explanation pane.
+/// Returns whether the guide has a stop at the cursor that nothing covers.
 #[must_use]
 pub fn is_shown(model: &Model) -> bool {
     model.guide_step().is_some()
@@ -37,65 +36,17 @@ pub fn is_shown(model: &Model) -> bool {
         && !(model.is_at_ending() && model.guide_step().is_some_and(|stop| stop.question.is_none()))
 }
 
-/// Enlarges the guide pane by taking as many rows as the event list and the view can spare.
+/// Gives a question or an answer as many of its rows as the picture can spare.
 pub fn reserve_rows(model: &Model, areas: &mut Areas) {
-    if !is_shown(model) {
-        return;
-    }
-    let rows: usize = paragraphs(model, i32::from(areas.story.width) - 3)
-        .iter()
-        .map(|paragraph| paragraph.lines.len())
-        .sum();
-    let needed = u16::try_from(rows + 1).unwrap_or(u16::MAX).saturating_sub(areas.story.height);
-    grow_explanation(areas, needed, ROWS_ABOVE);
-}
-
-/// Gives the explanation pane up to `needed` more rows, and leaves the view at least `view_rows`
-/// rows.
-pub(super) fn grow_explanation(areas: &mut Areas, needed: u16, view_rows: u16) {
-    let from_events = needed.min(areas.events.height);
-    let from_view = (needed - from_events).min(areas.logs.height.saturating_sub(view_rows));
-    areas.events.height -= from_events;
-    areas.logs.height -= from_view;
-    areas.events.y = areas.events.y.saturating_sub(from_view);
-    let used = from_events + from_view;
-    areas.side.height = areas.side.height.saturating_sub(used);
-    (areas.story.y, areas.story.height) = (areas.story.y - used, areas.story.height + used);
-}
-
-pub fn draw(model: &Model, pane: &mut Pane<'_>) {
-    let (title, right) = heading(model);
-    pane.heading(0, title, right);
-    let columns = pane.width() - 3;
-    let paragraphs = paragraphs(model, columns);
-    let rows = usize::try_from(pane.height() - 1).unwrap_or(0);
-    // If there are too few rows, truncate the first paragraph, because the user cannot continue
-    // without seeing the question or the supporting steps.
-    let later: usize = paragraphs.iter().skip(1).map(|paragraph| paragraph.lines.len()).sum();
-    let mut y = 1;
-    for (index, paragraph) in paragraphs.iter().enumerate() {
-        let available = if index == 0 { rows.saturating_sub(later).max(1) } else { rows };
-        for (line, text) in paragraph.lines.iter().take(available).enumerate() {
-            let is_truncated = line + 1 == available && paragraph.lines.len() > available;
-            let text = if is_truncated {
-                shortened(&format!("{text} …"), columns)
-            } else {
-                text.clone()
-            };
-            pane.put(2, y, &text, paragraph.style);
-            y += 1;
-        }
-    }
+    areas.take_rows(rows_below(model, areas.story.width.into()), ROWS_ABOVE);
 }
 
 /// Returns the lines of the question or the answer below a figure, whose caption is the stop's text.
 fn lines_below(model: &Model, columns: i32) -> Vec<(String, Style)> {
-    let skipped = match model.overlay {
-        _ if model.open_question().is_some() => 1,
-        ScreenOverlay::Answer => 0,
-        _ => return Vec::new(),
-    };
-    let all = paragraphs(model, columns - 2).into_iter().skip(skipped);
+    if model.open_question().is_none() && model.overlay != ScreenOverlay::Answer {
+        return Vec::new();
+    }
+    let all = paragraphs(model, columns - 2).into_iter();
     all.flat_map(|it| it.lines.into_iter().map(move |line| (line, it.style))).collect()
 }
 
@@ -103,17 +54,9 @@ pub(super) fn rows_below(model: &Model, columns: i32) -> u16 {
     u16::try_from(lines_below(model, columns).len()).unwrap_or(u16::MAX)
 }
 
-pub(super) fn draw_below(model: &Model, pane: &mut Pane<'_>) {
+pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     for (y, (line, style)) in (0..).zip(lines_below(model, pane.width())) {
         pane.put(1, y, &line, style);
-    }
-}
-
-fn heading(model: &Model) -> (&'static str, &'static str) {
-    match (&model.overlay, result(model)) {
-        (ScreenOverlay::Question, _) => ("Question", "later steps are hidden"),
-        (_, Some(QuestionResult::Answered(_))) => ("Answer", "press a letter to see its step"),
-        _ => ("Lesson", ""),
     }
 }
 
@@ -127,17 +70,12 @@ fn paragraphs(model: &Model, columns: i32) -> Vec<GuideParagraph> {
         (Some(question), Some(QuestionResult::Answered(reply))) => {
             answer(model, question, reply, columns)
         }
-        (Some(question), None) => question_lines(model, guide_step, question, columns),
-        (_, _) => vec![GuideParagraph::new(&guide_step.text, columns, theme::text())],
+        (Some(question), None) => question_lines(model, question, columns),
+        (_, _) => Vec::new(),
     }
 }
 
-fn question_lines(
-    model: &Model,
-    guide_step: &GuideStep,
-    question: &Question,
-    columns: i32,
-) -> Vec<GuideParagraph> {
+fn question_lines(model: &Model, question: &Question, columns: i32) -> Vec<GuideParagraph> {
     let marked = Some(model.guide.selected).filter(|_| model.guide.typed.is_empty());
     let choice = |(index, (letter, choice)): (usize, (char, &str))| {
         let marker = if marked == Some(index) { '▶' } else { ' ' };
@@ -148,7 +86,6 @@ fn question_lines(
         choices.push(format!(" or type a number: {}█", model.guide.typed));
     }
     vec![
-        GuideParagraph::new(&guide_step.text, columns, theme::text()),
         GuideParagraph::new(&question.text, columns, theme::strong()),
         GuideParagraph { lines: side_by_side(&choices, columns), style: theme::leader() },
     ]

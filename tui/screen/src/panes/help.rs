@@ -6,13 +6,59 @@ use tribunal_console::text::wrapped;
 use tribunal_core::trace::find::Kind;
 
 use super::canvas::{Pane, width};
+use super::picture::Picture;
 use super::targets::{ClickTarget, Targets};
 use crate::screen::command::{ClusterCommand, Command};
-use crate::screen::keys::help_rows;
+use crate::screen::keys::{essential_rows, help_rows};
 use crate::screen::model::{ScreenOverlay, SettingPrompt};
 use crate::screen::shortcuts::{fit_to_width, shortcuts};
 use crate::screen::what_if::{Menu, MenuEntry};
 use crate::screen::{Model, ScreenMessage, ViewKind, theme};
+use pages::FILTER_EXAMPLES;
+
+pub(crate) mod pages {
+    use super::*;
+
+    /// The examples that the prompt for the table's filter shows.
+    pub const FILTER_EXAMPLES: &str =
+        "topic, group, consumer, b2 or trouble; __ for internal topics";
+
+    /// The pages of the help, in their order.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum HelpPage {
+        Essentials,
+        AllKeys,
+        Symbols,
+    }
+
+    impl HelpPage {
+        #[must_use]
+        pub fn next(self) -> Option<Self> {
+            match self {
+                Self::Essentials => Some(Self::AllKeys),
+                Self::AllKeys => Some(Self::Symbols),
+                Self::Symbols => None,
+            }
+        }
+
+        pub fn draw(
+            self,
+            area: Screen<'_>,
+            buffer: &mut Buffer,
+            picture: Picture,
+            is_available: impl Fn(&ScreenMessage) -> bool,
+        ) {
+            match self {
+                Self::Essentials => {
+                    let rows = essential_rows(is_available);
+                    page(area, buffer, "Keys (press ? again for all keys)", &rows);
+                }
+                Self::AllKeys => keys_page(area, buffer, is_available),
+                Self::Symbols => page(area, buffer, &picture.symbols_title(), &picture.symbols()),
+            }
+        }
+    }
+}
 
 /// The maximum number of rows for a notice.
 const NOTICE_ROWS_MAX: u16 = 3;
@@ -42,9 +88,10 @@ pub fn footer(model: &Model, pane: &mut Pane<'_>) {
         ScreenOverlay::GoTo(text) => {
             Some(("go to step, time or record: ", text, "412 · 1.284s · orders-0@1 · key=Bob"))
         }
-        ScreenOverlay::Search(text) => {
-            Some(("find: ", text, "event text, client name, record key or value"))
-        }
+        ScreenOverlay::Search(text) => Some(match model.picture() {
+            Picture::Cluster => ("filter: ", text, FILTER_EXAMPLES),
+            _ => ("find: ", text, "event text, client name, record key or value"),
+        }),
         _ => None,
     };
     if let Some((label, text, examples)) = prompt {
@@ -87,10 +134,12 @@ pub fn overlay(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&
         | ScreenOverlay::Search(_)
         | ScreenOverlay::Question
         | ScreenOverlay::Answer => {}
-        ScreenOverlay::Help => {
-            keys_page((area, targets), buffer, |message| is_available(model, message));
+        ScreenOverlay::Help | ScreenOverlay::Shapes => {
+            let page = model.help_page();
+            page.draw((area, targets), buffer, model.picture(), |message| {
+                is_available(model, message)
+            });
         }
-        ScreenOverlay::Shapes => picture_symbols_page((area, targets), buffer, model.picture()),
         ScreenOverlay::WhatIf(menu) => what_if(menu, model, (area, targets), buffer),
         ScreenOverlay::Setting(prompt) => setting(prompt, (area, targets), buffer),
         ScreenOverlay::Kinds(selection) => {
@@ -184,12 +233,11 @@ fn is_available(model: &Model, message: &ScreenMessage) -> bool {
     match message {
         ScreenMessage::Command(Command::Change(ClusterCommand::Challenges)) => false,
         ScreenMessage::Command(Command::Change(_)) | ScreenMessage::Playground => {
-            recording.scenario.as_ref().is_some_and(|it| it.chaos.is_none())
+            model.is_repeatable()
+                && recording.scenario.as_ref().is_some_and(|it| it.chaos.is_none())
         }
         ScreenMessage::Command(Command::Leave(_)) => model.is_lesson(),
-        ScreenMessage::Command(Command::TryFix) | ScreenMessage::TryFault => {
-            recording.scenario.is_some()
-        }
+        ScreenMessage::Command(Command::TryFix) | ScreenMessage::TryFault => model.is_repeatable(),
         ScreenMessage::Command(Command::AllSteps) => {
             !model.shows.is_flow() || model.flow().has_walkthrough()
         }
@@ -216,17 +264,13 @@ pub fn keys_page(
     page(
         area,
         buffer,
-        "Keys (press ? again for symbols)",
+        "All keys (press ? again for symbols)",
         &Vec::from_iter(rows.iter().map(|(keys, help)| (keys.as_str(), *help))),
     );
 }
 
 pub fn symbols_page(area: Screen<'_>, buffer: &mut Buffer, view: ViewKind) {
-    picture_symbols_page(area, buffer, view.into());
-}
-
-fn picture_symbols_page(area: Screen<'_>, buffer: &mut Buffer, picture: super::picture::Picture) {
-    page(area, buffer, &picture.symbols_title(), &picture.symbols());
+    pages::HelpPage::Symbols.draw(area, buffer, view.into(), |_| true);
 }
 
 /// Draws a list of terms and descriptions, using two columns if the list is too long for one. A row

@@ -34,7 +34,7 @@ pub(super) fn draw(
             (run.flow.names.process(id).into_owned(), process(run, diagram, id))
         }
         Some(ObjectId::Partition(id)) => (run.flow.names.partition(id), partition(run, id)),
-        None => ("Cluster".to_owned(), Vec::new()),
+        None | Some(ObjectId::Group(_)) => ("Cluster".to_owned(), Vec::new()),
     };
     let faults = run
         .view

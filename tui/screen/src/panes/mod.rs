@@ -7,6 +7,7 @@
 //! never panics.
 
 pub mod canvas;
+mod changes;
 pub mod cluster;
 pub mod comparison;
 mod diagram;
@@ -20,12 +21,12 @@ mod inspector;
 pub mod logs;
 pub mod messages;
 mod outcomes;
+pub(crate) mod record;
 pub mod record_history;
 pub mod side;
 #[doc(hidden)]
 pub mod stage;
 pub mod symbols;
-mod table;
 pub mod targets;
 pub mod text;
 pub mod timeline;
@@ -38,10 +39,16 @@ use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::Rect;
 
 use crate::screen::layout::{self, Areas, BodyRows};
+use crate::screen::model::ScreenOverlay;
 use crate::screen::{Model, theme};
 use canvas::Pane;
+use picture::Picture;
 use targets::Targets;
 use view::ScreenView;
+
+/// The width of the lists of processes and checks, and the screen width from which they fit.
+const SIDE_COLUMNS: u16 = 56;
+const WIDTH_FOR_SIDE: u16 = 160;
 
 macro_rules! views {
     (
@@ -68,7 +75,7 @@ macro_rules! views {
             impl Picture {
                 pub const ALL: &[Self] = &[$(Self::$kind,)* $(Self::$added,)*];
 
-                /// Returns the kind as which programs see this view, and whose tab and steps it has.
+                /// Returns the kind as which programs see this view, and whose steps it has.
                 #[must_use]
                 pub fn kind(self) -> ViewKind {
                     match self {
@@ -92,36 +99,43 @@ macro_rules! views {
 }
 
 // `ViewKind` is exhaustive and public, so a new view goes into the brackets.
-// The order determines the number in each label, which must match the key in `screen/keys.rs`.
+// The order determines the number in each name, which must match the key in `screen/keys.rs`.
 views! {
-    #[default] Flow: flow::FlowView::Automatic,
-    Cluster: flow::FlowView::ByBroker,
+    #[default] Flow: flow::StageView,
+    Cluster: cluster::TableView,
     Logs: logs::LogsView,
     Messages: messages::MessagesView,
     Groups: groups::GroupsView,
     Story: text::StepsView,
-    Futures: comparison::ComparisonView,
-    []
+    Futures: flow::OutcomesView,
+    [Record as Logs: record::RecordDetails,]
 }
 
 /// Returns the areas of the panes, or `None` if the screen is too small.
 #[must_use]
 pub fn areas(model: &Model, area: Rect) -> Option<Areas> {
-    let rows = |rows: i32| u16::try_from(rows).unwrap_or(u16::MAX);
-    let view = model.picture().view();
-    let mut areas =
-        layout::areas(area, title::rows(model, area.width, area.height), |body| BodyRows {
-            rows: rows(view.preferred_rows(model, i32::from(body))),
-            minimum: rows(view.minimum_rows(model)),
-        })?;
-    flow::reserve_rows(model, &mut areas, area.height);
-    if flow::has_caption_on_top(model) {
-        return Some(areas);
-    }
-    guide::reserve_rows(model, &mut areas);
+    let all_rows = |rows: u16| BodyRows { rows, minimum: 0 };
+    let mut areas = layout::areas(area, title::rows(model, area.width, area.height), all_rows)?;
     timeline::reserve_rows(model, &mut areas);
-    why::reserve_rows(model, &mut areas);
+    flow::reserve_rows(model, &mut areas, area.height);
+    if model.shows_causes {
+        why::reserve_rows(model, &mut areas);
+    } else if model.followed.is_some() {
+        areas.take_rows(area.height / 4, guide::ROWS_ABOVE);
+    } else if lists_events(model) && areas.events.is_empty() {
+        areas.take_rows(area.height / 3, guide::ROWS_ABOVE);
+    }
+    if lists_events(model) && area.width >= WIDTH_FOR_SIDE && model.picture() != Picture::Messages {
+        areas.logs.width -= SIDE_COLUMNS;
+        areas.side = Rect { x: areas.logs.right(), width: SIDE_COLUMNS, ..areas.logs };
+    }
     Some(areas)
+}
+
+/// Returns whether the user has asked for the events, processes and checks. The stage has an
+/// inspector of its own.
+fn lists_events(model: &Model) -> bool {
+    model.with_internals && model.picture() != Picture::Flow
 }
 
 /// Draws a frame. If `targets` is given, the panes add their click targets to it.
@@ -133,35 +147,23 @@ pub fn draw(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&Tar
         draw(&mut Pane::new(buffer, area).with_targets(targets));
     };
     pane(areas.title, &|pane| title::draw(model, pane));
-    let view = model.picture().view();
-    let body = if view.covers_side() { areas.logs.union(areas.side) } else { areas.logs };
-    if !body.is_empty() {
-        pane(body, &|pane| view.draw(model, pane));
-    }
-    let is_on_top = flow::has_caption_on_top(model);
-    pane(areas.events, &|pane| {
-        if is_on_top {
-            flow::draw_conclusion(model, pane);
-        } else {
-            events::draw(model, pane);
-        }
+    pane(areas.story, &|pane| {
+        flow::draw_caption(model, &flow::frame_caption(model, (pane.width(), pane.height())), pane);
     });
-    if !view.covers_side() {
-        pane(areas.side, &|pane| side::draw(model, pane));
+    if !areas.logs.is_empty() {
+        pane(areas.logs, &|pane| model.picture().view().draw(model, pane));
     }
-    pane(areas.story, &|pane| match &model.followed {
+    pane(areas.side, &|pane| side::draw(model, pane));
+    pane(areas.events, &|pane| match &model.followed {
+        _ if pane.height() == 0 => {}
         _ if model.shows_causes => why::draw(model, pane),
         Some(followed) => record_history::draw(model, followed, pane),
-        None if guide::is_shown(model) && !is_on_top => guide::draw(model, pane),
-        None => match flow::caption(model) {
-            Some(caption) => flow::draw_caption(model, &caption, pane),
-            None => {
-                pane.clear();
-                flow::draw_explanation(model, pane);
-            }
-        },
+        None if lists_events(model) && model.overlay == ScreenOverlay::None => {
+            events::draw(model, pane);
+        }
+        None => flow::draw_conclusion(model, pane),
     });
-    pane(areas.timeline, &|pane| timeline::draw(model, areas.title.height > 1, pane));
+    pane(areas.timeline, &|pane| timeline::draw(model, false, pane));
     pane(help::footer_area(model, areas.keys), &|pane| help::footer(model, pane));
     help::overlay(model, area, buffer, targets);
 }

@@ -26,12 +26,9 @@ impl Picture {
 
 /// The symbols of the timeline, which appears below every view.
 pub(crate) const TIMELINE_SYMBOLS: &[(&str, &str)] = &[
-    ("━█╌", "past; cursor; future"),
-    ("✗", "violated check (press })"),
-    ("✖ ↺", "crash; recovery"),
-    ("★ ≠ ⇤", "election; fault; truncation"),
-    ("◷ ◆", "clock change; rebalance"),
-    ("▽ ▸", "cleanup; your action"),
+    ("● ◉ ○", "past step; cursor; later step"),
+    ("✖ ★ ✗", "fault; election; failure"),
+    ("▸", "your action in the playground"),
 ];
 
 crate::former_names::aliases!(panes::symbols);

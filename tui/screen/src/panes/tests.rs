@@ -1,5 +1,5 @@
 //! Tests how the Logs and Groups views show committed, aborted and open transactions, and how the
-//! Cluster view shows faults.
+//! inspector shows faults.
 
 use std::sync::{Arc, LazyLock};
 
@@ -86,7 +86,7 @@ fn inspector_shows_active_link_faults() {
     let scenario = Scenario::read(faults, "links").expect("the scenario is valid");
     let trace = tribunal_core::run(&scenario, scenario.seed).trace.expect("a run keeps its trace");
     let mut model = Model::new(Arc::new(Recording::from_run(trace, scenario, None)));
-    model.shows = ViewKind::Cluster;
+    model.shows = ViewKind::Flow;
     model.with_internals = true;
     for (time, fault) in [("1.5s", "5%"), ("4s", "connections")] {
         assert!(model.move_to_text(time), "{time}");

@@ -9,7 +9,7 @@ use crate::screen::Model;
 /// The name and help text of a view.
 #[derive(Debug)]
 pub(crate) struct ViewText {
-    /// The name shown in the title bar.
+    /// The name in the help.
     pub name: &'static str,
     /// The value that selects the view with `--view`.
     pub option: &'static str,
@@ -26,23 +26,6 @@ pub(crate) trait ScreenView {
     fn text(&self) -> &'static ViewText;
 
     fn draw(&self, model: &Model, pane: &mut Pane<'_>);
-
-    /// Returns the number of rows that the view can fill, given that `max_rows` rows are available.
-    /// The event list gets the remaining rows.
-    fn preferred_rows(&self, _model: &Model, max_rows: i32) -> i32 {
-        max_rows
-    }
-
-    /// Returns the minimum number of rows that the view needs to show all important information.
-    fn minimum_rows(&self, _model: &Model) -> i32 {
-        0
-    }
-
-    /// Returns whether the view extends over the side panel, which normally lists the processes and
-    /// checks.
-    fn covers_side(&self) -> bool {
-        false
-    }
 
     /// Called after the user selects the view with its number key.
     fn enter(&self, _model: &mut Model) {}
@@ -68,9 +51,14 @@ pub(crate) trait ScreenView {
         select_partition(model, delta);
     }
 
+    /// Handles `.` (`delta` is positive) and `,`.
+    fn scroll(&self, model: &mut Model, delta: i64) {
+        crate::screen::update::scroll_log(model, delta);
+    }
+
     /// Handles `Enter`, which opens the selection.
     fn open(&self, model: &mut Model) {
-        model.set_picture(ViewKind::Logs);
+        model.open_picture(Picture::Logs);
     }
 }
 
@@ -100,19 +88,6 @@ impl Picture {
     #[must_use]
     pub fn about(self) -> &'static str {
         self.view().text().about
-    }
-}
-
-impl Model {
-    /// Returns the current view. A program can select another one by assigning [`Model::shows`].
-    pub(crate) fn picture(&self) -> Picture {
-        if self.picture.kind() == self.shows { self.picture } else { self.shows.into() }
-    }
-
-    #[doc(hidden)]
-    pub fn set_picture(&mut self, picture: impl Into<Picture>) {
-        self.picture = picture.into();
-        self.shows = self.picture.kind();
     }
 }
 
@@ -149,13 +124,13 @@ impl ViewKind {
         }
     }
 
-    /// The views that always have a tab.
+    /// The views of the keys `1` to `4`.
     pub const TABS: [Self; 4] = [Self::Flow, Self::Logs, Self::Messages, Self::Groups];
 
     /// Returns whether the view follows the steps and captions of the Flow view.
     #[must_use]
     pub fn is_flow(self) -> bool {
-        matches!(self, Self::Flow | Self::Cluster | Self::Story)
+        matches!(self, Self::Flow | Self::Cluster | Self::Story | Self::Futures)
     }
 
     fn index(self) -> usize {

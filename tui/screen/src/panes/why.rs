@@ -12,7 +12,7 @@ use tribunal_core::trace::narration::fault::event_text;
 use tribunal_core::trial::diagnosis::Incident;
 
 use super::canvas::{Pane, width};
-use super::guide::{ROWS_ABOVE, grow_explanation};
+use super::guide::ROWS_ABOVE;
 use super::targets::ClickTarget;
 use crate::flow::{FlowStep, StepKind};
 use crate::rules;
@@ -209,20 +209,41 @@ fn incident_rows(incident: &Incident) -> Vec<Row> {
     rows
 }
 
-/// Enlarges the pane to fit its text. If too few rows would remain for the view, the pane replaces
+/// Gives the pane the rows for its text. If too few rows would remain for the view, the pane replaces
 /// the view.
 pub(super) fn reserve_rows(model: &Model, areas: &mut Areas) {
-    if !model.shows_causes {
-        return;
-    }
-    let height: i32 = rows(model).iter().map(|row| row.height(i32::from(areas.story.width))).sum();
-    let needed = u16::try_from(height + 1).unwrap_or(u16::MAX).saturating_sub(areas.story.height);
-    let fits = needed <= areas.events.height + areas.logs.height.saturating_sub(ROWS_ABOVE);
-    grow_explanation(areas, if fits { needed } else { u16::MAX }, 0);
+    let height: i32 = rows(model).iter().map(|row| row.height(i32::from(areas.logs.width))).sum();
+    let needed = u16::try_from(height + 1).unwrap_or(u16::MAX);
+    let fits = needed <= areas.logs.height.saturating_sub(ROWS_ABOVE);
+    areas.take_rows(if fits { needed } else { u16::MAX }, 0);
+}
+
+/// Returns the heading. When two runs are compared, it names the run that contains the event.
+fn title(model: &Model) -> String {
+    let run = match (&model.fork, model.compared_row().map(|row| row.steps)) {
+        (Some(_), Some([Some(_), Some(_)])) => " in both runs".to_owned(),
+        (Some(fork), Some([Some(_), None])) => format!(" only with {}", fork.names[0]),
+        (Some(fork), Some([None, _]) | None) => format!(" with {}", fork.names[1]),
+        (None, _) => String::new(),
+    };
+    format!("Why this happens{run}")
+}
+
+/// Returns the process, the type and the step of the event at the cursor, and the step of its cause.
+fn event_facts(model: &Model) -> String {
+    let Some(event) = model.recording.trace.event(model.cursor()) else { return String::new() };
+    let cause = model.story.why.first().map(|cause| format!(" because {}", cause.step));
+    let process = model.recording.names.process(event.process);
+    format!(
+        "{process} · {} · step {}{}",
+        event.fact.name(),
+        event.step.0,
+        cause.unwrap_or_default()
+    )
 }
 
 pub(super) fn draw(model: &Model, pane: &mut Pane<'_>) {
-    pane.heading(0, &super::explanation::title(model), "Esc close");
+    pane.heading(0, &title(model), &event_facts(model.model_with_event()));
     let (rows, mut y) = (rows(model), 1);
     let overflows = rows.iter().map(|row| row.height(pane.width())).sum::<i32>() >= pane.height();
     let end = pane.height() - i32::from(overflows);

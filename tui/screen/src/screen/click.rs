@@ -1,4 +1,4 @@
-//! Handles clicks and taps on the timeline, view tabs, events, records, partitions, servers and
+//! Handles clicks and taps on the time axis, events, records, partitions, servers and
 //! footer keys.
 
 use ratatui_core::buffer::Buffer;
@@ -12,41 +12,11 @@ use crate::panes::targets::{ClickTarget, Targets};
 
 /// Performs the action for a click at `position`. Returns `false` if nothing there is clickable.
 pub fn click(model: &mut Model, area: Rect, position: Position) -> bool {
-    let Some(areas) = panes::areas(model, area) else { return false };
     let targets = Targets::default();
     panes::draw(model, area, &mut Buffer::empty(area), Some(&targets));
-    match targets.at(position) {
-        Some(target) => {
-            let is_applied = apply(model, target);
-            model.sync_guide_with_cursor();
-            return is_applied;
-        }
-        // The views remain usable while the guide shows a question or an answer.
-        None if !matches!(
-            model.overlay,
-            ScreenOverlay::None | ScreenOverlay::Question | ScreenOverlay::Answer
-        ) =>
-        {
-            return false;
-        }
-        None => {}
-    }
-    if position.y == areas.title.y
-        && let Some(view) =
-            panes::title::view_at(model, i32::from(areas.title.width), i32::from(position.x))
-    {
-        model.set_picture(view);
-        return true;
-    }
-    if !areas.timeline.contains(position) || areas.timeline.height == 1 {
-        return false;
-    }
-    let column = i32::from(position.x) - i32::from(areas.timeline.x);
-
-    let time = panes::timeline::time_at(model, areas.timeline.width.into(), column);
-    model.is_playing = false;
-    model.move_to(model.recording.trace.step_at(time));
-    true
+    let is_applied = targets.at(position).is_some_and(|target| apply(model, target));
+    model.sync_guide_with_cursor();
+    is_applied
 }
 
 fn apply(model: &mut Model, target: ClickTarget) -> bool {
@@ -63,7 +33,11 @@ fn apply(model: &mut Model, target: ClickTarget) -> bool {
             let Some(record) = records.into_iter().rfind(|record| record.digest == digest) else {
                 return false;
             };
-            model.follow(record);
+            let is_followed = model.followed.as_ref().is_some_and(|own| own.record == record);
+            match is_followed {
+                true => model.open_picture(panes::picture::Picture::Record),
+                false => model.follow(record),
+            }
         }
         ClickTarget::Partition(index)
             if model.chosen == Some(index) && model.focus == Focus::Partitions =>
@@ -134,6 +108,7 @@ mod tests {
     #[test]
     fn events_records_partitions_and_shortcuts_are_clickable() {
         let mut model = lost_ack();
+        model.with_internals = true;
         assert!(click_on(&mut model, "receives the acknowledgment for \"Bob\""));
         assert_eq!(model.cursor(), last(&model, "SendAcknowledged"));
         assert!(click_on(&mut model, "Bob=5"));
@@ -145,7 +120,8 @@ mod tests {
         let truncated = last(&model, "LogTruncated");
         assert_eq!(model.cursor(), truncated);
         assert!(click_on(&mut model, "Esc back") && model.followed.is_none());
-        assert!(click_on(&mut model, "Flow") && model.shows == ViewKind::Flow);
+        model.with_internals = false;
+        assert!(click_on(&mut model, "Esc back") && model.shows == ViewKind::Flow);
         assert!(
             click_on(&mut model, "b2 follower")
                 && panes::cluster::selected_server(&model).is_some_and(|it| it.to_string() == "b2")
@@ -165,13 +141,10 @@ mod tests {
         let mut model = lost_ack();
         assert!(click_on(&mut model, "f what if"));
         let cursor = model.cursor();
-        assert!(
-            !click_on(&mut model, "What if …") && !click_on(&mut model, &format!("#{}", cursor.0))
-        );
+        assert!(!click_on(&mut model, "What if …") && !click_on(&mut model, "Alice=1"));
         assert_eq!(model.cursor(), cursor);
         assert!(click_on(&mut model, "shop acks=all"));
         assert!(model.fork.is_some(), "{:?}", model.notice);
-        assert!(click_on(&mut model, "crashes; its disk is intact"));
-        assert_eq!(model.shows, ViewKind::Futures);
+        assert_eq!(model.shows, ViewKind::Logs);
     }
 }

@@ -5,15 +5,18 @@ use std::sync::Arc;
 
 use tribunal_core::trial::what_if::{Argument, Change};
 
+use super::Model;
 use super::model::{Exit, ScreenEffect};
-use super::{Model, ViewKind};
 use crate::flow::diagram::ObjectId;
+use crate::panes::picture::Picture;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Command {
-    /// Selects an object, or lists its actions if it is already selected.
+    /// Selects an object, or acts like `Enter` if it is already selected.
     Select(ObjectId),
+    #[doc(hidden)]
+    Sort(tribunal_core::trace::internal::RowOrder),
     Inspect,
     /// Switches between the steps that matter and all steps.
     AllSteps,
@@ -41,13 +44,11 @@ impl Model {
     pub(super) fn execute(&mut self, command: Command) {
         match command {
             Command::Select(object) if self.selection.object == Some(object) => {
-                super::update::try_change(self);
+                super::update(self, super::ScreenMessage::Open);
             }
+            Command::Sort(order) => self.table.order = order,
             Command::Select(object) => self.select(Some(object)),
-            Command::Inspect => {
-                self.with_internals = !self.with_internals;
-                self.set_picture(ViewKind::Flow);
-            }
+            Command::Inspect => self.with_internals = !self.with_internals,
             Command::AllSteps => {
                 self.unfolds_all = !self.unfolds_all;
                 self.notice = Some(
@@ -85,14 +86,17 @@ impl Model {
 
     /// Handles `Esc` when no dialog is open, by undoing the most specific choice.
     pub(super) fn go_back(&mut self) {
-        if self.shows != ViewKind::Flow {
-            self.set_picture(ViewKind::Flow);
-        } else if self.with_internals {
-            self.with_internals = false;
+        if std::mem::take(&mut self.with_internals) || self.close_picture() {
+            return;
+        }
+        if self.picture() == Picture::Cluster && !self.table.filter.is_empty() {
+            self.table.filter.clear();
         } else if self.selection.object.is_some() || self.chosen.is_some() {
             (self.selection.object, self.chosen, self.hand) = (None, None, None);
         } else if self.selection.arrangement.is_some() || self.selection.figure.is_some() {
             (self.selection.arrangement, self.selection.figure) = (None, None);
+        } else if self.picture() != self.fitting_picture() && !self.is_paired() {
+            self.show_base(self.fitting_picture());
         } else if self.undo_fork() {
             self.notice = Some("the last change was undone".to_owned());
         } else if self.has_home {
@@ -113,12 +117,19 @@ impl Model {
 
     /// Compares this run with its fix, even if the run is itself a change of another run.
     fn try_fix(&mut self) {
-        self.notice = match self.fix_change() {
-            Some(change) => self
-                .fork_against(Arc::clone(&self.recording), &change)
-                .err()
-                .map(|reason| format!("not applied: {reason}")),
-            None => Some("no fix is known for this run; press f to try a setting".to_owned()),
+        self.notice = match (self.fix_change(), self.repeatable_scenario()) {
+            (Some(change), _) => {
+                let result = self.fork_against(Arc::clone(&self.recording), &change);
+                if result.is_ok() && !self.is_paired() {
+                    self.show_base(Picture::Flow);
+                    self.move_to_difference();
+                }
+                result.err().map(|reason| format!("not applied: {reason}"))
+            }
+            (None, Err(reason)) => Some(reason.to_owned()),
+            (None, Ok(_)) => {
+                Some("no fix is known for this run; press f to try a setting".to_owned())
+            }
         };
     }
 }

@@ -5,15 +5,19 @@ use crate::flow::diagram::Snapshot;
 use crate::flow::{FlowStep, FlowViolation, StepKind};
 use std::sync::{Arc, OnceLock};
 
-use tribunal_core::ids::{Offset, Step};
+use tribunal_core::ids::{Digest, Offset, Step};
+use tribunal_core::internal::{Note, NoteKind, RecordHeaders, has_applications};
 use tribunal_core::time::Duration;
+use tribunal_core::trace::internal::read_notes;
 use tribunal_core::trace::record_index::RecordIndex;
 use tribunal_core::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
 
 use super::model::Zoom;
 use super::update::step_duration;
 use super::{Model, Recording};
+use crate::flow::record::find_headers;
 use crate::flow::{CellSize, Flow, FlowInput, FlowOptions, SentRecord, Walkthrough};
+use crate::panes::picture::Picture;
 
 /// The factor by which playback is slower in the Flow view, where every step has a caption to read.
 const SLOWDOWN: u64 = 4;
@@ -31,6 +35,8 @@ pub(crate) struct CachedValues {
     pub(crate) share_groups: OnceLock<Arc<crate::panes::groups::ShareGroups>>,
     index: OnceLock<Arc<Flow>>,
     records: OnceLock<Arc<RecordIndex>>,
+    pub(super) headers: OnceLock<Vec<Note>>,
+    has_applications: OnceLock<bool>,
     theme: Option<crate::flow::Theme>,
     /// The number of steps of the full run, if this is its small version.
     steps_max: Option<usize>,
@@ -44,6 +50,20 @@ pub(crate) struct CachedValues {
 impl Recording {
     pub(crate) fn record_index(&self) -> &RecordIndex {
         self.flow.0.records.get_or_init(|| Arc::new(RecordIndex::from_events(self.events())))
+    }
+
+    /// Returns the headers that an external application has sent with a record.
+    pub(crate) fn headers(&self, digest: Digest) -> Option<&RecordHeaders> {
+        let notes = self.flow.0.headers.get_or_init(|| read_notes(&self.trace, NoteKind::Headers));
+        find_headers(notes.iter(), digest).map(|(_, headers)| headers)
+    }
+
+    /// Returns whether external applications have taken part in the run.
+    pub(crate) fn has_applications(&self) -> bool {
+        *self.flow.0.has_applications.get_or_init(|| {
+            let scenario = self.scenario.as_deref().filter(|scenario| scenario.services.is_empty());
+            scenario.is_some_and(|scenario| has_applications(scenario, self.events()))
+        })
     }
 
     fn index(
@@ -127,7 +147,8 @@ impl Model {
             .steps()
             .first()
             .is_some_and(|it| it.step == self.cursor() && it.kind == StepKind::Opening);
-        let shows_problem = flow.has_walkthrough()
+        let shows_problem = self.picture() == Picture::Flow
+            && flow.has_walkthrough()
             && flow.followed().is_none()
             && ((is_opening && (!flow.is_directed || flow.opens_with_offset()))
                 || self.is_at_ending());
@@ -176,11 +197,11 @@ impl Model {
         })
     }
 
-    /// Returns whether everyone is on the stage, so that it has no lanes that a text could cover.
-    pub(crate) fn shows_whole_cluster(&self) -> bool {
-        let options = self.flow_options((0, 0));
-        self.shows != crate::panes::ViewKind::Flow
-            || self.flow().plan(self.whole_recording().events(), &options, self.selection).is_none()
+    /// Returns whether the picture is a stage with lanes, which a text can cover.
+    pub(crate) fn has_lanes(&self) -> bool {
+        let (events, options) = (self.whole_recording().events(), self.flow_options((0, 0)));
+        self.picture() == Picture::Flow
+            && self.flow().plan(events, &options, self.selection).is_some()
     }
 
     /// Returns the captions that need the most room.
@@ -250,8 +271,9 @@ impl Model {
             true => Some(self.waited.0 * 3 * ANIMATION_FRAMES / self.step_length().0.max(1)),
             false => self.motion.map(|time| time.0 * ANIMATION_FRAMES / MOTION.0),
         };
-        let frame = elapsed
-            .filter(|it| *it < ANIMATION_FRAMES && self.shows.is_flow() && self.has_motion)?;
+        let frame = elapsed.filter(|it| {
+            *it < ANIMATION_FRAMES && self.picture() == Picture::Flow && self.has_motion
+        })?;
         i64::try_from(frame * 1_000 / (ANIMATION_FRAMES - 1)).ok()
     }
 
@@ -263,9 +285,10 @@ impl Model {
             let diagram = self.snapshot().diagram(&options, self.selection);
             diagram.links.iter().any(|link| !link.messages.is_empty())
         };
-        self.motion =
-            (self.has_motion && self.shows.is_flow() && (self.is_paired() || has_message()))
-                .then_some(Duration::ZERO);
+        self.motion = (self.has_motion
+            && self.picture() == Picture::Flow
+            && (self.is_paired() || has_message()))
+        .then_some(Duration::ZERO);
     }
 
     #[cfg(not(target_family = "wasm"))]

@@ -16,7 +16,8 @@ use tribunal_core::trial::what_if::{Argument, Change};
 use super::compare::RunComparison;
 use super::guide::GuideState;
 use super::record::{self, TooLong};
-use super::{Model, Recording, ViewKind, settings};
+use super::{Model, Recording, settings};
+use crate::panes::picture::Picture;
 
 /// A run with the user's changes, paired with the original run.
 #[derive(Clone, Debug)]
@@ -44,18 +45,27 @@ struct Undo {
     /// The cursor position to restore, or `None` if the user has not yet viewed the run that is
     /// being restored.
     cursor: Option<Step>,
-    /// The view that was shown before the change.
-    view_kind: ViewKind,
 }
 
 impl Model {
+    /// Returns the scenario with which the run can be repeated, or the reason why there is none.
+    pub(crate) fn repeatable_scenario(&self) -> Result<&Scenario, &'static str> {
+        match self.recording.scenario.as_deref() {
+            None => Err("this run cannot be repeated because its scenario is not available"),
+            Some(_) if self.whole_recording().has_applications() => Err(
+                "this run cannot be repeated because real applications took part; press w for advice",
+            ),
+            Some(scenario) => Ok(scenario),
+        }
+    }
+
+    pub(crate) fn is_repeatable(&self) -> bool {
+        self.repeatable_scenario().is_ok()
+    }
+
     /// Returns the scenario, the seed and the time from which a playground continues this run.
     pub fn playground_start(&self) -> Result<(&Scenario, u64, Instant), String> {
-        let scenario = self
-            .recording
-            .scenario
-            .as_deref()
-            .ok_or("the scenario for this run is not available")?;
+        let scenario = self.repeatable_scenario()?;
         Ok((
             scenario,
             self.recording.trace.run().map_or(scenario.seed, |run| run.seed),
@@ -77,13 +87,12 @@ impl Model {
         original: Arc<Recording>,
         change: &Change,
     ) -> Result<(), String> {
-        let scenario =
-            self.recording.scenario.as_ref().ok_or("the scenario for this run is not available")?;
+        let scenario = self.repeatable_scenario()?;
         let seed = self.recording.trace.run().map_or(scenario.seed, |run| run.seed);
         // Write the seed into the scenario text so that a saved scenario reproduces the run without
         // options.
         let seeded =
-            if seed == scenario.seed { Ok((**scenario).clone()) } else { scenario.with_seed(seed) };
+            if seed == scenario.seed { Ok(scenario.clone()) } else { scenario.with_seed(seed) };
         let forked =
             seeded.and_then(|scenario| change.argument.apply(&scenario)).map_err(|error| {
                 match error.help {
@@ -136,16 +145,12 @@ impl Model {
             recording: std::mem::replace(&mut self.recording, recording),
             fork: self.fork.take(),
             cursor,
-            view_kind: self.shows,
         };
         self.guide = GuideState::default();
         self.compare(original, undo, true);
-        if self.shows.is_flow() {
-            self.set_picture(ViewKind::Flow);
-            (self.selection.arrangement, self.with_internals) = (None, false);
+        if self.picture() == Picture::Flow {
+            self.with_internals = false;
             self.move_to_difference();
-        } else {
-            self.set_picture(ViewKind::Futures);
         }
         Ok(())
     }
@@ -153,12 +158,7 @@ impl Model {
     /// Shows this run next to `original`, which is the same run with fewer changes applied.
     #[must_use]
     pub fn compared_with(mut self, original: Arc<Recording>) -> Self {
-        let undo = Undo {
-            recording: Arc::clone(&original),
-            fork: None,
-            cursor: None,
-            view_kind: ViewKind::default(),
-        };
+        let undo = Undo { recording: Arc::clone(&original), fork: None, cursor: None };
         // Another setting also changes the random faults, so such runs have little in common.
         let is_paired = self.recording.scenario.as_ref().is_some_and(|it| it.chaos.is_none());
         self.compare(original, undo, is_paired);
@@ -198,10 +198,6 @@ impl Model {
         self.recording = Arc::clone(&fork.undo.recording);
         self.fork.clone_from(&fork.undo.fork);
         self.reset_after_swap(fork.undo.cursor.unwrap_or_default());
-        if self.fork.is_none() && self.shows == ViewKind::Futures {
-            let earlier = Some(fork.undo.view_kind).filter(|kind| *kind != ViewKind::Futures);
-            self.set_picture(earlier.unwrap_or_default());
-        }
         if fork.undo.cursor.is_none() {
             self.move_to_initial_step();
         }

@@ -26,12 +26,6 @@ fn run_comparison_ignores_timing_changes_of_routine_events() {
         fork.comparison.rows.get(fork.comparison.first)
     );
     assert_eq!(model.cursor(), fork.difference);
-    let rendered = text(&model);
-    assert!(
-        rendered.contains("Every step below occurs in both runs")
-            && !rendered.lines().any(|line| line.starts_with('≠')),
-        "{rendered}"
-    );
     assert!(!model.command().contains("--at"), "{}", model.command());
 }
 

@@ -129,8 +129,8 @@ const MOVE: &[Binding] = bindings! {
 const LOOK: &[Binding] = bindings! {
     Screen [Code(KeyCode::Up), Char('k')] "↑ k" SelectPrevious "select an object or a row" "";
     Screen [Code(KeyCode::Down), Char('j')] "↓ j" SelectNext "" "";
-    Screen [Char('i')] "i" Command(Command::Inspect) "inspector and graphs" "";
-    Screen [Code(KeyCode::Tab)] "Tab" NextPane "whole cluster; next pane" "";
+    Screen [Char('i')] "i" Command(Command::Inspect) "inspector, or event list" "";
+    Screen [Code(KeyCode::Tab)] "Tab" NextPane "stage or table; next pane" "";
     Screen [Code(KeyCode::BackTab)] "⇧Tab" PreviousPane "next figure; previous pane" "";
     Screen [Char('1'), Char('0')] "1" Show(ViewKind::Flow) "choose a view, or the next" "";
     Screen [Char('2')] "2" Show(ViewKind::Logs) "" "";
@@ -138,15 +138,15 @@ const LOOK: &[Binding] = bindings! {
     Screen [Char('4')] "4" Show(ViewKind::Groups) "" "";
     Screen [Char('v')] "v" NextView "" "";
     Screen [Char('5')] "5" Show(ViewKind::Story) "list the steps" "";
-    Screen [Char('6')] "6" Show(ViewKind::Futures) "compare two runs as text" "";
-    Screen [Char('z')] "z" Zoom "zoom, or scroll the log" "";
+    Screen [Char('6')] "6" Show(ViewKind::Futures) "compare the two runs" "";
+    Screen [Char('z')] "z" Zoom "zoom or sort; scroll" "";
     Screen [Char(',')] "," ScrollLeft "" "";
     Screen [Char('.')] "." ScrollRight "" "";
 };
 
 const CHANGE: &[Binding] = bindings! {
-    Screen [Code(KeyCode::Enter)] "Enter" Open "act on the selection" "";
-    Screen [Char('f')] "f" TryFault "what if: change a setting" "";
+    Screen [Code(KeyCode::Enter)] "Enter" Open "open the selection" "";
+    Screen [Char('f')] "f" TryFault "what if: a fault, a setting" "";
     Screen [Char('x')] "x" Command(Command::TryFix) "try the fix" "";
     Screen [Char('s')] "s" Command(
         Command::Change(ClusterCommand::Send)
@@ -170,7 +170,7 @@ const INVESTIGATE: &[Binding] = bindings! {
     Screen [Char('r')] "r" Follow "follow a record" "";
     Screen [Char('{')] "{" VerdictBack "previous or next problem" "";
     Screen [Char('}')] "}" VerdictForward "" "";
-    Screen [Char('/')] "/" AskText "find text or an event type" "";
+    Screen [Char('/')] "/" AskText "filter, or find an event" "";
     Screen [Char('e')] "e" ChooseKind "" "";
     Screen [Char('[')] "[" KindBack "previous or next match" "";
     Screen [Char(']')] "]" KindForward "" "";
@@ -190,6 +190,34 @@ const LEARN: &[Binding] = bindings! {
     ) "choose a challenge" "";
     Screen [Char('?')] "?" Help "show the keys or symbols" "";
 };
+
+/// The keys that a user needs, each with the name of a binding that must be available.
+const ESSENTIALS: [(&str, &str, &str); 12] = [
+    ("← →", "→ l", "go to the previous or the next step"),
+    ("Space", "Space", "play or pause"),
+    ("↑ ↓", "↓ j", "select a partition, a group or a process"),
+    ("Enter", "Enter", "open the selection, or list its actions"),
+    ("Esc", "Esc", "go back"),
+    ("Tab", "Tab", "change between the stage and the table"),
+    ("/ z", "/", "filter the table; sort it by lag or trouble"),
+    ("{ }", "}", "go to the previous or the next problem"),
+    ("w", "w", "explain why this happens"),
+    ("f", "f", "inject a fault, or change a setting"),
+    ("x", "x", "try the fix"),
+    ("q", "q", "quit"),
+];
+
+/// Returns the rows of the help's first page.
+pub(crate) fn essential_rows(
+    is_available: impl Fn(&ScreenMessage) -> bool,
+) -> Vec<(&'static str, &'static str)> {
+    let is_offered = |name: &str| {
+        let mut bindings = BINDINGS.iter().filter(|own| own.context == KeyContext::Screen);
+        bindings.any(|binding| binding.name == name && is_available(&(binding.action)()))
+    };
+    let offered = ESSENTIALS.into_iter().filter(|(_, name, _)| is_offered(name));
+    offered.map(|(keys, _, help)| (keys, help)).collect()
+}
 
 /// Returns the keys that are available, with their descriptions. A row without keys is a heading.
 pub fn help_rows(is_available: impl Fn(&ScreenMessage) -> bool) -> Vec<(String, &'static str)> {
@@ -314,11 +342,11 @@ const BOOK_INTRODUCTION: &str = "\
 # Terminal UI keys and symbols
 
 `tribunal watch 06-lost-ack` opens a run in the terminal UI, and `tribunal open 06-lost-ack` opens \
-     the same UI in a browser. Press `?` to list the keys. Press `?` again to list the symbols in \
-     the current view. Every event in a run has a step number, and the *cursor* is the step that \
-     the screen shows. Most events are routine, such as heartbeats and empty fetches. The arrow \
-     keys skip routine events and stop at *key events*, such as a send, an election or a crash. \
-     In the Flow view, they stop only at the steps that have a caption.
+     the same UI in a browser. Press `?` for the essential keys, again for all keys, and a third \
+     time for the symbols of the current picture. Every event in a run has a step number, and the \
+     *cursor* is the step that the screen shows. On the stage and in the table, the arrow keys stop \
+     at the steps that have a caption. In the other views, they also stop at *key events*, such as \
+     a send or an acknowledgment, and skip routine events, such as heartbeats.
 ";
 
 /// The tables of keyboard shortcuts on the book page, each with a heading and an introduction.
@@ -387,10 +415,12 @@ pub fn book_page() -> String {
             page.push_str(&format!("| `{}` | {} |\n", binding.name, binding.help));
         }
     }
-    let about = "The timeline appears below every view. In all symbol tables, semicolons separate \
+    let about = "The time axis appears below every picture. In all symbol tables, semicolons separate \
                  the meanings of different symbols in the same row.";
-    page.push_str(&symbol_table("Symbols in the timeline", about, symbols::TIMELINE_SYMBOLS));
-    for view_kind in ViewKind::TABS.into_iter().chain([ViewKind::Futures]) {
+    page.push_str(&symbol_table("Symbols on the time axis", about, symbols::TIMELINE_SYMBOLS));
+    for view_kind in
+        [ViewKind::Flow, ViewKind::Cluster, ViewKind::Logs, ViewKind::Groups, ViewKind::Messages]
+    {
         let text = view_kind.view().text();
         let (first, rest) = text.about.split_at(1);
         let about = format!("The {} view shows {}{rest}.", text.name, first.to_lowercase());

@@ -22,12 +22,14 @@ pub mod guide;
 pub mod keys;
 pub mod layout;
 pub mod lines;
+pub(crate) mod live;
 pub mod message;
 pub mod model;
 pub mod outcomes;
 mod overlay;
 #[cfg(not(target_family = "wasm"))]
 pub mod picker;
+mod pictures;
 pub mod problems;
 pub mod record;
 pub mod recording;
@@ -81,6 +83,8 @@ pub fn snapshot(model: &Model, size: Size, format: Format, appearance: Appearanc
 mod fork_tests;
 #[cfg(test)]
 mod navigation_tests;
+#[cfg(test)]
+mod picture_tests;
 #[cfg(test)]
 pub(crate) mod tests;
 

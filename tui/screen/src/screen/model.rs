@@ -51,6 +51,12 @@ pub struct Model {
     pub shows: ViewKind,
     /// The view that was selected last. It applies while `shows` is its kind.
     pub(crate) picture: crate::panes::picture::Picture,
+    /// The pictures from which the current one was opened, with the latest last.
+    pub(crate) trail: Vec<crate::panes::picture::Picture>,
+    pub(crate) table: crate::flow::table::TableOptions,
+    pub(crate) record: crate::panes::record::OpenRecord,
+    /// Whether the open help lists all keys instead of the essential ones.
+    pub(crate) lists_all_keys: bool,
     /// No view uses this field anymore (see `selection`).
     pub focus: Focus,
     /// No view uses this field anymore (see `selection`).
@@ -247,6 +253,10 @@ impl Model {
             story: EventExplanation::default(),
             shows: ViewKind::Logs,
             picture: ViewKind::Logs.into(),
+            trail: Vec::new(),
+            table: Default::default(),
+            record: Default::default(),
+            lists_all_keys: false,
             focus: Focus::Partitions,
             server: 0,
             chosen: None,

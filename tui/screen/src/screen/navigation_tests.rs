@@ -82,7 +82,7 @@ fn follows_record_history_in_every_view() {
     update(&mut model, ScreenMessage::ScrollLeft);
     assert!(text(&model).contains("History of orders-0@0"), "{}", text(&model));
     update(&mut model, ScreenMessage::Close);
-    assert!(text(&model).contains("What happens here"), "{}", text(&model));
+    assert!(!text(&model).contains("History of"), "{}", text(&model));
 }
 
 #[test]
@@ -168,8 +168,8 @@ fn fork_with_fault_shows_both_runs() {
     // The first press of Tab moves the menu selection from the settings to the faults.
     (0..=target).for_each(|_| update(&mut model, ScreenMessage::NextPane));
     update(&mut model, ScreenMessage::Accept);
-    assert_eq!(model.shows, ViewKind::Futures, "{:?}", model.notice);
-    insta::assert_snapshot!("futures-80x24", text(&model));
+    assert!(model.fork.is_some() && model.shows == ViewKind::Logs, "{:?}", model.notice);
+    insta::assert_snapshot!("two-runs-80x24", text(&model));
     assert!(model.command().contains("--fault"), "{}", model.command());
     press(&mut model, &[ScreenMessage::Undo]);
     model.notice = None;
@@ -238,15 +238,12 @@ fn suggests_loss_preventing_setting_first() {
     let mut model = lost_ack();
     model.move_to_initial_step();
     press(&mut model, &[ScreenMessage::TryFault, ScreenMessage::Accept]);
-    assert_eq!(model.shows, ViewKind::Futures, "{:?}", model.notice);
     model.notice = None;
-    insta::assert_snapshot!("settings-80x24", text(&model));
     let fork = model.fork.clone().expect("the run was forked");
     assert_eq!(fork.names, ["shop acks=1", "shop acks=all"]);
     let results = [&fork.original, &model.recording].map(|recording| recording.result.lost);
     assert_eq!(results, [1, 0]);
     assert!(model.command().contains("--set producer.shop.acks=all"), "{}", model.command());
-    update(&mut model, ScreenMessage::Show(ViewKind::Logs));
     insta::assert_snapshot!("settings-logs-80x24", text(&model));
     // The saved scenario reproduces the run without options.
     update(&mut model, ScreenMessage::Save);

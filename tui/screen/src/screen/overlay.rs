@@ -9,6 +9,8 @@ use super::message::ScreenMessage;
 use super::model::{Model, ScreenOverlay, SettingPrompt};
 use super::settings;
 use super::what_if::MenuEntry;
+use crate::panes::help::pages::HelpPage;
+use crate::panes::picture::Picture;
 
 /// The maximum length of a prompt's input, in characters.
 const PROMPT_CHARS: usize = 60;
@@ -20,10 +22,13 @@ const SETTING_CHARS: usize = 300;
 pub(super) fn update(model: &mut Model, message: &ScreenMessage) {
     match message {
         ScreenMessage::Help => {
-            model.overlay = match model.overlay {
-                ScreenOverlay::Help => ScreenOverlay::Shapes,
-                ScreenOverlay::Shapes => ScreenOverlay::None,
-                _ => ScreenOverlay::Help,
+            let is_open = matches!(model.overlay, ScreenOverlay::Help | ScreenOverlay::Shapes);
+            let next = if is_open { model.help_page().next() } else { Some(HelpPage::Essentials) };
+            model.lists_all_keys = next == Some(HelpPage::AllKeys);
+            model.overlay = match next {
+                Some(HelpPage::Symbols) => ScreenOverlay::Shapes,
+                Some(_) => ScreenOverlay::Help,
+                None => ScreenOverlay::None,
             };
         }
         ScreenMessage::ChooseKind => {
@@ -48,6 +53,16 @@ pub(super) fn update(model: &mut Model, message: &ScreenMessage) {
             }
         }
         _ => {}
+    }
+}
+
+impl Model {
+    pub(crate) fn help_page(&self) -> HelpPage {
+        match self.overlay {
+            ScreenOverlay::Shapes => HelpPage::Symbols,
+            _ if self.lists_all_keys => HelpPage::AllKeys,
+            _ => HelpPage::Essentials,
+        }
     }
 }
 
@@ -136,6 +151,9 @@ fn accept(model: &mut Model) {
                 model.overlay =
                     ScreenOverlay::Setting(SettingPrompt { refused: Some(reason), ..prompt });
             }
+        }
+        ScreenOverlay::Search(text) if model.picture() == Picture::Cluster => {
+            text.trim().clone_into(&mut model.table.filter);
         }
         ScreenOverlay::Search(text) if text.trim().is_empty() => {}
         ScreenOverlay::Search(text) => {

@@ -318,7 +318,7 @@ impl Recording {
 
 impl RecordedPartition {
     /// Grows the space reserved for consumers to fit the consumers in `view`.
-    fn reserve_consumer_space(&mut self, view: &View, names: &Names) {
+    pub(super) fn reserve_consumer_space(&mut self, view: &View, names: &Names) {
         let Some(partition) = self.id.and_then(|id| view.partition(id)) else { return };
         let consumer_rows = consumers::all(partition);
         self.readers.rows = self.readers.rows.max(consumer_rows.len());

@@ -1,8 +1,9 @@
 //! The keyboard shortcuts that are available in the current state. A terminal shows these shortcuts
 //! in the footer, and the web page shows them as buttons.
 
+use super::Model;
 use super::keys::{self, BINDINGS, Binding, KeyContext};
-use super::{Model, ViewKind};
+use crate::panes::picture::Picture;
 
 /// A keyboard shortcut, or a pair of opposite shortcuts, with a label.
 #[derive(Clone, Debug)]
@@ -21,10 +22,16 @@ pub struct Shortcut {
 /// the rank and the condition for offering the entry.
 type ShortcutRow = (&'static [&'static str], &'static str, &'static str, u8, fn(&Model) -> bool);
 
-/// The maximum number of entries in the footer.
-const SHORTCUTS_MAX: usize = 6;
+/// The highest rank in a terminal's footer. The other entries are buttons of the web page.
+const FOOTER_RANK_MAX: u8 = 6;
 
 const SCREEN: &[ShortcutRow] = &[
+    (&["↑ k", "↓ j"], "↑↓", "select", 1, is_table),
+    (&["↑ k", "↓ j"], "↑↓", "other records", 1, |model| model.picture() == Picture::Record),
+    (&["Enter"], "Enter", "open", 1, |model| {
+        matches!(model.picture(), Picture::Cluster | Picture::Groups)
+    }),
+    (&["Enter"], "Enter", "open a record", 1, |model| model.picture() == Picture::Logs),
     (&["← h", "→ l"], "←→", "step", 0, |_| true),
     (&["x"], "x", "try the fix", 0, |model| {
         model.is_at_ending() && !model.is_paired() && model.fix().is_some()
@@ -39,10 +46,13 @@ const SCREEN: &[ShortcutRow] = &[
     (&["u"], "u", "undo", 1, |model| model.fork.is_some()),
     (&["[", "]"], "[ ]", "other matches", 1, |model| model.searched.is_some()),
     (&[",", "."], ", .", "other records", 1, |model| model.followed.is_some()),
-    (&["Tab"], "Tab", "cluster", 3, |model| model.shows == ViewKind::Flow),
-    (&["f"], "f", "what if", 5, |model| model.recording.scenario.is_some()),
+    (&["Tab"], "Tab", "table", 3, |model| model.picture() == Picture::Flow),
+    (&["Tab"], "Tab", "stage", 5, is_table),
+    (&["/"], "/", "filter", 6, is_table),
+    (&["z"], "z", "sort", 6, is_table),
+    (&["f"], "f", "what if", 5, Model::is_repeatable),
     (&["w"], "w", "why", 4, |_| true),
-    (&["/"], "/", "find", 6, |_| true),
+    (&["/"], "/", "find", 7, |model| !is_table(model)),
     (&["r"], "r", "record", 7, |model| model.followed.is_none()),
     (&["Space"], "Space", "play", 8, |_| true),
     (&[":"], ":", "go to", 9, |_| true),
@@ -52,8 +62,14 @@ const SCREEN: &[ShortcutRow] = &[
     (&["q"], "q", "quit", 2, |model| !can_go_back(model)),
 ];
 
+fn is_table(model: &Model) -> bool {
+    model.picture() == Picture::Cluster
+}
+
 fn can_go_back(model: &Model) -> bool {
     model.has_home
+        || !model.picture().is_base()
+        || !model.table.filter.is_empty()
         || model.shows_causes
         || model.followed.is_some()
         || model.with_internals
@@ -100,8 +116,8 @@ impl Shortcut {
 /// Drops the least important entries until the rest fit in a footer that is `columns` wide.
 #[must_use]
 pub fn fit_to_width(mut shortcuts: Vec<Shortcut>, columns: usize) -> Vec<Shortcut> {
-    while (shortcuts.len() > SHORTCUTS_MAX
-        || shortcuts.iter().map(Shortcut::columns).sum::<usize>() > columns + 2)
+    shortcuts.retain(|shortcut| shortcut.rank <= FOOTER_RANK_MAX);
+    while shortcuts.iter().map(Shortcut::columns).sum::<usize>() > columns + 2
         && let Some(least_important) = shortcuts
             .iter()
             .enumerate()
@@ -157,7 +173,6 @@ mod tests {
 
         for columns in 0..120 {
             let visible = fit_to_width(shortcuts(&model), columns);
-            assert!(visible.len() <= 6);
             assert!(visible.iter().map(Shortcut::columns).sum::<usize>() <= columns + 2);
         }
     }

@@ -3,7 +3,7 @@
 
 use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
 
-use super::{Model, Recording, ViewKind};
+use super::{Model, Recording};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
@@ -61,7 +61,7 @@ pub fn frame_options(model: &Model) -> Vec<(&'static str, String)> {
     if !is_opening || model.shows.is_flow() {
         options.push(("at", model.cursor().0.to_string()));
     }
-    if model.picture() != ViewKind::default().into() {
+    if model.picture() != model.fitting_picture() {
         options.push(("view", model.picture().option().to_owned()));
     }
     if let Some(followed) = &model.followed {

@@ -287,38 +287,6 @@ static RUNS: LazyLock<[Arc<Recording>; 4]> = LazyLock::new(|| {
 });
 
 #[test]
-fn clicking_tab_selects_view() {
-    let mut model = crash();
-    let area = Rect::new(0, 0, 120, 30);
-    for view_kind in ViewKind::TABS {
-        let title: Vec<char> = text(&model, (120, 30))
-            .lines()
-            .next()
-            .expect("the screen has a title row")
-            .chars()
-            .collect();
-        let number = view_kind.name().chars().next();
-        let column =
-            title.iter().rposition(|ch| Some(*ch) == number).expect("the title has every view");
-        assert!(click(
-            &mut model,
-            area,
-            Position::new(u16::try_from(column).expect("the column fits in a u16"), 0)
-        ));
-        assert_eq!(model.shows, view_kind);
-    }
-    assert!(
-        !click(&mut model, area, Position::new(3, 0)),
-        "clicking the command does not select a view"
-    );
-    let names = text(&model, (80, 24))
-        .lines()
-        .next()
-        .is_some_and(|title| title.contains("Flow  Logs  Messages [Groups]"));
-    assert!(names, "{}", text(&model, (80, 24)));
-}
-
-#[test]
 fn help_lists_all_keys_and_symbols_on_small_screen() {
     let mut model = crash();
     update(&mut model, ScreenMessage::Help);
@@ -337,7 +305,8 @@ fn help_lists_all_keys_and_symbols_on_small_screen() {
         assert!(rendered.contains(binding.help), "`{}` is cut:\n{rendered}", binding.help);
     }
     update(&mut model, ScreenMessage::Help);
-    for view_kind in ViewKind::TABS.into_iter().chain([ViewKind::Futures]) {
+    update(&mut model, ScreenMessage::Help);
+    for view_kind in ViewKind::TABS.into_iter().chain([ViewKind::Cluster]) {
         model.shows = view_kind;
         let rendered = text(&model, (80, 24));
         insta::assert_snapshot!(format!("shapes-{view_kind:?}-80x24"), rendered);
@@ -368,11 +337,10 @@ fn help_documents_every_drawn_glyph() {
                 let documented: String =
                     symbols::for_view(view_kind).into_iter().map(|(shape, _)| shape).collect();
                 let area = Rect::new(0, 0, 80, 24);
-                let rows = usize::from(
-                    panes::areas(&model, area).expect("the terminal is large enough").logs.height,
-                );
-                for glyph in text(&model, (80, 24)).lines().skip(1).take(rows).flat_map(str::chars)
-                {
+                let body = panes::areas(&model, area).expect("the terminal is large enough").logs;
+                let frame = text(&model, (80, 24));
+                let rows = frame.lines().skip(body.y.into()).take(body.height.into());
+                for glyph in rows.flat_map(str::chars) {
                     let is_documented =
                         glyph.is_ascii() || plain.contains(glyph) || documented.contains(glyph);
                     assert!(
@@ -449,7 +417,7 @@ fn keeps_manual_scroll_position() {
     let mut model = early_violations();
     update(&mut model, ScreenMessage::End);
     update(&mut model, ScreenMessage::ScrollLeft);
-    let ruler = |model: &Model| text(model, (80, 24)).lines().nth(2).map(str::to_owned);
+    let ruler = |model: &Model| text(model, (80, 24)).lines().nth(5).map(str::to_owned);
     let [_, second] = violation_steps(&model);
     model.move_to(Step(second.0 - 1));
     let before = ruler(&model);

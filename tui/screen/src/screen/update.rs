@@ -8,6 +8,7 @@ use super::ViewKind;
 use super::message::ScreenMessage;
 use super::model::{ManualWindow, Model, ScreenEffect, ScreenOverlay};
 use super::overlay;
+use crate::panes::picture::Picture;
 
 /// The time for which playback shows each key event at speed x1.
 const KEY_EVENT_TIME: Duration = Duration::from_millis(700);
@@ -32,6 +33,7 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         model.overlay,
         ScreenOverlay::None | ScreenOverlay::Question | ScreenOverlay::Answer
     );
+    let is_following = model.followed.is_some() && model.picture() != Picture::Record;
     match message {
         _ if model.step_both(&message) => {}
         ScreenMessage::BeatForward => match &model.followed {
@@ -86,7 +88,7 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::Slower => model.speed = model.speed.saturating_sub(1).max(SLOWEST),
         ScreenMessage::Passed(span) => advance_playback(model, span),
         ScreenMessage::Show(view) => show(model, view),
-        ScreenMessage::NextView => model.set_picture(next_view(model)),
+        ScreenMessage::NextView => show(model, model.shows.next()),
         ScreenMessage::NextPane if matches!(model.overlay, ScreenOverlay::WhatIf(_)) => {
             overlay::update(model, &message);
         }
@@ -96,10 +98,10 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::SelectPrevious => model.picture().view().select(model, -1),
         ScreenMessage::Open => model.picture().view().open(model),
         ScreenMessage::Zoom => model.picture().view().zoom(model),
-        ScreenMessage::ScrollLeft if model.followed.is_some() => follow_neighbor(model, -1),
-        ScreenMessage::ScrollRight if model.followed.is_some() => follow_neighbor(model, 1),
-        ScreenMessage::ScrollLeft => scroll(model, -5),
-        ScreenMessage::ScrollRight => scroll(model, 5),
+        ScreenMessage::ScrollLeft if is_following => follow_neighbor(model, -1),
+        ScreenMessage::ScrollRight if is_following => follow_neighbor(model, 1),
+        ScreenMessage::ScrollLeft => model.picture().view().scroll(model, -5),
+        ScreenMessage::ScrollRight => model.picture().view().scroll(model, 5),
         ScreenMessage::Follow => follow(model),
         ScreenMessage::TryFault => try_change(model),
         ScreenMessage::Undo => undo(model),
@@ -112,9 +114,7 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::MomentForward => model.next_guide_step(),
         ScreenMessage::MomentBack => model.previous_guide_step(),
         ScreenMessage::Close if model.shows_causes && has_no_dialog => model.shows_causes = false,
-        ScreenMessage::Close
-            if model.overlay == ScreenOverlay::None && model.followed.is_some() =>
-        {
+        ScreenMessage::Close if model.overlay == ScreenOverlay::None && is_following => {
             model.followed = None;
         }
         ScreenMessage::Close if model.overlay == ScreenOverlay::None => {
@@ -156,16 +156,8 @@ fn bounds(model: &Model) -> (Step, Step) {
     steps.flatten().unwrap_or((Step(0), model.recording.last()))
 }
 
-fn next_view(model: &Model) -> ViewKind {
-    if model.shows == ViewKind::Groups && model.fork.is_some() {
-        ViewKind::Futures
-    } else {
-        model.shows.next()
-    }
-}
-
 fn show(model: &mut Model, view: ViewKind) {
-    model.set_picture(view);
+    model.open_picture(view.into());
     view.view().enter(model);
 }
 
@@ -272,7 +264,7 @@ fn step_comparison(model: &mut Model, delta: isize) {
 }
 
 /// Scrolls the visible offsets, stopping at the ends of the log.
-fn scroll(model: &mut Model, delta: i64) {
+pub(crate) fn scroll_log(model: &mut Model, delta: i64) {
     let (anchor, moved) = model.hand.map_or_else(
         || (model.anchor_offset(), 0),
         |manual_scroll| (manual_scroll.around, manual_scroll.by),
@@ -352,9 +344,7 @@ pub(crate) fn try_change(model: &mut Model) {
     match model.what_if() {
         Some(menu) => model.overlay = ScreenOverlay::WhatIf(menu),
         None => {
-            model.notice = Some(
-                "this run cannot be repeated because its scenario is not available".to_owned(),
-            );
+            model.notice = Some(model.repeatable_scenario().err().unwrap_or_default().to_owned());
         }
     }
 }

@@ -80,7 +80,8 @@ impl Model {
     pub fn fix(&self) -> Option<Vec<String>> {
         let found = || Some(self.main_incident()?.fix.as_ref()?.settings.clone());
         let declared = self.flow().declared_fix().filter(|_| !self.is_future_hidden());
-        declared.map(<[_]>::to_vec).or_else(found).filter(|it| !it.is_empty())
+        let settings = declared.map(<[_]>::to_vec).or_else(found);
+        settings.filter(|settings| !settings.is_empty() && self.is_repeatable())
     }
 
     /// Returns the steps that the arrow keys visit, with their captions.

@@ -68,14 +68,16 @@ impl Model {
     /// available, because the run then cannot be repeated.
     #[must_use]
     pub fn what_if(&self) -> Option<Menu> {
-        let scenario = self.recording.scenario.as_ref()?;
+        let scenario = self.repeatable_scenario().ok()?;
         let (events, names) = (self.recording.events(), &self.recording.names);
         let mut targets = what_if::targets(events, self.cursor());
         // A selected process has a dedicated menu. Otherwise, also offer the leader of the selected
         // partition.
         let selected =
             crate::panes::cluster::selected_server(self).filter(|_| self.shows.is_flow());
-        if selected.is_some() {
+        let row = self.selected_partition().filter(|_| self.chosen.is_some() && selected.is_none());
+        let row = row.filter(|_| self.picture() == crate::panes::picture::Picture::Cluster);
+        if selected.is_some() || row.is_some() {
             targets.clear();
         }
         let leader = self
@@ -87,6 +89,12 @@ impl Model {
         {
             targets.push(target);
         }
+        // The actions of a row are those of its replicas, starting with the leader.
+        let facts = row.and_then(|recorded| self.view.partition(recorded.id?)?.committed.as_ref());
+        let replicas = facts.iter().flat_map(|facts| &facts.replicas).copied();
+        let followers =
+            replicas.map(tribunal_core::ProcessId::Broker).filter(|own| Some(*own) != leader);
+        targets.extend(followers.map(Target::Process));
         let named = targets.into_iter().map(|target| {
             let name = match target {
                 Target::Process(process) => names.process(process).into_owned(),
@@ -103,7 +111,8 @@ impl Model {
             (name, what_if::changes(scenario, events, names, &self.view, target))
         });
         let targets: Vec<_> = named.filter(|(_, changes)| !changes.is_empty()).collect();
-        let settings = if selected.is_some() { Vec::new() } else { self.settings_to_try() };
+        let settings =
+            if selected.is_some() || row.is_some() { Vec::new() } else { self.settings_to_try() };
         // If the run has a suggested fix, preselect that fix. Otherwise, preselect the first fault.
         let has_fix = !self.recording.remedies.all.is_empty() && !settings.is_empty();
         let selection = if has_fix || targets.is_empty() { 0 } else { settings.len() + 1 };

@@ -188,7 +188,7 @@ fn builtin_model(name: &str, step: Option<Step>) -> Result<Model, Problem> {
     let seed = scenario.seed;
     let recording = launch::recording(source::record_scenario(scenario, seed));
     let mut model = Model::new(Arc::new(recording.with_run(RunReference::new(name))));
-    model.set_picture(tribunal_screen::screen::ViewKind::default());
+    tribunal_screen::internal::show(&mut model, None);
     model.has_home = true;
     model.move_to_initial_step();
     step.into_iter().for_each(|step| model.move_to(step));

@@ -363,7 +363,7 @@ fn log_view_lists_consumers_or_shows_count_if_they_do_not_fit() {
     for consumer in ["ward reads", "screen reads", "nurse reads"] {
         assert!(small.contains(consumer), "{small}");
     }
-    assert!(frame("60x20").contains("+3 consumers"), "{}", frame("60x20"));
+    assert!(frame("60x20").contains("+2 consumers"), "{}", frame("60x20"));
 }
 
 #[test]
@@ -742,7 +742,7 @@ fn exports_part_of_run_as_recording() {
 fn export_accepts_range_that_lies_between_two_animation_steps() {
     let output = tribunal(&["export", "06-lost-ack", "--from", "900", "--to", "908"]);
     assert!(
-        status(&output) == 0 && combined_output(&output).contains("step 908"),
+        status(&output) == 0 && combined_output(&output).contains("Fault: b3 crashes"),
         "{}",
         combined_output(&output)
     );

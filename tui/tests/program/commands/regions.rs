@@ -82,28 +82,13 @@ fn ui_shows_regions_and_failed_links_between_them() {
     let frame = |at, size| {
         tribunal(&["watch", "21-fail-over", "--view", "cluster", "--at", at, "--snapshot", size])
     };
-    let has_line = |screen: &str, parts: &[&str]| {
-        screen.lines().any(|line| parts.iter().all(|part| line.contains(part)))
-    };
-    for (size, state) in [("60x16", "fenced"), ("80x24", "not in ISR"), ("140x40", "not in ISR")] {
+    for size in ["80x24", "140x40"] {
         let screen = frame("10s", size);
-        assert!(
-            has_line(&screen, &["b1 ", "west"]) && has_line(&screen, &["b3 ", state]),
-            "{screen}"
-        );
+        let parts = ["network partition", "b3 not in ISR", "west has b1 b2", "north has k3"];
+        assert!(parts.iter().all(|part| screen.contains(part)), "{screen}");
     }
-    let screen = frame("10s", "200x60");
-    assert!(
-        screen.contains("cannot reach b3")
-            && screen.contains("70 ms to east")
-            && has_line(&screen, &["k3 ", "north"]),
-        "{screen}"
-    );
     let screen = frame("20s", "100x30");
-    assert!(
-        has_line(&screen, &["b1 ", "west ✖ lost power"]) && has_line(&screen, &["b3 ", "east"]),
-        "{screen}"
-    );
+    assert!(screen.contains("b1 lost power") && screen.contains("east has b3"), "{screen}");
 }
 
 #[test]

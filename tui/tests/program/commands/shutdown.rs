@@ -35,7 +35,7 @@ const MODES: &[(&str, Ready, bool, Readers)] = &[
     ("serve --port 0 --session s", SERVING, true, SESSION),
     ("serve --port 0 --session s < waiting", Ready::Shown(&[("", "in service")]), true, SESSION),
     ("serve --fixture --session s", SERVING, true, SESSION),
-    ("serve --watch --port 0 --session s", Ready::Shown(&[("", "╭ b3 ")]), true, SESSION),
+    ("serve --watch --port 0 --session s", Ready::Shown(&[("", "b1 b2 b3")]), true, SESSION),
     ("serve west.toml east.toml --port 0 --session s", SERVING, true, SESSIONS),
     ("test --record t --session s -- sh app", STARTED, false, BOTH),
     ("test --repeat 3 --record t --session s -- sh app", STARTED, false, BOTH),

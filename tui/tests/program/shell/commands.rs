@@ -657,8 +657,7 @@ fn deleted_topic_is_not_reported_as_loss() {
         .1
     };
     let end = watch("999s");
-    assert!(end.contains("2 acknowledged records were deleted with their topics"), "{end}");
-    assert!(!end.contains("were lost"), "{end}");
+    assert!(end.contains("2 records, none lost") && !end.contains("no replica has it"), "{end}");
 }
 
 const TRANSACTIONS: &str = "topics create t\nproduce t --transactional-id shop --key a one\n\

@@ -14,9 +14,9 @@ fn open(arguments: &[&str]) -> Terminal {
 #[test]
 fn scenario_opens_at_first_record_and_can_rewind() {
     let mut terminal = open(&["watch", "06-lost-ack", "--view", "logs"]);
-    terminal
-        .wait_for("what it is about", |screen| screen.contains("partitioned from its followers"));
-    terminal.wait_for("the first record", |screen| screen.contains("RecordsAppended"));
+    terminal.wait_for("the first record", |screen| screen.contains("Alice=1"));
+    terminal.press("w");
+    terminal.wait_for("its event", |screen| screen.contains("RecordsAppended"));
     terminal.press(HOME);
     terminal
         .wait_for("the start", |screen| screen.contains("RunStarted") && screen.contains("step 0"));
@@ -25,14 +25,14 @@ fn scenario_opens_at_first_record_and_can_rewind() {
 }
 
 #[test]
-fn watch_opens_with_flow_view_and_arrow_keys_step_through_it() {
+fn watch_opens_on_the_stage_and_arrow_keys_step_through_it() {
     let mut terminal = open(&["watch", "06-lost-ack"]);
     let first = terminal
-        .wait_for("the Flow view", |screen| screen.contains("★ leader") && screen.contains("shop"));
+        .wait_for("the stage", |screen| screen.contains("★ leader") && screen.contains("shop"));
     terminal.press("\x1b[C");
     terminal.wait_for("the next step", |screen| screen != first && screen.contains("★ leader"));
     terminal.press("2");
-    terminal.wait_for("the Logs view", |screen| screen.contains("[Logs]"));
+    terminal.wait_for("the Logs view", |screen| screen.contains("› orders-0"));
     terminal.press("q");
     assert_eq!(terminal.wait_for_exit(), 0);
 }

@@ -50,7 +50,7 @@ fn saved_session_can_be_explained_and_shrunk() {
 fn playground_opens_from_watch_command_and_quitting_returns_to_it() {
     let directory = Directory::empty();
     let mut terminal = start(&directory, &["watch", "06-lost-ack", "--at", "1.204s"]);
-    press_and_wait(&mut terminal, "", "[Flow]");
+    press_and_wait(&mut terminal, "", "Tab table");
     let screen = press_and_wait(&mut terminal, "p", "+ - consumer");
     assert!(
         ["Playground: lost-ack", "paused", "1.204s"].iter().all(|text| screen.contains(text)),
@@ -68,7 +68,7 @@ fn playground_opens_from_watch_command_and_quitting_returns_to_it() {
 fn serve_watch_shows_external_client_and_injects_faults_chosen_in_menu() {
     let directory = Directory::empty();
     let mut terminal = start(&directory, &["serve", "--watch", "--port", "0"]);
-    let screen = press_and_wait(&mut terminal, "", "╭ b3 ");
+    let screen = press_and_wait(&mut terminal, "", "b1 b2 b3");
     let address = screen.split_whitespace().next().expect("the title is the address").to_owned();
     let (topic, leader) = Client::connect(&address).with_client_id("shop").leader("orders");
     let metadata: MetadataResponse = Client::connect(&address)
@@ -81,9 +81,14 @@ fn serve_watch_shows_external_client_and_injects_faults_chosen_in_menu() {
         .expect("the leader is listed")
         .port;
     let mut client = Client::connect(&format!("127.0.0.1:{port}")).with_client_id("shop");
+    let now = tribunal_serve::now();
+    let mut batch = tribunal_core::record::BatchBuilder::new(now);
+    let header = ("trace-id".to_owned(), Some(bytes::Bytes::from_static(b"\x1b[2J")));
+    batch.append(now, Some(b"pan"), Some(br#"{"size":28}"#), &[header]);
+    let batch = batch.build();
     // The broker rejects the record until it has learned that it is the leader.
     wait_for("an acknowledgment", || {
-        let response = client.produce(topic, b"pan").expect("the broker responds");
+        let response = client.produce_batch(topic, batch.clone()).expect("the broker responds");
         (response.responses[0].partition_responses[0].error_code == 0).then_some(())
     });
     let screen = press_and_wait(&mut terminal, "", "1 acknowledged");
@@ -91,6 +96,15 @@ fn serve_watch_shows_external_client_and_injects_faults_chosen_in_menu() {
         screen.contains("shop") && !screen.contains("ahea"),
         "clocks that show the real time are correct:\n{screen}"
     );
+    let is_record =
+        |screen: &str| screen.contains(r"trace-id: \x1b[2J") && screen.contains(r#""size": 28"#);
+    terminal.press("j\r\r");
+    terminal.wait_for("the record", is_record);
+    press_and_wait(&mut terminal, "S", "Saved as session-1.trace");
+    let arguments = "watch session-1.trace --view record --at end --snapshot 80x24";
+    let (_, saved) = finish(program(arguments.split(' ')).current_dir(directory.path("")));
+    assert!(is_record(&saved), "{saved}");
+
     let (keys, broker) = (format!("b{}1", leader + 1), format!("b{}", leader + 1));
     press_and_wait(&mut terminal, &keys, &format!("{broker} crashes"));
     assert!(client.produce(topic, b"lid").is_none(), "the crash closes the connection");

@@ -7,7 +7,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use tribunal_core::Scenario;
 use tribunal_core::event::keys::one_line;
-use tribunal_core::event::{ClientFact, Event, Fact};
 use tribunal_core::internal::trace_scenario;
 use tribunal_core::live::replay::{SessionError, SessionFile};
 use tribunal_core::sorted::SortedMap;
@@ -97,22 +96,11 @@ fn read_trace(name: &str, bytes: &[u8]) -> Result<Option<OpenTrace>, PageError> 
         return Err(too_large(name));
     }
     let scenario = scenario_of(&trace)?;
-    let declared = scenario
-        .producers
-        .iter()
-        .map(|it| it.setup.process)
-        .chain(scenario.consumers.iter().map(|it| it.setup.process));
-    let declared: Vec<_> = declared.collect();
-    let is_undeclared = |event: &Event| {
-        matches!(
-            event.fact,
-            Fact::Client(ClientFact::SendInvoked { .. } | ClientFact::RecordsFetched { .. })
-        ) && !declared.contains(&event.process)
-    };
     tribunal_core::internal::verify_attachments(&trace).map_err(|why| {
         PageError::new(TraceError::Damaged { path: name.to_owned(), why }.to_string())
     })?;
-    let is_external = is_session || trace.events.iter().any(is_undeclared);
+    let is_external =
+        is_session || tribunal_core::internal::has_applications(&scenario, &trace.events);
     Ok(Some(OpenTrace { trace: Arc::new(trace), is_external }))
 }
 

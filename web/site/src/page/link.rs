@@ -23,7 +23,8 @@ use tribunal_core::trace::internal::{InvalidOption, RunReference, run_options};
 /// The options that select a frame of a run, which `tribunal watch` has too.
 pub(crate) const FRAME_OPTIONS: [&str; 4] = ["at", "view", "partition", "follow"];
 /// The options that only a link has.
-const LINK_OPTIONS: [&str; 5] = ["moment", "compare", "figure", "revision", "toml"];
+const LINK_OPTIONS: [&str; 7] =
+    ["moment", "compare", "figure", "sort", "filter", "revision", "toml"];
 /// The maximum decompressed size of a scenario in a link, in bytes. Without a limit, a few
 /// kilobytes could expand to gigabytes.
 const TEXT_MAX: u64 = 1 << 20;

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use tribunal_play::Message;
+use tribunal_screen::internal::{Table, TableOptions};
 
 /// A link with its text. `href` is a URL fragment with its `#`, or a page of the book.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -40,6 +41,30 @@ pub(crate) struct MenuEntry {
     /// Whether the entry is the current value of a setting.
     pub is_current: bool,
     pub action: MenuAction,
+}
+
+/// Lists the ways to sort and to filter the table. `action` receives `sort` or `filter`, and a value.
+pub(crate) fn row_entries(
+    table: &Table<'_>,
+    action: &dyn Fn(&str, &str) -> MenuAction,
+) -> Vec<MenuEntry> {
+    let current = table.options();
+    let sorts = TableOptions::ORDERS.map(|(order, name)| MenuEntry {
+        is_current: order == current.order,
+        ..MenuEntry::new(format!("Sort by {name}"), action("sort", name))
+    });
+    let filters = [String::new()].into_iter().chain(table.suggested_filters()).map(|filter| {
+        let label = if filter.is_empty() {
+            "Show all rows".to_owned()
+        } else {
+            format!("Show only {filter}")
+        };
+        MenuEntry {
+            is_current: filter == current.filter,
+            ..MenuEntry::new(label, action("filter", &filter))
+        }
+    });
+    sorts.into_iter().chain(filters).collect()
 }
 
 impl MenuEntry {

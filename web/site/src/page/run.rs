@@ -14,9 +14,9 @@ use tribunal_core::scenario::{Scenario, embedded};
 use tribunal_core::trace::fingerprint::RunDigest;
 use tribunal_core::trace::internal::{InvalidOption, RunReference};
 use tribunal_core::trial::reporting::scenario_digest;
-use tribunal_screen::internal::{Picture, RecordingSource as _};
+use tribunal_screen::internal::{Picture, RecordingSource as _, TableOptions, table_options};
 use tribunal_screen::screen::record::{TooLong, record as record_run};
-use tribunal_screen::screen::{Model, Recording, ViewKind};
+use tribunal_screen::screen::{Model, Recording};
 
 use super::PageError;
 use super::link::{FrameLink, decompress};
@@ -140,17 +140,32 @@ pub(super) fn record(scenario: Scenario, seed: Option<u64>) -> Result<Recording,
     })
 }
 
+/// Returns the picture that a link selects, if any.
+pub(super) fn link_picture(link: &FrameLink) -> Result<Option<Picture>, PageError> {
+    let Some(name) = link.get("view") else { return Ok(None) };
+    let view = Picture::ALL.iter().copied().find(|view| view.option() == name);
+    let names = || Vec::from_iter(Picture::ALL.iter().map(|view| view.option())).join(", ");
+    Ok(Some(
+        view.ok_or_else(|| format!("there is no view `{name}`; expected one of: {}", names()))?,
+    ))
+}
+
+/// Sorts and filters the table as a link says.
+pub(super) fn arrange_table(model: &mut Model, link: &FrameLink) -> Result<(), PageError> {
+    *table_options(model) = TableOptions {
+        order: link.get("sort").map(TableOptions::order_named).transpose()?.unwrap_or_default(),
+        filter: link.get("filter").unwrap_or_default().to_owned(),
+    };
+    Ok(())
+}
+
 /// Moves to the frame that a link selects.
 pub(super) fn show(model: &mut Model, link: &FrameLink) -> Result<(), PageError> {
-    if let Some(name) = link.get("view") {
-        let view = Picture::ALL.iter().copied().find(|view| view.option() == name);
-        let names = || Vec::from_iter(Picture::ALL.iter().map(|view| view.option())).join(", ");
-        model.set_picture(
-            view.ok_or_else(|| format!("there is no view `{name}`; expected one of: {}", names()))?,
-        );
-    } else if model.fork.is_none() {
-        model.set_picture(ViewKind::default());
+    let picture = link_picture(link)?;
+    if picture.is_some() || model.fork.is_none() {
+        tribunal_screen::internal::show(model, picture);
     }
+    arrange_table(model, link)?;
     // Compute the default start position even if the link selects another step, because the UI
     // needs to know that position. A comparison of two runs is already at its default start
     // position, which is the first difference.

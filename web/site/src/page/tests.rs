@@ -58,7 +58,7 @@ fn link_includes_injected_fault() {
     open(&mut page, "00-tour?view=logs");
     let forked = press(&mut page, &["ArrowRight", "f", "Enter"]);
     assert!(
-        forked.link.starts_with("00-tour?fault=at=") && forked.link.ends_with("&view=futures"),
+        forked.link.starts_with("00-tour?fault=at=") && forked.link.ends_with("&view=logs"),
         "{}",
         forked.link
     );

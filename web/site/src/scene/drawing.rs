@@ -61,6 +61,11 @@ pub(crate) enum Subject {
         offset: u64,
         key: String,
     },
+    /// A row of the table.
+    Partition(String),
+    Group(String),
+    /// The heading of the table, which sorts and filters it.
+    Rows,
     Control(Control),
     /// A button of the playground on the card of a process.
     Act(tribunal_play::Action),

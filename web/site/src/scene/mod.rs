@@ -158,7 +158,7 @@ pub(crate) fn animation_model(
     followed: Option<SentRecord>,
 ) -> Model {
     let mut model = Model::new(Arc::new(recording.for_animation(is_as_written, followed)));
-    model.set_picture(ViewKind::Flow);
+    tribunal_screen::internal::show(&mut model, None);
     model
 }
 
@@ -169,6 +169,9 @@ impl FlowRun<'_> {
         model.chosen = self
             .selected
             .and_then(|id| model.recording.partitions.iter().position(|it| it.id == Some(id)));
+        if model.chosen.is_some() {
+            model.set_picture(ViewKind::Flow);
+        }
         model
     }
 }

@@ -5,7 +5,7 @@ use tribunal_console::text::reading_time;
 use tribunal_core::ids::Step;
 use tribunal_core::time::Instant;
 use tribunal_screen::flow::StepKind;
-
+use tribunal_screen::internal::shown_table;
 use tribunal_screen::screen::Model;
 
 use super::drawing::{Drawing, Viewport};
@@ -87,11 +87,14 @@ impl Storyboard {
         let shot = |step: Step| {
             cursor.move_to(step);
             let options = layout::flow_options(viewport, cursor.flow_options((0, 0)));
-            let drawing = layout::draw(
-                &cursor.snapshot().diagram(&options, cursor.selection),
-                viewport,
-                purpose,
-            );
+            let drawing = match shown_table(&cursor) {
+                Some(table) => layout::table::draw(&table, viewport, purpose),
+                None => layout::draw(
+                    &cursor.snapshot().diagram(&options, cursor.selection),
+                    viewport,
+                    purpose,
+                ),
+            };
             let index = flow.index_of(step);
             let caption = index.map_or_else(
                 || cursor.story.what.clone(),

@@ -32,7 +32,7 @@ pub(in crate::flow) fn protocol(group: &GroupView) -> &'static str {
     }
 }
 
-fn is_rebalancing(group: &GroupView) -> bool {
+pub(super) fn is_rebalancing(group: &GroupView) -> bool {
     !matches!(group.state, None | Some(GroupState::Stable | GroupState::Empty | GroupState::Dead))
 }
 
@@ -314,23 +314,7 @@ impl Builder<'_> {
             );
         }
         let Some(group) = group.filter(|_| !subscriber.is_share_group) else { return object };
-        // The coordinator considers the group stable between the rounds of a cooperative rebalance.
-        let has_released = group.owned.iter().take(LISTED_MAX).any(|owned| {
-            !owned.holdings.is_empty()
-                && owned.holdings.iter().rev().take(8).all(|it| it.end.is_some())
-        });
-        object.state = Some(match group.state {
-            _ if group.coordinator.is_some_and(|it| self.outage(it).is_some()) => {
-                bad("no coordinator")
-            }
-            _ if is_rebalancing(group) => bad("rebalancing"),
-            Some(GroupState::Stable) if has_released && subscriber.members.len() > 1 => {
-                bad("handover")
-            }
-            Some(GroupState::Stable) => Label::new("stable", Tone::Good),
-            _ => dim("empty"),
-        });
-
+        object.state = Some(self.run().group_state(subscriber, group));
         if self.flow.is_live || self.focus.is(FigureKind::Ownership) {
             let revoked = self.flow.revoked(index, self.step);
             object.add((revoked > 0).then(|| {
@@ -413,10 +397,19 @@ impl Builder<'_> {
                 .iter()
                 .map(|row| history.lag(participants, self.view, (index, *row), self.step))
                 .sum();
-            object.add([Label::new(
-                format!("lag {lag}"),
-                if lag == 0 { Tone::Dim } else { Tone::Plain },
-            )]);
+            let has_read_all = |row: &usize| {
+                let partition = self.view.partition(participants.partition_rows.get(*row)?.id)?;
+                let position = history.tracks.get(&(index, *row))?.position.at(self.step)?;
+                Some(*position >= partition.committed_end())
+            };
+            object.add([match lag {
+                0 => dim("lag 0"),
+                // Next to records that were all read, a lag would look like a contradiction.
+                _ if rows.iter().all(|row| has_read_all(row) == Some(true)) => {
+                    plain(format!("{lag} not committed")).or(format!("{lag} to commit"))
+                }
+                _ => plain(format!("lag {lag}")),
+            }]);
             object
                 .add((rows.len() == 1).then(|| {
                     dim(format!("next offset {position}")).or(format!("next {position}"))

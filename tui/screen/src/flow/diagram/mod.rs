@@ -8,12 +8,13 @@ mod notes;
 mod partitions;
 mod requests;
 mod servers;
+mod state;
 mod timers;
 
-use super::cast::Logs;
+use super::cast::Cast;
 use super::subject::include;
 use crate::flow::plan::Plan;
-use tribunal_core::event::{CrashKind, Event, event_at};
+use tribunal_core::event::{Event, event_at};
 use tribunal_core::ids::{ProcessId, Step};
 use tribunal_core::scenario::{FigureKind, Layer};
 use tribunal_core::trace::View;
@@ -62,32 +63,24 @@ impl<'a> Snapshot<'a> {
         }
     }
 
-    /// Returns the plan with everyone in the cast.
-    pub(super) fn whole_plan(self, options: &FlowOptions, selection: Selection) -> Plan {
-        let arrangement = selection.arrangement.unwrap_or_else(|| self.usual_arrangement(options));
-        self.flow.whole_plan(self.step, &Self::with_selected(options, selection), arrangement)
+    /// Returns the plan of a stage that has no fixed cast. A small cluster is all on that stage, and
+    /// of a larger one the stage shows the replicas of one partition.
+    pub(super) fn frame_plan(self, options: &FlowOptions, selection: Selection) -> Plan {
+        let (all, main) = self.flow.partitions(self.step, &Self::with_selected(options, selection));
+        let chosen = selection.arrangement.filter(|_| self.flow.is_live);
+        let cast = match chosen.unwrap_or_else(|| self.usual_arrangement(options)) {
+            Arrangement::Quorum => {
+                Cast::everyone(self.flow, Arrangement::Quorum, Vec::from_iter(main))
+            }
+            arrangement if self.is_small() => Cast::everyone(self.flow, arrangement, all),
+            _ => Cast::around(self.flow, main),
+        };
+        Plan { cast, lanes: Vec::new(), room: None }
     }
 
-    /// Returns the arrangement that suits the run, or in a live run the cluster's current state.
     fn usual_arrangement(self, options: &FlowOptions) -> Arrangement {
-        let Self { flow, view, .. } = self;
-        let has_voters = view.quorum().count() > 1;
-        if flow.is_live {
-            let has_controller = view.quorum().any(|it| it.is_up() && it.quorum.active.is_some());
-            return match () {
-                () if options.toggled.contains(&Layer::Replicas) => Arrangement::Brokers,
-                () if has_voters && !has_controller => Arrangement::Quorum,
-                () => Arrangement::Topics,
-            };
-        }
-        match flow.plan(self.events, &FlowOptions::default(), Selection::default()) {
-            Some(plan) if plan.cast.figure == FigureKind::Quorum && has_voters => {
-                Arrangement::Quorum
-            }
-            Some(plan) if plan.cast.logs == Logs::Replicas => Arrangement::Brokers,
-            None if flow.followed().is_some() => Arrangement::Brokers,
-            _ => Arrangement::Topics,
-        }
+        let has_replicas = !self.flow.is_live || options.toggled.contains(&Layer::Replicas);
+        if has_replicas { Arrangement::Brokers } else { Arrangement::Topics }
     }
 
     fn builder(
@@ -151,7 +144,7 @@ impl<'a> Snapshot<'a> {
         self.diagram_with_replicas(options, selection, 1)
     }
 
-    /// Like [`Snapshot::diagram`], but the model of the whole cluster has the replicas of all
+    /// Like [`Snapshot::diagram`], but the model of a small playground has the replicas of all
     /// partitions if there are at most `partitions_max`.
     #[must_use]
     pub fn diagram_with_replicas(
@@ -163,7 +156,7 @@ impl<'a> Snapshot<'a> {
         match self.flow.plan(self.events, options, selection) {
             Some(plan) => self.staged(options, selection, plan),
             None => {
-                let plan = self.whole_plan(options, selection);
+                let plan = self.frame_plan(options, selection);
                 self.builder(options, selection, &plan).build(partitions_max)
             }
         }
@@ -202,12 +195,12 @@ impl<'a> Snapshot<'a> {
         selection.object = next.or(all.first()).copied();
     }
 
-    /// Switches to the whole cluster, or to its next arrangement. After the last one, the steps
-    /// choose again.
+    /// Switches a playground to its next arrangement, and a recorded run between its stage and the
+    /// table.
     pub fn rearrange(self, options: &'a FlowOptions, selection: &mut Selection) {
         let automatic = self.usual_arrangement(options);
-        if self.flow.plan(self.events, options, *selection).is_some() {
-            selection.arrangement = Some(automatic);
+        if !self.flow.is_live {
+            selection.arrangement = selection.arrangement.xor(Some(automatic));
             return;
         }
         let next = match selection.arrangement.unwrap_or(automatic) {
@@ -311,36 +304,25 @@ impl Builder<'_> {
         Diagram { figure: Some(figure), ..diagram }
     }
 
-    /// Returns whether everyone is in the cast.
+    /// Returns whether everyone is in the cast, as in a small playground.
     fn is_whole(&self) -> bool {
         self.plan.cast.arrangement.is_some()
     }
 
+    fn run(&self) -> Snapshot<'_> {
+        Snapshot { flow: self.flow, events: self.events, view: self.view, step: self.step }
+    }
+
     fn active_controller(&self) -> Option<ProcessId> {
-        self.view
-            .quorum()
-            .filter(|it| it.is_up())
-            .filter_map(|it| Some((it.quorum.active?, it.process)))
-            .max()
-            .map(|(_, process)| process)
+        self.run().active_controller()
     }
 
     fn name(&self, process: ProcessId) -> String {
-        tribunal_core::event::keys::one_line(self.flow.names.process(process)).into_owned()
+        self.run().name(process)
     }
 
-    /// Returns the state of a process that has started but is not running.
     fn outage(&self, process: ProcessId) -> Option<Label> {
-        Some(match self.view.process(process)?.state {
-            ProcessState::Down(CrashKind::Process) => bad("crashed").or("down"),
-            ProcessState::Down(CrashKind::Power) => bad("lost power").or("down"),
-            ProcessState::Down(_) => bad("disk lost").or("down"),
-            ProcessState::Halted => bad("halted"),
-            ProcessState::Stopped if matches!(process, ProcessId::Client(_)) => dim("closed"),
-            ProcessState::Stopped => bad("shut down").or("down"),
-            ProcessState::Paused => bad("paused"),
-            ProcessState::NotStarted | ProcessState::Up => return None,
-        })
+        self.run().outage(process)
     }
 
     /// Returns whether a wrong clock matters. Among random faults, most of them do not.

@@ -23,6 +23,8 @@ pub enum Arrangement {
 pub enum ObjectId {
     Process(ProcessId),
     Partition(TopicPartition),
+    /// A group in the table. The groups are numbered in the order of their first events.
+    Group(usize),
 }
 
 /// The user's selection, and the arrangement if the user has chosen one.
@@ -30,8 +32,9 @@ pub enum ObjectId {
 #[non_exhaustive]
 pub struct Selection {
     pub object: Option<ObjectId>,
+    /// The arrangement of a small playground. In a recorded run, any arrangement selects the table.
     pub arrangement: Option<Arrangement>,
-    /// The figure that replaces the step's own, unless `arrangement` selects the whole cluster.
+    /// The figure that replaces the step's own. `Cluster` selects the table.
     pub figure: Option<tribunal_core::scenario::FigureKind>,
     /// Whether a time axis is drawn to scale, and retention shows the age of every record.
     pub shows_times: bool,

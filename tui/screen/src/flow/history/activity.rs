@@ -13,7 +13,7 @@ use tribunal_core::internal::{Note, NoteContent, Timer, TimerChange};
 use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::{Duration, Instant};
 
-use super::TimeSeries;
+use super::{Kept, TimeSeries};
 
 /// The number of changes to a client's records that a frame examines, and that a live run therefore
 /// keeps.
@@ -36,8 +36,8 @@ pub(in crate::flow) enum RecordStatus {
 #[derive(Clone, Debug, Default)]
 pub(in crate::flow) struct Activity {
     timers: SortedMap<(ProcessId, Timer), TimeSeries<TimerState>>,
-    /// The steps at which each process has ended, which stops its timers.
-    ends: SortedMap<ProcessId, TimeSeries<Step>>,
+    /// The times at which each process has ended, which stops its timers.
+    ends: SortedMap<ProcessId, TimeSeries<Instant>>,
     pub records: SortedMap<ProcessId, TimeSeries<(Digest, RecordStatus)>>,
     pub errors: SortedMap<ProcessId, TimeSeries<Option<ErrorCode>>>,
     pub member_ids: SortedMap<ProcessId, TimeSeries<Arc<String>>>,
@@ -76,8 +76,13 @@ impl Activity {
     /// Returns the start and the length of a timer, if it runs at `step`.
     pub fn timer(&self, owner: ProcessId, timer: Timer, step: Step) -> TimerState {
         let (changed, state) = self.timers.get(&(owner, timer))?.until(step).last()?;
-        let ended = self.ends.get(&owner).and_then(|ends| ends.at(step));
-        state.filter(|_| ended.is_none_or(|ended| ended < changed))
+        let ended = self.ends.get(&owner).and_then(|ends| ends.until(step).last());
+        state.filter(|_| ended.is_none_or(|(ended, _)| ended < changed))
+    }
+
+    /// Returns the latest time up to `step` at which a process has ended.
+    pub fn ended_at(&self, process: ProcessId, step: Step) -> Option<Instant> {
+        self.ends.get(&process)?.at(step).copied()
     }
 
     pub(super) fn add_record(&mut self, event: &Event, digest: Digest, status: RecordStatus) {
@@ -127,7 +132,7 @@ impl Activity {
                 self.locks.entry(*client).or_default().set(step, (event.at, *lock));
             }
             Fact::World(fact) if fact.is_end_of_process() => {
-                self.ends.entry(process).or_default().set(step, step);
+                self.ends.entry(process).or_default().set(step, event.at);
                 self.errors.entry(process).or_default().change(step, None);
             }
             _ => {}
@@ -193,14 +198,14 @@ impl Activity {
         (end.0.saturating_sub(METADATA_RECORDS)..end.0).map(Offset).filter_map(record).collect()
     }
 
-    pub(super) fn evict_before(&mut self, step: Step) {
-        self.timers.values_mut().for_each(|series| series.evict_before(step));
-        self.errors.values_mut().for_each(|series| series.evict_before(step));
-        self.ends.values_mut().for_each(|series| series.evict_before(step));
-        self.locks.values_mut().for_each(|series| series.evict_before(step));
-        self.committed.evict_before(step);
+    pub(super) fn thin(&mut self, kept: Kept<'_>) {
+        self.timers.values_mut().for_each(|series| series.thin(kept));
+        self.errors.values_mut().for_each(|series| series.thin(kept));
+        self.ends.values_mut().for_each(|series| series.thin(kept));
+        self.locks.values_mut().for_each(|series| series.thin(kept));
+        self.committed.thin(kept);
         for series in self.records.values_mut() {
-            series.0.drain(..series.until(step).len().saturating_sub(RECENT_RECORDS));
+            series.0.drain(..series.until(kept.from).len().saturating_sub(RECENT_RECORDS));
         }
     }
 }

@@ -41,7 +41,9 @@ impl HistoryBuilder<'_> {
     pub fn add(&mut self, event: &Event) {
         self.record_changes(event);
         self.state.view.apply(event);
-        self.history.index.observe(event);
+        if !self.history.is_index_full {
+            self.history.index.observe(event);
+        }
         self.history.activity.observe(event);
         self.observe(event);
     }
@@ -226,7 +228,8 @@ impl HistoryBuilder<'_> {
     fn update_send_state(&mut self, event: &Event, change: impl FnOnce(&mut SendState)) {
         let timeline = self.history.send_state.entry(event.process).or_default();
         let mut now = timeline.last().copied().unwrap_or_default();
-        now.pending_since = self.history.index.sends.pending_since(event.process);
+        let pending = self.history.index.sends.pending_since(event.process);
+        now.pending_since = pending.filter(|_| !self.history.is_index_full);
         change(&mut now);
         timeline.set(event.step, now);
     }
@@ -241,6 +244,7 @@ impl HistoryBuilder<'_> {
     fn observe_append(&mut self, event: &Event, partition: TopicPartition, batch: &BatchFacts) {
         let Some(partition_row) = self.participants.partition_row(partition) else { return };
         let (history, mut written) = (&mut *self.history, 0);
+        history.writes.add(partition, event.at, batch.records.len());
         // Two producers can send identical records, so the request is a better witness than the
         // record.
         let sender = match event

@@ -7,6 +7,7 @@
 mod activity;
 mod builder;
 mod shares;
+mod writes;
 
 use std::sync::Arc;
 use tribunal_core::sorted::{SortedMap, SortedSet};
@@ -31,11 +32,20 @@ pub(super) use shares::{Delivery, ShareHistory, ShareTrack};
 /// The number of times at which each reader's lag is sampled.
 const LAG_SAMPLES: u64 = 96;
 /// The number of sends, and the number of consumed offsets in each partition, that
-/// [`History::evict_before`] keeps.
+/// [`History::thin`] keeps.
 const SENDS_RETAINED: usize = 2_000;
 const OFFSETS_RETAINED: usize = 500;
 /// The minimum time between a send and its acknowledgment that a caption calls a wait.
 pub(super) const SLOW_ACK: Duration = Duration::from_millis(250);
+
+/// The steps of which a frame can still be drawn after [`History::thin`].
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Kept<'a> {
+    /// Every step from this one on is kept.
+    pub from: Step,
+    /// The earlier steps that are kept, in order.
+    pub earlier: &'a [Step],
+}
 
 /// A value that changes during the run.
 #[derive(Clone, Debug)]
@@ -61,9 +71,16 @@ impl<T> TimeSeries<T> {
         self.until(step).last().map(|(_, value)| value)
     }
 
-    /// Drops the values that were replaced before `step`.
-    fn evict_before(&mut self, step: Step) {
-        self.0.drain(..self.until(step).len().saturating_sub(1));
+    /// Drops the values that apply at none of the kept steps.
+    fn thin(&mut self, kept: Kept<'_>) {
+        let old = self.until(kept.from).len().saturating_sub(1);
+        let applying =
+            kept.earlier.iter().filter_map(|step| self.until(*step).len().checked_sub(1));
+        let applying = SortedSet::from_iter(applying);
+        let mut indexes = 0..;
+        self.0.retain(|_| {
+            indexes.next().is_some_and(|index| index >= old || applying.contains(&index))
+        });
     }
 
     fn last(&self) -> Option<&T> {
@@ -152,7 +169,7 @@ pub(super) struct ConsumerProgress {
 
     /// The steps at which each offset was consumed. The digest is unknown for external consumers.
     consumed: SortedMap<Offset, Vec<(Step, Option<Digest>)>>,
-    /// The offset below which [`History::evict_before`] has dropped the entries of `consumed`.
+    /// The offset below which [`History::thin`] has dropped the entries of `consumed`.
     /// Those records count as consumed once.
     evicted_below: Offset,
 }
@@ -221,6 +238,9 @@ pub(super) struct History {
     pub share_groups: SortedMap<GroupId, ShareHistory>,
     /// The number of records appended to each topic, by topic name.
     pub written: SortedMap<String, TimeSeries<u64>>,
+    pub writes: writes::Writes,
+    /// Whether a live run has outgrown the record index, which then receives no more events.
+    pub is_index_full: bool,
     pub configs: SortedMap<(String, String), TimeSeries<Option<String>>>,
     /// The faults that have affected a link or a disk.
     pub faults: SortedMap<FaultIndex, FaultScope>,
@@ -325,6 +345,9 @@ impl History {
 
     fn reveal_losses(&mut self, id: TopicPartition, step: Step) {
         let Some(partition) = self.index.partition(id) else { return };
+        if partition.losses.is_empty() {
+            return;
+        }
         let revealed = self.losses.entry(id).or_default();
         for loss in partition.losses.iter().skip(revealed.0.len()) {
             revealed.set(step, (loss.ack.offset, loss.ack.digest));
@@ -343,9 +366,16 @@ impl History {
         }
     }
 
-    /// Drops the details that only a frame before `step` would need, so that the history of an
-    /// endless run stays small.
-    pub fn evict_before(&mut self, step: Step) {
+    /// Drops the details that only frames before the view `from` need, so that the history of an
+    /// endless run stays small. The tables of the `earlier` views stay correct.
+    pub fn thin<'v>(&mut self, from: &View, earlier: impl Iterator<Item = &'v View>) {
+        let (mut steps, mut times): (Vec<Step>, Vec<Instant>) =
+            earlier.filter_map(|view| Some((view.step()?, view.at()))).unzip();
+        steps.sort_unstable();
+        times.sort_unstable();
+        let step = from.step().unwrap_or_default();
+        let kept = Kept { from: step, earlier: &steps };
+        self.writes.thin(from.at(), &times);
         let mut sends: Vec<Step> = self.sent.values().map(|sent| sent.step).collect();
         sends.sort_unstable();
         let oldest =
@@ -360,17 +390,17 @@ impl History {
                 .iter_mut()
                 .for_each(|totals| totals.newest.retain(|key, _| used.contains(key)));
         }
-        self.activity.evict_before(step);
+        self.activity.thin(kept);
         self.anomalies = self.anomalies.split_off(&step);
         self.batch_producers = self.batch_producers.split_off(&step);
         self.outcomes = self.outcomes.split_off(&step);
         self.new_commits = self.new_commits.split_off(&step);
-        self.send_state.values_mut().for_each(|timeline| timeline.evict_before(step));
-        self.written.values_mut().for_each(|timeline| timeline.evict_before(step));
-        self.fetch_times.values_mut().for_each(|timeline| timeline.evict_before(step));
-        self.share_groups.values_mut().for_each(|group| group.evict_before(step));
+        self.send_state.values_mut().for_each(|timeline| timeline.thin(kept));
+        self.written.values_mut().for_each(|timeline| timeline.thin(kept));
+        self.fetch_times.values_mut().for_each(|timeline| timeline.thin(kept));
+        self.share_groups.values_mut().for_each(|group| group.thin(kept));
         for track in self.tracks.values_mut() {
-            track.position.evict_before(step);
+            track.position.thin(kept);
             while track.consumed.len() > OFFSETS_RETAINED
                 && let Some((offset, reads)) = track.consumed.first_key_value()
                 && reads.iter().all(|(at, _)| *at < step)
@@ -382,8 +412,8 @@ impl History {
         for totals in &mut self.consumption {
             [&mut totals.consumed, &mut totals.repeated, &mut totals.lag]
                 .into_iter()
-                .for_each(|timeline| timeline.evict_before(step));
-            totals.table.values_mut().for_each(|timeline| timeline.evict_before(step));
+                .for_each(|timeline| timeline.thin(kept));
+            totals.table.values_mut().for_each(|timeline| timeline.thin(kept));
         }
     }
 
@@ -416,8 +446,11 @@ impl History {
         id: TopicPartition,
     ) -> impl Iterator<Item = (Offset, Digest)> + 'a {
         let step = view.step().unwrap_or_default();
-        let revealed = self.losses.get(&id).map_or(0, |losses| losses.until(step).len());
-        let losses = self.index.partition(id).into_iter().flat_map(|it| &it.losses).take(revealed);
+        // A former leader can keep acknowledging records after the step that has revealed the first
+        // loss. Those records count immediately.
+        let is_revealed = self.losses.get(&id).is_some_and(|losses| losses.at(step).is_some());
+        let history = self.index.partition(id).filter(|_| is_revealed);
+        let losses = history.into_iter().flat_map(|history| &history.losses);
         losses.filter(move |loss| loss.includes(step)).map(|it| (it.ack.offset, it.ack.digest))
     }
 }

@@ -7,7 +7,7 @@ use tribunal_core::ids::{Offset, ProcessId, Step, TopicPartition};
 use tribunal_core::protocol::{RecordState, StateBatch};
 use tribunal_core::sorted::SortedMap;
 
-use super::{OFFSETS_RETAINED, TimeSeries};
+use super::{Kept, OFFSETS_RETAINED, TimeSeries};
 
 /// The state of one record in a share group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -157,15 +157,13 @@ impl ShareHistory {
     }
 
     /// Drops the details that only a frame before `step` would need.
-    pub(super) fn evict_before(&mut self, step: Step) {
+    pub(super) fn thin(&mut self, kept: Kept<'_>) {
         [&mut self.size, &mut self.accepted, &mut self.archived]
             .into_iter()
-            .for_each(|timeline| timeline.evict_before(step));
+            .for_each(|timeline| timeline.thin(kept));
         for track in self.tracks.values_mut() {
-            [&mut track.start, &mut track.end]
-                .into_iter()
-                .for_each(|timeline| timeline.evict_before(step));
-            let start = track.start.at(step).copied().unwrap_or_default();
+            [&mut track.start, &mut track.end].into_iter().for_each(|timeline| timeline.thin(kept));
+            let start = track.start.at(kept.from).copied().unwrap_or_default();
             track.records =
                 track.records.split_off(&Offset(start.0.saturating_sub(OFFSETS_RETAINED as u64)));
         }

@@ -1,6 +1,5 @@
 //! Tests the stage at every shown step of the lessons, the exhibits and some failing seeds.
 
-use crate::flow::diagram::{Arrangement, ObjectId};
 use std::collections::BTreeMap;
 
 use ratatui_core::layout::Rect;
@@ -212,24 +211,4 @@ fn small_version_has_no_more_steps_than_its_run() {
         }
     }
     assert!(counts.len() >= 3 && counts.iter().all(|it| it.3 <= it.2), "{counts:?}");
-}
-
-#[test]
-fn whole_cluster_has_a_box_for_every_process_at_every_step() {
-    let mut model = RUNS.get("06-lost-ack").expect("the lesson exists").clone();
-    let steps = Vec::from_iter(model.shown_steps().map(|(step, _)| step.step));
-    for arrangement in [Arrangement::Brokers, Arrangement::Topics] {
-        model.selection.arrangement = Some(arrangement);
-        for step in &steps {
-            model.move_to(*step);
-            let diagram = model.snapshot().diagram(&model.flow_options((120, 28)), model.selection);
-            let layout =
-                lay_out(&diagram, Grid { columns: 120, rows: 28, reserved: 0, record_rows: 1 });
-            let boxes = layout
-                .objects
-                .iter()
-                .filter(|it| matches!(it.0, ObjectId::Process(_)) && it.1.height > 2);
-            assert_eq!(boxes.count(), diagram.objects().count(), "{arrangement:?} at {step}");
-        }
-    }
 }

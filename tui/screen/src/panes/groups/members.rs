@@ -9,7 +9,7 @@ use tribunal_core::trace::view::{ConsumerView, MemberView, ProcessState};
 use tribunal_core::trace::{Names, View};
 
 use super::super::canvas::{Pane, width};
-use super::super::table::{ClusterSpan, row};
+use super::super::changes::{ClusterSpan, row};
 use super::{GroupContext, is_dead};
 use crate::screen::theme;
 

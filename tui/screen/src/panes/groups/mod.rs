@@ -60,14 +60,6 @@ impl ScreenView for GroupsView {
         draw(model, pane);
     }
 
-    fn preferred_rows(&self, model: &Model, max_rows: i32) -> i32 {
-        preferred_rows(model, max_rows)
-    }
-
-    fn minimum_rows(&self, model: &Model) -> i32 {
-        minimum_rows(model)
-    }
-
     fn zoom(&self, model: &mut Model) {
         model.span = (model.span + 1) % ZOOM_LEVELS;
         model.notice = (model.span == 0).then(|| "the whole run".to_owned());
@@ -98,7 +90,7 @@ impl ScreenView for GroupsView {
             .iter()
             .position(|recorded| recorded.id.is_some() && recorded.id == selected);
         (model.chosen, model.hand) = (Some(index.unwrap_or(model.partition())), None);
-        model.set_picture(ViewKind::Logs);
+        model.open_picture(ViewKind::Logs.into());
     }
 }
 

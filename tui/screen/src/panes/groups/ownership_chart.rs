@@ -5,6 +5,7 @@ use ratatui_core::style::Style;
 use tribunal_core::ids::{Offset, ProcessId};
 use tribunal_core::sorted::StableSort;
 use tribunal_core::time::Instant;
+use tribunal_core::trace::internal::{end_offset, group_lag};
 use tribunal_core::trace::view::{OwnershipPeriod, OwnershipView};
 
 use super::super::canvas::{Pane, short_name, short_time, width};
@@ -300,13 +301,7 @@ fn progress(
     let consumer = partition.zip(now).and_then(|(partition, now)| {
         now.owners().filter_map(|owner| partition.consumer_view(owner)).last()
     });
-    let high_watermark =
-        // If there is no leader, the best estimate is the largest high watermark among the
-        // replicas.
-        partition.map(
-            |partition| partition.leader()
-                .map_or_else(|| partition.committed_end(), |leader| leader.high_watermark)
-        );
+    let high_watermark = partition.map(end_offset);
     let number =
         |offset: Option<Offset>| offset.map_or_else(|| "-".to_owned(), |offset| offset.to_string());
     let mut end = pane.width() - 1;
@@ -325,10 +320,7 @@ fn progress(
             }
             MetricColumn::HighWatermark => (number(high_watermark), theme::leader()),
             MetricColumn::Lag => {
-                // Measure lag from the committed offset, as `kafka-consumer-groups.sh` does.
-                let lag = committed
-                    .zip(high_watermark)
-                    .map(|(committed, high_watermark)| high_watermark.since(committed));
+                let lag = partition.and_then(|partition| group_lag(partition, &ctx.group.group));
                 let style = if lag == Some(0) { theme::dim() } else { theme::strong() };
                 (lag.map_or_else(|| "-".to_owned(), |lag| lag.to_string()), style)
             }

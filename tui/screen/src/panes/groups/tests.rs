@@ -142,7 +142,7 @@ fn log_view_shows_committed_offsets_and_deleted_records() {
 #[test]
 fn summarizes_group_state() {
     let sentence =
-        |model: &Model| text(model, (80, 24)).lines().nth(2).unwrap_or_default().trim().to_owned();
+        |model: &Model| text(model, (80, 24)).lines().nth(5).unwrap_or_default().trim().to_owned();
     assert_eq!(
         sentence(&reconciling()),
         "Members are revoking old partitions before they take over new ones."

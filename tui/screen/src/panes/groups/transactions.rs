@@ -13,7 +13,7 @@ use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::View;
 
 use super::super::canvas::{Pane, short_time};
-use super::super::table::{ClusterSpan, row};
+use super::super::changes::{ClusterSpan, row};
 use super::members::partitions_text;
 use crate::screen::{Model, theme};
 

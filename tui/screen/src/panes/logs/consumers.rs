@@ -10,6 +10,7 @@
 
 use tribunal_core::ids::Offset;
 use tribunal_core::trace::Names;
+use tribunal_core::trace::internal::{end_offset, group_lag};
 use tribunal_core::trace::view::{PartitionConsumer, PartitionView, ProcessState, ReplicaView};
 
 use super::super::canvas::{Pane, short_name, width};
@@ -43,12 +44,13 @@ impl ConsumerRow<'_> {
         self.consumer.map(|consumer| consumer.position)
     }
 
-    /// Returns the number of records between the consumer's position and the high watermark. For a
-    /// group without a consumer, the lag is measured from the committed offset.
+    /// Returns the lag of the consumer's group. A consumer without a group commits nothing, so its
+    /// lag is measured from its position, as the metric `records-lag` does.
     fn lag(&self, partition: &PartitionView) -> Option<u64> {
-        let high_watermark = partition.leader()?.high_watermark;
-        // Measure lag from the position, as the consumer metric `records-lag` does.
-        self.position().or(self.committed).map(|at| high_watermark.since(at))
+        match self.group {
+            Some(group) => group_lag(partition, group),
+            None => Some(end_offset(partition).0.saturating_sub(self.position()?.0)),
+        }
     }
 }
 
@@ -108,7 +110,7 @@ fn draw_single(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, consumer_row:
     lag(
         pane,
         y,
-        &consumer_row.lag(ctx.partition).map_or_else(|| "?".to_owned(), |lag| lag.to_string()),
+        &consumer_row.lag(ctx.partition).map_or_else(|| "-".to_owned(), |lag| lag.to_string()),
     );
 }
 
@@ -128,7 +130,7 @@ fn draw_shared(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32, rest: &[Consu
     pane.put_within(3, y, available, &label, theme::client());
     line(ctx, pane, y, rest);
     let worst = rest.iter().filter_map(|consumer_row| consumer_row.lag(ctx.partition)).max();
-    lag(pane, y, &worst.map_or_else(|| "?".to_owned(), |worst| format!("≤{worst}")));
+    lag(pane, y, &worst.map_or_else(|| "-".to_owned(), |worst| format!("≤{worst}")));
 }
 
 fn lag(pane: &mut Pane<'_>, y: i32, lag: &str) {

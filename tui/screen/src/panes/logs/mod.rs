@@ -66,12 +66,8 @@ impl ScreenView for LogsView {
         draw(model, pane);
     }
 
-    fn preferred_rows(&self, model: &Model, max_rows: i32) -> i32 {
-        preferred_rows(model, max_rows)
-    }
-
-    fn minimum_rows(&self, model: &Model) -> i32 {
-        minimum_rows(model)
+    fn open(&self, model: &mut Model) {
+        model.open_picture(super::picture::Picture::Record);
     }
 }
 
@@ -98,7 +94,7 @@ const SYMBOLS: &[(&str, &str)] = &[
     ("✗9 ▼9", "violation; followed record"),
     ("━▶ ‖ ▲", "position; paused; committed"),
     ("+2 ≤9", "more consumers; maximum lag"),
-    ("lag", "committed records not yet read"),
+    ("lag", "high watermark minus committed offset"),
     ("★ ≠ ◷", "leader; isolated; clock skew"),
     ("✖ ‖ ✗", "down; paused; log unavailable"),
     ("at risk", "could be lost in an election"),

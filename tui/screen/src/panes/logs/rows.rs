@@ -215,7 +215,7 @@ pub(super) fn risks(partition: &PartitionView) -> Vec<AtRiskRecord> {
             AtRiskRecord { offset, acked: acked.clone(), is_lost: holders.is_empty(), holders }
         })
         // A record that every ISR member has will survive an election.
-        .filter(|risk| !partition.is_cleaned_up(risk.offset))
+        .filter(|risk| !partition.is_deleted && !partition.is_cleaned_up(risk.offset))
         .filter(|risk| {
             risk.is_lost
                 || !in_sync.iter().all(|member| risk.holders.contains(&member))

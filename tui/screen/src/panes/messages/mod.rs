@@ -49,12 +49,6 @@ impl ScreenView for MessagesView {
         draw(model, pane);
     }
 
-    /// Returns `true`, because this view draws its own side panel with the logs, processes and
-    /// checks.
-    fn covers_side(&self) -> bool {
-        true
-    }
-
     fn zoom(&self, model: &mut Model) {
         model.with_routine = !model.with_routine;
         let label = if model.with_routine {

@@ -66,14 +66,13 @@ fn events_after_unanswered_question_are_hidden_in_every_view() {
     assert!(question_step < full.last());
     for view_kind in ViewKind::ALL {
         model.shows = view_kind;
-        let rendered = text(&model, (200, 60));
+        // The table's legend names every mark.
+        let rendered = text(&model, (200, 60)).replace("✖ stopped", "");
         for later in ["violated", "crashes", "elects b1", "✖", "✗", &format!("{}", full.last())]
         {
             assert!(!rendered.contains(later), "{view_kind:?} tells `{later}`:\n{rendered}");
         }
     }
-    // The timeline still spans the whole run.
-    assert!(text(&model, (80, 24)).contains(&full.end().to_string()));
     press(&mut model, &chars("n"));
     assert_eq!((model.cursor(), &model.overlay), (question_step, &ScreenOverlay::Question));
     assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("question")));

@@ -1,10 +1,11 @@
 //! Distributes the playground's actions over the objects of the diagram, so that each action is on
 //! the object that it affects.
 
+use tribunal_play::internal::shown_table;
 use tribunal_play::{Action, Choice, MenuId, Message, Playground, Setting};
 
 use super::Arrangement;
-use crate::page::menu::{MenuAction, MenuEntry};
+use crate::page::menu::{MenuAction, MenuEntry, row_entries};
 use crate::scene::drawing::{Control, Subject};
 
 const TOPIC_SETTINGS: [Setting; 5] = [
@@ -60,10 +61,31 @@ fn settings(playground: &Playground, wanted: &[Setting]) -> Vec<Choice> {
         .collect()
 }
 
+/// Lists the entries for a row or for the heading of the table.
+fn of_table(playground: &Playground, subject: &Subject) -> Vec<MenuEntry> {
+    let Some(table) = shown_table(playground) else { return Vec::new() };
+    let Subject::Partition(name) = subject else {
+        return row_entries(&table, &|option, value| {
+            let message = if option == "sort" { Message::Sort } else { Message::Filter };
+            MenuAction::Message(message(value.to_owned()))
+        });
+    };
+    let open = MenuAction::Message(Message::Partition(name.clone()));
+    let brokers = table.replica_names(name).into_iter().map(|broker| {
+        MenuEntry::new(format!("Actions for {broker}"), MenuAction::Menu(MenuId::Process(broker)))
+    });
+    [MenuEntry::new(format!("Show the replicas of {name}"), open)]
+        .into_iter()
+        .chain(brokers)
+        .collect()
+}
+
 pub(super) fn of_subject(playground: &Playground, subject: &Subject) -> Vec<MenuEntry> {
     let (producers, consumers) = playground.clients();
     let is_load = |action: &Action| matches!(action, Action::StartLoad(_) | Action::StopLoad);
     let parts: Vec<Vec<Choice>> = match subject {
+        Subject::Partition(_) | Subject::Rows => return of_table(playground, subject),
+        Subject::Group(_) => vec![choices(playground, &MenuId::Consumers).collect()],
         Subject::Process(name) => {
             let own = choices(playground, &MenuId::Process(name.clone()));
             let (sends, others): (Vec<Choice>, Vec<Choice>) = own.partition(|choice| {
@@ -152,6 +174,15 @@ pub(super) fn entries(
         entries.extend(
             speeds.map(|(label, message)| MenuEntry::new(label, MenuAction::Message(message))),
         );
+        if shown_table(playground).is_some() {
+            entries
+                .push(MenuEntry::new("Show the stage", MenuAction::Message(Message::Table(false))));
+            return entries;
+        }
+        entries.push(MenuEntry::new(
+            "Show the whole cluster",
+            MenuAction::Message(Message::Table(true)),
+        ));
         let arrangements = [
             ("Arrange automatically", Arrangement::Automatic),
             ("Arrange by broker", Arrangement::Brokers),

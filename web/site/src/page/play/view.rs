@@ -68,6 +68,9 @@ pub(super) fn draw(
     viewport: Viewport,
     arrangement: Arrangement,
 ) -> Drawing {
+    if let Some(table) = tribunal_play::internal::shown_table(playground) {
+        return layout::table::draw(&table, viewport, Purpose::Playground);
+    }
     let options = layout::flow_options(viewport, playground.flow_options());
     let mut selection = Selection::default();
     selection.arrangement = match arrangement {

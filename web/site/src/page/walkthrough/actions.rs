@@ -9,11 +9,12 @@ use tribunal_core::trace::record_history::at_offset;
 use tribunal_core::trace::view::ProcessState;
 use tribunal_play::Action;
 use tribunal_screen::flow::SentRecord;
+use tribunal_screen::internal::shown_table;
 
 use super::open::{OpenRun, record_reference, source_link};
 use crate::page::files::Files;
 use crate::page::link::FrameLink;
-use crate::page::menu::{MenuAction, MenuEntry};
+use crate::page::menu::{MenuAction, MenuEntry, row_entries};
 use crate::page::play::PLAY;
 use crate::scene::drawing::Subject;
 
@@ -28,6 +29,9 @@ impl OpenRun {
         let mut entries = match subject {
             Subject::Record { partition, offset, key } => {
                 return self.follow(step, partition, Offset(*offset), key).into_iter().collect();
+            }
+            Subject::Partition(_) | Subject::Group(_) | Subject::Rows => {
+                return self.table_actions(step, subject, &view, files);
             }
             // The requests of a real application are not part of its scenario, so its run cannot be
             // changed.
@@ -45,6 +49,52 @@ impl OpenRun {
             ));
         }
         entries
+    }
+
+    /// Lists the entries for a row, a group or the heading of the table. Each keeps the step.
+    fn table_actions(
+        &self,
+        step: Step,
+        subject: &Subject,
+        view: &View,
+        files: &Files,
+    ) -> Vec<MenuEntry> {
+        let mut model = self.model().clone();
+        model.move_to(step);
+        let Some(table) = shown_table(&model) else { return Vec::new() };
+        let open = |label: String, link: FrameLink| {
+            MenuEntry::new(label, MenuAction::Open(link.with("at", step.0.to_string()).to_string()))
+        };
+        let stage = self.with_view("flow");
+        match subject {
+            Subject::Partition(name) => {
+                let link =
+                    stage.with("figure", "replication".to_owned()).with("partition", name.clone());
+                let brokers = table
+                    .replica_names(name)
+                    .into_iter()
+                    .filter(|_| !files.is_external(&self.link.story));
+                let faults = brokers.flat_map(|broker| {
+                    self.faults(&Subject::Process(broker), view).into_iter().take(1)
+                });
+                [open(format!("Show the replicas of {name}"), link)]
+                    .into_iter()
+                    .chain(faults)
+                    .collect()
+            }
+            Subject::Group(_) => {
+                vec![open(
+                    "Show the owners over time".to_owned(),
+                    stage.with("figure", "ownership".to_owned()),
+                )]
+            }
+            _ => row_entries(&table, &|option, value| {
+                let link = self.link.without(&[option]);
+                let link =
+                    if value.is_empty() { link } else { link.with(option, value.to_owned()) };
+                MenuAction::Open(link.with("at", step.0.to_string()).to_string())
+            }),
+        }
     }
 
     fn faults(&self, subject: &Subject, view: &View) -> Vec<MenuEntry> {

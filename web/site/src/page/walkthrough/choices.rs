@@ -3,7 +3,7 @@
 use serde::Serialize;
 use tribunal_core::scenario::{CHAOS, MUSEUM, USE_CASES};
 use tribunal_course::lessons::LESSONS;
-use tribunal_screen::internal::has_small_version;
+use tribunal_screen::internal::{has_small_version, shown_table};
 use tribunal_screen::screen::fork;
 
 use super::Surroundings;
@@ -137,14 +137,15 @@ impl OpenRun {
             has_example: self.models.len() == 1
                 && !files.is_external(&self.link.story)
                 && has_small_version(&self.model().recording),
-            other_figure: Some(match self.link.get("figure") {
-                Some(_) => Anchor::new("Show the subject", self.link.without(&["figure"])),
-                None => Anchor::new(
-                    "Show the whole cluster",
-                    self.link.clone().with("figure", "cluster".to_owned()),
-                ),
+            other_figure: Some(match shown_table(self.model()) {
+                Some(_) => Anchor::new("Show the stage", self.with_view("flow")),
+                None => Anchor::new("Show the whole cluster", self.with_view("cluster")),
             }),
         }
+    }
+
+    pub(super) fn with_view(&self, view: &str) -> FrameLink {
+        self.link.without(&["figure", "view", "partition"]).with("view", view.to_owned())
     }
 
     /// Offers the scenario's `[[rules]]`, each next to the original run.

@@ -8,6 +8,7 @@ use tribunal_core::scenario::FigureKind;
 use tribunal_core::trace::Trace;
 use tribunal_core::trace::record_history::{at_offset, with_key};
 use tribunal_screen::flow::SentRecord;
+use tribunal_screen::internal::Picture;
 use tribunal_screen::screen::{Model, Recording};
 
 use super::Walkthrough;
@@ -69,7 +70,7 @@ pub(crate) fn source_link(link: &FrameLink) -> FrameLink {
 impl OpenRun {
     /// Returns the part of a link that identifies its run.
     pub fn identity(link: &FrameLink) -> FrameLink {
-        link.without(&["at", "moment", "view", "toml"])
+        link.without(&["at", "moment", "toml"])
     }
 
     pub fn new(link: &FrameLink, files: &mut Files) -> Result<Self, PageError> {
@@ -117,6 +118,14 @@ impl OpenRun {
             let followed = followed.filter(is_sent);
             let mut model = animation_model(recording, is_as_written, followed);
             run::choose_partition(&mut model, link)?;
+            run::arrange_table(&mut model, link)?;
+            // The page draws the details of a partition or a group on the stage.
+            let has_subject = link.get("partition").or(link.get("figure")).is_some();
+            match run::link_picture(link)? {
+                Some(Picture::Cluster) => model.set_picture(Picture::Cluster),
+                None if !has_subject => {}
+                _ => model.set_picture(Picture::Flow),
+            }
             if let Some(name) = link.get("figure") {
                 let figure = FigureKind::ALL.into_iter().find(|it| it.name() == name);
                 model.selection.figure =

@@ -1,10 +1,14 @@
 //! Lays out a [`Diagram`] in pixels. The `stage` paints its pieces, below the playground's controls.
+//! `table` does the same for the cluster table.
 
 mod description;
 mod records;
 mod stage;
 #[cfg(test)]
 mod subject_tests;
+pub(crate) mod table;
+#[cfg(test)]
+mod table_tests;
 #[cfg(test)]
 mod tests;
 
@@ -53,7 +57,8 @@ pub(crate) fn draw(diagram: &Diagram, viewport: Viewport, purpose: Purpose) -> D
     let simplified = (purpose == Purpose::Introduction).then(|| without_terms(diagram.clone()));
     let diagram = simplified.as_ref().unwrap_or(diagram);
     let mut painter = Painter { diagram, viewport, purpose, drawing: Drawing::default() };
-    let top = if purpose == Purpose::Playground { painter.controls() } else { 0 };
+    let top =
+        if purpose == Purpose::Playground { controls(&mut painter.drawing, viewport) } else { 0 };
     let height = painter.stage(top);
     let mut drawing = painter.drawing;
     drawing.parts.stable_sort_by_key(|part| part.layer);
@@ -95,27 +100,23 @@ impl Painter<'_> {
     fn is_narrow(&self) -> bool {
         self.viewport.is_narrow()
     }
+}
 
-    /// Adds the row of the playground's controls, and returns its bottom.
-    fn controls(&mut self) -> i64 {
-        let width = self.viewport.width.min(CONTROLS_WIDTH);
-        let mut x = (self.viewport.width - width) / 2;
-        for (control, [long, short], percent) in [
-            (Control::Send, ["Send an order", "Send"], 22),
-            (Control::AddConsumer, ["+ Consumer"; 2], 31),
-            (Control::AddBroker, ["+ Broker"; 2], 24),
-            (Control::Topic, ["Topic settings", "Topic"], 23),
-        ] {
-            let (share, label) =
-                ((width + 6) * percent / 100, if self.is_narrow() { short } else { long });
-            let area = Area::new(x, 0, share - 6, TOUCH_TARGET);
-            self.drawing.hotspots.push(Hotspot::new(
-                Subject::Control(control),
-                label.to_owned(),
-                area,
-            ));
-            x += share;
-        }
-        TOUCH_TARGET + 8
+/// Adds the row of the playground's controls, and returns its bottom.
+fn controls(drawing: &mut Drawing, viewport: Viewport) -> i64 {
+    let width = viewport.width.min(CONTROLS_WIDTH);
+    let mut x = (viewport.width - width) / 2;
+    for (control, [long, short], percent) in [
+        (Control::Send, ["Send an order", "Send"], 22),
+        (Control::AddConsumer, ["+ Consumer"; 2], 31),
+        (Control::AddBroker, ["+ Broker"; 2], 24),
+        (Control::Topic, ["Topic settings", "Topic"], 23),
+    ] {
+        let (share, label) =
+            ((width + 6) * percent / 100, if viewport.is_narrow() { short } else { long });
+        let area = Area::new(x, 0, share - 6, TOUCH_TARGET);
+        drawing.hotspots.push(Hotspot::new(Subject::Control(control), label.to_owned(), area));
+        x += share;
     }
+    TOUCH_TARGET + 8
 }

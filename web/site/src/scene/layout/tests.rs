@@ -16,7 +16,7 @@ const VIEWPORTS: [Viewport; 4] = [
     Viewport { width: 680, height: 420 },
 ];
 
-fn problems(drawing: &Drawing, viewport: Viewport) -> Vec<String> {
+pub(super) fn text_problems(drawing: &Drawing, viewport: Viewport) -> Vec<String> {
     let mut found = Vec::new();
     for (index, (area, text)) in drawing.texts.iter().enumerate() {
         if area.x < 0 || area.right() > viewport.width || area.bottom() > drawing.size.1 {
@@ -26,6 +26,11 @@ fn problems(drawing: &Drawing, viewport: Viewport) -> Vec<String> {
             drawing.texts.iter().skip(index + 1).filter(|(other, _)| other.overlaps(*area));
         found.extend(overlapping.map(|(_, other)| format!("`{text}` overlaps `{other}`")));
     }
+    found
+}
+
+fn problems(drawing: &Drawing, viewport: Viewport) -> Vec<String> {
+    let mut found = text_problems(drawing, viewport);
     let cards: Vec<_> = drawing
         .hotspots
         .iter()
@@ -40,8 +45,11 @@ fn problems(drawing: &Drawing, viewport: Viewport) -> Vec<String> {
             }),
         );
     }
+    // A table has WCAG's minimum instead, so that a phone shows its rows together.
+    let is_table = drawing.hotspots.iter().any(|hotspot| matches!(hotspot.subject, Subject::Rows));
+    let least = if is_table { 24 } else { 44 };
     let small = drawing.hotspots.iter().filter(|hotspot| {
-        viewport == Viewport::PHONE && hotspot.area.width.min(hotspot.area.height) < 44
+        viewport == Viewport::PHONE && hotspot.area.width.min(hotspot.area.height) < least
     });
     found.extend(
         small.map(|hotspot| {

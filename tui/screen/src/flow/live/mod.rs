@@ -5,15 +5,17 @@
 //! point.
 //!
 //! Invariant: the size of a [`LiveFlow`] and the cost of a batch do not grow with the number of old
-//! events, apart from the logs in the view and the record index. Only the recent events and the
-//! recent steps are kept.
+//! events, apart from the logs in the view and the record index. `retention` has the limits.
+
+pub(crate) mod archive;
+pub(crate) mod retention;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use tribunal_core::client::application::ApplicationSetup;
 use tribunal_core::event::{
-    ClientFact, ControllerFact, Event, Fact, FaultIndex, LogFact, Names, event_at, split_at_step,
+    ClientFact, Event, Fact, FaultIndex, LogFact, Names, event_at, split_at_step,
 };
 use tribunal_core::ids::{ProcessId, Step, TopicPartition};
 use tribunal_core::scenario::{ProducerSpec, Scenario};
@@ -24,14 +26,8 @@ use super::history::{BuilderState, Consumption, HistoryBuilder, SLOW_ACK};
 use super::participants::FlowProducer;
 use super::steps::{StepInputs, merge};
 use super::{Flow, FlowFrame, FlowOptions, FlowStep, StepKind};
+use retention::{GrowingRecording, WINDOW};
 
-/// The time for which events are kept. The window must include the causes of a rebalance after a
-/// session timeout.
-const WINDOW: Duration = Duration::from_secs(12);
-/// The time for which events are kept if the longer window has more than [`EVENTS_MAX`] events.
-const WINDOW_MIN: Duration = Duration::from_secs(4);
-const EVENTS_MAX: usize = 40_000;
-const STEPS_RETAINED: usize = 1_000;
 /// A producer that has sent more records than this in the last two seconds gets summaries instead
 /// of a step for each record.
 const BUSY_SENDS: usize = 12;
@@ -62,8 +58,10 @@ pub struct LiveFlow {
     state: BuilderState,
     /// The recent events.
     events: Vec<Event>,
-    /// The cluster before each batch of `events`.
+    /// The cluster before `events`, and at checkpoints within them.
     views: VecDeque<View>,
+    /// The older history, if the run cannot be simulated again.
+    recording: Option<Box<GrowingRecording>>,
     /// The caption of each final step.
     captions: Vec<Arc<str>>,
     /// The steps that later events can still extend.
@@ -90,6 +88,7 @@ impl LiveFlow {
             state: BuilderState::default(),
             events: Vec::new(),
             views: VecDeque::new(),
+            recording: None,
             captions: Vec::new(),
             open: Vec::new(),
             unclassified: Step(0),
@@ -136,6 +135,7 @@ impl LiveFlow {
     pub fn add_notes(&mut self, notes: Vec<tribunal_core::internal::Note>) {
         for note in notes {
             self.flow.names.observe_note(&note);
+            self.recording.iter_mut().for_each(|recording| recording.headers.observe(&note));
             self.flow.history.activity.observe_note(note);
         }
     }
@@ -145,7 +145,7 @@ impl LiveFlow {
         let old_len = self.events.len();
         self.events.extend(batch);
         self.end = end;
-        self.views.push_back(self.state.view.clone());
+        self.add_checkpoint();
         self.events.iter().skip(old_len).for_each(|event| self.flow.names.observe(event));
         if old_len == 0 {
             self.apply_aliases();
@@ -361,59 +361,13 @@ impl LiveFlow {
         }
     }
 
-    /// Drops old events and steps. The work is done for many batches at once.
-    fn evict_old(&mut self) {
-        let window = if self.events.len() > EVENTS_MAX { WINDOW_MIN } else { WINDOW };
-        if self
-            .views
-            .front()
-            .is_none_or(|first| self.end.since(first.at()).0 < window.0 + window.0 / 4)
-        {
-            return;
-        }
-        while self.views.get(1).is_some_and(|second| self.end.since(second.at()) >= window) {
-            self.views.pop_front();
-        }
-        let Some((first, step)) = self.views.front().and_then(|first| Some((first, first.step()?)))
-        else {
-            return;
-        };
-        self.events.drain(..split_at_step(&self.events, step).0.len());
-        self.flow.history.evict_before(step);
-        let old = self.flow.steps.len().saturating_sub(STEPS_RETAINED);
-        self.flow.steps.drain(..old);
-        self.captions.drain(..old);
-        // A broker that no longer has a replica needs no row.
-        let changed = self.events.iter().filter_map(|event| match &event.fact {
-            Fact::Controller(ControllerFact::PartitionChanged { partition, .. }) => {
-                Some(*partition)
-            }
-            _ => None,
-        });
-        let changed: BTreeSet<_> = changed.collect();
-        for partition_row in self
-            .flow
-            .participants
-            .partition_rows
-            .iter_mut()
-            .filter(|partition_row| !changed.contains(&partition_row.id))
-        {
-            let metadata = first
-                .partition(partition_row.id)
-                .and_then(|partition| partition.committed.as_ref());
-            metadata.into_iter().for_each(|metadata| {
-                partition_row.brokers = metadata.replicas.iter().copied().collect();
-            });
-        }
-    }
-
     /// Returns the time up to which all steps are final.
     #[must_use]
     pub fn final_until(&self) -> Instant {
         Instant(self.end.0.saturating_sub(Self::DELAY.0))
     }
 
-    /// Returns the earliest time that can still be shown.
+    /// Returns the time of the earliest event that is left.
     #[must_use]
     pub fn retained_from(&self) -> Instant {
         self.events.first().map_or(Instant::ZERO, |first| first.at)
@@ -444,8 +398,10 @@ impl LiveFlow {
     /// Returns the cluster after the event at `step`, unless that event has been dropped.
     #[must_use]
     pub fn view_at(&self, step: Step) -> Option<View> {
+        if event_at(&self.events, step).is_none() {
+            return self.archive()?.at_step(step).cloned();
+        }
         let mut view = self.views.iter().rfind(|view| view.step() <= Some(step))?.clone();
-        event_at(&self.events, step)?;
         let (_, later) = split_at_step(&self.events, view.step().map_or(Step(0), Step::next));
         later.iter().take_while(|event| event.step <= step).for_each(|event| view.apply(event));
         Some(view)
@@ -479,21 +435,6 @@ impl LiveFlow {
     /// Returns the totals at the step of `view`.
     #[must_use]
     pub fn totals(&self, view: &View) -> Totals {
-        let (history, step) = (&self.flow.history, view.step().unwrap_or_default());
-        let send_state =
-            || history.send_state.values().filter_map(|send_state| send_state.at(step));
-        Totals {
-            acknowledged: send_state().map(|it| it.acknowledged).sum(),
-            lost: history.index.losses().filter(|loss| loss.includes(step)).count() as u64,
-            duplicates: history.index.duplicates(step).count() as u64,
-            repeated: history.consumption.iter().map(|it| it.repeated.total(step)).sum(),
-            skipped: history.consumption.iter().map(|it| it.skipped.total(step)).sum(),
-            failed: send_state().map(|it| it.failed).sum(),
-            waited: send_state()
-                .filter_map(|it| it.pending_since)
-                .map(|since| view.at().since(since))
-                .max()
-                .unwrap_or_default(),
-        }
+        self.snapshot(view, view.step().unwrap_or_default()).totals()
     }
 }

@@ -1,0 +1,104 @@
+//! Moves between the table, the stage and their details, as a user of an ordinary cluster does.
+
+use std::sync::{Arc, LazyLock};
+
+use ratatui_core::layout::{Position, Rect};
+use tribunal_core::Scenario;
+
+use super::keys::{self, KeyCode, PressedKey};
+use super::tests::{record, text};
+use super::{Model, Recording, ScreenMessage, click, update};
+use crate::internal::{Picture, show};
+
+const SIZE: (u16, u16) = (120, 32);
+
+static SIX_BROKERS: LazyLock<Arc<Recording>> = LazyLock::new(|| {
+    let text = include_str!("../../../../book/scenarios/six-brokers.toml");
+    Arc::new(record(Scenario::read(text, "six-brokers.toml").expect("the scenario is valid")))
+});
+
+fn opened_at(time: &str) -> Model {
+    let mut model = Model::new(Arc::clone(&SIX_BROKERS));
+    assert!(model.move_to_text(time));
+    show(&mut model, None);
+    model
+}
+
+fn type_keys(model: &mut Model, typed: &str) -> String {
+    for character in typed.chars() {
+        let key = match character {
+            '\n' => PressedKey::Code(KeyCode::Enter),
+            '\t' => PressedKey::Code(KeyCode::Tab),
+            '\u{1b}' => PressedKey::Code(KeyCode::Esc),
+            _ => PressedKey::Char(character),
+        };
+        let message = keys::message(key, &model.overlay).expect("the key is bound");
+        update(model, message);
+    }
+    text(model, SIZE)
+}
+
+/// Returns the names of the table's rows, from the top.
+fn row_names(frame: &str) -> Vec<&str> {
+    let rows = frame.lines().filter(|line| line.contains(['★', '☆']) && !line.contains("in sync"));
+    rows.filter_map(|line| line.split([' ', '▶']).find(|word| !word.is_empty())).collect()
+}
+
+#[test]
+fn table_during_a_crash_matches_snapshots() {
+    insta::assert_snapshot!("table-80x24", text(&opened_at("25s"), (80, 24)));
+    insta::assert_snapshot!("table-120x32", text(&opened_at("25s"), SIZE));
+}
+
+#[test]
+fn no_step_changes_the_picture() {
+    let mut model = opened_at("1s");
+    for picture in [Picture::Cluster, Picture::Flow] {
+        for _ in 0..model.flow().steps().len() {
+            assert_eq!(model.picture(), picture);
+            update(&mut model, ScreenMessage::BeatForward);
+        }
+        update(&mut model, ScreenMessage::Start);
+        type_keys(&mut model, "\t");
+    }
+}
+
+#[test]
+fn enter_opens_and_escape_returns() {
+    let mut model = opened_at("25s");
+    let table = type_keys(&mut model, "jj");
+    let pictures = ["\n", "\n", "\u{1b}", "\u{1b}"].map(|key| {
+        type_keys(&mut model, key);
+        model.picture()
+    });
+    assert_eq!(pictures, [Picture::Logs, Picture::Record, Picture::Logs, Picture::Cluster]);
+    assert_eq!(text(&model, SIZE), table);
+}
+
+#[test]
+fn click_opens_a_group() {
+    let mut model = opened_at("25s");
+    let frame = text(&model, SIZE);
+    let place = (0..).zip(frame.lines()).find_map(|(y, line)| {
+        let before = line.split_once("billing")?.0;
+        Some(Position::new(u16::try_from(before.chars().count()).ok()?, y))
+    });
+    for _ in 0..2 {
+        click(&mut model, Rect::new(0, 0, SIZE.0, SIZE.1), place.expect("the group is shown"));
+    }
+    assert_eq!(model.picture(), Picture::Groups);
+    assert!(text(&model, SIZE).contains("payments-0"));
+}
+
+#[test]
+fn rows_can_be_filtered_and_sorted() {
+    let mut model = opened_at("25s");
+    let emails = type_keys(&mut model, "/emails\n");
+    assert_eq!(row_names(&emails), ["emails-0", "emails-1", "emails-2", "emails-3"]);
+    assert_eq!(row_names(&type_keys(&mut model, "\u{1b}")).len(), 24);
+
+    let by_trouble = type_keys(&mut model, "zz");
+    let first = row_names(&by_trouble).first().map(|name| format!("{name} "));
+    let row = by_trouble.lines().rfind(|line| line.contains(first.as_deref().unwrap_or("?")));
+    assert!(row.is_some_and(|row| row.contains('☆')), "{by_trouble}");
+}
