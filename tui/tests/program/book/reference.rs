@@ -62,7 +62,7 @@ fn calls_page_lists_every_call() {
 }
 
 #[test]
-fn editions_page_lists_every_rule() {
+fn appendix_lists_every_rule() {
     let mut table = String::from(
         "| rule | without the rule | edition | revision | source in Kafka |\n|---|---|---|---|---|\n",
     );
@@ -84,7 +84,7 @@ fn editions_page_lists_every_rule() {
             revision
         );
     }
-    compare_table("editions.md", &table);
+    compare_table("simulator-rules.md", &table);
 }
 
 #[test]
