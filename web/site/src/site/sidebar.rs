@@ -132,8 +132,8 @@ mod tests {
     fn lists_each_page_once_and_expands_current_group() {
         for (current, open) in [
             ("06-acknowledgments", ["Course: the basics"].as_slice()),
-            ("serve", &["Manual", "5 subpages"]),
-            ("control-api", &["Manual", "5 subpages"]),
+            ("serve", &["Manual", "4 subpages"]),
+            ("control-api", &["Manual", "4 subpages"]),
             ("introduction", &[]),
         ] {
             let html = Sidebar { current, root: "", headings: &[] }.html();
