@@ -30,6 +30,8 @@ const BYTES_MAX: u64 = 256 << 20;
 pub(crate) struct SessionRecording {
     /// The trace stream, or `None` if a temporary file could not be created.
     stream: Option<TraceStream>,
+    /// Whether a session file or a live view needs the records even after the trace is full.
+    pub is_watched: bool,
     sends: u32,
     /// The Produce requests whose events have not been observed yet. Each entry holds the request's
     /// first send ID and its connection.
@@ -45,11 +47,16 @@ pub(crate) struct PendingSends {
 
 impl SessionRecording {
     pub fn new() -> Self {
-        Self { stream: TraceStream::create(BYTES_MAX).ok(), sends: 0, senders: VecDeque::new() }
+        let stream = TraceStream::create(BYTES_MAX).ok();
+        Self { stream, is_watched: false, sends: 0, senders: VecDeque::new() }
     }
 
     pub fn is_open(&self) -> bool {
         self.stream.as_ref().is_some_and(TraceStream::is_open)
+    }
+
+    fn tracks_records(&self) -> bool {
+        self.is_watched || self.is_open()
     }
 
     pub fn observe(&mut self, event: &Event, source: &'static Location<'static>) {
@@ -106,7 +113,7 @@ impl SessionRecording {
     ) {
         let Response::Fetch(fetch) = response else { return };
         let header = |batch: Option<&Bytes>| BatchHeader::parse(batch?).ok();
-        for fetched in fetch.partitions.iter().filter(|_| self.is_open()) {
+        for fetched in fetch.partitions.iter().filter(|_| self.tracks_records()) {
             if let Some((first, last)) =
                 header(fetched.batches.first()).zip(header(fetched.batches.last()))
             {
@@ -134,8 +141,8 @@ impl SessionRecording {
         broker: BrokerId,
         world: &mut World,
     ) -> Option<PendingSends> {
-        // Decoding records is expensive, so skip it when no trace is being recorded.
-        if !self.is_open() {
+        // Decoding records is expensive, so skip it when nothing uses their events.
+        if !self.tracks_records() {
             return None;
         }
         self.senders.push_back((SendId(self.sends.saturating_add(1)), connection));

@@ -249,6 +249,13 @@ impl Host {
         self.wake_handle.clone()
     }
 
+    /// Keeps emitting the events of the applications' records after the trace is full, for a session
+    /// file or a live view.
+    #[doc(hidden)]
+    pub fn track_all_records(&mut self) {
+        self.recording.is_watched = true;
+    }
+
     /// Returns whether the session's trace is still within its size limit.
     #[must_use]
     pub fn is_recording(&self) -> bool {

@@ -232,6 +232,9 @@ impl ServeOptions {
         let opened =
             tribunal_serve::open_secured(&mut live, listen, protection.as_ref(), |mut host| {
                 link.into_iter().for_each(|link| link.connect(&mut host, started));
+                if tap.is_some() || self.session.is_some() {
+                    host.track_all_records();
+                }
                 if self.control.is_none() {
                     return with_tap(host, tap);
                 }
