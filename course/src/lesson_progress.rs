@@ -57,7 +57,7 @@ impl Progress {
             Err(error) => return Err(io::Error::other(error.to_string())),
         };
         let mut progress = Self::default();
-        for (index, line) in text.lines().enumerate() {
+        for (index, line) in answer_files::lines(&text).enumerate() {
             let invalid =
                 || io::Error::other(format!("line {} of {} is invalid", index + 1, path.display()));
             match *line.split_whitespace().collect::<Vec<_>>() {

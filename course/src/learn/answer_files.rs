@@ -1,11 +1,12 @@
 //! Reads, creates and backs up the answer files in the student's directory.
 
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 use tribunal_console::files;
+use tribunal_console::internal::create_new;
 use tribunal_core::encoding::read_text;
 
 use super::exercise::Exercise;
@@ -71,8 +72,14 @@ pub(crate) fn write_project(
     if fs::symlink_metadata(&path).is_ok() {
         Ok(false)
     } else {
-        starter.write(&path).map(|()| true)
+        // A project that lacks a file would count as the student's own from then on.
+        starter.write(&path).inspect_err(|_| _ = fs::remove_dir_all(&path)).map(|()| true)
     }
+}
+
+/// Returns the lines of a file that was edited on any system.
+pub(crate) fn lines(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().flat_map(|line| line.strip_suffix('\r').unwrap_or(line).split('\r'))
 }
 
 /// Writes an exercise's starter file if the file does not exist. If the shop file already exists,
@@ -91,10 +98,10 @@ pub fn write_starter(directory: &Path, exercise: &Exercise) -> io::Result<bool> 
         && fs::symlink_metadata(&path).is_err()
     {
         fs::create_dir_all(path.parent().unwrap_or(directory))?;
-        fs::write(&path, scenario)?;
+        create_new(&path, scenario)?;
     }
-    match File::create_new(directory.join(exercise.file())) {
-        Ok(mut file) => file.write_all(text::starter(exercise).as_bytes()).map(|()| true),
+    match create_new(&directory.join(exercise.file()), &text::starter(exercise)) {
+        Ok(()) => Ok(true),
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             let file = directory.join(exercise.file());
             // Leave an unreadable file unchanged. The read error is reported when the answer is

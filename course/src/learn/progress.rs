@@ -57,7 +57,7 @@ impl CourseProgress {
     }
 
     pub(crate) fn parse(text: &str) -> Self {
-        let lines = Vec::from_iter(text.lines().map(str::to_owned));
+        let lines = Vec::from_iter(answer_files::lines(text).map(str::to_owned));
         Self { base: lines.clone(), lines }
     }
 
@@ -281,6 +281,15 @@ impl CourseProgress {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn reads_any_line_ends() {
+        for end in ["\n", "\r\n", "\r"] {
+            let text = format!("# notes{end}passed 06-durable 2026-12-20{end}");
+            let progress = CourseProgress::parse(&text);
+            assert_eq!(progress.lines, ["# notes", "passed 06-durable 2026-12-20"], "{end:?}");
+        }
+    }
 
     #[test]
     fn preserves_unknown_lines() {

@@ -2,9 +2,8 @@
 //! that maps paths to contents.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Write as _};
 use std::path::Path;
+use std::{fs, io};
 
 use super::answer_files::{self, UnreadableFile};
 
@@ -70,7 +69,7 @@ impl Project {
         for (path, text) in &self.0 {
             let file = directory.join(path);
             file.parent().map_or(Ok(()), fs::create_dir_all)?;
-            File::create_new(file)?.write_all(text.as_bytes())?;
+            tribunal_console::internal::create_new(&file, text)?;
         }
         Ok(())
     }

@@ -61,18 +61,26 @@ fn create_unless(
     for number in 1..1_000_u32 {
         let file =
             if number == 1 { format!("{name}.toml") } else { format!("{name}-{number}.toml") };
-        match File::create_new(&file) {
-            Ok(mut new) => {
-                let written = new.write_all(text.as_bytes()).and_then(|()| new.sync_all());
-                // A file that is cut off would look like one that the user has edited.
-                return written.inspect_err(|_| _ = fs::remove_file(&file)).map(|()| file);
-            }
+        match whole::create_new(Path::new(&file), text) {
+            Ok(()) => return Ok(file),
             Err(_) if is_reusable(Path::new(&file)) => return Ok(file),
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             Err(error) => return Err(error),
         }
     }
     Err(io::Error::from(io::ErrorKind::AlreadyExists))
+}
+
+pub(crate) mod whole {
+    use super::*;
+
+    /// Creates a file that must not exist yet. After an error there is no file, because one that is
+    /// cut off would look like one that the user has edited.
+    pub fn create_new(file: &Path, text: &str) -> io::Result<()> {
+        let mut new = File::create_new(file)?;
+        let written = new.write_all(text.as_bytes()).and_then(|()| new.sync_all());
+        written.inspect_err(|_| _ = fs::remove_file(file))
+    }
 }
 
 /// Returns a temporary path that is unique to this process. The path is in the same directory as

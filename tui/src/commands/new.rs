@@ -1,10 +1,10 @@
 //! `tribunal new` writes a scenario for a first test.
 
-use std::fs::File;
-use std::io::{ErrorKind, Write as _};
+use std::io::ErrorKind;
 use std::path::PathBuf;
 
 use clap::Args;
+use tribunal_console::internal::create_new;
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_core::Scenario;
@@ -35,17 +35,13 @@ impl New {
         let file = format!("{stem}.toml");
         let path = PathBuf::from(&file);
         let shown = output::escape_line(&file);
-        let mut new = File::create_new(&path).map_err(|error| match error.kind() {
+        create_new(&path, &text).map_err(|error| match error.kind() {
             ErrorKind::AlreadyExists => Problem::with_help(
                 format!("{shown} already exists"),
                 "choose another name, or delete the file",
             ),
             _ => Problem::cannot_write(&path, error),
         })?;
-        if let Err(error) = new.write_all(text.as_bytes()) {
-            _ = std::fs::remove_file(&path);
-            return Err(Problem::cannot_write(&path, error));
-        }
         let requirements =
             ["acknowledged-records-survive", "order-per-key"].map(str::to_owned).into();
         let search =

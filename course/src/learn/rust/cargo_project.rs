@@ -1,9 +1,10 @@
 //! The Cargo project in which an editor, `cargo check` and `cargo doc` understand the student's
 //! Rust answers. The grader does not use it.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write as _};
 use std::path::Path;
+use std::{fs, io};
+
+use tribunal_console::internal::create_new;
 
 use super::source::library;
 use crate::learn::exercise::Exercise;
@@ -32,8 +33,8 @@ pub(in crate::learn) fn add_to_project(directory: &Path, exercise: &Exercise) ->
     let (manifest, file, source) =
         (directory.join("Cargo.toml"), directory.join(LIBRARY), library());
     if fs::symlink_metadata(&manifest).is_err() && fs::symlink_metadata(&file).is_err() {
-        File::create_new(manifest)?.write_all(MANIFEST.as_bytes())?;
-        File::create_new(&file)?.write_all(source.as_bytes())?;
+        create_new(&manifest, MANIFEST)?;
+        create_new(&file, &source).inspect_err(|_| _ = fs::remove_file(&manifest))?;
     }
     let module = format!(
         "\n#[path = {:?}]\npub mod answer_{};\n",
@@ -42,7 +43,7 @@ pub(in crate::learn) fn add_to_project(directory: &Path, exercise: &Exercise) ->
     );
     match crate::learn::answer_files::read(&file) {
         Ok(text) if text.lines().next() == source.lines().next() && !text.contains(&module) => {
-            OpenOptions::new().append(true).open(file)?.write_all(module.as_bytes())
+            tribunal_console::files::replace(&file, &(text + &module))
         }
         _ => Ok(()),
     }

@@ -63,7 +63,7 @@ impl ResultsFile {
         let journal = Journal::open(path, &first, |reader| {
             let info = read_from(reader, &mut previous)?;
             if !info.head.is_same_search(header) || info.head.shard != header.shard {
-                let help = "choose a different file, or delete the existing file";
+                let help = "that file is unchanged; give this search another file";
                 return Err(Problem::with_help(
                     format!("{name} contains the results of a different search"),
                     help,

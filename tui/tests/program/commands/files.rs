@@ -204,3 +204,22 @@ fn shrink_saves_result_after_signal() {
         assert!(status == 1 && printed.contains("\nFAILED: "), "{printed}");
     }
 }
+
+#[cfg(unix)]
+#[test]
+fn failed_write_leaves_no_starter_or_scenario_cut_off() {
+    use crate::support::environment::PROGRAM;
+
+    for (command, file) in [("new shop", "shop.toml"), ("learn --dir . next 6", "06-durable.toml")]
+    {
+        let (full, free) = (Directory::empty(), Directory::empty());
+        // With this limit, every write fails as it does on a full disk.
+        let script = format!("trap '' XFSZ; ulimit -f 0; exec \"$0\" {command}");
+        let mut shell = std::process::Command::new("sh");
+        let output = shell.args(["-c", &script, PROGRAM]).current_dir(full.path("")).output();
+        assert_eq!(output.expect("the shell runs").status.code(), Some(2), "{command}");
+        assert!(!full.path(file).exists(), "{command}");
+        assert_eq!([&full, &free].map(|directory| directory.run(command).0), [0, 0], "{command}");
+        assert_eq!(full.read(file), free.read(file));
+    }
+}

@@ -34,7 +34,7 @@ impl ApplicationResultsFile {
             let Some(contents) = contents else {
                 let message =
                     format!("{} does not contain the results of this test", path.display());
-                let help = "choose a different file, or delete the existing file";
+                let help = "that file is unchanged; give this test another file";
                 return Err(Problem::with_help(message, help));
             };
             runs = contents.runs;
