@@ -305,9 +305,12 @@ impl Playground {
             served.flow.pause_at(Some(&self.cursor.view));
             let (message, latest) = (served.receive(), served.flow.final_until());
             message.into_iter().for_each(|message| self.notify(Severity::Plain, message));
-            // While the view is paused, even its timeline stands still.
+            // While the view is paused, even its timeline does not change.
             if self.is_running() {
                 self.move_to(latest);
+                if latest > self.notice_end {
+                    (self.notice, self.pinned) = (None, None);
+                }
             }
             return;
         }

@@ -135,9 +135,11 @@ pub struct Playground {
     pub(crate) shows_explanation: bool,
     pub(crate) picture: PictureState,
     pub(crate) notice: Option<(Severity, String)>,
+    /// The time at which a live view drops the notice, which would otherwise hide every caption.
+    pub(crate) notice_end: Instant,
     /// The notice that stays until the user dismisses it or changes the run. Another notice covers
     /// it only until the next input.
-    pinned: Option<(Severity, String)>,
+    pub(crate) pinned: Option<(Severity, String)>,
     effect: Option<Effect>,
 }
 
@@ -233,6 +235,7 @@ impl Playground {
             shows_explanation: false,
             picture: PictureState::default(),
             notice: None,
+            notice_end: Instant::ZERO,
             pinned: None,
             effect: None,
         }
@@ -269,6 +272,7 @@ impl Playground {
     /// changes the run.
     pub fn notify(&mut self, severity: Severity, text: impl Into<String>) {
         self.notice = Some((severity, text.into()));
+        self.notice_end = self.now().plus(NOTICE_TIME);
         if severity == Severity::Good {
             self.pinned.clone_from(&self.notice);
         }
@@ -387,9 +391,7 @@ impl Playground {
     fn act(&mut self, action: &Action) -> Result<(), String> {
         if let Source::Served(served) = &self.source {
             if self.cursor.now < served.flow.final_until() && !self.cursor.is_playing {
-                return Err(
-                    "A fault can only happen now. Press End to return to the present.".to_owned()
-                );
+                return Err("A fault can only happen now. Press End to go live again.".to_owned());
             }
             self.check_available(action)?;
             served.perform(action, &self.cluster_state());
@@ -397,6 +399,8 @@ impl Playground {
                 Severity::Plain,
                 format!("{}: {}", action.label(), action.kafka_equivalent(&self.cluster_state())),
             );
+            // The fault's own caption follows as soon as its step is final.
+            self.notice_end = self.now().plus(LiveFlow::DELAY);
             self.cursor.is_playing = true;
             return Ok(());
         }
@@ -605,5 +609,6 @@ fn start_of_burst(times: impl DoubleEndedIterator<Item = Instant>) -> Option<Ins
     times.rev().reduce(|start, at| if start.since(at) <= BURST_GAP { at } else { start })
 }
 
+const NOTICE_TIME: Duration = Duration::from_secs(10);
 const NO_REWIND: &str =
     "The past of a served cluster cannot be changed, because its clients are real.";

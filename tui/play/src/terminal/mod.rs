@@ -165,7 +165,7 @@ impl PlayScreen {
             let part = match served.save(Path::new(&file))? {
                 true => "",
                 false => {
-                    " The file has only the beginning of the session, which is too long for a trace."
+                    " It has only the first 256 MiB. `serve --session FILE` records everything."
                 }
             };
             return Ok(format!(

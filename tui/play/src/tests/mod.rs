@@ -98,6 +98,20 @@ impl Playground {
     }
 }
 
+/// Compares a picture with the one in the book.
+#[allow(clippy::disallowed_methods, reason = "a contributor regenerates the pictures")]
+#[track_caller]
+fn assert_picture(name: &str, svg: &str) {
+    let path = format!("{}/../../book/src/pictures/{name}", env!("CARGO_MANIFEST_DIR"));
+    if std::env::var_os("UPDATE_BOOK").is_some() {
+        std::fs::write(&path, svg).expect("the picture can be written");
+    }
+    assert!(
+        std::fs::read_to_string(path).is_ok_and(|stored| stored == svg),
+        "run this test with UPDATE_BOOK=1"
+    );
+}
+
 fn process(name: &str) -> MenuId {
     MenuId::Process(name.to_owned())
 }

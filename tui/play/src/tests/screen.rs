@@ -158,17 +158,14 @@ fn processed_record_is_not_committed_until_the_next_commit() {
         screen.playground.wait(400);
         text(&screen)
     }));
-    let labels = frames.iter().map(|frame| (frame.contains("1 to commit"), frame.contains("lag 0")));
+    let labels =
+        frames.iter().map(|frame| (frame.contains("1 to commit"), frame.contains("lag 0")));
     let mut labels = Vec::from_iter(labels);
     labels.dedup();
     assert_eq!(labels, [(true, false), (false, true)], "{}", frames[0]);
 }
 
 #[test]
-#[allow(
-    clippy::disallowed_methods,
-    reason = "the variable only decides whether the picture is rewritten"
-)]
 fn readme_shows_a_recording_of_the_playground() {
     let (mut screen, mut frames) = (PlayScreen::new(started_playground()), Vec::new());
     // The user sends a record, adds a consumer and crashes a broker. Each `.` is a step, and each
@@ -187,15 +184,5 @@ fn readme_shows_a_recording_of_the_playground() {
         });
     }
     assert!(screen.playground.narrative().contains("elects b2"));
-    let (svg, path) = (
-        animated_svg(&frames, 12),
-        concat!(env!("CARGO_MANIFEST_DIR"), "/../../book/src/pictures/playground.svg"),
-    );
-    if std::env::var_os("UPDATE_BOOK").is_some() {
-        std::fs::write(path, &svg).expect("the picture can be written");
-    }
-    assert!(
-        std::fs::read_to_string(path).is_ok_and(|stored| stored == svg),
-        "run this test with UPDATE_BOOK=1"
-    );
+    super::assert_picture("playground.svg", &animated_svg(&frames, 12));
 }

@@ -8,7 +8,7 @@ use tribunal_console::remote::{Remote, RemoteCommand, RemoteSender, RemoteUpdate
 use tribunal_core::Scenario;
 use tribunal_core::event::{ClientFact, Event, Fact};
 use tribunal_core::time::{Instant, Timestamp};
-use tribunal_screen::export::Format;
+use tribunal_screen::export::{Format, TimedFrame, animated_svg};
 use tribunal_screen::internal::{LiveHistory as _, RecordingLimits};
 use tribunal_screen::screen::Model;
 use tribunal_screen::screen::keys::{KeyCode, PressedKey};
@@ -42,14 +42,18 @@ struct Served {
     commands: Arc<Mutex<Vec<RemoteCommand>>>,
     future: VecDeque<Event>,
     now: Instant,
-    /// The same run as `tribunal watch` has it.
+    /// The run as `tribunal watch` has it.
     recorded: Model,
     notices: Vec<String>,
 }
 
 impl Served {
     fn new(limits: RecordingLimits) -> Self {
-        let scenario = Scenario::read(SCENARIO, "served.toml").expect("the scenario is valid");
+        Self::running(SCENARIO, limits)
+    }
+
+    fn running(scenario: &str, limits: RecordingLimits) -> Self {
+        let scenario = Scenario::read(scenario, "served.toml").expect("the scenario is valid");
         let recording = record(scenario, 1, u64::MAX).expect("the run has no limit").0;
         let (sender, receiver) = RemoteSender::new();
         let commands = Arc::<Mutex<Vec<RemoteCommand>>>::default();
@@ -175,6 +179,26 @@ fn only_keys_change_the_picture() {
     assert!(served.keys("\u{1b}\u{1b}").contains("▶orders-0"));
     assert!(!served.keys("\t").contains("▶orders-0"));
     assert!(served.keys("\t").contains("orders-5"));
+}
+
+#[test]
+fn readme_shows_a_recording_of_the_live_table() {
+    let one_crash = Vec::from_iter(SCENARIO.lines().filter(|line| !line.contains("\"b2\"")));
+    let mut served = Served::running(&one_crash.join("\n"), RecordingLimits::default());
+    let (mut frames, mut texts) = (Vec::new(), String::new());
+    let steps = [(36, ""), (38, "jj"), (39, "f"), (40, "1"), (42, "\u{1b}"), (46, ""), (51, "")];
+    for (second, keys) in steps {
+        served.run_until(second);
+        texts += &served.keys(keys);
+        let buffer = served.screen.frame(Rect::new(0, 0, 104, 20));
+        frames.push(TimedFrame { buffer, time: tribunal_core::Duration::from_secs(2) });
+    }
+    assert!(
+        ["Crash b3", "b3 crashed", "no leader", "b3 not in ISR"]
+            .iter()
+            .all(|text| texts.contains(text))
+    );
+    super::assert_picture("live-table.svg", &animated_svg(&frames, 5));
 }
 
 #[test]
