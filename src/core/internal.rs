@@ -110,8 +110,13 @@ pub fn measure_outcomes(
     all: &[crate::trial::diagnosis::Incident],
     runs: [(&crate::Scenario, &crate::trace::Trace); 2],
 ) -> (crate::trial::diagnosis::Measurement, [String; 2]) {
-    let measurement = crate::trial::diagnosis::Measurement::between(incident, all, runs);
-    let values = measurement.values();
+    let mut measurement = crate::trial::diagnosis::Measurement::between(incident, all, runs);
+    let mut values = measurement.values();
+    if let Some(check) = incident.check.filter(|_| measurement.is_violation) {
+        measurement.name = crate::trace::narration::capitalized(&describe_failure(check));
+        values = [measurement.before, measurement.after]
+            .map(|count| if count > 0 { "yes" } else { "no" }.to_owned());
+    }
     (measurement, values)
 }
 

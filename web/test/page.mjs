@@ -94,6 +94,9 @@ export default {
 
   async "an event and a record can be tapped"() {
     await visit("#06-lost-ack?at=1.3s&view=logs");
+    await rows();
+    await key("i");
+    await until(`document.querySelector("#frame").textContent.includes("─ Events")`);
     // The numbers of steps change with the cluster's traffic: the frame has this one.
     const [, crash] = (await rows()).match(/#(\d+) .*fault: 1\.284s crash/);
     await key("ArrowLeft");

@@ -31,7 +31,7 @@ pub enum Trouble {
     TwoLeaders,
     /// No leader is elected, or the elected one is not running.
     NoLeader,
-    /// The partition lacks this many acknowledged records. Only a record index can tell that.
+    /// The partition lacks this many acknowledged records. Only a record index has that count.
     Lost(usize),
 }
 
@@ -71,7 +71,7 @@ pub struct PartitionSummary {
     pub id: TopicPartition,
     pub end: Offset,
     pub trouble: Option<Trouble>,
-    /// The reader with the highest lag.
+    /// The consumer with the highest lag.
     pub reading: Option<Reading>,
     pub readers: usize,
 }

@@ -45,6 +45,18 @@ pub fn has_small_version(recording: &Recording) -> bool {
     !has_guide && recording.goal().is_some()
 }
 
+/// Replaces a failing seed with its small version, if it has one. `progress` gets the state of the
+/// search for it.
+pub fn prefer_small_version(model: &mut Model, progress: &mut dyn FnMut(&str)) {
+    if model.is_failing_seed() {
+        let notice = model.shrink_run(&mut |text| {
+            progress(&text);
+            ControlFlow::Continue(())
+        });
+        model.notice = (!model.is_shrunk()).then_some(notice);
+    }
+}
+
 /// Returns the small version of a failing run, or the reason why there is none.
 pub fn small_version(recording: &Recording) -> Result<Recording, String> {
     recording.small_version(&|| false, &mut |_| ControlFlow::Continue(()))

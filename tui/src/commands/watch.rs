@@ -12,7 +12,7 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes, RandomnessArg, ScenarioOptions};
 use tribunal_course::learn::RunSpec;
 use tribunal_screen::export::Format;
-use tribunal_screen::internal::{Picture, compared_model, show};
+use tribunal_screen::internal::{Picture, compared_model, prefer_small_version, show};
 use tribunal_screen::launch::{self, choose_partition, detect_appearance, recording, size};
 use tribunal_screen::narrate::narrate;
 use tribunal_screen::screen::theme::Colors;
@@ -59,7 +59,8 @@ pub(crate) struct FrameOptions {
     #[arg(long, value_name = "STEP|TIME")]
     pub(crate) at: Option<String>,
     /// The view to show. By default, a small run opens on the stage (`flow`) and a large one in the
-    /// table (`cluster`).
+    /// table (`cluster`). A failing seed opens on its small example, unless you select a step or a
+    /// view.
     #[arg(long, value_enum)]
     pub(crate) view: Option<ViewChoice>,
     /// The partition to show, such as `orders-1`. Defaults to the first partition that receives a
@@ -201,6 +202,23 @@ impl Watch {
                 model.open_at_first_record();
             }
         }
+        if self.snapshot.is_none() {
+            launch::require_terminal()?;
+        }
+        // A step, a view, a partition or a record belongs to the full run.
+        if matches!(
+            self.frame,
+            FrameOptions { at: None, view: None, partition: None, follow: None }
+        ) {
+            let mut is_announced = self.snapshot.is_some();
+            prefer_small_version(&mut model, &mut |_| {
+                if !std::mem::replace(&mut is_announced, true) {
+                    eprintln!(
+                        "Looking for a small example. To see the full run, add --view cluster."
+                    );
+                }
+            });
+        }
         // The terminal UI hides standard error until the user quits.
         if let Some(notice) = notice {
             model.notice = Some(notice.summary());
@@ -212,7 +230,6 @@ impl Watch {
                 std::io::stdout().lock().write_all(frame.as_bytes())?;
             }
             None => {
-                launch::require_terminal()?;
                 let is_unchanged = self.options.seed.is_none() && self.options.changes.is_empty();
                 return Application::new(chosen_appearance(self.color, self.ascii), !self.no_mouse)
                     .run(Some((model, is_unchanged)));

@@ -12,7 +12,7 @@ use super::period::{MIN_WAIT, Period};
 use super::run::{Run, seconds};
 use super::transactions::MIN_OPEN;
 use super::{Incident, IncidentKind, symptoms};
-use crate::check::{ClientImpact, Harm, Impact, ImpactKind};
+use crate::check::{ClientImpact, Harm, Impact, ImpactEntry, ImpactKind};
 use crate::ids::ProcessId;
 use crate::scenario::Scenario;
 use crate::time::Duration;
@@ -37,21 +37,32 @@ pub struct Measurement {
 
 impl Measurement {
     /// Compares an incident of the first run with the harm that its subject has in the second run.
-    /// `all` lists the incidents of the first run.
+    /// `all` lists the incidents of the first run. A violation is measured by its harm, if it has one.
     pub(crate) fn between(
         incident: &Incident,
         all: &[Incident],
         runs @ [(original, _), _]: [(&Scenario, &Trace); 2],
     ) -> Self {
         let measure = Measure::new(incident, all, original);
-        let [before, after] = runs.map(|(scenario, trace)| {
+        let mut harm = None;
+        let [(before, old), (after, new)] = runs.map(|(scenario, trace)| {
             let (verdict, checks, summary) = Verdict::from_trace(scenario, trace);
             let sampled = scenario.for_seed(trace.run().map_or(scenario.seed, |run| run.seed));
             let mut run = Run::new(&sampled, trace, (&verdict, &checks, &summary));
             run.is_measured = true;
-            measure.read(&run)
+            harm.get_or_insert_with(|| measure.harm_of_violation(&run));
+            (measure.read(&run), verdict.impact().clone())
         });
-        measure.compare(&before, &after)
+        let measurement = measure.compare(&before, &after);
+        let entries = old.entries();
+        let entry = entries.iter().find(|entry| Some(Some(entry.kind)) == harm);
+        let Some(ImpactEntry { client, kind, amount, .. }) = entry else { return measurement };
+        let left = measure.read_entry(&new, (client, *kind), &[]);
+        // This kind of harm can also have causes that violate nothing.
+        if measurement.after < measurement.before && left >= *amount {
+            return measurement;
+        }
+        Self::for_entry(client, *kind, [*amount, left])
     }
 
     pub(super) fn for_entry(client: &ClientImpact, kind: ImpactKind, values: [u64; 2]) -> Self {
@@ -231,6 +242,14 @@ impl Measure {
             _ => client.amount(kind),
         };
         self.combine(impact.clients.iter().filter(is_own).map(amount))
+    }
+
+    /// Returns the kind of harm that a violation does to clients, if the incident is such a violation.
+    fn harm_of_violation(&self, run: &Run<'_>) -> Option<ImpactKind> {
+        let check =
+            self.incident.check.filter(|_| self.incident.kind == IncidentKind::Violation)?;
+        let finding = run.findings.iter().find(|finding| finding.checks.contains(&check))?;
+        ImpactKind::from_harm(finding.harm)
     }
 
     fn read_violation(&self, run: &Run<'_>, check: &'static str) -> Reading {

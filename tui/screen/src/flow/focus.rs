@@ -230,10 +230,12 @@ impl Flow {
         if !options.toggled.is_empty() {
             subject.figure = figure_of(&Vec::from_iter(options.toggled.iter().copied()));
         }
-        let usual = self
-            .theme
-            .and_then(|(_, partition)| partition)
-            .filter(|id| subject.partitions.is_empty() || subject.partitions.contains(id));
+        let is_shown = past.last().is_some_and(|last| last.matters);
+        let usual = self.pinned_partition().filter(|_| is_shown).or_else(|| {
+            let is_named =
+                |id: &_| subject.partitions.is_empty() || subject.partitions.contains(id);
+            self.theme?.1.filter(is_named)
+        });
         let selected = [options.selected, usual, subject.partitions.first().copied()]
             .into_iter()
             .find_map(|id| participants.partition_row_index(id?));

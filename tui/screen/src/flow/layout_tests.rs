@@ -9,7 +9,7 @@ use tribunal_core::scenario::FigureKind;
 use ratatui_core::layout::Rect;
 use tribunal_core::scenario::MUSEUM;
 
-use super::diagram::{Arrangement, Diagram};
+use super::diagram::Diagram;
 use super::layout::{Layout, lay_out};
 use super::tests::{RUNS, SIZES, read};
 use super::{FlowFrame, Item, Shape};
@@ -223,21 +223,13 @@ fn every_step_of_every_exhibit_is_complete_and_has_no_overlap() {
 
 #[test]
 #[ignore = "slow"]
-fn random_faults_cause_no_overlap_in_any_arrangement_or_size() {
-    let mut found = Vec::new();
+fn random_faults_cause_no_overlap_in_any_figure_or_size() {
     for name in ["shares", "transactions", "quorum"] {
         let mut model =
             read(tribunal_core::scenario::embedded(name).expect("the scenario is built in").1);
         let steps: Vec<_> = model.flow().steps().iter().map(|step| step.step).collect();
         for (index, step) in (0..).zip(steps.iter().step_by(1 + steps.len() / 60)) {
             model.move_to(*step);
-            for arrangement in [Arrangement::Brokers, Arrangement::Topics, Arrangement::Quorum] {
-                model.selection.arrangement = Some(arrangement);
-                let size = (48 + index * 37 % 110, 8 + index * 7 % 30);
-                let place = |it| format!("{name} at {step}, {arrangement:?}, {size:?}: {it}");
-                found.extend(problems(&model, size).into_iter().map(place));
-            }
-            model.selection.arrangement = None;
             for figure in FigureKind::ALL {
                 model.selection.figure = Some(figure);
                 let options = model.flow_options((39 + index * 37 % 160, 8 + index * 7 % 45));
@@ -249,10 +241,8 @@ fn random_faults_cause_no_overlap_in_any_arrangement_or_size() {
                     "{name} at {step}, {figure:?}, {options:?}"
                 );
             }
-            model.selection.figure = None;
         }
     }
-    assert!(found.is_empty(), "{}", found.join("\n"));
 }
 
 #[test]

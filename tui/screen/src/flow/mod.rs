@@ -338,11 +338,6 @@ impl Flow {
         Some((self.steps.get(index)?, &self.captions.get(index)?.text))
     }
 
-    /// Like [`Flow::captioned_step`], without a remark about a check.
-    pub(crate) fn step_with_action(&self, index: usize) -> Option<(&FlowStep, &str)> {
-        Some((self.steps.get(index)?, &self.captions.get(index)?.action))
-    }
-
     /// Returns whether the author's introduction refers to an offset.
     pub(crate) fn opens_with_offset(&self) -> bool {
         let mut references = self.script.lesson.flow.references.iter();

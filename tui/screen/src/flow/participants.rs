@@ -233,7 +233,7 @@ impl Participants {
         for (id, ExternalMember { client, group, number, .. }) in &self.external {
             let is_shared = users.get(client.as_str()).is_some_and(|users| users.len() > 1)
                 || self.producers.iter().any(|producer| producer.name == **client);
-            // The instances of a tested application already have names of their own.
+            // The instances of a tested application already have distinct names.
             if let Some(name) = self.clients.get_mut(id).filter(|name| is_shared && *name == client)
             {
                 *name = Arc::new(format!("{group}#{number}"));

@@ -101,7 +101,8 @@ pub(crate) fn common_plans(runs @ [(original, _), _]: [(&Flow, &[Event]); 2]) ->
     for plan in &plans {
         room.include(plan.room.as_deref().cloned().unwrap_or_default());
     }
-    let room = Arc::new(room);
+    let is_sampled = runs.iter().any(|(flow, _)| flow.sampled_steps().len() < flow.axis.len());
+    let room = Arc::new(room.for_comparison(is_sampled));
     plans.iter_mut().for_each(|plan| plan.room = Some(Arc::clone(&room)));
     plans
 }

@@ -14,8 +14,6 @@ use super::{Flow, FlowStep, StepKind};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Caption {
     pub text: String,
-    /// The part of the text that says what happens, without a remark about a check.
-    pub action: String,
     pub subject: Subject,
 }
 
@@ -154,7 +152,12 @@ impl Subject {
                 it.replicas_with_record(*offset, digest).next().is_some()
                     || it.is_cleaned_up(*offset)
             });
-            if is_stored || flow.history.lost(view, *id).any(|lost| lost == (*offset, digest)) {
+            if is_stored
+                || flow
+                    .history
+                    .lost(view, *id)
+                    .any(|lost| (lost.offset, lost.digest) == (*offset, digest))
+            {
                 include(&mut self.offsets, [(*id, *offset)]);
             }
         }

@@ -137,10 +137,8 @@ fn new_partition_and_record_loss_are_not_shown_ahead_of_time() {
     assert!(screen("02-grow", "This is out of order").contains("Bob  out of order"));
     assert!(!screen("06-lost-ack", "b3 crashes").contains("✗"));
     let lost = screen("06-lost-ack", "does not have \"");
-    assert!(
-        ["✗ 1 acknowledged record lost", "✗Bob", "≠Bob"].iter().all(|it| lost.contains(it)),
-        "{lost}"
-    );
+    assert!(lost.contains("b3 ✖ crashed  ✗ 1 lost") && lost.contains("≠Bob"), "{lost}");
+    assert!(!lost.contains("✗Bob"), "only b3 has ever had the record:\n{lost}");
 }
 
 #[test]

@@ -209,7 +209,8 @@ impl Flow {
             let mut step = step.clone();
             step.matters &= self.is_directed
                 || self.followed().is_some()
-                || !self.is_off_stage(&step, &caption.subject);
+                || !(self.is_off_stage(&step, &caption.subject)
+                    || self.is_beside_the_point(&step, &caption.subject));
             let repeated = narrated
                 .pop_if(|(earlier, other, _)| other.text == caption.text && earlier.stop.is_none());
             step.matters |= repeated.as_ref().is_some_and(|(earlier, ..)| earlier.matters);
@@ -323,6 +324,26 @@ impl Flow {
         self.axis = self.steps.iter().filter(|it| it.matters).map(|it| (it.step, it.at)).collect();
     }
 
+    /// Returns the partition that every step is about, if the run has an incident in one partition.
+    pub(crate) fn pinned_partition(&self) -> Option<TopicPartition> {
+        use FigureKind::{Keys, Ownership, Quorum};
+        let (figure, partition) = self.theme.filter(|_| !self.is_directed)?;
+        let is_free = self.script.texts.is_empty() && self.script.lesson.direction.cast.is_empty();
+        partition.filter(|_| is_free && ![Keys, Ownership, Quorum].contains(&figure))
+    }
+
+    /// Returns whether a step is only about other partitions than the pinned one, or only counts
+    /// records. A fault or a step that the diagnosis cites is never beside the point.
+    fn is_beside_the_point(&self, step: &FlowStep, subject: &Subject) -> bool {
+        let Some(pinned) = self.pinned_partition() else { return false };
+        let cited = self.walkthrough.as_ref().map(|walkthrough| &walkthrough.events);
+        let is_needed = step.is_always_shown()
+            || matches!(step.kind, StepKind::Fault | StepKind::Down)
+            || cited.is_some_and(|all| step.events.iter().any(|event| all.contains(event)));
+        let is_elsewhere = !subject.partitions.is_empty() && !subject.partitions.contains(&pinned);
+        !is_needed && (is_elsewhere || step.kind == StepKind::Summary)
+    }
+
     /// Returns whether a step is a message of an actor that the author has left out of the cast.
     fn is_off_stage(&self, step: &FlowStep, subject: &Subject) -> bool {
         let cast = &self.script.lesson.direction.cast;
@@ -391,7 +412,6 @@ impl Flow {
             .filter(|timer| (timer.limit.0 / 2..timer.limit.0).contains(&timer.elapsed.0));
         timers.min_by_key(|timer| timer.limit.0 - timer.elapsed.0).map(|timer| Caption {
             text: timer.caption.clone(),
-            action: timer.caption.clone(),
             subject: Subject { processes: timer.processes.clone(), ..Subject::default() },
         })
     }

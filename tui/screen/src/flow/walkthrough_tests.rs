@@ -102,12 +102,9 @@ fn ending_tries_the_fix_and_leads_to_the_next_lesson() {
     let start = after(&fixed, [ScreenMessage::Start]);
     let end = after(&start, vec![ScreenMessage::BeatForward; start.step_number().1 - 1]);
     let pair = text(&end, (80, 24));
-    assert_eq!(row(&pair, "shop acks"), "shop acks=1 shop acks=all");
-    assert!(
-        row(&pair, "✗ Lost records of shop: 1.").contains("✓ Lost records of shop: 0.")
-            && pair.contains("Both runs have ended"),
-        "{pair}"
-    );
+    assert_eq!(row(&pair, "shop acks=1"), "shop acks=1 ✗ Lost records of shop: 1.");
+    assert_eq!(row(&pair, "shop acks=all"), "shop acks=all ✓ Lost records of shop: 0.");
+    assert!(pair.contains("Both runs have ended"), "{pair}");
     assert_eq!(
         (text(&start, (80, 24)).matches("✗ 1 lost").count(), pair.matches("✗ 1 lost").count()),
         (0, 1)

@@ -132,8 +132,8 @@ pub fn areas(model: &Model, area: Rect) -> Option<Areas> {
     Some(areas)
 }
 
-/// Returns whether the user has asked for the events, processes and checks. The stage has an
-/// inspector of its own.
+/// Returns whether the user has asked for the events, processes and checks. The stage has a
+/// separate inspector.
 fn lists_events(model: &Model) -> bool {
     model.with_internals && model.picture() != Picture::Flow
 }

@@ -106,7 +106,7 @@ pub fn for_timeline(model: &Model, columns: i32, has_separate_rows: bool) -> Opt
     (!has_separate_rows).then(|| shortened(&model.command(), columns))
 }
 
-/// Returns the number of rows of the title bar, which is 2 if the note needs a row of its own. That
+/// Returns the number of rows of the title bar, which is 2 if the note needs a separate row. That
 /// depends only on the run, so that no picture moves the frame.
 #[must_use]
 pub fn rows(model: &Model, columns: u16, _height: u16) -> u16 {

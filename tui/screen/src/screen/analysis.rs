@@ -22,6 +22,7 @@ use super::Model;
 use super::model::ScreenEffect;
 use super::record::{self, TooLong};
 use super::recording::CheckFinding;
+use crate::panes::picture::Picture;
 
 /// The number of reruns from each sampled point in time.
 const RERUNS: u64 = 20;
@@ -170,6 +171,7 @@ impl Model {
             small.scripted_length()
         ));
         (self.fork, self.chosen, self.selection) = Default::default();
+        self.show_base(Picture::Flow);
         self.before_shrink = Some((std::mem::replace(&mut self.recording, small), self.cursor()));
         self.reset_after_swap(tribunal_core::Step(0));
         self.move_to_initial_step();
@@ -179,8 +181,16 @@ impl Model {
     pub(super) fn restore_unshrunk(&mut self) -> bool {
         let Some((recording, cursor)) = self.before_shrink.take() else { return false };
         (self.recording, self.fork) = (recording, None);
+        (self.chosen, self.selection) = Default::default();
         self.reset_after_swap(cursor);
+        self.show_base(self.fitting_picture());
         true
+    }
+
+    /// Returns whether random faults have violated a check or lost a record.
+    pub(crate) fn is_failing_seed(&self) -> bool {
+        let is_random = self.recording.scenario.as_ref().is_some_and(|own| own.chaos.is_some());
+        is_random && self.recording.goal().is_some()
     }
 
     pub(crate) fn is_shrunk(&self) -> bool {
@@ -292,7 +302,7 @@ mod tests {
 
     #[test]
     #[ignore = "slow"]
-    fn draws_failure_rate_below_timeline() {
+    fn draws_failure_rate_above_time_axis() {
         let mut model = model(LOSS);
         let message = model.find_point_of_no_return(&mut |_| ControlFlow::Continue(()));
         let analysis = model.doom.as_ref().expect("the point of no return was found");
@@ -305,9 +315,9 @@ mod tests {
         let rows: Vec<&str> = text.lines().collect();
         let row = rows
             .iter()
-            .rposition(|row| row.contains("failure rate in 20 reruns"))
+            .rposition(|row| row.starts_with(" failing") && row.contains('█'))
             .expect("the screen shows the failure rate");
-        assert!(rows.get(row - 1).is_some_and(|above| above.contains('▲')), "{rows:#?}");
+        assert!(rows.get(row + 1).is_some_and(|below| below.contains('◉')), "{rows:#?}");
     }
 
     #[test]

@@ -34,11 +34,10 @@ pub(super) struct Shrinker {
 }
 
 impl Shrinker {
-    /// Starts a search if random faults have violated a check or lost a record.
+    /// Starts a search if the full run of a failing seed has been opened.
     pub fn for_seed(model: &mut Model) -> Self {
-        let is_random = model.recording.scenario.as_ref().is_some_and(|it| it.chaos.is_some());
         let mut shrinker = Self::default();
-        if is_random && model.recording.goal().is_some() {
+        if model.small.is_none() && model.is_failing_seed() {
             shrinker.start(model);
         }
         shrinker

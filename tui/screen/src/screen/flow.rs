@@ -137,9 +137,8 @@ impl Model {
             .map_or(&[], |diagnosis| &diagnosis.incidents)
     }
 
-    /// Returns the run at the cursor. The introduction and the ending of a walkthrough both describe its
-    /// problem, so they show the moment at which that is visible. A directed run opens at its start,
-    /// unless its story names an offset.
+    /// Returns the run at the cursor. The ending of a walkthrough describes its problem, so it shows
+    /// the moment at which that is visible. So does an introduction whose author refers to an offset.
     #[must_use]
     pub fn snapshot(&self) -> Snapshot<'_> {
         let (recording, flow) = (&self.recording, self.flow());
@@ -150,8 +149,7 @@ impl Model {
         let shows_problem = self.picture() == Picture::Flow
             && flow.has_walkthrough()
             && flow.followed().is_none()
-            && ((is_opening && (!flow.is_directed || flow.opens_with_offset()))
-                || self.is_at_ending());
+            && ((is_opening && flow.opens_with_offset()) || self.is_at_ending());
         let find = || {
             let step = self.step_of_problem().or(flow.steps().last())?;
             Some((step.step, Arc::new(recording.course.view_at(recording.events(), step.shown))))
@@ -206,12 +204,7 @@ impl Model {
 
     /// Returns the captions that need the most room.
     pub(crate) fn longest_captions(&self) -> Vec<&str> {
-        let other = self.other.as_deref().filter(|_| self.is_paired());
-        [Some(self), other]
-            .into_iter()
-            .flatten()
-            .flat_map(|run| run.flow().longest_captions())
-            .collect()
+        self.flow().longest_captions().collect()
     }
 
     /// Returns the user's choices for a diagram of the given size.

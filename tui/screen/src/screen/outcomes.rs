@@ -1,6 +1,6 @@
 //! Steps through an original run and a changed run together, and states the result of each.
 
-use tribunal_core::ids::Step;
+use tribunal_core::ids::{Step, TopicPartition};
 use tribunal_core::internal::measure_outcomes;
 use tribunal_core::trial::diagnosis::IncidentKind;
 use tribunal_core::trial::diagnosis::{Incident, Measurement};
@@ -8,7 +8,7 @@ use tribunal_core::trial::verdict::Standing;
 
 use super::{Model, Recording, ScreenMessage};
 use crate::flow::diagram::Label;
-use crate::flow::{FlowStep, StepKind, Tone, align};
+use crate::flow::{FlowOptions, FlowStep, StepKind, Tone, align};
 use crate::panes::picture::Picture;
 
 /// The positions of the original run and of the changed run at one of their common steps.
@@ -66,7 +66,7 @@ impl Recording {
         let other =
             changed.incident().filter(|it| Some(it.kind) != kind && it.standing < Standing::Note);
         let note = other.map(|it| format!(" Note: {}", it.symptom)).unwrap_or_default();
-        [old, Label::new(format!("{}{note}", new.text()), new.tone)]
+        [old, Label::new(format!("{}{note}", new.text()), new.tone).or(new.text())]
     }
 
     /// Returns the result of the run in a sentence or two, with a sign for good or bad.
@@ -114,8 +114,10 @@ fn pair(runs: [&Model; 2]) -> Vec<PairedStep> {
     // All steps are aligned, so that one that is shown meets its counterpart even if that is not.
     let is_shown = |row: &Vec<(usize, bool)>| {
         let mut own = row.iter().zip(&steps).filter(|((_, advances), _)| *advances);
-        // Both runs reach their results together, in the last pair.
-        let is_step = |it: &&FlowStep| it.matters && it.kind != StepKind::Result;
+        // Both runs reach their results together, in the last pair, and the headings state any harm.
+        let is_step = |step: &&FlowStep| {
+            step.matters && !matches!(step.kind, StepKind::Result | StepKind::Violation)
+        };
         own.any(|((index, _), all)| all.get(*index).is_some_and(is_step))
     };
     let paired = |row: Vec<(usize, bool)>| {
@@ -150,13 +152,13 @@ fn pair(runs: [&Model; 2]) -> Vec<PairedStep> {
     pairs
 }
 
-/// Returns the caption of a run at one of its steps, without a remark about a check.
+/// Returns the caption of a run at one of its steps.
 fn caption_at(run: &Model, step: Step) -> Option<(&FlowStep, &str)> {
-    run.flow().step_with_action(run.flow().index_of(step)?)
+    run.flow().captioned_step(run.flow().index_of(step)?)
 }
 
 impl Model {
-    /// Shows the two compared runs side by side, or else the run and its fix. Returns the reason if
+    /// Shows the two compared runs together, or else the run and its fix. Returns the reason if
     /// there is no second run.
     pub fn show_outcomes(&mut self) -> Result<(), String> {
         self.show_base(Picture::Flow);
@@ -167,7 +169,7 @@ impl Model {
         Ok(())
     }
 
-    /// Returns whether the Flow view shows two outcomes side by side.
+    /// Returns whether the stage shows two outcomes.
     #[must_use]
     pub fn is_paired(&self) -> bool {
         self.paired_steps().is_some()
@@ -239,14 +241,27 @@ impl Model {
         true
     }
 
+    /// Returns the partition that both outcomes show: the pinned one, or else that of the run that
+    /// has a step here.
+    pub(crate) fn paired_partition(&self) -> Option<TopicPartition> {
+        let original = self.other.as_deref()?;
+        let advances = self.paired_steps()?.get(self.pair_index())?.advances;
+        let run = if advances[0] { original } else { self };
+        let current = || run.flow().partitions(run.cursor(), &FlowOptions::default()).1;
+        original.flow().pinned_partition().or_else(current)
+    }
+
+    /// Returns the result of each outcome. The last wording of a result has only its measure.
+    pub(crate) fn paired_results(&self) -> Option<&[Label; 2]> {
+        let (fork, original) = (self.fork.as_ref()?, self.other.as_deref()?);
+        Some(fork.results.get_or_init(|| original.recording.outcomes(&self.recording)))
+    }
+
     fn common_ending(&self) -> String {
-        let (original, changed) = (self.other.as_ref().map(|it| it.view.at()), self.view.at());
-        match original.filter(|it| it.0.abs_diff(changed.0) > 1_000_000) {
-            Some(original) => format!(
-                "Both runs have ended: the original at {original}, and the changed run at {changed}."
-            ),
-            None => "Both runs have ended.".to_owned(),
-        }
+        let note = self
+            .paired_results()
+            .and_then(|[_, changed]| changed.text().strip_prefix(changed.texts.last()?.as_str()));
+        format!("Both runs have ended.{}", note.unwrap_or_default())
     }
 
     pub(crate) fn paired_caption(&self) -> Option<String> {

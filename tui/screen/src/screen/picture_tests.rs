@@ -102,3 +102,68 @@ fn rows_can_be_filtered_and_sorted() {
     let row = by_trouble.lines().rfind(|line| line.contains(first.as_deref().unwrap_or("?")));
     assert!(row.is_some_and(|row| row.contains('☆')), "{by_trouble}");
 }
+
+/// A paused leader acknowledges a record of the second partition after it has been replaced.
+const LOSS: &str = r#"
+name = "shop"
+edition = 3
+duration = "17s"
+randomness = "none"
+require = ["acknowledged-records-survive"]
+cluster = { brokers = 3, config = { "min.insync.replicas" = 2 } }
+topics = [{ name = "orders", partitions = 2, replication-factor = 3 }]
+faults = [{ at = "5s", pause = "b2", resume-after = "11s" }]
+producers = [{ id = "checkout", topic = "orders", config = { acks = 1 }, send = [{ at = "6s", key = "Alice", value = "1" }] }]
+"#;
+
+/// Returns the frame at each step, from the first one.
+fn frames(model: &mut Model) -> Vec<String> {
+    update(model, ScreenMessage::Start);
+    let frame = |_| {
+        let frame = text(model, (80, 24));
+        update(model, ScreenMessage::BeatForward);
+        frame
+    };
+    (0..16).map(frame).collect()
+}
+
+#[test]
+fn failure_starts_at_its_beginning_and_stays_on_its_partition() {
+    let scenario = Scenario::read(LOSS, "shop.toml").expect("the scenario is valid");
+    let mut model = Model::new(Arc::new(record(scenario)));
+    show(&mut model, None);
+    let alone = frames(&mut model);
+    assert!(alone.first().is_some_and(|first| !first.contains("Alice")), "{alone:?}");
+    for frame in &alone {
+        assert!(frame.contains("orders-1") && !frame.contains("orders-0"), "{frame}");
+        assert!(!frame.contains("-durable") && !frame.contains("records-survive"), "{frame}");
+    }
+    let ending = Vec::from_iter(alone.iter().last().into_iter().flat_map(|last| last.lines()));
+    let holder =
+        ending.windows(2).find(|rows| rows.last().is_some_and(|row| row.contains("✗Alice")));
+    assert!(holder.is_some_and(|rows| rows.concat().contains("╭ b2 ")), "{ending:#?}");
+
+    type_keys(&mut model, "x");
+    let both = frames(&mut model);
+    for frame in &both {
+        assert_eq!(frame.matches("╭ orders-1 ").count(), 2, "{frame}");
+        assert_eq!(frame.matches("╭ checkout ").count(), 2, "{frame}");
+    }
+    insta::assert_snapshot!("two-outcomes-80x24", both.last().expect("there are frames"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn failing_seed_opens_on_its_small_example_and_has_its_full_run_in_the_table() {
+    let settings = [("producer.shop.acks".to_owned(), "1".to_owned())];
+    let scenario = Scenario::embedded("safe-settings").expect("it exists");
+    let scenario = scenario.and_then(|own| own.with_settings(&settings)).expect("it is valid");
+    let run = |seed| Model::new(Arc::new(record(scenario.with_seed(seed).expect("it is valid"))));
+    let mut model = (1..100).map(run).find(Model::is_failing_seed).expect("a seed fails");
+    let full = model.recording.events().len();
+    crate::internal::prefer_small_version(&mut model, &mut |_| {});
+    assert!(model.picture() == Picture::Flow && model.recording.events().len() < full);
+    assert_eq!(model.step_number().0, 1);
+    type_keys(&mut model, "m");
+    assert_eq!((model.picture(), model.recording.events().len()), (Picture::Cluster, full));
+}

@@ -57,7 +57,10 @@ impl Model {
             || self.followed.is_some()
             || !recording.guide.moments.is_empty()
             || (recording.violated_checks().next().is_some() && !recording.has_applications());
-        if has_subject || self.snapshot_at_cursor().is_small() {
+        // The stage of a failing seed is its small version.
+        if (has_subject || self.snapshot_at_cursor().is_small())
+            && (self.followed.is_some() || !self.is_failing_seed())
+        {
             Picture::Flow
         } else {
             Picture::Cluster

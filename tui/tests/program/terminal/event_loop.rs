@@ -53,20 +53,21 @@ fn wait_until_restored(mut terminal: Terminal) {
 #[test]
 fn keys_mouse_and_resizing_work_and_terminal_is_restored() {
     let mut terminal = start("run");
-    wait_for_text(&mut terminal, "--at 0 ");
+    wait_for_text(&mut terminal, " 0.000s ");
     assert!(terminal.parser.screen().alternate_screen());
     terminal.press("G");
     wait_for_text(&mut terminal, "no replica has it");
-    terminal.press("g:1.284s\r");
+    terminal.press("g:1.284s\rw");
     wait_for_text(&mut terminal, "ProcessCrashed");
-    terminal.press("?");
+    terminal.press("??");
     wait_for_text(&mut terminal, "(press ? again for symbols)");
     terminal.press("\u{1b}");
     terminal.wait_for("the help closed", |screen| !screen.contains("(press ? again for symbols)"));
-    // Click the middle of the timeline. SGR mouse coordinates start at 1.
-    terminal.press("\u{1b}[<0;40;22M\u{1b}[<0;40;22m");
-    terminal.wait_for("half of the run", |screen| screen.contains("▲ 1.9"));
-    terminal.resize(40, 140);
+    // Click the start of the time axis. SGR mouse coordinates start at 1.
+    terminal.press("w\u{1b}[<0;11;23M\u{1b}[<0;11;23m");
+    wait_for_text(&mut terminal, " 1 of ");
+    terminal.resize(40, 170);
+    terminal.press("i");
     wait_for_text(&mut terminal, "─ Events");
     terminal.press("q");
     wait_until_restored(terminal);

@@ -101,7 +101,7 @@ fn serve_watch_shows_external_client_and_injects_faults_chosen_in_menu() {
     terminal.press("j\r\r");
     terminal.wait_for("the record", is_record);
     press_and_wait(&mut terminal, "S", "Saved as session-1.trace");
-    let arguments = "watch session-1.trace --view record --at end --snapshot 80x24";
+    let arguments = "watch session-1.trace --view record --at 999s --snapshot 80x24";
     let (_, saved) = finish(program(arguments.split(' ')).current_dir(directory.path("")));
     assert!(is_record(&saved), "{saved}");
 

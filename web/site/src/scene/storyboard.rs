@@ -97,7 +97,7 @@ impl Storyboard {
             };
             let index = flow.index_of(step);
             let caption = index.map_or_else(
-                || cursor.story.what.clone(),
+                || shown_table(&cursor).map_or(cursor.story.what.clone(), |table| table.summary()),
                 |index| flow.caption(recording.events(), &cursor.view, index),
             );
             let own = index.and_then(|index| flow.steps().get(index));

@@ -109,7 +109,7 @@ impl CaptionWriter<'_> {
 
     fn is_lost(&self, digest: Digest) -> bool {
         let Some((record, _)) = self.flow.followed() else { return false };
-        self.flow.history.lost(self.view, record.partition).any(|(_, lost)| lost == digest)
+        self.flow.history.lost(self.view, record.partition).any(|lost| lost.digest == digest)
     }
 
     /// Completes a sentence about the followed record. `stored` is the leader's log and the

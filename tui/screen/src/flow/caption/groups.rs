@@ -175,7 +175,11 @@ impl CaptionWriter<'_> {
         let consequence = match self.flow.history.anomalies.get(&event.step)? {
             Anomaly::Skipped(count) => format!("it skips {}", counted(count, "record")),
             Anomaly::Rewound(_)
-                if self.flow.history.lost(self.view, *partition).any(|it| it.0 >= *offset) =>
+                if self
+                    .flow
+                    .history
+                    .lost(self.view, *partition)
+                    .any(|lost| lost.offset >= *offset) =>
             {
                 "it will read other records at offsets that it has already consumed".to_owned()
             }

@@ -11,8 +11,9 @@ mod shares;
 
 use std::cell::RefCell;
 use tribunal_core::event::keys::one_line;
-use tribunal_core::event::{Event, counted, event_at};
+use tribunal_core::event::{Event, Fact, ReplicaFact, counted, event_at};
 use tribunal_core::ids::{Digest, ProcessId, Step, TopicPartition};
+use tribunal_core::internal::describe_failure;
 use tribunal_core::scenario::FigureKind;
 use tribunal_core::sorted::SortedSet;
 use tribunal_core::trace::View;
@@ -47,23 +48,14 @@ pub(super) fn caption(flow: &Flow, events: &[Event], view: &View, index: usize) 
         step.events.iter().take(EVENTS_MAX).filter_map(|step| event_at(events, *step)).collect();
     let narrator =
         CaptionWriter { flow, events, view, step, step_events, subject: RefCell::default() };
-    let (action, text) = match narrator.given_caption() {
-        Some(text) => (text.clone(), text),
-        None => {
-            let action = action(&narrator, index);
-            (action.clone(), narrator.with_violation(action))
-        }
-    };
-    let [action, text] = [action, text].map(|text| one_line(text).into_owned());
-    Caption { text, action, subject: narrator.into_subject() }
+    let text = narrator.given_caption();
+    let text = text.unwrap_or_else(|| narrator.with_violation(action(&narrator, index)));
+    Caption { text: one_line(text).into_owned(), subject: narrator.into_subject() }
 }
 
 fn action(narrator: &CaptionWriter<'_>, index: usize) -> String {
     let CaptionWriter { flow, step, .. } = *narrator;
     let text = match step.kind {
-        StepKind::Opening if flow.has_walkthrough() && !flow.is_directed => {
-            Some(narrator.intro() + " The figure shows the outcome.")
-        }
         StepKind::Opening => Some(narrator.intro()),
         StepKind::Result => {
             let problem = flow
@@ -76,9 +68,10 @@ fn action(narrator: &CaptionWriter<'_>, index: usize) -> String {
         StepKind::Summary => Some(narrator.summary(
             index.checked_sub(1).and_then(|before| flow.steps.get(before)).unwrap_or(step),
         )),
-        StepKind::Violation => flow.violations.get(&step.step).map(|violation| {
-            format!("The check \"{}\" is violated: {}.", violation.check, narrator.quote(violation))
-        }),
+        StepKind::Violation => match flow.violations.get(&step.step) {
+            Some(violation) => Some(narrator.violation(violation)),
+            None => narrator.takeover_caption(),
+        },
         _ => narrator
             .share_group_caption()
             .or_else(|| narrator.record_caption())
@@ -125,11 +118,7 @@ impl CaptionWriter<'_> {
         let Self { flow, view, step, .. } = self;
         if let [
             Event {
-                fact:
-                    tribunal_core::Fact::Group(tribunal_core::event::GroupFact::OffsetCommitted {
-                        member,
-                        ..
-                    }),
+                fact: Fact::Group(tribunal_core::event::GroupFact::OffsetCommitted { member, .. }),
                 ..
             },
         ] = self.step_events.as_slice()
@@ -187,25 +176,43 @@ impl CaptionWriter<'_> {
         authored.cloned().or_else(|| self.followed_caption())
     }
 
-    /// Adds a remark to the caption of a step whose events violate a check.
+    /// Adds a remark to the caption of a step whose events violate one of the user's own checks.
     fn with_violation(&self, action: String) -> String {
         let violation = self.step.events.iter().find_map(|event| self.flow.violations.get(event));
-        let Some(violation) = violation.filter(|_| self.step.kind != StepKind::Violation) else {
-            return action;
-        };
-        let check = &violation.check;
-        match tribunal_core::check::check_info(check) {
-            Some(_) => format!("{action} This violates the check \"{check}\"."),
-            None => format!("This violates \"{check}\": {}. {action}", self.quote(violation)),
+        match violation.filter(|own| tribunal_core::check::check_info(&own.check).is_none()) {
+            Some(own) if self.step.kind != StepKind::Violation => {
+                format!("{} {action}", self.violation(own))
+            }
+            _ => action,
         }
     }
 
-    /// Returns the description of a violation, and adds its record to the subject.
-    fn quote<'v>(&self, violation: &'v FlowViolation) -> &'v str {
-        if let Some((partition, offset)) = violation.place {
+    /// Describes a violation, and adds its record to the subject. Only the name of a user's own check
+    /// means something to that user.
+    fn violation(&self, FlowViolation { check, detail, place }: &FlowViolation) -> String {
+        if let Some((partition, offset)) = *place {
             self.subject.borrow_mut().add_place(partition, [offset]);
         }
-        &violation.detail
+        let is_own = tribunal_core::check::check_info(check).is_none()
+            && tribunal_core::internal::Guarantee::from_name(check).is_none();
+        match is_own {
+            true => format!("This violates \"{check}\": {detail}."),
+            false => format!("{}: {detail}.", capitalized(&describe_failure(check))),
+        }
+    }
+
+    /// Describes a broker that learns of its election, which a diagnosis cites for the end of its log.
+    fn takeover_caption(&self) -> Option<String> {
+        let event = self.step_events.first()?;
+        let Fact::Replica(ReplicaFact::BecameLeader { partition, end, .. }) = event.fact else {
+            return None;
+        };
+        self.subject.borrow_mut().add_place(partition, []);
+        let log = match end.0 {
+            0 => "is empty".to_owned(),
+            end => format!("ends after offset {}", end - 1),
+        };
+        Some(format!("{} takes over as the leader. Its log {log}.", self.name(event.process)))
     }
 
     fn name(&self, process: ProcessId) -> String {
@@ -298,9 +305,7 @@ impl CaptionWriter<'_> {
                 ProcessId::World => {
                     format!("{}.", capitalized(&text))
                 }
-                ProcessId::Controller(_)
-                    if matches!(event.fact, tribunal_core::Fact::Controller(_)) =>
-                {
+                ProcessId::Controller(_) if matches!(event.fact, Fact::Controller(_)) => {
                     format!("The controller {text}.")
                 }
                 process => format!("{} {text}.", self.name(process)),
@@ -316,13 +321,11 @@ impl CaptionWriter<'_> {
     fn intro(&self) -> String {
         let (flow, participants) = (self.flow, &self.flow.participants);
 
-        if let Some(walkthrough) =
-            flow.walkthrough.as_ref().filter(|_| flow.is_random() || flow.description.is_empty())
-        {
-            return format!(
-                "The next steps lead to the main problem of this run. {}.",
-                walkthrough.symptom
-            );
+        // The description of a small example is the clause of its finding.
+        let is_described =
+            flow.is_directed || (!flow.is_random() && flow.description.ends_with('.'));
+        if let Some(walkthrough) = flow.walkthrough.as_ref().filter(|_| !is_described) {
+            return format!("{}. The next steps show how that happens.", walkthrough.symptom);
         }
         match (participants.producers.is_empty(), participants.subscribers.is_empty()) {
             _ if !flow.description.is_empty() => flow.description.clone(),

@@ -209,9 +209,8 @@ impl Builder<'_> {
     /// it.
     fn missing_record(&self, subscriber: usize) -> Option<Detail> {
         let (history, (record, _)) = (&self.flow.history, self.flow.followed()?);
-        let (offset, _) = history
-            .lost(self.view, record.partition)
-            .find(|(_, digest)| *digest == record.digest)?;
+        let mut lost = history.lost(self.view, record.partition);
+        let offset = lost.find(|lost| lost.digest == record.digest)?.offset;
         let track = history
             .tracks
             .get(&(subscriber, self.flow.participants.partition_row_index(record.partition)?))?;

@@ -3,7 +3,7 @@
 
 use crate::flow::key_of_label;
 use tribunal_core::event::{ClientFact, Fact, LogFact, PartitionFacts, counted};
-use tribunal_core::ids::{Digest, Offset, ProcessId};
+use tribunal_core::ids::{BrokerId, Digest, Offset, ProcessId};
 use tribunal_core::scenario::FigureKind;
 use tribunal_core::sorted::StableSort;
 use tribunal_core::time::Duration;
@@ -14,6 +14,7 @@ use tribunal_core::trace::view::{
 
 use super::clients::member_color;
 use super::{Builder, Detail, Label, Log, Partition, Reader, Record, bad, dim, plain};
+use crate::flow::cast::Logs;
 use crate::flow::history::Delivery;
 use crate::flow::participants::{LABEL_MAX, PartitionRow, Subscriber, label, value_label};
 use crate::flow::phrases::{format_tenths, format_time_of_day, wall_clock};
@@ -46,11 +47,19 @@ pub(super) struct Source<'a> {
     /// The leader's log, or the longest log if there is no leader.
     pub main: &'a ReplicaView,
     pub lost: Vec<(Offset, Digest)>,
+    /// The broker in whose log each lost record is drawn.
+    holders: Vec<BrokerId>,
     pub offsets: Vec<Offset>,
     notes: Notes,
 }
 
 impl Source<'_> {
+    /// Returns the lost records that are drawn in a broker's log.
+    pub fn lost_in(&self, broker: BrokerId) -> impl Iterator<Item = (Offset, Digest)> {
+        let all = self.lost.iter().zip(&self.holders);
+        all.filter(move |(_, holder)| **holder == broker).map(|(lost, _)| *lost)
+    }
+
     pub fn leader(&self) -> Label {
         match self.view.leader() {
             _ if self.view.is_deleted => bad("deleted"),
@@ -113,8 +122,14 @@ impl Builder<'_> {
             () if self.focus.is(FigureKind::Retention) => Notes::SegmentAges,
             () => Notes::None,
         };
-        let lost = self.flow.history.lost(self.view, row.id).take(LOST_MAX).collect();
-        Some(Source { index, row, view, main, lost, offsets: Vec::new(), notes })
+        // A lost record belongs in the log that held it, unless only the leader's log is drawn.
+        let has_replicas = self.plan.cast.logs == Logs::Replicas;
+        let is_drawn = |broker: &BrokerId| has_replicas && view.replica(*broker).is_some();
+        let lost = self.flow.history.lost(self.view, row.id).take(LOST_MAX);
+        let (lost, holders) = lost
+            .map(|ack| ((ack.offset, ack.digest), ack.by.filter(is_drawn).unwrap_or(main.broker)))
+            .unzip();
+        Some(Source { index, row, view, main, lost, holders, offsets: Vec::new(), notes })
     }
 
     pub(super) fn partition(
@@ -466,13 +481,9 @@ impl Builder<'_> {
 
     /// Describes an offset at which a replica has no record.
     fn gap(&self, source: &Source<'_>, log: &ReplicaView, offset: Offset) -> Option<Record> {
-        let lost = source
-            .lost
-            .iter()
-            .find(|(lost, _)| *lost == offset)
-            .filter(|_| log.broker == source.main.broker && log.is_up);
+        let lost = source.lost_in(log.broker).find(|(lost, _)| *lost == offset);
         let key = lost.and_then(|(_, digest)| {
-            Some(self.key_label(self.flow.history.sent.get(digest)?.record.key.as_ref()?, *digest))
+            Some(self.key_label(self.flow.history.sent.get(&digest)?.record.key.as_ref()?, digest))
         });
         let state = if lost.is_some() {
             RecordState::Lost

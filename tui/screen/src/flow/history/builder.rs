@@ -117,7 +117,7 @@ impl HistoryBuilder<'_> {
             }
             Fact::Log(LogFact::LogTruncated { partition, .. })
             | Fact::Replica(ReplicaFact::BecameLeader { partition, .. }) => {
-                history.reveal_losses(*partition, step);
+                history.reveal_losses(*partition, step, matches!(event.fact, Fact::Replica(_)));
             }
             Fact::Controller(ControllerFact::TopicCreated { topic }) => {
                 for (key, value) in &topic.config {

@@ -21,8 +21,7 @@ use tribunal_core::event::{
 use tribunal_core::ids::{BrokerSet, Digest, Offset, ProcessId, Sequence, Step, TopicPartition};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::View;
-use tribunal_core::trace::record_index::RecordIndex;
-use tribunal_core::trace::record_index::TrackedSend;
+use tribunal_core::trace::record_index::{Acknowledgment, RecordIndex, TrackedSend};
 
 use super::participants::{Participants, Subscriber};
 pub(super) use activity::{RECENT_RECORDS, RecordStatus};
@@ -337,19 +336,25 @@ impl History {
             history.index.spares_disks = skips_tail;
             history.index.finish(last.step);
             for partition_row in &participants.partition_rows {
-                history.reveal_losses(partition_row.id, last.step);
+                history.reveal_losses(partition_row.id, last.step, false);
             }
         }
         history
     }
 
-    fn reveal_losses(&mut self, id: TopicPartition, step: Step) {
+    fn reveal_losses(&mut self, id: TopicPartition, step: Step, is_election: bool) {
         let Some(partition) = self.index.partition(id) else { return };
         if partition.losses.is_empty() {
             return;
         }
         let revealed = self.losses.entry(id).or_default();
-        for loss in partition.losses.iter().skip(revealed.0.len()) {
+        let new = partition.losses.iter().skip(revealed.0.len());
+        // What a former leader acknowledged after an earlier loss is no harm of a later election.
+        let is_earlier = new.clone().all(|loss| loss.since <= loss.ack.time.step);
+        if is_election && is_earlier && !revealed.0.is_empty() {
+            return;
+        }
+        for loss in new {
             revealed.set(step, (loss.ack.offset, loss.ack.digest));
         }
     }
@@ -444,13 +449,13 @@ impl History {
         &'a self,
         view: &'a View,
         id: TopicPartition,
-    ) -> impl Iterator<Item = (Offset, Digest)> + 'a {
+    ) -> impl Iterator<Item = &'a Acknowledgment> + 'a {
         let step = view.step().unwrap_or_default();
         // A former leader can keep acknowledging records after the step that has revealed the first
         // loss. Those records count immediately.
         let is_revealed = self.losses.get(&id).is_some_and(|losses| losses.at(step).is_some());
         let history = self.index.partition(id).filter(|_| is_revealed);
         let losses = history.into_iter().flat_map(|history| &history.losses);
-        losses.filter(move |loss| loss.includes(step)).map(|it| (it.ack.offset, it.ack.digest))
+        losses.filter(move |loss| loss.includes(step)).map(|loss| &loss.ack)
     }
 }

@@ -55,7 +55,7 @@ pub(super) struct GrowingRecording {
     paused: Option<View>,
 }
 
-/// What a recording has had to give up.
+/// What a recording has had to drop.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Coarseness {
     /// The time before which only snapshots are left.

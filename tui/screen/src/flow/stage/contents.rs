@@ -176,6 +176,7 @@ impl Painter<'_> {
         let Some(reserved) = self.room.actors.get(reserved) else { return };
         let size = self.places.size;
         let (start, end) = (area.x + 2, area.right() - 2);
+        let inset = i32::from(self.places.frame.is_some());
         let axes = self.axes(panel, actor.kind, area);
         let needed: i32 = reserved.slots.iter().map(|it| size.height(it, reserved.kind)).sum();
         let lines = if actor.kind == Kind::Log { self.places.log_lines } else { 1 };
@@ -222,14 +223,14 @@ impl Painter<'_> {
                 if is_replica(row) && !has_title {
                     // The leader of a log is named in front of its offsets.
                     let state = actor.state.as_ref().filter(|_| actor.kind == Kind::Replica);
-                    self.title((own.x, own.y), axis.start, actor, state);
+                    self.title((own.x + inset, own.y), axis.start, actor, state);
                     details = self.border_details(own.y, (after + 1, own.right()), details);
                 } else if actor.kind == Kind::Margin && !has_title && slot.key == "ruler 0" {
                     self.ruler_name(actor, own, axis);
                 } else if let Some(state) =
                     actor.state.as_ref().filter(|_| !has_title && slot.key == "ruler 0")
                 {
-                    self.label((own.x, own.y), axis.start, state);
+                    self.label((own.x + inset, own.y), axis.start, state);
                 }
             }
         }
@@ -243,7 +244,13 @@ impl Painter<'_> {
 
     /// Names the partition in front of its offsets.
     fn ruler_name(&mut self, actor: &Actor<'_>, area: Area, axis: &Axis) {
-        let x = (axis.start - 1 - width(actor.name.text())).min(area.x);
+        let x = axis.start - 1 - width(actor.name.text());
+        let x = match self.places.frame {
+            Some(_) if x > area.x => area.x + 1,
+            // A long name must not cover the corner of the shared box.
+            Some(frame) => frame.x - 1 - width(actor.name.text()),
+            None => x.min(area.x),
+        };
         if x >= self.places.gutter_start() {
             self.text((x, area.y), actor.name.text(), Tone::Strong);
             // The name can stand outside the area that selects the partition.

@@ -187,6 +187,9 @@ pub fn lay_out(diagram: &Diagram, grid: Grid) -> StageLayout {
     };
     let seated = painter.seat(&actors);
     let wires = painter.find_wires(&seated);
+    if let Some(area) = painter.places.frame {
+        painter.add(Piece::Card { area, look: CardLook::Plain, name: "logs".to_owned() });
+    }
     for (index, actor) in seated.iter().enumerate() {
         painter.actor(index, *actor);
     }

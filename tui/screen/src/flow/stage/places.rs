@@ -2,8 +2,8 @@
 //!
 //! The producers stand to the left of the servers and the consumers to their right.
 //! If the logs need those columns, the clients join the stack of the servers. If the rows are too
-//! few, the records shrink, then the minor rows and the borders go, and finally the actors that the
-//! captions name least often.
+//! few, the records shrink, then the logs share one box and lose their minor rows, and finally the
+//! actors go that the captions name least often.
 
 use super::fit;
 use crate::flow::diagram::Label;
@@ -84,6 +84,8 @@ pub(super) struct Places {
     pub grid: Grid,
     /// Whether the producers, and whether the consumers, are in the stack instead of beside it.
     pub stacks: [bool; 2],
+    /// The box that the logs share if they have no separate boxes.
+    pub frame: Option<Area>,
     /// The columns of the servers and their logs, and the rows of all actors.
     pub center: Area,
     /// The first column after the producers, and the first column of the consumers.
@@ -146,6 +148,10 @@ impl Size {
     }
 }
 
+fn is_log(actor: &Reservation) -> bool {
+    matches!(actor.kind, Kind::Margin | Kind::Replica | Kind::Log | Kind::Chart)
+}
+
 /// Keeps the `limit` actors that the captions name most often, in their order.
 fn keep_mentioned(actors: &mut Vec<(usize, &Reservation)>, limit: usize) {
     actors.stable_sort_by_key(|(_, it)| Reverse((it.is_main, it.mentions)));
@@ -190,6 +196,7 @@ impl Places {
         places.boxes.iter_mut().for_each(|it| it.area.y += top);
         places.boxes.extend(nodes);
         places.center.y += top;
+        places.frame.iter_mut().for_each(|frame| frame.y += top);
         Self { footer: places.footer + top, grid, ..places }
     }
 
@@ -255,6 +262,7 @@ impl Places {
             size: SIZES[0],
             grid,
             stacks,
+            frame: None,
             log_names: log_names.unwrap_or(0),
             log_lines: 1,
             center: Area::default(),
@@ -280,10 +288,14 @@ impl Places {
         let all = stack.len();
         let mut most = grid.rows - i32::from(room.has_strip);
         let mut height = places.choose_size(&mut stack, (available, most), room);
-        if room.is_whole && stack.len() < all && !room.has_strip {
+        if !room.wraps && stack.len() < all && !room.has_strip {
             (places.has_strip, most) = (true, most - 1);
             height = places.choose_size(&mut stack, (available - 1, most), room);
         }
+        let has_frame =
+            !places.size.has_borders && stacks == [false; 2] && height < available.min(most);
+        let last_log = stack.iter().rfind(|(_, actor)| has_frame && is_log(actor)).map(|own| own.0);
+        height += i32::from(last_log.is_some());
         let lanes = lanes.min(most - height).max(0);
         places.lanes = lanes;
         let side = |kind| {
@@ -315,7 +327,11 @@ impl Places {
             let extension = if has_border { extension(actor, grid) } else { 0 };
             let area = Area { y, height: rows - extension, ..places.center };
             places.boxes.push(Place { actor: index, area, has_border, extension });
-            y += rows + places.gap_after(places.size, actor);
+            if has_frame && is_log(actor) {
+                let frame = places.frame.get_or_insert(area);
+                frame.height = area.bottom() + 1 - frame.y;
+            }
+            y += rows + places.gap_after(places.size, actor) + i32::from(last_log == Some(index));
         }
         let (left, right) = (places.margin(), grid.columns - places.margin());
         for (column, (x, end)) in
@@ -329,6 +345,13 @@ impl Places {
                 places.boxes.push(Place { actor, area, has_border: height >= 3, extension });
                 y += height;
             }
+        }
+        if has_frame {
+            // The top of the shared box has the name of the partition.
+            let rulers = room.actors.iter().filter(|actor| actor.kind == Kind::Margin);
+            let ruler =
+                rulers.filter_map(|actor| fit(&actor.name, grid.columns / 7)).map(width).max();
+            places.log_names = places.log_names.max(ruler.unwrap_or(0) + 1) + 1;
         }
         places.names = places.names_at(places.size);
         places

@@ -26,6 +26,8 @@ pub struct Room {
     pub(super) actors: Vec<Reservation>,
     pub(super) lanes: i32,
     pub(super) has_strip: bool,
+    /// Whether a caption names a process or a partition that is not an actor.
+    pub(super) names_others: bool,
     /// The widest text of a record, and the largest number of offsets in a log.
     pub(super) record_width: i32,
     pub(super) extent: u64,
@@ -141,6 +143,10 @@ impl Reservation {
         if other.kind == Kind::Chart {
             self.kind = Kind::Chart;
         }
+        // One log can show different partitions.
+        if self.kind == Kind::Log && width(other.name.text()) > width(self.name.text()) {
+            self.name = other.name;
+        }
         self.lines = self.lines.max(other.lines);
         self.packed_width = self.packed_width.max(other.packed_width);
         self.min_width = self.min_width.max(other.min_width);
@@ -169,10 +175,16 @@ pub fn share_room<'a>(diagrams: impl Iterator<Item = &'a mut Diagram>) {
 impl Room {
     pub(crate) fn of(figure: &Figure) -> Self {
         let actors = actors::divide(figure);
+        let mut named = figure.strip.iter().filter(|other| other.is_named());
+        let names_process =
+            named.any(|other| actors.iter().all(|actor| actor.process != other.process));
+        let rows = || actors.iter().flat_map(|actor| &actor.rows);
+        let is_absent = |(id, _): &(_, _)| rows().all(|(_, row)| row.partition != Some(*id));
         let mut room = Self {
             actors: actors.iter().map(Reservation::new).collect(),
             lanes: count(figure.lanes.len()),
             has_strip: figure.partitions > 0 || !figure.strip.is_empty(),
+            names_others: names_process || figure.named_partitions.iter().any(is_absent),
             has_inner_wires: actors
                 .iter()
                 .filter(|it| {
@@ -244,11 +256,27 @@ impl Room {
             .max(if has_voters { VOTER_WIDTH } else { 0 })
     }
 
+    /// Returns the room of one of two outcomes, which has half of the rows. The position of a consumer
+    /// is also in its box, so it can give way, and so can the notes below the records of each replica.
+    /// If the room is only that of some steps, any other step can name a process without a box.
+    pub(crate) fn for_comparison(mut self, is_sampled: bool) -> Self {
+        for Reservation { kind, slots, .. } in &mut self.actors {
+            for slot in slots {
+                slot.rank = slot.rank.max(slot.key.starts_with("position").into());
+                if *kind == Kind::Replica {
+                    slot.shape = slot.shape.min(SlotShape::Records);
+                }
+            }
+        }
+        Self { lanes: 0, has_strip: self.names_others || is_sampled, ..self }
+    }
+
     /// Makes room for another step or another run.
     pub(crate) fn include(&mut self, other: Self) {
         merge(&mut self.actors, other.actors, |it| &it.key, Reservation::absorb);
         self.lanes = self.lanes.max(other.lanes);
         self.has_strip |= other.has_strip;
+        self.names_others |= other.names_others;
         self.record_width = self.record_width.max(other.record_width);
         self.extent = self.extent.max(other.extent);
         self.row_names = self.row_names.max(other.row_names);

@@ -127,12 +127,12 @@ fn every_lesson_and_exhibit_has_its_declared_steps() {
 
 #[test]
 fn no_step_is_the_message_of_a_check_or_only_counts_writes() {
-    let is_raw = |text: &str| {
-        text.starts_with("The check \"")
-            || (text.starts_with("In the last") && text.ends_with(" written."))
-    };
     let raw = all_runs().flat_map(|(name, model)| {
-        model.shown_steps().filter(|it| is_raw(it.1)).map(move |it| format!("{name}: {}", it.1))
+        let is_raw = |(step, text): &(&FlowStep, &str)| {
+            (step.kind == StepKind::Violation && model.flow().violations.contains_key(&step.step))
+                || (text.starts_with("In the last") && text.ends_with(" written."))
+        };
+        model.shown_steps().filter(is_raw).map(move |(_, text)| format!("{name}: {text}"))
     });
     assert_eq!(Vec::from_iter(raw), [""; 0]);
 }
@@ -155,12 +155,8 @@ fn each_fix_improves_its_measure_on_a_steady_stage() {
         }
         let runs = [original, &model];
         let plans = common_plans(runs.map(|run| (run.flow(), run.recording.events())));
-        let halves = terminals(original).map(|it| Grid {
-            columns: (it.columns - 1) / 2,
-            rows: it.rows - 4,
-            reserved: 0,
-            ..it
-        });
+        let halves =
+            terminals(original).map(|grid| Grid { rows: grid.rows / 2 - 1, reserved: 0, ..grid });
         // A phone shows one outcome below the other.
         let halves = [halves.as_slice(), &[Grid { columns: 66, ..PAGES[0] }, PAGES[1]]].concat();
         for (run, plan) in runs.into_iter().zip(&plans) {

@@ -271,7 +271,8 @@ impl Painter<'_, '_> {
             self.target(ObjectId::Partition(first.id), line_area((x, y), self.at.width));
         }
         let name = one_line(self.table.run.flow.names.topic(topic.id)).into_owned();
-        let label = Label::new(format!("{name} ({})", topic.partitions.len()), Tone::Strong);
+        let label =
+            Label::new(format!("{name} ({})", topic.partitions.len()), Tone::Strong).or(name);
         self.label((x + self.at.name, y), self.columns.name, &label);
         self.numbers((x, y), topic.end, topic.lag);
         if topic.troubled > 0 {
@@ -295,7 +296,7 @@ impl Painter<'_, '_> {
         self.selectable(ObjectId::Partition(row.id), line_area((x, y), self.at.width));
         let trouble = row.trouble.map(trouble_label);
         let name = one_line(self.table.run.flow.names.partition(row.id)).into_owned();
-        // Without the last column, the name tells that the partition is in trouble.
+        // Without the last column, the name shows that the partition is in trouble.
         let tone = trouble.as_ref().filter(|_| self.columns.trouble == 0).map(|label| label.tone);
         let name = Label::new(name, tone.unwrap_or(Tone::Plain));
         self.label((x + self.at.name, y), self.columns.name, &name);
@@ -460,7 +461,8 @@ fn place(notes: &[Note], level: usize, area: Area) -> Vec<Placed<'_>> {
     let mut placed = Vec::new();
     let (mut x, mut y) = (area.x, area.y);
     for note in notes {
-        let name = short_name(&note.name, area.width / 2);
+        let shorter = note.short_name.as_ref().filter(|_| width(&note.name) > area.width / 2);
+        let name = short_name(shorter.unwrap_or(&note.name), area.width / 2);
         let gauge = if note.gauge.is_some() { GAUGE_WIDTH + 1 } else { 0 };
         let fixed = width(&name) + i32::from(!name.is_empty()) + gauge;
         let texts = &note.label.texts;

@@ -54,7 +54,7 @@ impl Table<'_> {
         let selected = self.selected_row();
         let is_open =
             |topic: &TopicSummary| selected.is_some_and(|own| topic.partitions.contains(&own));
-        // A topic with one partition needs no line of its own.
+        // A topic with one partition needs no separate line.
         let count = |topic: &TopicSummary, healthy: usize| match topic.partitions.len() {
             1 => 1,
             all if is_open(topic) => 1 + all,

@@ -21,6 +21,8 @@ const LONG_WAIT: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub(super) struct Note {
     pub name: String,
+    /// The name for a line that has no room for the full one.
+    pub short_name: Option<String>,
     pub label: Label,
     pub object: Option<ObjectId>,
     /// The thousandths of a timer that have elapsed.
@@ -29,7 +31,12 @@ pub(super) struct Note {
 
 impl Note {
     pub fn new(name: impl Into<String>, label: Label) -> Self {
-        Self { name: name.into(), label, object: None, gauge: None }
+        Self { name: name.into(), short_name: None, label, object: None, gauge: None }
+    }
+
+    fn for_producers(names: &[String], label: Label) -> Self {
+        let short_name = (names.len() > 1).then(|| counted(names.len(), "producer"));
+        Self { short_name, ..Self::new(some(names, "producer"), label) }
     }
 }
 
@@ -146,11 +153,11 @@ impl Table<'_> {
             let time = format_duration(longest);
             let label =
                 Label::new(format!("{verb} {time}"), Tone::Bad).or(format!("waiting {time}"));
-            notes.insert(0, Note::new(some(&waiting, "producer"), label));
+            notes.insert(0, Note::for_producers(&waiting, label));
         }
         if !working.is_empty() {
             let verb = inflect(working.len(), "produces", "produce");
-            notes.push(Note::new(some(&working, "producer"), Label::new(verb, Tone::Dim)));
+            notes.push(Note::for_producers(&working, Label::new(verb, Tone::Dim)));
         }
         notes
     }
@@ -203,7 +210,9 @@ impl Table<'_> {
     pub fn summary(&self) -> String {
         let Snapshot { flow, view, step, .. } = self.run;
         let ended = |process| flow.history.activity.ended_at(process, step);
-        let latest = self.stopped_processes().max_by_key(|(process, _)| ended(*process));
+        let latest = self
+            .stopped_processes()
+            .max_by_key(|(process, _)| (ended(*process), matches!(process, ProcessId::Broker(_))));
         let outage = latest.map(|(process, _)| {
             let name = self.run.name(process);
             let is_dead = view.process(process).is_some_and(ProcessView::is_dead);

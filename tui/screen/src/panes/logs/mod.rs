@@ -94,7 +94,7 @@ const SYMBOLS: &[(&str, &str)] = &[
     ("✗9 ▼9", "violation; followed record"),
     ("━▶ ‖ ▲", "position; paused; committed"),
     ("+2 ≤9", "more consumers; maximum lag"),
-    ("lag", "high watermark minus committed offset"),
+    ("lag", "HW minus committed offset"),
     ("★ ≠ ◷", "leader; isolated; clock skew"),
     ("✖ ‖ ✗", "down; paused; log unavailable"),
     ("at risk", "could be lost in an election"),

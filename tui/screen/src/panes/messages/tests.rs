@@ -66,8 +66,7 @@ fn hides_routine_messages_by_default() {
     let mut model = model(trace);
     assert!(model.move_to_text("1.205s"));
     let frame = text(&model, (80, 24));
-    for label in
-        ["produce Bob", "append 1", "stored at 1", "acked 1", "✖ crashes", "empty fetches"]
+    for label in ["produce Bob", "append 1", "stored at 1", "acked 1", "✖ crashes", "empty fetches"]
     {
         assert!(frame.contains(label), "`{label}` is missing:\n{frame}");
     }

@@ -216,34 +216,40 @@ fn table_model(scenario: Scenario) -> Model {
     model
 }
 
-#[test]
-fn every_number_and_mark_equals_the_state() {
-    for case in cases(5, 200) {
-        let mut model = table_model(generated(case));
-        let last = model.recording.last().0;
-        let mut steps = Vec::from_iter(model.shown_steps().map(|(step, _)| step.step).take(12));
-        steps.extend((1..=4).map(|part| Step(last / 4 * part)));
-        for (index, step) in steps.into_iter().enumerate() {
-            model.move_to(step);
-            match index % 5 {
-                1 | 3 => update(&mut model, ScreenMessage::ScrollRight),
-                2 => table_options(&mut model).next_order(),
-                _ => {}
+/// Checks a generated run at its steps, with the table scrolled and sorted in between.
+fn check_case(case: u64) -> Result<(), String> {
+    let mut model = table_model(generated(case));
+    let last = model.recording.last().0;
+    let mut steps = Vec::from_iter(model.shown_steps().map(|(step, _)| step.step).take(12));
+    steps.extend((1..=4).map(|part| Step(last / 4 * part)));
+    for (index, step) in steps.into_iter().enumerate() {
+        model.move_to(step);
+        match index % 5 {
+            1 | 3 => update(&mut model, ScreenMessage::ScrollRight),
+            2 => table_options(&mut model).next_order(),
+            _ => {}
+        }
+        let mut pictures = Vec::from_iter(TERMINALS.map(|size| terminal_lines(&model, size)));
+        for viewport in [Viewport::WIDE, Viewport::PHONE] {
+            let shown = shown_table(&model).expect("the model shows the table");
+            let drawing = table::draw(&shown, viewport, Purpose::Walkthrough);
+            if let Some(problem) = text_problems(&drawing, viewport).first() {
+                return Err(format!("case {case} at {step}: {problem}"));
             }
-            let mut pictures = Vec::from_iter(TERMINALS.map(|size| terminal_lines(&model, size)));
-            for viewport in [Viewport::WIDE, Viewport::PHONE] {
-                let shown = shown_table(&model).expect("the model shows the table");
-                let drawing = table::draw(&shown, viewport, Purpose::Walkthrough);
-                assert_eq!(text_problems(&drawing, viewport), [""; 0], "case {case} at {step}");
-                pictures.push(browser_lines(&drawing));
-            }
-            for lines in pictures {
-                if let Err(error) = check(&model, &lines) {
-                    panic!("case {case} at {step}: {error}\n{}", lines.join("\n"));
-                }
-            }
+            pictures.push(browser_lines(&drawing));
+        }
+        for lines in pictures {
+            check(&model, &lines)
+                .map_err(|error| format!("case {case} at {step}: {error}\n{}", lines.join("\n")))?;
         }
     }
+    Ok(())
+}
+
+#[test]
+fn every_number_and_mark_equals_the_state() {
+    let failures = Vec::from_iter(cases(5, 200).filter_map(|case| check_case(case).err()));
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 #[test]

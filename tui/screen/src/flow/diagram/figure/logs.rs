@@ -117,7 +117,7 @@ impl Builder<'_> {
                 .or(format!("LSO {stable}"));
             below.push(Row::pointer(1, stable.0, label, false));
         }
-        below.extend(self.lost_row(source, &main).filter(|_| !is_long));
+        below.extend(self.lost_row(source).filter(|_| !is_long));
         // Beside the replicas, a consumer lists its records in its own box.
         let has_readers = cast.logs != Logs::Replicas
             || cast.shows(FigureKind::Commits)
@@ -317,7 +317,7 @@ impl Builder<'_> {
                 .any(|it| source.view.is_diverged(log.broker, &it))
         };
         Some(match () {
-            () if log.broker == source.main.broker && log.is_up && !source.lost.is_empty() => {
+            () if source.lost_in(log.broker).next().is_some() => {
                 let lost = self.flow.history.lost(self.view, source.row.id).count();
                 bad(format!("✗ {} lost", counted(lost, "acknowledged record")))
                     .or(format!("✗ {lost} lost"))
@@ -376,16 +376,16 @@ impl Builder<'_> {
         Row::pointer(usize::from(!is_alone), at.0, label, false)
     }
 
-    /// Lists the lost records that have no gap in the leader's log, because others took their place.
-    fn lost_row(&self, source: &Source<'_>, leader: &Log) -> Option<Row> {
-        let record = |(offset, cell): (&Offset, &Option<Record>)| {
-            if cell.as_ref().is_some_and(|it| it.state == RecordState::Lost) {
-                return None;
-            }
-            let (_, digest) = source.lost.iter().find(|(lost, _)| lost == offset)?;
-            self.sent_record(*digest, RecordState::Lost)
+    /// Lists the lost records that have no gap in their log, because others took their place.
+    fn lost_row(&self, source: &Source<'_>) -> Option<Row> {
+        let replaced = |log: &ReplicaView, offset: Offset| {
+            let (_, digest) = source.lost_in(log.broker).find(|(lost, _)| *lost == offset)?;
+            log.record(offset).filter(|own| own.digest != digest)?;
+            self.sent_record(digest, RecordState::Lost)
         };
-        let records = Vec::from_iter(source.offsets.iter().zip(&leader.records).map(record));
+        let record =
+            |offset: &Offset| source.view.replicas.iter().find_map(|log| replaced(log, *offset));
+        let records = Vec::from_iter(source.offsets.iter().map(record));
         records.iter().any(Option::is_some).then(|| Row {
             note: Some(bad("although acknowledged").or("but acked")),
             ..Row::new(0, Content::Records(records, None)).named(bad("✗ lost"))
