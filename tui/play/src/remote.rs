@@ -1,9 +1,7 @@
 //! Records a served cluster, which runs in real time on another thread. The user can look at its
 //! past, but cannot change it.
 
-use std::path::Path;
-
-use tribunal_console::internal::{receive_notes, save_session};
+use tribunal_console::internal::receive_notes;
 use tribunal_console::remote::{Remote, RemoteCommand, RemoteUpdate};
 use tribunal_core::time::{Duration, Timestamp};
 use tribunal_screen::flow::LiveFlow;
@@ -66,13 +64,15 @@ impl ServedCluster {
         message.or_else(|| coarseness_notice(before, self.flow.coarseness()).map(str::to_owned))
     }
 
+    #[cfg(not(target_family = "wasm"))]
     pub fn event_count(&self) -> u64 {
         self.flow.events().last().map_or(0, |last| last.step.0.into())
     }
 
     /// Saves the session so far as a trace. Returns whether the trace is complete.
-    pub fn save(&self, file: &Path) -> Result<bool, String> {
-        save_session(&self.remote, file)
+    #[cfg(not(target_family = "wasm"))]
+    pub fn save(&self, file: &std::path::Path) -> Result<bool, String> {
+        tribunal_console::internal::save_session(&self.remote, file)
     }
 
     /// Injects a fault through the cluster's shell.

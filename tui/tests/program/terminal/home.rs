@@ -16,13 +16,13 @@ fn quit(mut terminal: Terminal) -> String {
 fn watch_saves_progress_and_home_screen_continues() {
     let directory = Directory::empty();
     let mut terminal = start(&directory, &["watch", "00-tour", "--at", "900"]);
-    press_and_wait(&mut terminal, "", "Flow");
+    press_and_wait(&mut terminal, "", "Tab table");
     quit(terminal);
     assert_eq!(directory.read("progress.txt"), "continue 00-tour 900\n");
 
     let mut terminal = start(&directory, &[]);
     press_and_wait(&mut terminal, "", "where you left it");
-    press_and_wait(&mut terminal, "\r", "Flow");
+    press_and_wait(&mut terminal, "\r", "Tab table");
     assert_eq!(directory.read("progress.txt"), "continue 00-tour 900\n");
     terminal.press("\x1b[F");
     quit(terminal);
@@ -51,7 +51,7 @@ fn damaged_or_read_only_progress_is_reported_and_kept() {
             "",
             if is_read_only { "Menu" } else { "Progress is not saved" },
         );
-        press_and_wait(&mut terminal, "\r", "Flow");
+        press_and_wait(&mut terminal, "\r", "Tab table");
         assert!(quit(terminal).contains("Progress is not saved"));
         assert_eq!(std::fs::read(file).expect("the file exists"), contents);
     }
