@@ -2,9 +2,10 @@
 
 import re
 import subprocess
+from pathlib import Path
 
 import pytest
-from conftest import HERE, python, run, scenario
+from conftest import HERE, python, run, scenario, write
 
 SOURCES = sorted((HERE / "probes").glob("*.c"))
 PROBES = [name for source in SOURCES for name in re.findall(r"PROBE\((\w+)\)", source.read_text(encoding="utf-8"))]
@@ -36,3 +37,27 @@ def test_a_wall_clock_deadline_follows_a_clock_jump(jump, seconds):
         print("waited", round(time.monotonic() - start), "s")
     """)
     assert f"waited {seconds} s" in run(f"{file} --simulated-time --seed 0 --duration 100s", application).text
+
+
+def test_heap_addresses_are_the_same_in_every_run():
+    # The garbage collector of Node.js depends on these addresses. Each run has other socket names.
+    source = write("heap.c", r"""
+        #include <arpa/inet.h>
+        #include <stdio.h>
+        #include <stdlib.h>
+
+        int main(void) {
+            struct sockaddr_in broker = {AF_INET, htons(9092), {htonl(INADDR_LOOPBACK)}};
+            if (connect(socket(AF_INET, SOCK_STREAM, 0), (struct sockaddr *)&broker, sizeof broker)) return 1;
+            FILE *file = fopen("addresses", "a");
+            for (size_t size = 16; size <= 256; size += 16) fprintf(file, "%p ", malloc(size));
+            fputc('\n', file);
+        }
+    """)
+    subprocess.run(["gcc", "-o", "heap", source], check=True)
+    # A run can change only a file that already exists.
+    addresses = Path(write("addresses", ""))
+    run("--simulated-time --seeds 0..100 --jobs 1 --allow idle", ["./heap"])
+    lines = addresses.read_text(encoding="utf-8").splitlines()
+    assert len(lines) >= 100
+    assert len(set(lines)) == 1

@@ -52,7 +52,8 @@ pub fn encode(address: SocketAddr) -> Vec<u8> {
 
 /// Returns the `sockaddr_un` that stands for an address. `sharer` numbers the sockets that share it.
 fn unix_name(incarnation: u64, address: SocketAddr, sharer: u32) -> Vec<u8> {
-    let name = format!("{NAME_PREFIX}{address} {incarnation:x} {sharer}");
+    // The incarnation differs between the repetitions of a run, so it needs a fixed width.
+    let name = format!("{NAME_PREFIX}{address} {incarnation:016x} {sharer}");
     [&AF_UNIX.to_ne_bytes(), name.as_bytes()].concat()
 }
 

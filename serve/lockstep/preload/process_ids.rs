@@ -60,7 +60,8 @@ pub unsafe fn with_real_path<R>(path: *const c_char, call: impl FnOnce(*const c_
     if !bytes.starts_with(b"/proc/") {
         return call(path);
     }
-    let mut translated = Vec::new();
+    // No real ID is longer than its simulated ID, so the real IDs do not affect the allocation.
+    let mut translated = Vec::with_capacity(bytes.len() + 1);
     for part in bytes[1..].split(|byte| *byte == b'/') {
         translated.push(b'/');
         match str::from_utf8(part).ok().and_then(|part| part.parse().ok()) {

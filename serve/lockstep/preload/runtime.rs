@@ -12,6 +12,9 @@ unsafe extern "C" {
 
 /// Uses glibc's allocator even if the program replaces `malloc`, because a replacement may call the
 /// intercepted lock functions.
+///
+/// The program shares this heap, and its behavior can depend on its objects' addresses. The size of
+/// an allocation must therefore be the same in every repetition of a run.
 struct Allocator;
 
 // SAFETY: `malloc` aligns to 16 bytes, and no type in this library needs more.
