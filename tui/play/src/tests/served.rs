@@ -1,6 +1,7 @@
-//! The view of a served cluster, which receives the events of a simulated run here.
+//! The view of a served cluster, which receives the events of a recorded run here.
 
 use std::collections::VecDeque;
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use ratatui_core::layout::Rect;
@@ -8,11 +9,13 @@ use tribunal_console::remote::{Remote, RemoteCommand, RemoteSender, RemoteUpdate
 use tribunal_core::Scenario;
 use tribunal_core::event::{ClientFact, Event, Fact};
 use tribunal_core::time::{Instant, Timestamp};
+use tribunal_core::trace::Trace;
 use tribunal_screen::export::{Format, TimedFrame, animated_svg};
 use tribunal_screen::internal::{LiveHistory as _, RecordingLimits};
 use tribunal_screen::screen::Model;
 use tribunal_screen::screen::keys::{KeyCode, PressedKey};
 use tribunal_screen::screen::record::record;
+use tribunal_screen::screen::recording::Recording;
 
 use crate::terminal::PlayScreen;
 use crate::{Message, Playground};
@@ -49,12 +52,11 @@ struct Served {
 
 impl Served {
     fn new(limits: RecordingLimits) -> Self {
-        Self::running(SCENARIO, limits)
+        let scenario = Scenario::read(SCENARIO, "served.toml").expect("the scenario is valid");
+        Self::replaying(record(scenario, 1, u64::MAX).expect("the run has no limit").0, limits)
     }
 
-    fn running(scenario: &str, limits: RecordingLimits) -> Self {
-        let scenario = Scenario::read(scenario, "served.toml").expect("the scenario is valid");
-        let recording = record(scenario, 1, u64::MAX).expect("the run has no limit").0;
+    fn replaying(recording: Recording, limits: RecordingLimits) -> Self {
         let (sender, receiver) = RemoteSender::new();
         let commands = Arc::<Mutex<Vec<RemoteCommand>>>::default();
         let sent = Arc::clone(&commands);
@@ -183,10 +185,13 @@ fn only_keys_change_the_picture() {
 
 #[test]
 fn readme_shows_a_recording_of_the_live_table() {
-    let one_crash = Vec::from_iter(SCENARIO.lines().filter(|line| !line.contains("\"b2\"")));
-    let mut served = Served::running(&one_crash.join("\n"), RecordingLimits::default());
+    // `tui/tests/data/README.md` describes the application, whose broker b3 crashes at 13.1 s.
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/data/live-table.trace.gz");
+    let trace = Trace::read(Path::new(path)).expect("the trace is valid");
+    let recording = Recording::new(trace, &[], Vec::new());
+    let mut served = Served::replaying(recording, RecordingLimits::default());
     let (mut frames, mut texts) = (Vec::new(), String::new());
-    let steps = [(36, ""), (38, "jj"), (39, "f"), (40, "1"), (42, "\u{1b}"), (46, ""), (51, "")];
+    let steps = [(9, ""), (11, "jjj"), (12, "f"), (13, "1"), (15, "\u{1b}"), (19, ""), (24, "")];
     for (second, keys) in steps {
         served.run_until(second);
         texts += &served.keys(keys);
