@@ -17,6 +17,9 @@ use super::link::FrameLink;
 use super::run::ScenarioSources;
 use super::{PageDownload, PageError};
 
+#[cfg(not(target_family = "wasm"))]
+pub use super::graded_answer::exercise_run;
+
 /// A request from the web page about the course.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(tag = "ask", rename_all = "kebab-case", deny_unknown_fields)]
