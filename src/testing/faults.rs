@@ -62,7 +62,8 @@ const LEADERS_MAX: u32 = 3;
 ///
 /// The scenario keeps its existing faults. Generated server faults do not overlap, so a topic with
 /// three replicas and `min.insync.replicas=2` survives them. To state which faults overlap, use
-/// [`faults_in`](super::faults_in).
+/// [`faults_in`](super::faults_in). If the existing faults leave no time for another one, the
+/// strategy rejects every case.
 ///
 /// ```
 /// use proptest::prelude::*;

@@ -76,9 +76,30 @@ fn strategy_shrinks_to_minimal_scenario() {
     assert_eq!(simplest(testing::faults_for(&orders())), orders());
 }
 
+/// A lesson without clients, whose run ends before the cluster has recovered from its own fault.
+const FULL_LESSON: &str = "08-three-controllers";
+
+#[test]
+fn run_without_time_for_a_fault_is_rejected() {
+    let full = Scenario::embedded(FULL_LESSON)
+        .expect("the scenario is built in")
+        .expect("the scenario is valid");
+    let mut runner =
+        TestRunner::new(ProptestConfig { max_local_rejects: 50, ..testing::config(1) });
+    assert!(testing::faults_for(&full).new_tree(&mut runner).is_err());
+    assert!(runner.to_string().contains("increase its duration"), "{runner}");
+
+    let longer = full.text.replace(r#"duration = "16s""#, r#"duration = "40s""#);
+    let longer = Scenario::read(&longer, &full.file).expect("the scenario is valid");
+    for generated in samples(testing::faults_for(&longer), 10) {
+        assert!(generated.faults.len() > longer.faults.len());
+    }
+}
+
 #[test]
 fn generated_faults_are_valid_for_any_scenario() {
-    for (name, _) in LESSONS.iter().chain(CHAOS).chain(MUSEUM.iter().take(10)) {
+    let lessons = LESSONS.iter().filter(|(name, _)| *name != FULL_LESSON);
+    for (name, _) in lessons.chain(CHAOS).chain(MUSEUM.iter().take(10)) {
         let scenario = Scenario::embedded(name)
             .expect("the scenario is built in")
             .expect("the scenario is valid");
