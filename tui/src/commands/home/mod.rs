@@ -227,11 +227,10 @@ mod tests {
             lessons::exercise("06-lost-ack", &CourseProgress::default())
                 .is_some_and(|id| id.starts_with("06-"))
         );
-        for (name, exit) in [
-            ("22-share-groups", Exit::NextLesson),
-            ("14-lag", Exit::Exercise),
-            ("r1", Exit::Exercise),
-        ] {
+        let last = lessons::LESSONS.last().expect("there are lessons").name;
+        for (name, exit) in
+            [(last, Exit::NextLesson), ("14-lag", Exit::Exercise), ("r1", Exit::Exercise)]
+        {
             assert!(matches!(after(name, exit), (Destination::Contents, Some(_))), "{name}");
         }
     }
