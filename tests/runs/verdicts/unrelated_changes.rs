@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use toml::{Table, Value};
-use tribunal::event::{ClientFact, Fact, LogFact};
+use tribunal::event::{ClientFact, Fact, LogFact, RaftFact};
 use tribunal::ids::ProcessId;
 use tribunal::scenario::{FOUND, MUSEUM, Target};
 use tribunal::trace::narration::line::line;
@@ -42,11 +42,25 @@ const OUTCOMES: &[&str] = &[
     "SegmentCleaned",
     "RecordsAppended",
     "RecordsAcquired",
+    "VotersChanged",
 ];
+
+/// Returns the name of an outcome. A commit differs from an abort, and each voter set from the
+/// others, although one can replace the other without changing the number of events.
+fn outcome_name(fact: &Fact) -> String {
+    match fact {
+        Fact::Log(LogFact::TransactionEnded { is_committed: true, .. }) => "commit".to_owned(),
+        Fact::Log(LogFact::TransactionEnded { .. }) => "abort".to_owned(),
+        Fact::Raft(RaftFact::VotersChanged { voters }) => {
+            format!("voters {:?}", Vec::from_iter(voters.voters.iter().map(|key| key.voter)))
+        }
+        _ => fact.name().to_owned(),
+    }
+}
 
 /// Counts the outcomes for each server and for the clients, ignoring internal topics and everything
 /// that was added.
-fn outcomes(outcome: &Outcome) -> BTreeMap<(String, &'static str), usize> {
+fn outcomes(outcome: &Outcome) -> BTreeMap<(String, String), usize> {
     let mut counts = BTreeMap::new();
     // A record that precedes its marker leaves no transaction open, although the counts are equal.
     let mut is_open = BTreeMap::new();
@@ -56,7 +70,7 @@ fn outcomes(outcome: &Outcome) -> BTreeMap<(String, &'static str), usize> {
             *counts
                 .entry((
                     outcome.verdict.names.process(event.process).into_owned(),
-                    event.fact.name(),
+                    outcome_name(&event.fact),
                 ))
                 .or_default() += 1;
             if let Fact::Log(
@@ -68,7 +82,8 @@ fn outcomes(outcome: &Outcome) -> BTreeMap<(String, &'static str), usize> {
             }
         }
     }
-    counts.insert((String::new(), "open"), is_open.values().filter(|is_open| **is_open).count());
+    let open = is_open.values().filter(|is_open| **is_open).count();
+    counts.insert((String::new(), "open".to_owned()), open);
     counts
 }
 
@@ -78,7 +93,7 @@ struct FailingRun {
     bug: Option<&'static Bug>,
     seed: u64,
     checks: Vec<&'static str>,
-    outcomes: BTreeMap<(String, &'static str), usize>,
+    outcomes: BTreeMap<(String, String), usize>,
     records_read: usize,
 }
 
