@@ -29,7 +29,7 @@ fn watch_saves_progress_and_home_screen_continues() {
     assert_eq!(directory.read("progress.txt"), "finished 00-tour\ncontinue 00-tour end\n");
 
     let mut terminal = start(&directory, &[]);
-    assert!(press_and_wait(&mut terminal, "", "tribunal watch 05-two-seconds").contains('✓'));
+    assert!(press_and_wait(&mut terminal, "", "tribunal watch 06-lost-ack").contains('✓'));
     quit(terminal);
 }
 
