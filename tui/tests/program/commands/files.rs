@@ -215,7 +215,7 @@ fn failed_write_leaves_no_starter_or_scenario_cut_off() {
         let (full, free) = (Directory::empty(), Directory::empty());
         // With this limit, every write fails as it does on a full disk.
         let script = format!("trap '' XFSZ; ulimit -f 0; exec \"$0\" {command}");
-        let mut shell = std::process::Command::new("sh");
+        let mut shell = std::process::Command::new("/bin/sh");
         let output = shell.args(["-c", &script, PROGRAM]).current_dir(full.path("")).output();
         assert_eq!(output.expect("the shell runs").status.code(), Some(2), "{command}");
         assert!(!full.path(file).exists(), "{command}");
