@@ -180,6 +180,26 @@ export default {
     assert.ok(await run("Object.values(localStorage).includes('{\"finished\": 3')"));
   },
 
+  async "a message returns after a slow run has covered it"() {
+    await forget();
+    await run("localStorage.setItem('tribunal-learn', '{')");
+    await visit("#learn/06-durable");
+    await shows("could not be read");
+    await click("Continue without a name");
+    await idle();
+    // Without the delay, every request counts as slow.
+    await run(`{
+      const start = setTimeout;
+      window.setTimeout = (callback) => start(callback);
+      const box = document.getElementById("notice");
+      new MutationObserver(() => (window.wasCovered ||= box.innerText.includes("Running…"))).observe(box, { childList: true });
+    }`);
+    await click("all");
+    await until("window.wasCovered");
+    await idle();
+    await shows("could not be read");
+  },
+
   async "a failing seed with a requirement opens on its example and switches to its full run"() {
     await visit("#safe-settings?seed=7&require=retained,period=1s&set=producer.shop.acks=1");
     await hasHash(/^#safe-settings-lost-record\.toml\?.*toml=/);

@@ -1,6 +1,6 @@
 // Sends requests to the simulator, which is either a WebAssembly module in this page or the program that serves the page.
 
-import { clearNotice, isNoticeShown, showError, showNotice } from "./notice.js";
+import { endProgress, showError, showProgress } from "./notice.js";
 
 /** @typedef {{ send: (request: object) => Promise<Reply>, stop?: () => void, isIsolated?: boolean }} Engine */
 
@@ -189,7 +189,7 @@ export async function tryRequest(request) {
   let slow = 0;
   try {
     const { send, stop } = await engine;
-    slow = setTimeout(() => showNotice(RUNNING, stop ? { Stop: stop } : {}), SLOW_MS);
+    slow = setTimeout(() => showProgress(RUNNING, stop ? { Stop: stop } : {}), SLOW_MS);
     return await send(request);
   } catch (error) {
     return { error: { message: error instanceof Error ? error.message : String(error) } };
@@ -197,7 +197,7 @@ export async function tryRequest(request) {
     pending -= 1;
     clearTimeout(slow);
     if (pending === 0) document.body.ariaBusy = null;
-    if (pending === 0 && isNoticeShown(RUNNING)) clearNotice();
+    if (pending === 0) endProgress();
   }
 }
 
