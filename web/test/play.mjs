@@ -90,6 +90,8 @@ export default {
   async "the playground opens with a welcome and few controls"() {
     await visit("#play");
     await shows("Welcome!");
+    // The first step adds a button.
+    await shows("Show the causes");
     const controls = await run("[...document.querySelectorAll('#playground :is(button:not(.hotspot), input, select)')].filter((it) => it.checkVisibility() && !it.ariaLabel?.includes(': ')).length");
     assert.ok(controls <= 12, `${controls} controls besides those on the objects`);
     await picture("play");

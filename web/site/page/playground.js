@@ -160,7 +160,10 @@ function drawControls({ times: [start, now, end], signs, playback, is_playing: i
   markers.forEach((marker, index) => (marker.style.left = percent(signs[index]?.ms ?? 0)));
   setText(byId("play-clock"), `${seconds}, ${isMenuOpen() ? "paused" : playback}`);
   setText(byId("play-pause"), isPlaying ? "Pause" : "Play");
-  byId("play-undo").ariaDisabled = String(!canUndo);
+  const undo = byId("play-undo");
+  undo.ariaDisabled = String(!canUndo);
+  // A hidden button would lose the keyboard focus.
+  undo.hidden = !canUndo && document.activeElement !== undo;
 }
 
 /** @param {PlaygroundView | undefined} shown */
