@@ -13,6 +13,8 @@ pub use crate::launch::models::{compared_model, single_model};
 pub use crate::panes::cluster::painter::draw_table;
 pub use crate::panes::help::pages::{FILTER_EXAMPLES, HelpPage};
 pub use crate::panes::picture::Picture;
+#[cfg(not(target_family = "wasm"))]
+pub use crate::screen::input::has_pending_input;
 pub use crate::screen::live::LiveDetail;
 pub use crate::screen::source::{RecordingSource, frame_options};
 

@@ -16,7 +16,7 @@ use tribunal_console::problem::Problem;
 use tribunal_console::remote::Remote;
 use tribunal_console::shutdown::Draft;
 use tribunal_screen::flow::diagram::Selection;
-use tribunal_screen::internal::{HelpPage, LiveDetail};
+use tribunal_screen::internal::{HelpPage, LiveDetail, has_pending_input};
 use tribunal_screen::panes::targets::{ClickTarget, Targets};
 use tribunal_screen::screen::command::Command;
 use tribunal_screen::screen::keys::PressedKey;
@@ -230,7 +230,7 @@ impl PlayScreen {
                     },
                     None => {}
                 }
-                has_input = event::poll(std::time::Duration::ZERO)?;
+                has_input = has_pending_input()?;
             }
             let elapsed = std::mem::replace(&mut last, std::time::Instant::now()).elapsed();
             if needs_time {

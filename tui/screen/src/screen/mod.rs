@@ -19,6 +19,8 @@ pub mod follow;
 pub mod fork;
 mod from_run;
 pub mod guide;
+#[cfg(not(target_family = "wasm"))]
+pub(crate) mod input;
 pub mod keys;
 pub mod layout;
 pub mod lines;

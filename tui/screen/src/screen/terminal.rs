@@ -28,6 +28,7 @@ use ratatui_crossterm::CrosstermBackend;
 use tribunal_console::shutdown;
 use tribunal_core::time::Duration;
 
+use super::input::has_pending_input;
 use super::keys::{KeyCode, PressedKey};
 use super::model::{Exit, ScreenEffect};
 use super::theme::Appearance;
@@ -139,7 +140,7 @@ fn event_loop(
         }
         // Handle all pending input before the next frame so that holding a key or dragging the
         // mouse does not cause lag.
-        while event::poll(RealDuration::ZERO)? {
+        while has_pending_input()? {
             inputs.push(event::read()?);
         }
         inputs.retain(|it| {
@@ -215,7 +216,7 @@ fn next_frame(
             Err(RecvTimeoutError::Disconnected) => break,
             Err(RecvTimeoutError::Timeout) => {}
         }
-        while event::poll(RealDuration::ZERO)? {
+        while has_pending_input()? {
             inputs.push(event::read()?);
         }
         if inputs
@@ -258,7 +259,7 @@ fn perform_effect(
     let mut progress = |notice: String| {
         displayed.notice = Some(notice);
         let is_drawn = draw(&displayed, terminal, appearance).is_ok();
-        let is_ended = event::poll(RealDuration::ZERO).is_ok_and(|has_event| has_event)
+        let is_ended = has_pending_input().is_ok_and(|has_event| has_event)
             && event::read().is_ok_and(|event| is_key(&event));
         if is_drawn && !is_ended { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     };

@@ -11,6 +11,7 @@ use crate::support::environment::terminal_command;
 use crate::support::process::Terminal;
 
 const ROLE: &str = "TRIBUNAL_TERMINAL_TEST";
+const HOME: &str = "\u{1b}[H";
 
 #[test]
 #[allow(clippy::disallowed_methods, reason = "the parent test passes the role in the environment")]
@@ -71,6 +72,30 @@ fn keys_mouse_and_resizing_work_and_terminal_is_restored() {
     wait_for_text(&mut terminal, "─ Events");
     terminal.press("q");
     wait_until_restored(terminal);
+}
+
+#[test]
+fn key_that_arrives_with_a_resize_is_read() {
+    let mut terminal = start("run");
+    wait_for_text(&mut terminal, " 0.000s ");
+    // The program must find both events in the same poll, which happens only in some rounds.
+    for columns in 81..101 {
+        terminal.resize(24, columns);
+        terminal.press("G");
+        wait_for_text(&mut terminal, "no replica has it");
+        terminal.resize(25, columns);
+        terminal.press(HOME);
+        terminal.wait_for("the start", |screen| !screen.contains("no replica has it"));
+    }
+}
+
+#[test]
+fn key_after_a_long_burst_of_input_is_read() {
+    let mut terminal = start("run");
+    wait_for_text(&mut terminal, " 0.000s ");
+    let mouse_movements = "\u{1b}[<35;11;12M".repeat(150);
+    terminal.press(&format!("{mouse_movements}G"));
+    wait_for_text(&mut terminal, "no replica has it");
 }
 
 #[test]
