@@ -211,7 +211,7 @@ export default {
       const channels = color.match(/\d+/g).map((value) => ((value / 255 + 0.055) / 1.055) ** 2.4);
       return 0.2126 * channels[0] + 0.7152 * channels[1] + 0.0722 * channels[2] + 0.05;
     };
-    await read("06-acknowledgments.html#the-source-code");
+    await read("source-tour.html#acknowledgments");
     for (const scheme of ["light", "dark"]) {
       await browser.scheme(scheme);
       const ground = luminance(await run("getComputedStyle(document.querySelector('pre')).backgroundColor"));
