@@ -96,7 +96,6 @@
 //! has one writer. For example, a leader's high watermark advances only in
 //! `fn advance_high_watermark` in `replica::leader`.
 
-mod former_names;
 #[cfg(feature = "service")]
 pub mod service;
 #[cfg(feature = "testing")]

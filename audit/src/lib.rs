@@ -9,5 +9,4 @@
 //! This crate is a part of the program, and its items are not a stable API.
 
 pub mod audit;
-mod former_names;
 pub mod import;

@@ -11,7 +11,6 @@
 
 #![cfg_attr(target_family = "wasm", allow(dead_code, reason = "the web page grades no labs"))]
 
-mod former_names;
 #[cfg(not(target_family = "wasm"))]
 pub mod grading;
 #[doc(hidden)]

@@ -687,5 +687,3 @@ fn as_json(exercise: &Exercise, report: &Report) -> serde_json::Value {
         "goals": report.goals.iter().map(goal).collect::<Vec<_>>()
     })
 }
-
-crate::former_names::aliases!(student);

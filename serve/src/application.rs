@@ -211,7 +211,6 @@ impl Gateway for MonitoredHost {
             observations.refusals.token_file_users.clone_from(&self.host.token_file_users());
         }
         observations.is_cut_short |= !self.host.is_recording();
-        observations.applications.set_cut_short(!self.host.is_recording());
     }
 
     fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
@@ -230,5 +229,3 @@ impl Gateway for MonitoredHost {
         self.host.trace(run)
     }
 }
-
-crate::former_names::aliases!(application);

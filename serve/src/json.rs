@@ -369,5 +369,3 @@ fn health_json(health: &Health) -> Value {
         "expired_certificates": certificates.collect::<Vec<_>>(),
     })
 }
-
-crate::former_names::aliases!(json);

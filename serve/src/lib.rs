@@ -29,15 +29,11 @@
 //!   support.
 //! * `recording` records a session's trace, and [`application`] tracks what happened to the
 //!   clients' records.
-//! * [`answers`] and [`compat`] keep programs working that were written for an earlier release.
 //!
 //! Invariant: a single thread does all the work of a cluster. The cluster's state machines know
 //! nothing about sockets, and the translation layer never makes a decision that belongs to a state
 //! machine.
 
-#[deprecated(note = "inject a `response` fault with `Served::inject` or `Live::fault`")]
-#[doc(hidden)]
-pub mod answers;
 mod apis;
 pub mod application;
 mod authorization;
@@ -49,7 +45,6 @@ pub mod control;
 mod definitions;
 mod endpoints;
 mod error;
-mod former_names;
 #[doc(hidden)]
 pub mod host;
 #[doc(hidden)]
@@ -84,5 +79,3 @@ pub use open::{Listen, OpenCluster, OpenError, now, open, open_at, open_secured}
 pub use options::ClusterOptions;
 pub use served::Served;
 pub use wake_handle::WakeHandle;
-
-crate::former_names::aliases!(crate);

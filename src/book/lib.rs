@@ -254,6 +254,3 @@ pub mod internal {
         files().iter().find(|(name, _)| *name == page).map(|(_, file)| *file)
     }
 }
-
-mod former_names;
-pub use former_names::*;

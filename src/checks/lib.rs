@@ -7,11 +7,8 @@
 
 pub mod check;
 pub mod coverage;
-mod former_names;
 #[doc(hidden)]
 pub mod internal;
 
 #[doc(hidden)]
 pub use tribunal_trace as trace;
-
-crate::former_names::aliases!(crate);

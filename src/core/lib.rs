@@ -6,7 +6,6 @@
 
 #[doc(hidden)]
 pub mod escape;
-mod former_names;
 #[doc(hidden)]
 pub mod guide;
 pub mod history;
@@ -19,12 +18,8 @@ pub mod trial;
 
 /// The deterministic simulator that runs Kafka's state machines on a simulated network, disks and
 /// clocks.
-pub mod sim {
-    #[doc(inline)]
-    pub use tribunal_sim::*;
-
-    pub use crate::former_names::replaced::sim::*;
-}
+#[doc(inline)]
+pub use tribunal_sim as sim;
 
 #[doc(inline)]
 pub use tribunal_checks::{check, coverage};
@@ -35,9 +30,7 @@ pub use tribunal_kafka::{broker, client, controller, coordinator, log, node, raf
 #[doc(inline)]
 pub use tribunal_model::{choice, config, error, event, files, ids, security, time};
 #[doc(hidden)]
-pub use tribunal_model::{
-    context, pattern, protocol, record, renamed_items, renamed_methods, sorted,
-};
+pub use tribunal_model::{context, pattern, protocol, record, sorted};
 #[doc(inline)]
 pub use tribunal_scenario as scenario;
 #[doc(hidden)]
@@ -74,5 +67,3 @@ pub use trial::explore::Plan;
 pub use trial::verdict::{FailureReason, Verdict, VerdictStatus};
 #[doc(inline)]
 pub use trial::{Outcome, Simulation, Trial, run};
-
-crate::former_names::aliases!(crate);

@@ -34,7 +34,6 @@ pub mod broker;
 pub mod client;
 pub mod controller;
 pub mod coordinator;
-mod former_names;
 
 mod handler;
 #[doc(hidden)]

@@ -538,5 +538,3 @@ fn multiply_high(word: u64, bound: u64) -> u64 {
     let product = u128::from(word) * u128::from(bound);
     u64::try_from(product >> 64).expect("the high half of a 128-bit product has 64 bits")
 }
-
-crate::former_names::aliases!(choice);

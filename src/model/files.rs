@@ -226,5 +226,3 @@ impl fmt::Display for FilePath {
         write!(f, "{}/{}", self.folder, self.name)
     }
 }
-
-crate::former_names::aliases!(files);

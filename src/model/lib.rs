@@ -11,7 +11,6 @@ pub mod decimal;
 pub mod error;
 pub mod event;
 pub mod files;
-mod former_names;
 pub mod ids;
 #[doc(hidden)]
 pub mod internal;
@@ -19,7 +18,6 @@ mod notes;
 pub mod pattern;
 pub mod protocol;
 pub mod record;
-mod renames;
 mod rules;
 pub mod security;
 pub mod sorted;

@@ -280,5 +280,3 @@ impl<K: Ord + Clone> Timers<K> {
         Some((key, causal_context))
     }
 }
-
-crate::former_names::aliases!(time);

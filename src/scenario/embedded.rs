@@ -9,18 +9,6 @@ use tribunal_model::event::RunFacts;
 // The build script generates these lists from the subdirectories of `scenarios`.
 include!(concat!(env!("OUT_DIR"), "/scenarios.rs"));
 
-/// The former and the current names of the scenarios in `scenarios/found` that were renamed.
-const RENAMED: [(&str, &str); 8] = [
-    ("made-again-skipped", "found/recreated-topic-skipped"),
-    ("made-again-two-owners", "found/recreated-topic-two-owners"),
-    ("static-half-way", "found/static-member-crash"),
-    ("rolling-restart-loses-one", "found/static-member-restart"),
-    ("sixth-first", "found/sixth-batch-first"),
-    ("stored-twice", "found/idempotent-duplicates"),
-    ("downgrade-loses-one", "found/group-downgrade"),
-    ("returned-record", "found/compacted-replicas-diverge"),
-];
-
 /// Returns the name and the text of each built-in scenario, excluding `scenarios/museum` and
 /// `scenarios/found`.
 #[doc(hidden)]
@@ -36,8 +24,6 @@ pub fn builtin_scenarios() -> impl Iterator<Item = (&'static str, &'static str)>
 /// its prefix, as in `exercises/ten-orders`.
 #[must_use]
 pub fn embedded(name: &str) -> Option<(&'static str, &'static str)> {
-    let short = name.strip_prefix("found/").map_or(name, |it| it.trim_end_matches(".toml"));
-    let name = RENAMED.iter().find(|(former, _)| *former == short).map_or(name, |(_, it)| it);
     if name.contains('/') {
         return BOOK
             .iter()
@@ -128,15 +114,6 @@ mod tests {
                 Scenario::read(text, full_name).unwrap_or_else(|error| panic!("{error}"));
             assert_eq!(embedded(full_name), Some((*full_name, *text)));
             assert_eq!(embedded(&scenario.name), Some((*full_name, *text)));
-        }
-    }
-
-    #[test]
-    fn former_names_find_the_renamed_scenarios() {
-        for (former, current) in RENAMED {
-            for name in [former, &format!("found/{former}")] {
-                assert_eq!(embedded(name).map(|(full_name, _)| full_name), Some(current));
-            }
         }
     }
 

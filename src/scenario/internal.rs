@@ -13,7 +13,6 @@ pub use crate::fault::{
 };
 pub use crate::format::tables::ALL_REPAIRS;
 pub use crate::former::{former_versions, shipped_text};
-pub use crate::former_names::resolved_with_edits;
 pub use crate::listing::Listing;
 pub use crate::model::expectation::{demands_predictions, nearest_expectation};
 pub use crate::model::releases::server_config;

@@ -33,7 +33,6 @@ mod fault;
 pub mod fault_kinds;
 mod format;
 mod former;
-mod former_names;
 #[doc(hidden)]
 pub mod internal;
 mod listing;
@@ -112,5 +111,3 @@ pub use parser::security::is_user_name;
 pub use parser::swarm::Omissions;
 pub use tribunal_model::protocol::NewTopic;
 pub use value::{Document, Literal};
-
-crate::former_names::aliases!(crate);

@@ -247,5 +247,3 @@ where
 {
     ServiceTrial::new(Service::new(name, program))
 }
-
-crate::former_names::aliases!(service);

@@ -61,8 +61,6 @@ fn record_panic(panic: &PanicHookInfo<'_>) -> bool {
     })
 }
 
-crate::former_names::aliases!(assertion);
-
 #[cfg(test)]
 mod tests {
     use super::*;

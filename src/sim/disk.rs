@@ -442,5 +442,3 @@ impl DiskView for SimDisk {
         !is_directory_new && !self.directories.get(&file.folder).is_some_and(is_new)
     }
 }
-
-crate::former_names::aliases!(disk);

@@ -96,5 +96,3 @@ impl fmt::Display for Impact {
         f.write_str(&parts.join(", "))
     }
 }
-
-crate::former_names::aliases!(impact);

@@ -42,7 +42,6 @@ mod event_log;
 #[doc(hidden)]
 pub mod external_clients;
 mod faults;
-mod former_names;
 pub mod host;
 mod idle;
 pub mod impact;
@@ -70,5 +69,3 @@ pub use setup::setup_commands;
 /// Whether the simulator was compiled with any optimization.
 #[doc(hidden)]
 pub const IS_OPTIMIZED: bool = option_env!("TRIBUNAL_UNOPTIMIZED").is_none();
-
-crate::former_names::aliases!(crate);

@@ -24,7 +24,7 @@ use tribunal_model::protocol::{
 };
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::{Duration, Instant};
-use tribunal_scenario::internal::{OnFailure, Resolved, resolved_with_edits};
+use tribunal_scenario::internal::{OnFailure, Resolved, resolved};
 use tribunal_scenario::{
     Chaos, ClockSpec, DiskSpec, Functions, ReleaseInstaller, Scenario, run_text,
 };
@@ -133,7 +133,7 @@ impl Setup {
             chaos_plan: ChaosPlan::new(scenario),
             protects_single_replicas: scenario.spares_single_copies,
             functions: scenario.functions,
-            resolved: resolved_with_edits(scenario),
+            resolved: Arc::clone(resolved(scenario)),
             bootstrap_records: Arc::new(super::transport::bootstrap_records(&scenario.security)),
             admin_setup_timeouts: {
                 let config = ProducerConfig::of(scenario.profile);

@@ -634,5 +634,3 @@ impl World {
         );
     }
 }
-
-crate::former_names::aliases!(world);

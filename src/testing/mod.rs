@@ -89,5 +89,3 @@ pub use operations::operations;
 pub use runner::config;
 pub use whole_test::whole_test;
 pub use workloads::loads_for;
-
-crate::former_names::aliases!(testing);

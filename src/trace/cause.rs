@@ -125,5 +125,3 @@ pub fn effects_of(events: &[Event], step: Step) -> impl Iterator<Item = &Event> 
     let later = events.get(from..).unwrap_or(&[]);
     later.iter().filter(move |event| cause_of(event) == Some(step))
 }
-
-crate::former_names::aliases!(cause);

@@ -153,5 +153,3 @@ pub fn body(bytes: &[u8], kind: Kind) -> Result<(String, &[u8]), ContainerError>
     }
     Ok((written_by, body))
 }
-
-crate::former_names::aliases!(container);

@@ -78,5 +78,3 @@ impl Cursor {
         }
     }
 }
-
-crate::former_names::aliases!(cursor);

@@ -140,5 +140,3 @@ fn requests(events: &[Event], view: &View) -> Vec<MetricReading> {
     }
     readings
 }
-
-crate::former_names::aliases!(dashboard);

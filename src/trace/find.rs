@@ -197,5 +197,3 @@ pub fn previous(events: &[Event], from: Step, predicate: impl Fn(&Event) -> bool
 pub fn key_events(events: &[Event]) -> Vec<Step> {
     events.iter().filter(|event| event.is_key_event()).map(|event| event.step).collect()
 }
-
-crate::former_names::aliases!(find);

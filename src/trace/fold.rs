@@ -604,5 +604,3 @@ pub fn thousands(count: impl std::fmt::Display) -> String {
         .collect();
     groups.join(",")
 }
-
-crate::former_names::aliases!(fold);

@@ -39,7 +39,6 @@ pub mod find;
 pub mod fingerprint;
 #[doc(hidden)]
 pub mod fold;
-mod former_names;
 #[doc(hidden)]
 pub mod groups;
 #[doc(hidden)]
@@ -77,5 +76,3 @@ pub const FORMAT: u32 = 1;
 
 /// The version of this program, which is recorded in trace files.
 pub const PROGRAM: &str = env!("CARGO_PKG_VERSION");
-
-crate::former_names::aliases!(crate);

@@ -197,5 +197,3 @@ impl Drop for TraceStream {
         drop(fs::remove_file(&self.path));
     }
 }
-
-crate::former_names::aliases!(stream);

@@ -23,7 +23,6 @@
 //! * [`header`] defines the request and response headers.
 
 pub mod codec;
-mod former_names;
 pub mod header;
 #[macro_use]
 mod message;

@@ -3,5 +3,4 @@
 #![allow(deprecated, reason = "old paths keep working, and this is the program that uses them")]
 
 mod constructors;
-mod former_names;
 mod program;

@@ -42,12 +42,12 @@ fn layers() -> BTreeMap<&'static str, u32> {
         let layer: u32 = cells.next()?.trim().parse().ok()?;
         Some(cells.next()?.split('`').skip(1).step_by(2).map(move |module| (module, layer)))
     };
-    // Any module may declare its former names, and use the items that the crates share.
+    // Any module may use the items that the crates share.
     include_str!("../../book/src/manual/architecture.md")
         .lines()
         .filter_map(row)
         .flatten()
-        .chain([("former_names", 0), ("internal", 0)])
+        .chain([("internal", 0)])
         .collect()
 }
 
@@ -67,11 +67,8 @@ fn module_imports_only_from_lower_layers() {
     let mut violations = Vec::new();
     for file in rust_files(SOURCE).into_iter().filter(|file| !file.starts_with(WIRE)) {
         let module = top_module(&file);
-        // The macros in `renames` expand in other modules, and `internal` exports items of any
-        // layer to the other crates.
-        if ["former_names", "internal", "renames"].contains(&module.as_str())
-            || SINGLE_LAYER_CRATES.contains(&module.as_str())
-        {
+        // `internal` exports items of any layer to the other crates.
+        if module == "internal" || SINGLE_LAYER_CRATES.contains(&module.as_str()) {
             continue;
         }
         let Some(layer) = layers.get(module.as_str()) else {
@@ -162,28 +159,6 @@ fn files_have_at_most_800_lines() {
         .filter(|(lines, _)| *lines > 800)
         .collect();
     assert!(large.is_empty(), "split these files: {large:?}");
-}
-
-#[test]
-fn deprecated_items_are_hidden_from_documentation() {
-    let mut deprecated = Vec::new();
-    for file in
-        [SOURCE, "../rdkafka/src"].iter().chain(PROGRAM).flat_map(|directory| rust_files(directory))
-    {
-        let text = fs::read_to_string(&file).expect("the file can be read");
-        let lines: Vec<&str> = text.lines().map(str::trim).collect();
-        let items = lines.split(|line| !line.starts_with("#[") && !line.starts_with("///"));
-        let items = items
-            .filter(|attributes| attributes.iter().any(|line| line.starts_with("#[deprecated")));
-        deprecated
-            .extend(items.map(|attributes| (file.clone(), attributes.contains(&"#[doc(hidden)]"))));
-    }
-    assert!(!deprecated.is_empty(), "the search finds the deprecated items");
-    deprecated.retain(|(_, is_hidden)| !is_hidden);
-    assert!(
-        deprecated.is_empty(),
-        "add #[doc(hidden)] to the deprecated items in these files: {deprecated:?}"
-    );
 }
 
 fn rust_files(root: &str) -> Vec<PathBuf> {

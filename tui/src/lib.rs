@@ -17,6 +17,3 @@ pub mod export {
     pub use tribunal_console::perfetto::perfetto;
     pub use tribunal_screen::export::*;
 }
-
-mod former_names;
-pub use former_names::*;

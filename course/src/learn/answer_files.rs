@@ -157,5 +157,3 @@ pub fn back_up(directory: &Path, exercise: &Exercise) -> io::Result<Option<PathB
     }
     Err(io::Error::from(io::ErrorKind::AlreadyExists))
 }
-
-crate::former_names::aliases!(learn::answer_files);

@@ -103,5 +103,3 @@ fn reauthentications(events: &[Event]) -> Vec<Step> {
     }
     by_connection.into_values().max_by_key(Vec::len).into_iter().flatten().skip(1).collect()
 }
-
-crate::former_names::aliases!(learn::event_counter);

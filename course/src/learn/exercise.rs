@@ -499,5 +499,3 @@ pub(super) fn built_in_scenario(
         )
     })
 }
-
-crate::former_names::aliases!(learn::exercise);

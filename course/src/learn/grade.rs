@@ -759,5 +759,3 @@ pub(crate) fn graded_step(trace: &Trace, step: Step) -> Option<GradedStep> {
     };
     Some(GradedStep { step, time: event.at.to_string(), text })
 }
-
-crate::former_names::aliases!(learn::grade);

@@ -44,5 +44,3 @@ pub use exercise::Exercise;
 pub use grade::{Report, RunSpec, grade};
 pub use on_call::{MetricChart, Symptoms};
 pub use pack::Pack;
-
-crate::former_names::aliases!(learn);

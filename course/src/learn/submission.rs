@@ -263,5 +263,3 @@ pub fn csv_field(text: &str) -> String {
     }
     format!("\"{guard}{}\"", text.replace('"', "\"\""))
 }
-
-crate::former_names::aliases!(learn::submission);

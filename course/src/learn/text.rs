@@ -274,5 +274,3 @@ pub fn hints(exercise: &Exercise, seen: usize) -> String {
     };
     text
 }
-
-crate::former_names::aliases!(learn::text);

@@ -9,7 +9,6 @@ mod dependencies;
 mod determinism;
 mod diagnosis;
 mod failure_kinds;
-mod former_names;
 mod settings;
 mod shutdown;
 mod support;

@@ -72,7 +72,6 @@ impl Gateway for Host {
         self.supervise(world);
         self.deliver(world);
         self.resume_delayed(world);
-        self.send_delayed(world);
         self.sync_ports(world);
         if let Err(reason) =
             self.security.refresh_credentials(world, &mut self.ports.iter().map(|port| port.broker))

@@ -27,7 +27,6 @@ pub(crate) mod in_memory;
 pub(crate) mod input;
 mod instances;
 pub(crate) mod pending_outages;
-mod response_faults;
 mod sockets;
 
 use std::cell::RefCell;
@@ -132,7 +131,6 @@ pub struct Host {
     rejections: BTreeSet<String>,
     next_idle_check: Instant,
     other: Option<RemoteCluster>,
-    response_faults: response_faults::ResponseFaults,
     shared: Rc<SharedState>,
     instances: Vec<InstanceRoute>,
     next_instance_check: Instant,
@@ -206,7 +204,6 @@ impl Host {
             rejections: BTreeSet::new(),
             next_idle_check: now,
             other: None,
-            response_faults: response_faults::ResponseFaults::default(),
             shared: Rc::default(),
             instances: Vec::new(),
             next_instance_check: now,
@@ -328,9 +325,7 @@ impl Host {
                     }
                     let Some(connection) = self.connections.get_mut(&token) else { continue };
                     let Some(pending) = &mut connection.pending else { continue };
-                    if let Some(sends) =
-                        pending.sends.take_if(|_| !self.response_faults.drops_response(token))
-                    {
+                    if let Some(sends) = pending.sends.take() {
                         sends.record_response(&response, connection.client, world);
                     }
                     self.recording.record_fetch(
@@ -399,7 +394,7 @@ impl Host {
         cluster.throttle_ms = i32::try_from(throttle.as_millis()).unwrap_or(i32::MAX);
         let plan = continuation(responses, &cluster);
         connection.auth_failure = None;
-        self.execute_plan_with_faults(token, plan, address, world)
+        self.execute_plan(token, plan, address, world)
     }
 
     /// Processes the requests that have arrived on a connection.
@@ -536,7 +531,6 @@ impl Host {
                 return Ok(());
             }
         }
-        self.response_faults.decide(token, key, &call, &plan);
         // The name of a simulated process cannot hold every `client.id`, and a quota needs the
         // exact ID.
         let has_quotas = call.cluster.image.quota_entities().next().is_some();
@@ -570,7 +564,7 @@ impl Host {
             }
             plan => plan,
         };
-        self.execute_plan_with_faults(token, plan, header_info, world)
+        self.execute_plan(token, plan, header_info, world)
     }
 
     /// Gives a connection its simulated counterpart. Returns `false` if the request in `frame` must

@@ -274,5 +274,3 @@ impl PortSecurity {
         Ok(())
     }
 }
-
-crate::former_names::aliases!(security);

@@ -142,5 +142,3 @@ impl Rejections {
         unexercised_faults.map(|(index, _)| index).collect()
     }
 }
-
-crate::former_names::aliases!(security::rejections);

@@ -247,5 +247,3 @@ impl CheckResult {
         Self { step: Some(step), ..self }
     }
 }
-
-crate::former_names::aliases!(check);

@@ -61,5 +61,3 @@ impl Coverage {
         self.reached.coverage_points()
     }
 }
-
-crate::former_names::aliases!(coverage);

@@ -241,5 +241,3 @@ fn letters() -> impl Iterator<Item = char> {
 fn seconds(at: Instant) -> String {
     format_time(Duration(at.0))
 }
-
-crate::former_names::aliases!(guide);

@@ -277,5 +277,3 @@ fn merged(ranges: &mut Vec<(u64, u64)>) {
     }
     *ranges = merged;
 }
-
-crate::former_names::aliases!(history);

@@ -465,5 +465,3 @@ fn is_application(name: &str) -> bool {
 pub(super) fn run_facts(scenario: &Scenario, seed: u64) -> RunFacts {
     World::new(scenario, seed, &[], true).run_facts(scenario, seed)
 }
-
-crate::former_names::aliases!(live::external_clients);

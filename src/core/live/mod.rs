@@ -707,5 +707,3 @@ fn client(number: usize) -> ProcessId {
         u16::try_from(number).expect("the scenario parser limits the number of clients"),
     )
 }
-
-crate::former_names::aliases!(live);

@@ -18,9 +18,6 @@ use crate::scenario::Scenario;
 use crate::sorted::StableSort;
 use crate::time::Duration;
 
-#[allow(deprecated, reason = "the deprecated names are still exported")]
-pub use crate::former_names::replaced::batch::*;
-
 pub use super::useful_work::LittleWork;
 pub use super::verdict::FailureKind;
 
@@ -572,5 +569,3 @@ fn describe_loss(outcome: &Outcome) -> String {
 fn add_runs<K: Ord>(entry: Entry<'_, K, (u64, u64)>, (first, runs): (u64, u64)) {
     entry.and_modify(|sum| *sum = (sum.0.min(first), sum.1 + runs)).or_insert((first, runs));
 }
-
-crate::former_names::aliases!(trial::batch);

@@ -52,8 +52,6 @@ use evaluation::EndedRun;
 use tribunal_checks::internal::RunResults;
 use verdict::{Recovery, ServiceCode, Verdict};
 
-#[allow(deprecated, reason = "the deprecated names are still exported")]
-pub use crate::former_names::replaced::trial::*;
 pub use failure::TestFailure;
 pub use options::{Services, Trial};
 #[doc(hidden)]
@@ -248,5 +246,3 @@ fn is_met(expectation: &Expectation, checks: &[CheckResult]) -> bool {
 fn is_violated(check: &CheckResult) -> bool {
     check.status == Status::Violated
 }
-
-crate::former_names::aliases!(trial);

@@ -240,5 +240,3 @@ fn failure_time(mut paused: PausedRun, check: &str) -> Option<Instant> {
     let step = violated.step.and_then(|step| usize::try_from(step.0).ok());
     step.and_then(|step| times.get(step)).or(times.last()).copied()
 }
-
-crate::former_names::aliases!(trial::point_of_no_return);

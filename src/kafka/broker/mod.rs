@@ -426,5 +426,3 @@ impl Machine for Broker {
             .filter(|first| *first != never)
     }
 }
-
-crate::former_names::aliases!(broker);

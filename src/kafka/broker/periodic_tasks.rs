@@ -239,5 +239,3 @@ impl Broker {
         }
     }
 }
-
-crate::former_names::aliases!(broker::periodic_tasks);

@@ -285,5 +285,3 @@ fn time_entries(base: Offset, bytes: &[u8]) -> Vec<TimeEntryDump> {
     };
     bytes.as_chunks().0.iter().map(entry).collect()
 }
-
-crate::former_names::aliases!(log::dump);

@@ -89,5 +89,3 @@ pub use partition_log::{Appended, PartitionLog};
 pub use retention::RetentionView;
 pub use start::finish_deletion;
 pub use transactions::TransactionEnd;
-
-crate::former_names::aliases!(log);

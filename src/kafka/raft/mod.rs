@@ -135,5 +135,3 @@ fn to_storage_error(log: &PartitionLog, code: ErrorCode) -> StorageError {
         code => StorageError::Corrupt { what: "metadata log", why: code.to_string() },
     }
 }
-
-crate::former_names::aliases!(raft);

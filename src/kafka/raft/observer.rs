@@ -473,5 +473,3 @@ impl Observer {
         self.timers.update_all(|_, at, renewal| skip.postpone_session(at, renewal));
     }
 }
-
-crate::former_names::aliases!(raft::observer);

@@ -96,5 +96,3 @@ pub fn successor_backoff(index: usize, successors: usize, max_backoff: Duration)
         1_u64.checked_shl(u32::try_from(doublings).unwrap_or(u32::MAX)).unwrap_or(u64::MAX);
     Duration(min_backoff.saturating_mul(factor).min(max_backoff.0))
 }
-
-crate::former_names::aliases!(raft::quorum);

@@ -377,5 +377,3 @@ impl Leader {
         }
     }
 }
-
-crate::former_names::aliases!(replica::isr);

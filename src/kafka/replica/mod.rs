@@ -288,5 +288,3 @@ impl Membership {
         (!registration.fenced).then_some(registration.epoch)
     }
 }
-
-crate::former_names::aliases!(replica);

@@ -352,5 +352,3 @@ fn remove_watcher(list: &mut Vec<DelayedId>, id: DelayedId) {
     );
     list.drain(first..end);
 }
-
-crate::former_names::aliases!(replica::purgatory);

@@ -363,5 +363,3 @@ impl Partition {
         (self.setup.rules.end_offset_for)(self.log.epochs().entries(), epoch, self.log.end_offset())
     }
 }
-
-crate::former_names::aliases!(replica::read);

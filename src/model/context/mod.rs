@@ -41,7 +41,6 @@ pub use self::{
     idle::{IdleSkip, LastActivity},
     spare_lists::SpareLists,
 };
-pub use crate::former_names::Corrections;
 pub use input::{
     Command, ConsumedOffsets, ConsumerCommand, GroupAdminCommand, Input, Message, NewRecord,
     ReplyTo, SeekTo, TransactionAdminCommand,
@@ -171,8 +170,6 @@ pub struct Context<'a> {
     client_id: &'a str,
     throttle_time: Duration,
     connection_error: Option<crate::error::table::KafkaError>,
-    /// The value of [`Context::set_edition`]. State machines read only the rules.
-    pub(crate) edition: u32,
     clock_jumps: ClockJumps,
     batch_cache: Option<&'a mut BatchCache>,
     spare_lists: Option<&'a mut SpareLists>,
@@ -200,7 +197,6 @@ impl<'a> Context<'a> {
             client_id: "",
             throttle_time: Duration::ZERO,
             connection_error: None,
-            edition: 1,
             clock_jumps: ClockJumps::default(),
             batch_cache: None,
             spare_lists: None,
@@ -511,5 +507,3 @@ impl Context<'_> {
         result
     }
 }
-
-crate::former_names::aliases!(context);

@@ -74,5 +74,3 @@ pub enum StorageError {
     #[error("truncated {0}")]
     Truncated(&'static str),
 }
-
-crate::former_names::aliases!(error);

@@ -164,5 +164,3 @@ pub fn readable(bytes: &[u8], max_chars: usize) -> String {
     truncated.push('…');
     truncated
 }
-
-crate::former_names::aliases!(event::keys);

@@ -264,5 +264,3 @@ categories! {
     /// Processes, clocks, disks and the run itself.
     World(WorldFact),
 }
-
-crate::former_names::aliases!(event);

@@ -402,5 +402,3 @@ fn empty_facts(api: ApiKey, is_response: bool) -> MessageFacts {
         error: None,
     }
 }
-
-crate::former_names::aliases!(protocol);

@@ -160,5 +160,3 @@ fn empty_batch(old: &BatchHeader) -> Bytes {
     };
     finish(&header, vec![0; HEADER_BYTES])
 }
-
-crate::former_names::aliases!(record::clean);

@@ -158,8 +158,6 @@ fn read_all(mut decompressed: impl Read) -> std::io::Result<Vec<u8>> {
     }
 }
 
-crate::former_names::aliases!(record::codec);
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -37,5 +37,3 @@ pub use stamp::{Stamp, restamp, stamp, stamp_producer, stamp_transactional};
 pub use batch::{facts_of, verify, verify_body, with_records};
 pub use codec::decompress_batch;
 pub use wire::each_record;
-
-crate::former_names::aliases!(record);

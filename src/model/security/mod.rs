@@ -130,5 +130,3 @@ pub struct Peer {
     /// request after the session expires (KIP-368).
     pub login: Option<Authentication>,
 }
-
-crate::former_names::aliases!(security);

@@ -35,9 +35,6 @@ pub struct MixedReleases {
     /// servers.
     #[doc(hidden)]
     pub explicit_keys: Vec<(Option<ProcessId>, String)>,
-    /// The consumers with `on-failure = "restart"`, as a view of the resolved scenario.
-    #[doc(hidden)]
-    pub restarting_consumers: Vec<String>,
     /// The private part of the scenario. A private field in [`Scenario`] itself would break the
     /// programs that write `Scenario { seed, ..other }`.
     pub(crate) link: ResolvedLink,

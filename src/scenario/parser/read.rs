@@ -14,7 +14,6 @@ use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::limits;
 use crate::format::passwords::hide_passwords;
 use crate::format::tables::{EDITION_MAX, SCENARIO};
-use crate::former_names::restarting_consumers;
 use crate::model::geography::Geography;
 use crate::model::releases::MixedReleases;
 use crate::model::tolerances::default_heal_time;
@@ -428,11 +427,7 @@ fn assemble(
         luck: root.get_or("randomness", Randomness::Seeded, randomness)?,
         heal_time: root.get_or("heal-time", default_heal_time(profile), KeyItem::time)?,
         variants,
-        releases: MixedReleases {
-            restarting_consumers: restarting_consumers(&resolved, &consumers),
-            link: ResolvedLink::new(resolved),
-            ..releases
-        },
+        releases: MixedReleases { link: ResolvedLink::new(resolved), ..releases },
         functions: Functions::default(),
         cluster,
         network: network(root, &scope)?,

@@ -45,14 +45,8 @@ pub struct Document {
     /// The text in which the values are located. Without it, each key is written on a separate
     /// line.
     written: Option<String>,
-    views: Views,
-}
-
-/// The other forms of a document, which are computed on demand and discarded by every edit.
-#[derive(Clone, Default)]
-pub(crate) struct Views {
-    text: OnceLock<String>,
-    pub toml: OnceLock<crate::former_names::TomlTable>,
+    /// The text of a document that is not written. Every edit discards it.
+    lines: OnceLock<String>,
 }
 
 impl fmt::Debug for Document {
@@ -77,7 +71,7 @@ impl Document {
     }
 
     fn from_root(root: Table) -> Self {
-        Self { root, written: None, views: Views::default() }
+        Self { root, written: None, lines: OnceLock::new() }
     }
 
     /// Returns a document with copies of `entries`, whose keys get the default spelling.
@@ -217,7 +211,7 @@ impl Document {
 
     /// Writes the text unless the document already keeps it, so that every value has a location.
     pub(crate) fn write(&mut self) -> (&mut Table, &mut String) {
-        self.views = Views::default();
+        self.lines = OnceLock::new();
         let text = self.written.get_or_insert_with(|| {
             let mut text = String::new();
             self.root.write_lines(&mut text);
@@ -237,12 +231,8 @@ impl Document {
     }
 
     fn root_mut(&mut self) -> &mut Table {
-        self.views = Views::default();
+        self.lines = OnceLock::new();
         &mut self.root
-    }
-
-    pub(crate) fn views(&self) -> &Views {
-        &self.views
     }
 
     /// Replaces the value at `span` in a written document.
@@ -342,7 +332,7 @@ impl Document {
         if let Some(text) = &self.written {
             return text;
         }
-        self.views.text.get_or_init(|| {
+        self.lines.get_or_init(|| {
             let mut text = String::new();
             self.root.clone().write_lines(&mut text);
             text

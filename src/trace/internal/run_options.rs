@@ -13,8 +13,6 @@ use tribunal_model::choice::Randomness;
 pub struct RunOption {
     /// The name in a link, which follows `--` in a command.
     pub name: &'static str,
-    /// The name that earlier releases used.
-    pub former_name: Option<&'static str>,
     /// The placeholder for the value in the help of a command.
     pub value_name: &'static str,
     pub help: &'static str,
@@ -27,15 +25,14 @@ pub struct RunOption {
 /// The options in the order in which commands and links list them.
 pub const ALL: [RunOption; 7] = [SEED, REQUIRE, SET, FAULT, CHOOSE, RANDOMNESS, FINGERPRINT];
 
-/// Returns the option that has this current or former name.
+/// Returns the option that has this name.
 #[must_use]
 pub fn named(name: &str) -> Option<&'static RunOption> {
-    ALL.iter().find(|option| option.name == name || option.former_name == Some(name))
+    ALL.iter().find(|option| option.name == name)
 }
 
 pub const SEED: RunOption = RunOption {
     name: "seed",
-    former_name: None,
     value_name: "SEED",
     help: "The seed, such as 0x2a17 or 10775. Defaults to the scenario's seed",
     changes_scenario: false,
@@ -48,7 +45,6 @@ pub const SEED: RunOption = RunOption {
 
 pub const REQUIRE: RunOption = RunOption {
     name: "require",
-    former_name: None,
     value_name: "GUARANTEE",
     help: "Require a guarantee whatever the configuration allows, such as order-per-key or \
            retained,period=7d,topic=orders. See `tribunal --list guarantees`",
@@ -62,7 +58,6 @@ pub const REQUIRE: RunOption = RunOption {
 
 pub const SET: RunOption = RunOption {
     name: "set",
-    former_name: None,
     value_name: "KEY=VALUE",
     help: "Override a setting, such as `producer.shop.acks=all`, \
            `topic.orders.min.insync.replicas=2` or `truncation=high-watermark`",
@@ -76,7 +71,6 @@ pub const SET: RunOption = RunOption {
 
 pub const FAULT: RunOption = RunOption {
     name: "fault",
-    former_name: None,
     value_name: "FAULT",
     help: "Add a fault in the syntax of `[[faults]]`, such as \
            `at = \"1.2s\", crash = \"leader(orders-0)\"`",
@@ -90,7 +84,6 @@ pub const FAULT: RunOption = RunOption {
 
 pub const CHOOSE: RunOption = RunOption {
     name: "choose",
-    former_name: None,
     value_name: "CHOICE",
     help: "Pin the outcome of a random choice, such as `loss b2->b3 fetch-response #17 = drop`",
     changes_scenario: true,
@@ -103,7 +96,6 @@ pub const CHOOSE: RunOption = RunOption {
 
 pub const RANDOMNESS: RunOption = RunOption {
     name: "randomness",
-    former_name: Some("luck"),
     value_name: "MODE",
     help: "Enable or disable random choices",
     changes_scenario: false,
@@ -120,7 +112,6 @@ pub const RANDOMNESS: RunOption = RunOption {
 
 pub const FINGERPRINT: RunOption = RunOption {
     name: "fingerprint",
-    former_name: None,
     value_name: "FINGERPRINT",
     help: "Replay the run and the finding with this fingerprint, and report if the run has \
            changed. Tribunal adds this option to the replay commands that it prints",

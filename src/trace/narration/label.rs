@@ -476,5 +476,3 @@ pub fn without_acks(event: &Event, names: &Names, events: &[Event]) -> String {
         _ => event.text(names, events).words,
     }
 }
-
-crate::former_names::aliases!(narration::label);

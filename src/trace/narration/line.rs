@@ -22,5 +22,3 @@ pub fn line(event: &Event, names: &Names, events: &[Event]) -> String {
     let (time, process) = (event.at.to_string(), names.process(event.process));
     format!("{time:>8}  {process:<4} {} {words:<58} {cause_text}", mark.as_char())
 }
-
-crate::former_names::aliases!(narration::line);

@@ -17,8 +17,6 @@
 //! All plurals come from [`counted`].
 
 #[doc(hidden)]
-pub use crate::former_names::caption;
-#[doc(hidden)]
 pub mod explanation;
 #[doc(hidden)]
 pub mod fault;
@@ -49,5 +47,3 @@ pub fn capitalized(text: &str) -> String {
     let mut characters = text.chars();
     characters.next().into_iter().flat_map(char::to_uppercase).chain(characters).collect()
 }
-
-crate::former_names::aliases!(narration);

@@ -446,5 +446,3 @@ impl HistoryBuilder<'_> {
         });
     }
 }
-
-crate::former_names::aliases!(narration::record_history);

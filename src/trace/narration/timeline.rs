@@ -610,5 +610,3 @@ fn truncation(
     };
     format!("truncates {offsets}{partition} {reason}")
 }
-
-crate::former_names::aliases!(narration::timeline);

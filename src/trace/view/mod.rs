@@ -276,5 +276,3 @@ impl View {
         peers
     }
 }
-
-crate::former_names::aliases!(view);

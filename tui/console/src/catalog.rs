@@ -127,5 +127,3 @@ pub fn suggestion(name: &str) -> String {
         None => format!("available scenarios: {}", names().collect::<Vec<_>>().join(", ")),
     }
 }
-
-crate::former_names::aliases!(catalog);

@@ -15,7 +15,7 @@ use crate::output;
 use crate::problem::Problem;
 use crate::replay;
 use crate::run::printer::{Color, Printer};
-use crate::search::report::RerunCommand;
+use crate::search::rerun::RerunCommand;
 use crate::source::{RecordedRun, ScenarioOptions};
 
 #[derive(Args, Clone, Debug, Default)]

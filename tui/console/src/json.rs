@@ -99,5 +99,3 @@ pub fn counts_json(counts: &Counts) -> Value {
         counts.iter().map(|(name, count)| (name.to_owned(), json!(count))).collect();
     Value::Object(map)
 }
-
-crate::former_names::aliases!(json);

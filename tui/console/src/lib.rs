@@ -15,7 +15,6 @@ pub mod examples;
 pub mod files;
 #[cfg(not(target_family = "wasm"))]
 pub mod fingerprint;
-mod former_names;
 #[cfg(not(target_family = "wasm"))]
 mod guarantees;
 #[cfg(not(target_family = "wasm"))]
@@ -61,5 +60,3 @@ pub mod stopwatch;
 pub mod text;
 #[cfg(not(target_family = "wasm"))]
 pub mod verdict;
-
-crate::former_names::aliases!(crate);

@@ -68,5 +68,3 @@ pub fn line(text: &str) -> Result<(), Problem> {
 pub fn escape_line(text: &str) -> Cow<'_, str> {
     one_line(text)
 }
-
-crate::former_names::aliases!(output);

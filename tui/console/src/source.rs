@@ -45,7 +45,6 @@ pub struct Changes {
     pub choices: Vec<String>,
     #[arg(
         long = RANDOMNESS.name,
-        aliases = RANDOMNESS.former_name,
         value_name = RANDOMNESS.value_name,
         help = RANDOMNESS.help,
         value_enum
@@ -453,5 +452,3 @@ pub fn saved_session(file: &Path, recorded: RecordingExtent) -> String {
          `tribunal watch`."
     )
 }
-
-crate::former_names::aliases!(source);

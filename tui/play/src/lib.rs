@@ -28,7 +28,6 @@ mod cluster_state;
 mod display;
 mod edit;
 mod explanation;
-mod former_names;
 #[doc(hidden)]
 pub mod internal;
 mod journal;
@@ -52,5 +51,3 @@ pub use journal::Journal;
 pub use menu::{Choice, Menu, MenuId};
 pub use playground::{Effect, Message, Playground, SavedSession};
 pub use setting::Setting;
-
-crate::former_names::aliases!(crate);

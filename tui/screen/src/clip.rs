@@ -78,5 +78,3 @@ pub fn render_svg(
     }
     animated_svg(&frames, frames.len().saturating_sub(1))
 }
-
-crate::former_names::aliases!(clip);

@@ -165,5 +165,3 @@ pub fn size(text: &str) -> Result<Size, String> {
         Ok(size)
     }
 }
-
-crate::former_names::aliases!(launch);

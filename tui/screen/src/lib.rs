@@ -21,7 +21,6 @@
 pub mod clip;
 pub mod export;
 pub mod flow;
-mod former_names;
 #[cfg(not(target_family = "wasm"))]
 pub mod home;
 #[doc(hidden)]

@@ -8,8 +8,6 @@
 //! all of these modules in one crate. Only the items that `tribunal-tui` re-exports are a stable API.
 
 #[cfg(not(target_family = "wasm"))]
-mod former_names;
-#[cfg(not(target_family = "wasm"))]
 pub mod pair;
 #[cfg(not(target_family = "wasm"))]
 pub mod served;

@@ -111,5 +111,3 @@ fn history_file() -> Option<PathBuf> {
     let state = state.or_else(|| Some(directory("HOME")?.join(".local").join("state")))?;
     Some(state.join("tribunal").join("shell-history"))
 }
-
-crate::former_names::aliases!(edit);

@@ -8,7 +8,6 @@
 pub mod dump;
 #[cfg(not(target_family = "wasm"))]
 pub mod edit;
-mod former_names;
 #[cfg(not(target_family = "wasm"))]
 pub mod input;
 pub mod prompt;

@@ -9,7 +9,7 @@ use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::fingerprint::failure_names;
 use tribunal_console::internal::{RequireOption, save_case, search_settings};
 use tribunal_console::problem::{ExitVerdict, Problem};
-use tribunal_console::search::report::RerunCommand;
+use tribunal_console::search::rerun::RerunCommand;
 use tribunal_console::search::run::{ReportOptions, SEEDS_MAX, SeedSearch};
 use tribunal_console::source::{Changes, find, seeds, shard};
 use tribunal_console::{output, shutdown};
@@ -85,7 +85,7 @@ pub(crate) struct Explore {
     #[arg(long, requires = "results")]
     defer_verdict: bool,
     /// Print every coverage point with the number of runs that reached it.
-    #[arg(long = "coverage", alias = "marks")]
+    #[arg(long = "coverage")]
     marks: bool,
     /// Print the results as a JSON object.
     #[arg(long)]

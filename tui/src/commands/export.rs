@@ -75,12 +75,7 @@ pub(crate) struct Export {
     #[arg(long, conflicts_with_all = ["view", "record", "from", "to", "only"])]
     compare: bool,
     /// Follow one record, such as `orders-0@1`, in the output of `--scene` or `--html`.
-    #[arg(
-        long = "follow",
-        alias = "record",
-        value_name = "TOPIC-N@OFFSET",
-        requires = "walkthrough"
-    )]
+    #[arg(long = "follow", value_name = "TOPIC-N@OFFSET", requires = "walkthrough")]
     record: Option<String>,
     /// The step (`412`) or time (`1.204s`) at which to start. Defaults to just before the first
     /// record or fault.

@@ -237,17 +237,4 @@ mod tests {
             );
         }
     }
-
-    #[test]
-    fn former_names_of_options_still_work() {
-        for line in [
-            "run 1 --host inline",
-            "serve --host 127.0.0.1",
-            "test --record a -- true",
-            "export 1 --scene --record a-0@1",
-        ] {
-            let words = ["tribunal"].into_iter().chain(line.split(' '));
-            assert!(program().try_get_matches_from(words).is_ok(), "{line}");
-        }
-    }
 }

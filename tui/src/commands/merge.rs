@@ -28,7 +28,7 @@ pub(crate) struct Merge {
     #[arg(required = true)]
     files: Vec<PathBuf>,
     /// Print every coverage point with the number of runs that reached it.
-    #[arg(long = "coverage", alias = "marks")]
+    #[arg(long = "coverage")]
     marks: bool,
     /// Print the results as a JSON object.
     #[arg(long)]

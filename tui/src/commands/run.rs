@@ -37,7 +37,7 @@ pub(crate) struct Run {
     #[command(flatten)]
     fingerprint: FingerprintOption,
     /// The backend that runs the simulation. Every backend produces the same run.
-    #[arg(long = "backend", alias = "host", value_name = "BACKEND", value_enum, default_value_t = HostChoice::Plain)]
+    #[arg(long = "backend", value_name = "BACKEND", value_enum, default_value_t = HostChoice::Plain)]
     host: HostChoice,
     /// Save the trace to this file.
     #[arg(long, value_name = "FILE")]

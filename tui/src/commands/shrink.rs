@@ -47,7 +47,7 @@ pub(crate) struct Shrink {
     lost: bool,
     /// Shrink to a run that duplicates or reprocesses records, rather than a run that violates a
     /// check.
-    #[arg(long = "duplicates", alias = "twice", group = "goal")]
+    #[arg(long = "duplicates", group = "goal")]
     twice: bool,
     /// Shrink to a run in which a client makes no progress for at least this long, rather than a
     /// run that violates a check. If the faults cause the wait, the remaining faults still cause it

@@ -13,7 +13,6 @@
 pub mod chapter;
 #[cfg(not(target_family = "wasm"))]
 pub mod export;
-mod former_names;
 pub mod html;
 #[cfg(not(target_family = "wasm"))]
 mod http;
@@ -30,4 +29,4 @@ pub mod server;
 pub mod site;
 
 #[doc(hidden)]
-pub use self::{former_names::ASSETS, html::INDEX};
+pub use html::INDEX;

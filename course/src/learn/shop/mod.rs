@@ -115,5 +115,3 @@ impl ShopStage {
         self.parts.iter().fold(String::new(), |file, part| append_section(&file, part))
     }
 }
-
-crate::former_names::aliases!(learn::shop);

@@ -454,8 +454,6 @@ fn keep_longest(longest: &mut Span, from: Instant, to: Instant) {
     }
 }
 
-crate::former_names::aliases!(check::client_summary);
-
 /// The name of the external client with which Tribunal writes the input of a test.
 #[doc(hidden)]
 pub const TEST_INPUT: &str = "test-input";

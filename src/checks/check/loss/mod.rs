@@ -523,5 +523,3 @@ impl<'a> VerdictWriter<'a> {
 fn line(label: &str, text: &str) -> String {
     format!("  {label:<10}{text}")
 }
-
-crate::former_names::aliases!(check::loss);

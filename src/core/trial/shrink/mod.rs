@@ -307,5 +307,3 @@ pub fn script_random_faults(scenario: &Scenario, seed: u64) -> Result<Scenario, 
     };
     script().ok_or(ShrinkError::NotInText)
 }
-
-crate::former_names::aliases!(trial::shrink);

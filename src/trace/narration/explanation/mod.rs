@@ -82,5 +82,3 @@ pub fn explain(events: &[Event], names: &Names, cursor: &Cursor, step: Step) -> 
         next: find::next(events, step, Event::is_key_event).and_then(link),
     }
 }
-
-crate::former_names::aliases!(narration::explanation);

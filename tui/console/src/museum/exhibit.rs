@@ -300,5 +300,3 @@ fn differences(outcome: &Outcome) -> Vec<String> {
 fn is_violated(check: &CheckResult) -> bool {
     check.status == Status::Violated
 }
-
-crate::former_names::aliases!(museum::exhibit);

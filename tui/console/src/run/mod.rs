@@ -6,6 +6,5 @@ pub mod printer;
 pub mod region_latency;
 pub mod report;
 
-crate::former_names::aliases!(run);
 pub(crate) mod incident_report;
 pub(crate) mod run_report;

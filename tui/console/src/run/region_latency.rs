@@ -202,5 +202,3 @@ fn millis(Duration(us): Duration) -> String {
         format!("{} ms", (us + 500) / 1_000)
     }
 }
-
-crate::former_names::aliases!(run::region_latency);

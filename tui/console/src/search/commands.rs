@@ -15,7 +15,7 @@ use tribunal_core::trial::batch::{Batch, Failure};
 use tribunal_core::trial::reporting::scenario_digest;
 
 use super::host_comparison::HostComparison;
-use super::report::RerunCommand;
+use super::rerun::RerunCommand;
 use super::results::ResultsHeader;
 use crate::files::create_or_reuse;
 use crate::fingerprint::ReplayNotice;

@@ -213,5 +213,3 @@ fn read_from(
         incomplete_bytes: reader.incomplete_bytes(),
     })
 }
-
-crate::former_names::aliases!(search::file);

@@ -24,6 +24,7 @@ pub(crate) mod layout;
 pub mod missing;
 pub(crate) mod repairs;
 pub mod report;
+pub mod rerun;
 pub mod results;
 mod revision;
 pub mod run;

@@ -8,13 +8,12 @@ use super::commands::ReplayCommands;
 use super::diagnosis::SeedIncident;
 use super::failures::Failures;
 use super::layout::{Explanation, FailureList, print_search};
+use super::rerun::RerunCommand;
 use crate::output::line;
 use crate::problem::Problem;
 use crate::run::page::{Page, Rank};
 use crate::run::printer::{Color, Printer};
 use crate::verdict;
-
-pub use crate::former_names::RerunCommand;
 
 /// The text report of a search.
 pub struct SearchReport<'a> {
@@ -180,5 +179,3 @@ pub fn print_verdict(verdict: &Verdict) -> Result<(), Problem> {
     verdict::print_notes(verdict)?;
     line(&format!("{}.", verdict.conclusion()))
 }
-
-crate::former_names::aliases!(search::report);

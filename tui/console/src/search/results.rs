@@ -23,7 +23,7 @@ use tribunal_core::trial::batch::{
 use tribunal_core::trial::verdict::Verdict;
 
 use super::commands::{ReplayCommands, reported_seeds};
-use super::report::RerunCommand;
+use super::rerun::RerunCommand;
 use crate::fingerprint::failure_names;
 use crate::guarantees::StoredGuarantees;
 use crate::json::counts_json;
@@ -159,9 +159,6 @@ pub fn batch_json_with<const N: usize>(
         "spared_disks": batch.spared.disks,
         "known_faults": known_bugs.collect::<Vec<_>>(),
         "coverage": coverage(|coverage_point| coverage_point.label),
-        // The `marks` JSON key repeats the coverage counts under the former names of the coverage
-        // points.
-        "marks": coverage(|coverage_point| coverage_point.name),
         "events": batch.events,
         "turns": batch.turns,
         "counts": counts_json(&batch.counts),
@@ -423,8 +420,6 @@ pub(super) fn read_line_with_digests(text: &str) -> Result<(Batch, Vec<StoredDig
     }
     Ok((batch, line.digests))
 }
-
-crate::former_names::aliases!(search::results);
 
 #[cfg(test)]
 mod tests {

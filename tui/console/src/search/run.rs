@@ -27,7 +27,8 @@ use super::failures::Failures;
 use super::file::{ResultsFile, ResultsInfo, read};
 use super::layout::{Explanation, print_search};
 use super::repairs::repairs_notice;
-use super::report::{RerunCommand, SearchReport};
+use super::report::SearchReport;
+use super::rerun::RerunCommand;
 use super::results::{ResultsHeader, batch_json_with, failure_json_with};
 use super::revision::note_later_corrections;
 use crate::files::{CommandPaths, replace};
@@ -462,5 +463,3 @@ impl JsonStream {
         if self.is_enabled { output::line(text) } else { Ok(()) }
     }
 }
-
-crate::former_names::aliases!(search::run);

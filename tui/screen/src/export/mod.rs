@@ -62,8 +62,6 @@ pub fn visible_cells(row: &[Cell]) -> impl Iterator<Item = (&Cell, u32)> {
     })
 }
 
-crate::former_names::aliases!(export);
-
 #[cfg(test)]
 mod tests {
     use ratatui_core::layout::Rect;

@@ -6,6 +6,7 @@ use tribunal_core::ids::{Digest, Offset, Step, TopicPartition};
 
 use tribunal_core::sorted::SortedSet;
 use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trace::narration::{join_names, plural};
 use tribunal_core::trace::record_history::{at_offset, record_history};
 use tribunal_core::trace::view::{TransactionOutcome, TransactionRole};
 use tribunal_core::trace::{Names, View};
@@ -212,12 +213,12 @@ impl Flow {
     /// no key.
     pub(super) fn name_records(&self, digests: &[Digest]) -> Option<String> {
         let (followed, _) = self.followed()?;
-        let keys = digests
+        let keys: Vec<String> = digests
             .iter()
             .map(|digest| self.key_label(SentRecord { digest: *digest, ..*followed }))
             .collect::<Option<_>>()?;
         let are_orders = self.names.topic(followed.partition.topic) == "orders";
-        Some(tribunal_core::trace::narration::caption::Records { keys, are_orders }.to_string())
+        Some(name_by_keys(&keys, if are_orders { "order" } else { "record" }))
     }
 
     /// Marks the steps of the followed record, and the failures and recoveries that surround them.
@@ -254,5 +255,20 @@ impl Flow {
             let is_repeated = step.kind == Kind::Election && precedes_loss(step);
             step.matters = ((is_context || is_own) && !is_repeated) || step.kind == Kind::Result;
         }
+    }
+}
+
+/// Names records by their keys, as in `Alice’s and Bob’s orders`. If a key is not a person's name,
+/// the form is `order E`.
+fn name_by_keys(keys: &[String], noun: &str) -> String {
+    let noun = if keys.len() == 1 { noun.to_owned() } else { plural(noun) };
+    let is_name = |key: &String| {
+        key.len() > 2 && key.starts_with(char::is_uppercase) && key.chars().all(char::is_alphabetic)
+    };
+    if keys.iter().all(is_name) {
+        let owners: Vec<String> = keys.iter().map(|key| format!("{key}’s")).collect();
+        format!("{} {noun}", join_names(&owners))
+    } else {
+        format!("{noun} {}", join_names(keys))
     }
 }

@@ -387,5 +387,3 @@ impl Flow {
             .map_or_else(|| caption::caption(self, events, view, index).text, |it| it.text.clone())
     }
 }
-
-crate::former_names::aliases!(flow);

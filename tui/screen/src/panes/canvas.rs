@@ -365,8 +365,6 @@ fn single_width(glyph: char) -> char {
     }
 }
 
-crate::former_names::aliases!(panes::canvas);
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -253,5 +253,3 @@ pub(super) fn draw_conclusion(model: &Model, height: i32, pane: &mut Pane<'_>) {
         );
     }
 }
-
-crate::former_names::aliases!(panes::flow);

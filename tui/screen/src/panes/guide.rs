@@ -151,5 +151,3 @@ fn answer(model: &Model, question: &Question, reply: &Reply, columns: i32) -> Ve
     }
     paragraphs
 }
-
-crate::former_names::aliases!(panes::guide);

@@ -188,5 +188,3 @@ fn notice(area: Rect, buffer: &mut Buffer) {
 
 #[cfg(test)]
 mod tests;
-
-crate::former_names::aliases!(panes);

@@ -30,5 +30,3 @@ pub(crate) const TIMELINE_SYMBOLS: &[(&str, &str)] = &[
     ("✖ ★ ✗", "fault; election; failure"),
     ("▸", "your action in the playground"),
 ];
-
-crate::former_names::aliases!(panes::symbols);

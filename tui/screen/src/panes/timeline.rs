@@ -144,5 +144,3 @@ pub fn time_at(model: &Model, pane_width: i32, column: i32) -> Instant {
         steps.min_by_key(|step| x(flow.axis_position(step.step, step.at)).abs_diff(column));
     nearest.map_or(Instant::ZERO, |step| step.at)
 }
-
-crate::former_names::aliases!(panes::timeline);

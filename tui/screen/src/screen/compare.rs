@@ -204,5 +204,3 @@ impl Model {
         is_current.then_some(row)
     }
 }
-
-crate::former_names::aliases!(screen::compare);

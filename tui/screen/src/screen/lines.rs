@@ -82,5 +82,3 @@ impl Model {
         self.unfolds_all || self.unfolded.contains(&folded.first)
     }
 }
-
-crate::former_names::aliases!(screen::lines);

@@ -89,5 +89,3 @@ mod navigation_tests;
 mod picture_tests;
 #[cfg(test)]
 pub(crate) mod tests;
-
-crate::former_names::aliases!(screen);

@@ -77,8 +77,6 @@ fn is_error(fact: &ClientFact) -> bool {
     )
 }
 
-crate::former_names::aliases!(screen::problems);
-
 #[cfg(test)]
 mod tests {
     use tribunal_core::Scenario;

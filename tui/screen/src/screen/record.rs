@@ -70,5 +70,3 @@ pub fn record(
     let trace = seal(recorder.into_trace(), &scenario, &outcome.verdict);
     Ok((Recording::from_outcome(trace, scenario, outcome), summary))
 }
-
-crate::former_names::aliases!(screen::record);

@@ -504,5 +504,3 @@ fn markers(trace: &Trace, names: &Names, findings: &[CheckFinding]) -> Vec<Timel
 pub fn broker_name(names: &Names, broker: BrokerId) -> String {
     names.process(ProcessId::Broker(broker)).into_owned()
 }
-
-crate::former_names::aliases!(screen::recording);

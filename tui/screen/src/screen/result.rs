@@ -169,5 +169,3 @@ fn lost_records(recording: &Recording) -> (u64, Vec<String>) {
     });
     (index.lost_after_response().count() as u64, named.collect())
 }
-
-crate::former_names::aliases!(screen::result);

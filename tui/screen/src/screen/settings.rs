@@ -304,5 +304,3 @@ fn add(
     let notes = if notes.is_empty() { String::new() } else { format!(" ({})", notes.join("; ")) };
     all.push(Change { text: format!("{}{notes}", texts.join(", ")), argument });
 }
-
-crate::former_names::aliases!(screen::settings);

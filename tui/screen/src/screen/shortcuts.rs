@@ -129,8 +129,6 @@ pub fn fit_to_width(mut shortcuts: Vec<Shortcut>, columns: usize) -> Vec<Shortcu
     shortcuts
 }
 
-crate::former_names::aliases!(screen::shortcuts);
-
 #[cfg(test)]
 mod tests {
 

@@ -446,8 +446,6 @@ fn restore_terminal() {
     let _ = stdout().flush();
 }
 
-crate::former_names::aliases!(screen::terminal);
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -369,8 +369,6 @@ pub fn contrast(a: Color, b: Color) -> f64 {
     (a.max(b) + 0.05) / (a.min(b) + 0.05)
 }
 
-crate::former_names::aliases!(screen::theme);
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -378,5 +378,3 @@ fn save(model: &mut Model) {
         }
     }
 }
-
-crate::former_names::aliases!(screen::update);

@@ -123,8 +123,6 @@ pub fn labelled(cluster: &str, text: &str) -> String {
     text.lines().map(|line| format!("{cluster}: {line}")).collect::<Vec<_>>().join("\n")
 }
 
-crate::former_names::aliases!(pair);
-
 #[cfg(test)]
 mod tests {
     use super::*;

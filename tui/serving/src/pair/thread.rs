@@ -234,5 +234,3 @@ impl<S> ClusterThread<S> {
 pub fn park() {
     std::thread::park_timeout(std::time::Duration::from_millis(100));
 }
-
-crate::former_names::aliases!(pair::thread);

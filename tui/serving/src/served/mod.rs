@@ -36,5 +36,3 @@ pub fn print_rejections(caller: &WakeHandle) {
         let _ = writeln!(std::io::stderr(), "{}", output::shown(&rejection.replace('\n', " ")));
     }
 }
-
-crate::former_names::aliases!(served);

@@ -197,5 +197,3 @@ pub fn summary(
     ))
     .to_string()
 }
-
-crate::former_names::aliases!(served::security);

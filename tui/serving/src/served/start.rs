@@ -47,7 +47,7 @@ pub struct ServeOptions {
     )]
     port: Vec<u16>,
     /// The address to listen on, which is also advertised to clients.
-    #[arg(long = "listen", alias = "host", value_name = "ADDRESS", default_value = "127.0.0.1")]
+    #[arg(long = "listen", value_name = "ADDRESS", default_value = "127.0.0.1")]
     host: String,
     /// The address to advertise to clients that connect through a proxy or a container's port
     /// mapping. If you give only the first broker's address, the other brokers advertise

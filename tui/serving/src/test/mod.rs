@@ -82,7 +82,6 @@ pub struct Test {
     /// from=2 (start at the second request), client=ID, topic=orders or orders-0, and group=ID.
     #[arg(
         long = "response-fault",
-        alias = "answer",
         value_name = "API=FAULT",
         value_parser = response_faults::read
     )]
@@ -99,7 +98,7 @@ pub struct Test {
     advertise: Vec<Advertised>,
     /// Save the run as a trace for `tribunal watch`. With --repeat, the first failed run is saved,
     /// or the last run if all runs pass.
-    #[arg(long = "trace", alias = "record", value_name = "FILE")]
+    #[arg(long = "trace", value_name = "FILE")]
     record: Option<PathBuf>,
     /// Record the session, so that `tribunal replay` can rerun it without the application. With
     /// --repeat, the first failed run is recorded, or the last run if all runs pass.
@@ -132,9 +131,7 @@ pub struct Test {
 
 /// Returns the parser for `--allow`, which lists the kinds of problems in `--help`.
 fn allowances() -> impl TypedValueParser<Value = Allowance> {
-    let value = |kind: Allowance| {
-        PossibleValue::new(kind.name()).help(kind.description()).aliases(kind.former_name())
-    };
+    let value = |kind: Allowance| PossibleValue::new(kind.name()).help(kind.description());
     PossibleValuesParser::new(Allowance::ALL.map(value))
         .try_map(|name| Allowance::from_name(&name).ok_or("unknown kind of problem"))
 }

@@ -53,5 +53,3 @@ mod transactions;
 pub use commands::Completer;
 pub use session::{LineReply, NextAction, PromptSession};
 pub use tokenizer::split_words;
-
-crate::former_names::aliases!(prompt);

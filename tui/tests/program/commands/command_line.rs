@@ -874,7 +874,7 @@ fn merges_sharded_results() {
     let unsharded: serde_json::Value =
         serde_json::from_slice(&unsharded.stdout).expect("the output is one JSON object");
     for key in
-        ["seeds", "failed", "failures", "losses", "waits", "events", "turns", "counts", "marks"]
+        ["seeds", "failed", "failures", "losses", "waits", "events", "turns", "counts", "coverage"]
     {
         assert_eq!(merged[key], unsharded[key], "{key}");
     }

@@ -16,7 +16,7 @@ const WRITERS: [&str; 10] = [
     "explore tiny.toml --results OUT",
     "replay tiny.toml --trace OUT",
     "serve tiny.toml --port 0 --session OUT",
-    "test tiny.toml --record OUT -- true",
+    "test tiny.toml --trace OUT -- true",
     "test tiny.toml --session OUT -- true",
 ];
 
@@ -35,9 +35,9 @@ fn output_cannot_overwrite_input_file_even_through_link() {
         }
     }
     directory
-        .rejects("test --expect o=tiny.toml --record hard -- true", "is an input of this command");
+        .rejects("test --expect o=tiny.toml --trace hard -- true", "is an input of this command");
     directory
-        .rejects("test --record hard -- true --config=tiny.toml", "is an input of this command");
+        .rejects("test --trace hard -- true --config=tiny.toml", "is an input of this command");
     directory.rejects("serve --port 0 --session input", "is the standard input of this command");
     let (_, printed) = directory.run_with_input("serve tiny.toml --port 0", "save hard\nquit\n");
     assert!(printed.contains("`save` would overwrite hard"), "{printed}");
@@ -53,7 +53,7 @@ fn two_outputs_cannot_be_written_to_same_file() {
     for line in [
         "run tiny.toml --trace new --history ./new",
         "run tiny.toml --metrics new --history dangling",
-        "test --record new --session ./new -- true",
+        "test --trace new --session ./new -- true",
         "serve --port 0 --control new --session new",
         "serve --port 0 --user ann --passwords . --session ann.conf",
     ] {

@@ -3,7 +3,6 @@
 mod command_line;
 mod fault_kinds;
 mod files;
-mod former_names;
 mod histories;
 mod open;
 mod outcomes;

@@ -78,7 +78,7 @@ fn no_output_contains_value_of_password_setting() {
          producer.p1.ssl.key.password=MARKER-4711",
         "shrink ../s.toml --output small.toml",
         "check run.trace",
-        "test ../s.toml --record test.trace --session test.session -- true",
+        "test ../s.toml --trace test.trace --session test.session -- true",
     ] {
         run(&directory, line);
     }

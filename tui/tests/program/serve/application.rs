@@ -274,8 +274,8 @@ fn expect_option_compares_latest_value_per_key_with_file() {
         status == Some(2) && output_text.contains(":1: missing value for `cup`"),
         "{output_text}"
     );
-    // `--record` must not overwrite a file that the command reads.
-    let (status, output_text) = tribunal_test(&["--record", &file, "--", "cat", &file]);
+    // `--trace` must not overwrite a file that the command reads.
+    let (status, output_text) = tribunal_test(&["--trace", &file, "--", "cat", &file]);
     assert!(
         status == Some(2) && output_text.contains("is an input of this command"),
         "{output_text}"
@@ -287,7 +287,7 @@ fn expect_option_compares_latest_value_per_key_with_file() {
 fn interrupt_stops_command_and_saves_run() {
     let directory = Directory::empty();
     let trace = directory.path("run.trace");
-    let mut test = PipedProcess::start(program(["test", "--record"]).arg(&trace).args([
+    let mut test = PipedProcess::start(program(["test", "--trace"]).arg(&trace).args([
         "--",
         "sh",
         "-c",
@@ -335,7 +335,7 @@ fn saved_files_have_verdict_of_their_test() {
     ] {
         let directory = Directory::empty();
         let [trace, session] = ["t", "s"].map(|name| directory.path(name).display().to_string());
-        let mut arguments = vec!["--record", &trace, "--session", &session];
+        let mut arguments = vec!["--trace", &trace, "--session", &session];
         arguments.extend(options.split_whitespace());
         let (status, report) = test_with(&arguments, |leader, _| {
             crate::serve::control_api::produce(leader, 1, batch(b"hello"));

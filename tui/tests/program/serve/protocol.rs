@@ -372,7 +372,7 @@ fn rejects_non_kafka_bytes() {
     assert!(note.contains("sent HTTP"), "{note}");
 
     let port = served.addresses[0].rsplit(':').next().expect("the address has a port").to_owned();
-    for arguments in [vec!["--port", &port], vec!["--host", "localhost", "--port", &port]] {
+    for arguments in [vec!["--port", &port], vec!["--listen", "localhost", "--port", &port]] {
         let second =
             program(["serve", "--no-prompt"]).args(arguments).output().expect("the program runs");
         let output_text = String::from_utf8_lossy(&second.stderr).into_owned();

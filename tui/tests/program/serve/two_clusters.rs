@@ -227,7 +227,7 @@ fn mirror(id: &'static str, mirrored: &[&str]) -> (Option<i32>, String, TwoClust
             "east.toml",
             "--each",
             topic_mapping,
-            "--record",
+            "--trace",
             "run.trace",
             "--",
             "sh",

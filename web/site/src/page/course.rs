@@ -317,5 +317,3 @@ fn grade_reply(answer: &GradedAnswer, texts: &mut ScenarioSources) -> GradeReply
         link: link.map(|link| link.to_string()),
     }
 }
-
-crate::former_names::aliases!(page::course);

@@ -46,7 +46,8 @@ impl FrameLink {
         let mut link = Self { story: percent_decode(scenario_name), options: Vec::new() };
         for part in options.split('&').filter(|part| !part.is_empty()) {
             let (name, value) = part.split_once('=').unwrap_or((part, ""));
-            let name = run_options::named(name).map_or(name, |option| option.name);
+            // Stored links can spell `randomness` as `luck`.
+            let name = if name == "luck" { run_options::RANDOMNESS.name } else { name };
             let of_run = run_options::ALL.map(|option| option.name);
             let known = [of_run.as_slice(), &FRAME_OPTIONS, &LINK_OPTIONS].concat();
             if !known.contains(&name) {
@@ -244,8 +245,6 @@ pub fn decompress(compressed: &str) -> Result<String, String> {
     }
     String::from_utf8(text).map_err(|_| corrupt())
 }
-
-crate::former_names::aliases!(page::link);
 
 #[cfg(test)]
 mod tests {

@@ -435,5 +435,3 @@ mod exercise_tests;
 mod site_tests;
 #[cfg(test)]
 mod tests;
-
-crate::former_names::aliases!(page);

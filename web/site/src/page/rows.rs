@@ -61,8 +61,6 @@ fn class(cell: &Cell) -> String {
     class
 }
 
-crate::former_names::aliases!(page::rows);
-
 #[cfg(test)]
 mod tests {
     use ratatui_core::layout::Rect;

@@ -220,5 +220,3 @@ pub(super) fn add_source(text: String, sources: &mut ScenarioSources) -> Result<
     sources.insert(name.clone(), text);
     Ok(name)
 }
-
-crate::former_names::aliases!(page::run);

@@ -288,5 +288,3 @@ impl Scene {
         boards.iter().zip(&timed).zip(models).map(scene).collect()
     }
 }
-
-crate::former_names::aliases!(scene);

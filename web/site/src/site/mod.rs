@@ -383,8 +383,6 @@ fn rewrite_link(link: &str) -> CowStr<'static> {
     }
 }
 
-crate::former_names::aliases!(site);
-
 #[cfg(test)]
 mod tests {
     use std::collections::{BTreeMap, BTreeSet};

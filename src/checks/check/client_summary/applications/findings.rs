@@ -73,10 +73,6 @@ pub struct Findings {
     pub too_early: BTreeSet<FaultIndex>,
     /// The first few records that each problem involves, by the keyword of its [`Problem`].
     pub examples: BTreeMap<&'static str, Vec<NamedRecord>>,
-    /// Whether the trace reached its size limit before the run ended.
-    #[deprecated(note = "use `Seen::is_cut_short`")]
-    #[doc(hidden)]
-    pub is_cut_short: bool,
 }
 
 /// A problem that makes an application test fail unless the user explicitly allows it. The tuple
@@ -154,7 +150,7 @@ impl Applications {
             written: acknowledged.filter(|record| record.ack.acks != Acks::None).count() as u64,
             lost: losses::by_partition(index, names),
             unjudged: self.group_progress.partially_checked_groups(),
-            ..self.empty_findings()
+            ..Findings::default()
         };
         let (stored, duplicates) = self.duplicates();
         findings.stored = stored;

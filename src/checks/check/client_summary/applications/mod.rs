@@ -43,7 +43,6 @@ pub struct Applications {
     transactions: BTreeMap<TransactionalId, TransactionState>,
     now: Instant,
     has_ended: bool,
-    pub(crate) is_interrupted: bool,
     fired_faults: BTreeSet<FaultIndex>,
     /// The faults that ended before any client connected and therefore did not affect the
     /// application.
@@ -81,7 +80,6 @@ impl Applications {
             transactions: BTreeMap::new(),
             now: Instant::ZERO,
             has_ended: false,
-            is_interrupted: false,
             fired_faults: BTreeSet::new(),
             early_faults: BTreeSet::new(),
             late_faults: Vec::new(),
@@ -375,8 +373,6 @@ fn visible_offsets(
     };
     (offsets.start.0..offsets.end.0).map(Offset).filter(is_visible)
 }
-
-crate::former_names::aliases!(check::client_summary::applications);
 
 #[cfg(test)]
 mod tests {

@@ -220,5 +220,3 @@ pub(super) fn legend(
     assert!(entries.iter().all(|(glyph, _, _)| width(glyph) == 1));
     entries
 }
-
-crate::former_names::aliases!(panes::logs::consumers);

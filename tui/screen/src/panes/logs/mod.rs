@@ -571,5 +571,3 @@ fn key_columns(
     });
     cells.filter_map(|cell| text(&cell)).map(|text| width(&text)).max().unwrap_or(1)
 }
-
-crate::former_names::aliases!(panes::logs);

@@ -513,5 +513,3 @@ fn assign_slots(arrows: &mut [DiagramArrow]) {
         occupied.entry((arrow.to, from_left, arrow.slot)).or_default().push(rows);
     }
 }
-
-crate::former_names::aliases!(panes::messages::diagram);

@@ -229,5 +229,3 @@ fn title(model: &Model, process: ProcessId) -> LifelineTitle {
     };
     LifelineTitle { sign: symbol, name, state, style }
 }
-
-crate::former_names::aliases!(panes::messages);

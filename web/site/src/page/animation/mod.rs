@@ -220,5 +220,3 @@ pub fn with_first_animation(html: &str) -> String {
         &[("first sentences", &wide.captions()), ("first picture", &html::json(&walkthroughs))],
     )
 }
-
-crate::former_names::aliases!(page::animation);

@@ -1,5 +1,0 @@
-//! The former names of renamed items, kept so that existing programs still compile. Do not use them
-//! in new code.
-
-#[doc(hidden)]
-pub use crate::catalog as stories;
