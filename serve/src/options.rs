@@ -85,9 +85,7 @@ impl ClusterOptions {
         let mut values = match base {
             Some(scenario) => scenario.document_with_settings()?,
             None => Document::from_entry("name", "cluster")
-                .with("edition", 3)
                 .with("duration", "1h")
-                .with("profile", "kafka")
                 .with("cluster", Document::from_entry("brokers", 3)),
         };
         values.edit_existing_table("cluster", |cluster| {
@@ -105,12 +103,7 @@ impl ClusterOptions {
         let options_error =
             |error| ScenarioError { file: "invalid cluster option".to_owned(), ..error };
         let file = base.map_or("options", |scenario| &scenario.file);
-        let mut scenario = Scenario::from_document(&values, 1, file);
-        // Edition 2 accepts some values that Kafka rejects, and such options must keep working.
-        if base.is_none() && scenario.is_err() {
-            scenario = Scenario::from_document(&values.with("edition", 2), 1, file);
-        }
-        scenario.map(Some).map_err(options_error)
+        Scenario::from_document(&values, 1, file).map(Some).map_err(options_error)
     }
 
     fn configure(&self, config: &mut Document) {
@@ -140,13 +133,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cluster_has_the_latest_edition_unless_kafka_rejects_an_option() {
-        let edition =
-            |options: ClusterOptions| options.apply(None).ok().flatten().map(|it| it.edition);
-        assert_eq!(edition(ClusterOptions::fixture()), Some(3));
-        assert_eq!(edition(ClusterOptions::fixture().brokers(1)), Some(3));
-        let below_minimum =
-            ClusterOptions::fixture().config("group.consumer.session.timeout.ms", "6000");
-        assert_eq!(edition(below_minimum), Some(2));
+    fn rejects_an_option_that_kafka_rejects() {
+        assert!(ClusterOptions::fixture().apply(None).is_ok());
+        assert!(ClusterOptions::fixture().brokers(1).apply(None).is_ok());
+        let key = "group.consumer.session.timeout.ms";
+        let error = ClusterOptions::fixture().config(key, "6000").apply(None);
+        let message = error.expect_err("the value is below Kafka's minimum").message;
+        assert!(message.contains(key) && message.contains("45000"), "{message}");
     }
 }

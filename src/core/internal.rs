@@ -1,14 +1,8 @@
 //! The items that this crate shares with Tribunal's other crates. This module is not an API, and
 //! any release may change it.
 
-pub use crate::revisions::later::{LaterCorrections, earlier_rules, later_corrections};
-pub use crate::revisions::{
-    NewerRevision, at_revision, earlier_revision, is_replayable, recorded_version, run_revision,
-    stamp, trace_scenario,
-};
-pub use crate::scenario::internal::shipped_text;
+pub use crate::trace_scenario::{stamp, trace_scenario};
 use crate::sorted::SortedSet;
-pub use crate::trace::internal::FIRST_REPLAYABLE;
 pub use tribunal_checks::internal::{
     Call, Direction, Guarantee, GuaranteeStatus, Obligation, SETTINGS_WITHOUT_OBLIGATION,
 };
@@ -17,7 +11,6 @@ pub use tribunal_model::internal::{ConfigLevel, ConfigRejection, PatternKey, Rul
 pub use tribunal_model::internal::{
     Note, NoteContent, NoteKind, RecentHeaders, RecordHeaders, Timer, TimerChange,
 };
-pub use tribunal_scenario::internal::revision;
 pub use tribunal_sim::internal::validate_settings;
 pub use tribunal_sim::internal::{note_for_client, note_timers, take_notes};
 
@@ -54,18 +47,13 @@ pub fn mark_interrupted(history: &mut crate::history::History) {
     crate::history::mark_incomplete(history);
 }
 
-/// Returns the later corrections that change the events of a session whose replay has succeeded.
-#[must_use]
-pub fn session_corrections(session: &crate::live::replay::SessionFile) -> Option<LaterCorrections> {
-    session.later_corrections()
-}
 pub use crate::trial::evaluation::{EndedRun, seal, verify_attachments};
 pub use crate::trial::guarantee_totals::{
     CountsByGuarantee, GuaranteeCounts, GuaranteeLine, GuaranteeTotals,
 };
 pub use crate::trial::options::scripted_trial;
 pub use crate::trial::replay::{
-    ReplayError, deciding_check, failure_named, failure_names, fingerprint, run_digest,
+    deciding_check, failure_named, failure_names, fingerprint, run_digest,
     scenario_for,
 };
 pub use crate::trial::search::guarantee_cases::{

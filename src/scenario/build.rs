@@ -106,37 +106,6 @@ fn main() {
     list(&mut out, doc, "FIGURES", "scenarios/figures", "figures/", Ord::cmp);
     list_example_files(&mut out);
     write("scenarios.rs", &out);
-    write("former.rs", &list_former_texts());
-}
-
-/// Generates the list of the files `former/REVISION/NAME.toml`, sorted by revision.
-fn list_former_texts() -> String {
-    let former = directory("former", "../../src/scenario/former");
-    println!("cargo::rerun-if-changed={former}");
-    let mut files = Vec::new();
-    let mut pending = vec![former.clone()];
-    let prefix = format!("{former}/");
-    while let Some(path) = pending.pop() {
-        if let Some(stem) = path.strip_prefix(&prefix).and_then(|it| it.strip_suffix(".toml")) {
-            let (revision, name) = stem.split_once('/').unwrap_or_default();
-            let Ok(revision) = revision.parse::<u32>() else {
-                panic!("{path}: expected a path of the form former/REVISION/NAME.toml");
-            };
-            files.push((revision, name.to_owned()));
-        }
-        for entry in fs::read_dir(&path).into_iter().flatten().flatten() {
-            pending.push(format!("{path}/{}", entry.file_name().display()));
-        }
-    }
-    files.sort();
-    let mut out = "&[\n".to_owned();
-    for (revision, name) in files {
-        let path = format!("{former}/{revision}/{name}.toml");
-        let text = format!("include_str!({path:?})");
-        out +=
-            &format!("FormerText {{ last_revision: {revision}, name: {name:?}, text: {text} }},\n");
-    }
-    out + "]"
 }
 
 /// Embeds the files in `book/files.txt`. Scanning directories instead would trigger a rebuild

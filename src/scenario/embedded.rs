@@ -2,9 +2,7 @@
 //! directory.
 
 use super::error::ScenarioError;
-use crate::format::canonical::run_text;
 use crate::model::types::Scenario;
-use tribunal_model::event::RunFacts;
 
 // The build script generates these lists from the subdirectories of `scenarios`.
 include!(concat!(env!("OUT_DIR"), "/scenarios.rs"));
@@ -71,16 +69,6 @@ impl Scenario {
         embedded(name).map(|(full_name, text)| Self::read(text, &format!("{full_name}.toml")))
     }
 
-    /// Parses the scenario of a recorded run. Traces omit the lesson guide, so this function
-    /// restores it for built-in scenarios.
-    ///
-    /// Returns an error if the scenario is invalid.
-    pub fn from_run(run: &RunFacts) -> Result<Self, ScenarioError> {
-        let builtin = embedded(&run.scenario).filter(|(_, text)| run_text(text) == run.text);
-        let (name, text) = builtin.unwrap_or((&run.scenario, &run.text));
-        let scenario = Self::read(text, &format!("{name}.toml"))?;
-        if run.settings.is_empty() { Ok(scenario) } else { scenario.with_settings(&run.settings) }
-    }
 }
 
 #[cfg(test)]

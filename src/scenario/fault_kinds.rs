@@ -3,7 +3,6 @@
 //! The scenario parser, served clusters, the control API, the shell and the shrinker all read this
 //! table, which is derived from `src/trace/fault_declarations.rs`.
 
-use crate::format::fault_tables::FAULT;
 use crate::value::Literal;
 use crate::{Document, ResponseFault};
 
@@ -133,10 +132,9 @@ impl Ending {
 }
 
 impl FaultKind {
-    /// Returns the kind of fault whose action has `key` as its current or former name.
+    /// Returns the kind of fault whose action is `key`.
     pub fn from_key(key: &str) -> Option<Self> {
-        let name = FAULT.keys.iter().find(|spec| spec.is_named(key))?.name;
-        FAULT_KINDS.iter().copied().find(|kind| kind.key == name)
+        FAULT_KINDS.iter().copied().find(|kind| kind.key == key)
     }
 
     /// Returns the kind of a `[[faults]]` table, or `None` if the table has no action.

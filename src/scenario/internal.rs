@@ -4,7 +4,6 @@
 pub use crate::changes::add::{read_fault, with_options, with_requirements};
 pub use crate::changes::edits::matches_text_with_any_seed;
 pub use crate::changes::keys::{keys, resolve, set_expectation, with_expectation, with_setting};
-pub use crate::editions::rules;
 pub use crate::fault::keys::NamedFault;
 pub use crate::fault::notation::RandomOrigin;
 pub use crate::fault::view::typed_faults;
@@ -12,17 +11,14 @@ pub use crate::fault::{
     Action, ClockOffset, DEFAULT_STALL, Effect, Fault, Rate, Selector, Size, User,
 };
 pub use crate::format::tables::ALL_REPAIRS;
-pub use crate::former::{former_versions, shipped_text};
 pub use crate::listing::Listing;
+pub use crate::migration::recorded::Behavior;
 pub use crate::model::expectation::{demands_predictions, nearest_expectation};
-pub use crate::model::releases::server_config;
+pub use crate::model::releases::{rules, server_config};
 pub use crate::model::unsafe_settings::{Weakness, weakness};
 pub use crate::parser::admin::COMMANDS as ADMIN_EXAMPLES;
 pub use crate::parser::units::signed_time;
 pub use crate::parser::vary::sampled_keys;
-pub use crate::resolved::context::{
-    followed_check, following, has_added_faults, revision, with_added_faults, with_revision,
-    with_rule, with_rules_of,
-};
+pub use crate::resolved::context::{followed_check, following, has_added_faults, with_added_faults};
 pub use crate::resolved::{ConsumerOptions, OnFailure, Resolved, resolved};
 pub use crate::value::{as_integer, same_values, seed_literal};

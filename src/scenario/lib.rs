@@ -16,14 +16,13 @@
 //! | `resolved` | Contains the private part of a scenario: the values that the public types have no field for, and the keys that it was read from. |
 //! | `changes` | Applies `--set`, `--fault`, `--choose` and the settings in `[[rules]]`. |
 //! | `value` | Contains [`Document`], the tree of typed values that the parser reads and that programs edit. |
-//! | `editions` | Selects the rules of a run, and warns about those that its edition lacks. |
+//! | `migration` | Turns the scenario of an earlier release into a current one. |
 //! | `builder` | Contains the builder. |
 //!
 //! Clients always use the same Kafka release as the cluster. Mixed releases are not modeled.
 
 mod builder;
 mod changes;
-mod editions;
 mod embedded;
 #[doc(hidden)]
 pub mod encoding;
@@ -32,10 +31,10 @@ mod fault;
 #[doc(hidden)]
 pub mod fault_kinds;
 mod format;
-mod former;
 #[doc(hidden)]
 pub mod internal;
 mod listing;
+mod migration;
 mod model;
 mod parser;
 mod resolved;
@@ -62,7 +61,7 @@ pub use builder::fault_builder::FaultBuilder;
 pub use builder::scenario_builder::ScenarioBuilder;
 pub use builder::table_builders::TopicBuilder;
 pub use builder::target;
-pub use changes::settings::current_setting_name;
+pub use migration::current_setting_name;
 #[doc(hidden)]
 pub use embedded::FILES as BOOK_FILES;
 pub use embedded::{
@@ -98,7 +97,6 @@ pub use model::types::{
     Load, NetworkSpec, ProcessingGuarantee, ProducerSpec, RuleBlock, Scenario, ScenarioKind,
     ServerSpec, ServiceSpec, Vary,
 };
-pub use parser::aliases::renamed_record;
 pub use parser::client_names::is_reserved;
 pub use parser::expect::CHECKS;
 pub use parser::pair::ScenarioFile;

@@ -11,20 +11,12 @@ use crate::time::Duration;
 
 /// The duration of a generated scenario, which is long enough for a fault, the recovery and a
 /// second fault.
-const DURATION: Duration = Duration::from_secs(8);
-/// Like [`DURATION`], for Kafka's own timeouts.
-const CURRENT_DURATION: Duration = Duration::from_secs(50);
+const DURATION: Duration = Duration::from_secs(50);
 /// The Kafka releases to generate, simplest first. The empty string selects the newest release,
 /// which is the default. Releases before 4.0 are excluded because of a known flaw that violates
 /// Kafka's guarantees. In those releases, a delayed write can end up in the next transaction
 /// (KIP-890).
 const RELEASES: [&str; 3] = ["", "4.1", "4.0"];
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Edition {
-    Second,
-    Current,
-}
 
 #[derive(Clone, Debug)]
 struct ClusterParams {
@@ -48,11 +40,8 @@ fn params_strategy() -> impl Strategy<Value = ClusterParams> + use<> {
 }
 
 impl ClusterParams {
-    fn build(&self, edition: Edition) -> Scenario {
+    fn build(&self) -> Scenario {
         let mut scenario = Scenario::builder("generated").duration(DURATION).brokers(self.brokers);
-        if edition == Edition::Current {
-            scenario = scenario.edition(3).duration(CURRENT_DURATION);
-        }
         if self.has_quorum {
             scenario = scenario.controllers(3);
         }
@@ -104,19 +93,10 @@ impl ClusterParams {
 /// });
 /// ```
 pub fn clusters() -> impl Strategy<Value = GeneratedScenario> + use<> {
-    clusters_in(Edition::Second)
-}
-
-/// Like [`clusters`], which keeps edition 2, but with the behavior and the timeouts of today's Kafka.
-pub fn current_clusters() -> impl Strategy<Value = GeneratedScenario> + use<> {
-    clusters_in(Edition::Current)
-}
-
-fn clusters_in(edition: Edition) -> impl Strategy<Value = GeneratedScenario> + use<> {
     let scope = TestScope::default();
     params_strategy().prop_map(move |cluster| {
         scope.enter();
-        GeneratedScenario::new(cluster.build(edition))
+        GeneratedScenario::new(cluster.build())
     })
 }
 
@@ -133,22 +113,13 @@ fn clusters_in(edition: Edition) -> impl Strategy<Value = GeneratedScenario> + u
 /// });
 /// ```
 pub fn scenarios() -> impl Strategy<Value = GeneratedScenario> + use<> {
-    scenarios_in(Edition::Second)
-}
-
-/// Like [`scenarios`], which keeps edition 2, but with the behavior and the timeouts of today's Kafka.
-pub fn current_scenarios() -> impl Strategy<Value = GeneratedScenario> + use<> {
-    scenarios_in(Edition::Current)
-}
-
-fn scenarios_in(edition: Edition) -> impl Strategy<Value = GeneratedScenario> + use<> {
     let scope = TestScope::default();
     // The cluster, workload and faults are generated independently, so that proptest can shrink one
     // of them without changing the others.
     (params_strategy(), workloads::params_strategy(), faults::params_strategy()).prop_map(
         move |(cluster, load, faults)| {
             scope.enter();
-            let loaded = workloads::with_load(&cluster.build(edition), &load);
+            let loaded = workloads::with_load(&cluster.build(), &load);
             let is_replicated = cluster.topics.iter().all(|(_, replicas, has_min_isr_two)| {
                 *has_min_isr_two && (*replicas).min(cluster.brokers) > 2
             });
@@ -159,4 +130,9 @@ fn scenarios_in(edition: Edition) -> impl Strategy<Value = GeneratedScenario> + 
             faults::with_faults(&loaded, &kinds, &faults)
         },
     )
+}
+
+/// Another name for [`scenarios`].
+pub fn current_scenarios() -> impl Strategy<Value = GeneratedScenario> + use<> {
+    scenarios()
 }

@@ -81,7 +81,7 @@ pub use crate::trial::TestFailure;
 #[doc(hidden)]
 pub use assertion::{assert_kept, assert_kept_with};
 pub use assertion::{assert_passed, assert_passed_with, check_seeds, check_seeds_with};
-pub use clusters::{clusters, current_clusters, current_scenarios, scenarios};
+pub use clusters::{clusters, current_scenarios, scenarios};
 pub use faults::{faults_for, faults_of};
 pub use generated::GeneratedScenario;
 pub use model::faults_in;

@@ -264,7 +264,7 @@ Duplicate {
 }
 
 Response {
-    keys [optional("response", Shape::Text, RESPONSE_SYNTAX).formerly("answer")];
+    keys [optional("response", Shape::Text, RESPONSE_SYNTAX)];
     fields { response: ResponseFault = "response" }
     targets None, allowed Any, client_ids Never, ending Heal, bounds Rejected;
     view |_, _| FaultAction::Answer(response);

@@ -6,14 +6,14 @@
 
 /// The simulator revision, which increases whenever an existing scenario and seed can produce a
 /// different run.
-pub const REVISION: u32 = 14;
+pub const REVISION: u32 = 15;
 
-pub(crate) const SEPARATOR: &str = "+sim.";
+const SEPARATOR: &str = "+sim.";
 
 /// Returns the text that identifies this program in the header of a file.
 #[must_use]
 pub fn writer() -> String {
-    crate::internal::writer_at(REVISION)
+    format!("{}{SEPARATOR}{REVISION}", crate::PROGRAM)
 }
 
 /// Splits the writer of a file into its version and its revision. Files from earlier releases have
@@ -39,4 +39,20 @@ pub fn describe(written_by: &str) -> String {
 #[must_use]
 pub fn describe_current() -> String {
     describe(&writer())
+}
+
+/// Returns the sentences that say which revision produced a changed run, and which release repeats
+/// that run.
+#[must_use]
+pub fn describe_origin(revision: Option<u32>) -> String {
+    let original = revision.map_or_else(
+        || "An earlier simulator revision".to_owned(),
+        |revision| format!("Simulator revision {revision}"),
+    );
+    let release = match revision {
+        Some(5..=14) => " The release of Tribunal at commit dc5075f9 repeats it.",
+        Some(newer) if newer > REVISION => " Upgrade Tribunal to repeat it.",
+        _ => "",
+    };
+    format!("{original} produced the original run, and this is revision {REVISION}.{release}")
 }

@@ -14,7 +14,7 @@ fn text(table: &Document, key: &str) -> String {
 
 /// Returns the gaps of the import, and the parts of the scenario that the audit leaves out although
 /// they can change its result.
-pub(super) fn gaps(root: &Document, file: &str, edition: u32) -> Vec<Gap> {
+pub(super) fn gaps(root: &Document, file: &str) -> Vec<Gap> {
     let imported = root.table("audit").unwrap_or_default();
     let gap = |table: Document| Gap {
         item: text(&table, "item"),
@@ -32,7 +32,7 @@ pub(super) fn gaps(root: &Document, file: &str, edition: u32) -> Vec<Gap> {
         for config in
             root.tables(key).chain(root.table(key)).filter_map(|table| table.table("config"))
         {
-            gaps.extend(unmodeled_settings(owner, &config, file, edition));
+            gaps.extend(unmodeled_settings(owner, &config, file));
         }
     }
     gaps.dedup();

@@ -24,7 +24,7 @@ use tribunal_core::config::ProducerConfig;
 
 const RETAINED_KEYS: [&str; 12] = [
     "audit",
-    "edition",
+    "invalid-settings",
     "profile",
     "cluster",
     "servers",
@@ -148,7 +148,7 @@ impl Subject {
             ));
         }
         let (gaps, defects, sources) = (
-            inputs::gaps(&table, &scenario.file, scenario.edition),
+            inputs::gaps(&table, &scenario.file),
             inputs::defects(&table),
             inputs::sources(&table, scenario),
         );

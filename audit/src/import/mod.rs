@@ -59,7 +59,7 @@ pub fn import(files: &[PathBuf], options: &ImportOptions) -> Result<Imported, Pr
     let topics = topics::resolve(&inventory, &cluster, &mut notes)?;
     let clients = clients::to_toml(&inventory, &topics, &mut notes)?;
     let text = format!(
-        "{}\nname = \"imported\"\nedition = 3\n\
+        "{}\nname = \"imported\"\n\
          profile = \"kafka\"                      # Kafka's real timeouts\nduration = \"3min\"\n\
          \n{}{}{clients}{}{}",
         notes.as_comment(),
@@ -92,12 +92,11 @@ pub(crate) fn unmodeled_settings(
     owner: Owner,
     config: &Document,
     file: &str,
-    edition: u32,
 ) -> Vec<Gap> {
     let mut notes = Notes::default();
     let is_modeled = |key: &str| {
         owner.keys().iter().any(|known| known.name == key)
-            || (edition >= 3 && ServerConfig::has_key(key))
+            || ServerConfig::has_key(key)
             || key.ends_with("message.timestamp.difference.max.ms")
     };
     for (key, value) in config.entries().filter(|(key, _)| !is_modeled(key)) {

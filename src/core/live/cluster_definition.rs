@@ -33,8 +33,6 @@ pub struct ClusterDefinition {
     clocks: Vec<(String, i64, i32)>,
     /// The name, clock offset and clock drift of each instance that has a `[[clocks]]` table.
     instance_clocks: Vec<(String, i64, i32)>,
-    /// The edition of the session's scenario.
-    pub(super) edition: u32,
 }
 
 /// The random faults of a served cluster. Their times count from the moment at which an application
@@ -98,7 +96,6 @@ impl Default for ClusterDefinition {
             clock_offset_us: 0,
             clocks: Vec::new(),
             instance_clocks: Vec::new(),
-            edition: 3,
         }
     }
 }
@@ -112,12 +109,12 @@ const IGNORED_KEYS: [&str; 20] = [
     "fixed-by",
     "sources",
     "edition",
+    "revision",
     "seed",
     "duration",
     "heal-time",
     "expect",
     "rules",
-    "former-names",
     "lesson",
     "guide",
     "vary",
@@ -174,6 +171,14 @@ impl ClusterDefinition {
                 .with("read", no_latency())
                 .with("sync", no_latency()),
         );
+        // The session has other broker defaults, which must not resize the scenario's topics.
+        let mut topics = scenario.into_iter().flat_map(|scenario| &scenario.topics);
+        root.edit_tables("topics", |table| {
+            if let Some(topic) = topics.next().filter(|_| !table.has("assignment")) {
+                table.set_default("partitions", topic.partitions);
+                table.set_default("replication-factor", u32::from(topic.replication_factor));
+            }
+        });
         let replicas =
             i64::from(scenario.map_or(3, |scenario| scenario.cluster.initial_brokers().min(3)));
         root.edit_existing_table("cluster", |cluster| {
@@ -189,11 +194,8 @@ impl ClusterDefinition {
             until,
         });
         root.remove("chaos");
-        let edition = scenario.map_or(3, |scenario| scenario.edition.max(2));
-        if edition >= 3 {
-            // External clients run in real time.
-            root.set("skip-idle", false);
-        }
+        // External clients run in real time.
+        root.set("skip-idle", false);
         let mut faults = scenario.map(Scenario::fault_documents).unwrap_or_default();
         let targeted_clients =
             scenario.map(|scenario| named_clients::resolve(&mut faults, scenario));
@@ -229,7 +231,6 @@ impl ClusterDefinition {
             clocks: server_clocks(scenario),
             instance_clocks: scenario
                 .map_or_else(Vec::new, |scenario| instance_clocks(scenario, is_instance)),
-            edition,
         };
         Ok((cluster, ignored))
     }
@@ -343,7 +344,6 @@ mod tests {
     fn default_cluster_has_the_corrected_brokers() {
         let (cluster, _) = ClusterDefinition::served(None, Timestamp::RUN_START)
             .expect("the cluster can be served");
-        assert_eq!(cluster.edition, 3);
     }
 
     #[test]

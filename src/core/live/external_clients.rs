@@ -433,11 +433,10 @@ impl Live {
     }
 }
 
-/// Returns the client that a response fault selects, if `key` is `response` or its former name
-/// `answer`.
+/// Returns the client that a response fault selects, if `key` is `response`.
 pub(super) fn response_fault_client<'t>(key: &str, text: &'t str) -> Option<&'t str> {
     ResponseFault::client_filter(text)
-        .filter(|_| FaultKind::from_key(key).is_some_and(|kind| kind.key == "response"))
+        .filter(|_| key == "response")
 }
 
 /// Renames the client in a response fault's `client=` filter.

@@ -18,7 +18,7 @@ const FIRST_INSTANCE: &str = "app1";
 /// tables.
 pub(super) fn resolve(faults: &mut [Document], scenario: &Scenario) -> SortedSet<String> {
     let declared: SortedSet<String> =
-        names(scenario).chain(scenario.former_client_names()).collect();
+        names(scenario).collect();
     let mut targeted = SortedSet::new();
     let mut expand = |original: &[&str]| {
         let mut targets: Vec<String> = Vec::new();

@@ -18,9 +18,7 @@ use super::session_file::{BYTES_MAX, FORMAT_1, FORMAT_2, KIND, SessionEntry, eve
 use crate::event::canonical::Field as _;
 use crate::event::{Event, Fact, LogFact, ReplicaFact, RunFacts, WorldFact};
 use crate::ids::Step;
-use crate::revisions::later::LaterCorrections;
-use crate::revisions::{at_revision, stamp};
-use crate::scenario::internal::with_rules_of;
+use crate::trace_scenario::stamp;
 use crate::scenario::{self, Scenario, ScenarioError};
 use crate::sim::assertion::catch_assertion;
 use crate::sim::inputs::WorldInput;
@@ -55,8 +53,8 @@ pub enum SessionError {
 /// A recorded session that can be replayed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionFile {
-    /// The version and the simulator revision that recorded the session. A replay follows the rules
-    /// of that revision if this release has them, and may otherwise produce different events.
+    /// The version and the simulator revision that recorded the session. The replay of another
+    /// revision may produce different events.
     pub written_by: String,
     kind: Kind,
     body: Bytes,
@@ -213,21 +211,8 @@ impl SessionFile {
         let Some(WorldInput::New { text, seed }) = self.inputs().next() else {
             return Err("the recording does not start with a scenario".to_owned());
         };
-        let scenario = parse_scenario(&text)?;
-        // The session of a newer revision may not depend on the newer rules, which the comparison
-        // of the events reveals.
         let (_, revision) = revision::split(&self.written_by);
-        let scenario = at_revision(&scenario, revision).unwrap_or(scenario);
-        Ok(SessionStart { scenario, text, seed })
-    }
-
-    /// Returns the later corrections that change the events of the session.
-    pub(crate) fn later_corrections(&self) -> Option<LaterCorrections> {
-        let start = self.start().ok()?;
-        LaterCorrections::find(&start.scenario, |scenario| {
-            let start = SessionStart { scenario: scenario.clone(), ..start.clone() };
-            self.compare(&mut Replayer::new(start, self.kind))
-        })
+        Ok(SessionStart { scenario: parse_scenario(&text, revision)?, text, seed, revision })
     }
 
     fn run(&self) -> Result<Replay, String> {
@@ -241,7 +226,8 @@ impl SessionFile {
             self.apply_diverging(&mut replayer, step);
         }
         replayer.checked.extend(replayer.unchecked);
-        let mut trace = build_trace(&replayer.checked, final_run_facts(&final_text, start.seed)?)?;
+        let run = run_facts(&parse_scenario(&final_text, start.revision)?, start.seed);
+        let mut trace = build_trace(&replayer.checked, run)?;
         // The verdict of a test applies only to the events that it recorded.
         trace.sources.extend(
             replayer
@@ -355,6 +341,8 @@ struct SessionStart {
     /// The scenario's text as it was recorded.
     text: String,
     seed: u64,
+    /// The simulator revision that recorded the session.
+    revision: Option<u32>,
 }
 
 /// A replay in progress.
@@ -434,7 +422,7 @@ impl Replayer {
             }
             WorldInput::Call { connection, api: None } => drop(self.world.end_call(connection)),
             WorldInput::Grow { text, from } => {
-                let scenario = with_rules_of(parse_scenario(&text)?, &self.start.scenario);
+                let scenario = parse_scenario(&text, self.start.revision)?;
                 self.world.extend(&scenario, from);
             }
             WorldInput::EndFault { fault, at } => self.world.end_fault(usize::from(fault.0), at),
@@ -485,8 +473,7 @@ impl Replayer {
     }
 
     /// Returns the `RunStarted` event with the recorded scenario text, or `None` for any other
-    /// event. Sessions of earlier releases contain the values of password settings, which the
-    /// parser hides.
+    /// event. The parser changes the text of an earlier release, for example to hide its passwords.
     fn with_recorded_text(&self, event: &Event) -> Option<Event> {
         let Fact::World(WorldFact::RunStarted { run }) = &event.fact else { return None };
         let run = RunFacts { text: scenario::run_text(&self.start.text), ..RunFacts::clone(run) };
@@ -512,13 +499,13 @@ fn has_error_message(fact: &Fact) -> bool {
     )
 }
 
-fn parse_scenario(text: &str) -> Result<Scenario, String> {
-    Scenario::read(text, "session").map_err(|error: ScenarioError| error.message)
+fn parse_scenario(text: &str, revision: Option<u32>) -> Result<Scenario, String> {
+    Scenario::read_stored(text, "session", revision).map_err(|error: ScenarioError| error.message)
 }
 
 /// Returns the contents of `RunStarted` for a session's final scenario text.
 pub(super) fn final_run_facts(text: &str, seed: u64) -> Result<RunFacts, String> {
-    Ok(run_facts(&parse_scenario(text)?, seed))
+    Ok(run_facts(&parse_scenario(text, Some(revision::REVISION))?, seed))
 }
 
 /// Builds a session's trace from its events.

@@ -330,7 +330,6 @@ impl SessionScript {
     /// after `from`.
     pub(super) fn document_since(&self, from: Instant, duration: Duration) -> Document {
         let mut document = Document::from_entry("name", "session")
-            .with("edition", i64::from(self.cluster.edition))
             .with("story", &self.cluster.description)
             .with("seed", Literal::number(format_args!("{:#x}", self.seed)))
             .with("duration", duration)
@@ -442,7 +441,7 @@ mod tests {
 
     #[test]
     fn application_targeted_by_fault_is_declared_at_startup() {
-        let fault = |response: &str| Document::from_entry("at", "1s").with("answer", response);
+        let fault = |response: &str| Document::from_entry("at", "1s").with("response", response);
         let mut cluster = ClusterDefinition::default();
         cluster.faults =
             ["Produce=drop,client=my.shop", "Fetch=1s,client=my.shop.2,times=2"].map(fault).into();

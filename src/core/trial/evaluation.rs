@@ -9,7 +9,7 @@
 use super::verdict::{FailureKind, Recovery, RecoveryStatus, RunEvidence, ServiceCode, Verdict};
 use super::{Outcome, count_mismatches};
 use crate::check::{CheckResult, Checks, ClientSummary};
-use crate::revisions::stamp;
+use crate::trace_scenario::stamp;
 use crate::scenario::Scenario;
 use crate::sim::host::{Observer, RunSummary, Session};
 use crate::sim::world::LocatedEvent;

@@ -1,48 +1,35 @@
 //! Prepares the scenario for a [`RunReference`], so that the terminal and the browser replay the same
 //! run and follow the same finding.
 
-use thiserror::Error;
-
 use super::Outcome;
 use super::options::scripted_trial;
 use super::reporting::scenario_digest;
 use super::verdict::{RULES, Verdict};
 use crate::check::CLAIMS;
-use crate::revisions::{NewerRevision, at_revision, recorded_version, run_revision};
 use crate::scenario::internal::{following, with_added_faults, with_options, with_requirements};
 use crate::scenario::{Scenario, ScenarioError};
-use crate::trace::fingerprint::{Fingerprint, RunDigest, RunIdentity};
+use crate::trace::fingerprint::{Fingerprint, RunDigest};
 use crate::trace::internal::RunReference;
 use tribunal_checks::internal::Guarantee;
 
-#[derive(Debug, Error)]
-pub enum ReplayError {
-    #[error(transparent)]
-    Scenario(#[from] ScenarioError),
-    #[error(transparent)]
-    Revision(#[from] NewerRevision),
+/// Applies the options of `run` to the scenario that it names. A fingerprint also selects the
+/// finding to follow.
+pub fn scenario_for(run: &RunReference, named: Scenario) -> Result<Scenario, ScenarioError> {
+    let mut scenario = named.for_new_runs();
+    if !run.faults.is_empty() {
+        scenario = with_added_faults(&scenario);
+    }
+    scenario = with_requirements(&scenario, &run.requirements)?;
+    scenario = with_options(&scenario, &run.settings, &run.faults, &run.choices, run.randomness)?;
+    if run.fingerprint.is_some() {
+        scenario = following(&scenario, run.finding().and_then(failure_named));
+    }
+    Ok(scenario)
 }
 
-/// Applies the options of `run` to the scenario that it names. A fingerprint also selects the rules
-/// of its revision, the text that a built-in scenario had at the time, and the finding to follow.
-pub fn scenario_for(run: &RunReference, named: Scenario) -> Result<Scenario, ReplayError> {
-    let Some(fingerprint) = &run.fingerprint else { return Ok(apply_options(run, named)?) };
-    let former = recorded_version(&named, run.seed, fingerprint, &|it| apply_options(run, it).ok());
-    let scenario = at_revision(&former.unwrap_or(named), fingerprint.revision)?;
-    Ok(following(&apply_options(run, scenario)?, run.finding().and_then(failure_named)))
-}
-
-fn apply_options(run: &RunReference, scenario: Scenario) -> Result<Scenario, ScenarioError> {
-    let scenario = if run.faults.is_empty() { scenario } else { with_added_faults(&scenario) };
-    let scenario = with_requirements(&scenario, &run.requirements)?;
-    with_options(&scenario, &run.settings, &run.faults, &run.choices, run.randomness)
-}
-
-/// Returns the fingerprint of a run, with the revision whose rules the run followed.
 #[must_use]
 pub fn fingerprint(scenario: &Scenario, seed: u64, digest: RunDigest) -> Fingerprint {
-    let events = RunIdentity::Digest(digest.value());
-    Fingerprint::stored(scenario_digest(scenario), seed, Some(run_revision(scenario)), events)
+    Fingerprint::new(scenario_digest(scenario), seed, digest)
 }
 
 /// Returns the digest of a run of `scenario`. The run is repeated if its outcome lacks any event, as

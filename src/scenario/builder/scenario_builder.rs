@@ -26,7 +26,6 @@ use tribunal_model::time::Duration;
 /// use tribunal::prelude::*;
 ///
 /// let scenario = Scenario::builder("orders")
-///     .edition(3)
 ///     .topic("orders", |topic| topic.replication_factor(3).min_insync_replicas(2))
 ///     .producer("p1", "orders", |producer| {
 ///         producer.acks(Acks::All).records_per_second(100)
@@ -53,15 +52,14 @@ pub struct ScenarioBuilder {
 impl Scenario {
     /// Returns a builder for a scenario. The name may contain lowercase letters, digits and `-`.
     pub fn builder(name: &str) -> ScenarioBuilder {
-        let keys = TableKeys::default().set("name", name).set("edition", 2);
+        let keys = TableKeys::default().set("name", name);
         let builder = ScenarioBuilder { name: name.to_owned(), keys };
         builder.duration(Duration::from_secs(10)).brokers(3)
     }
 }
 
 impl ScenarioBuilder {
-    /// Sets the edition of the scenario format. The default is 2, so that existing tests keep their
-    /// runs. Edition 3 uses Kafka's timeouts and clocks, and skips idle time.
+    /// Selects the defaults of an earlier edition, 1 or 2. Edition 3 has no effect.
     pub fn edition(self, edition: u32) -> Self {
         self.with(|keys| keys.set("edition", i64::from(edition)))
     }
@@ -189,7 +187,7 @@ impl ScenarioBuilder {
 
 /// Serializes a scenario, with its keys in the order in which the format lists them.
 fn text(document: &Document) -> String {
-    let index_of = |key: &str| SCENARIO.keys.iter().position(|candidate| candidate.is_named(key));
+    let index_of = |key: &str| SCENARIO.keys.iter().position(|candidate| candidate.name == key);
     let serialize = |(key, value)| (index_of(key), Document::from_entry(key, value).sorted_text());
     let mut parts: Vec<(Option<usize>, String)> = document.entries().map(serialize).collect();
     // Plain values must precede tables, because a value that follows a table header belongs to that
@@ -238,7 +236,6 @@ mod tests {
             .must_hold("any-ack-durable");
         let text = r#"
             name = "small"
-            edition = 2
             duration = "4s"
             cluster = { brokers = 3, kafka = "3.6", config = { "log.segment.bytes" = 8192 } }
             topics = [{ name = "orders", replication-factor = 3 }]

@@ -5,6 +5,7 @@ use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::fault::Fault;
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::fault_tables::FAULT;
+use crate::migration::rename_fault_keys;
 use crate::model::faults::FaultSpec;
 use crate::model::types::Scenario;
 use crate::parser::faults::fault;
@@ -42,13 +43,13 @@ impl Scenario {
         let mode = if randomness == Randomness::Seeded { "seeded" } else { "none" };
         Ok(Self {
             luck: randomness,
-            ..self.with_top_level_key("randomness", Some("luck"), mode.into())?
+            ..self.with_top_level_key("randomness", mode.into())?
         })
     }
 
     /// Returns a copy of the scenario with a different seed.
     pub fn with_seed(&self, seed: u64) -> Result<Self, ScenarioError> {
-        Ok(Self { seed, ..self.with_top_level_key("seed", None, seed_literal(seed))? })
+        Ok(Self { seed, ..self.with_top_level_key("seed", seed_literal(seed))? })
     }
 
     /// Returns a copy of the scenario with its `--set` overrides written into its text, so that the
@@ -72,16 +73,14 @@ impl Scenario {
         if entries.is_empty() { Ok(self.clone()) } else { self.extend(entries, &[]) }
     }
 
-    /// Returns a copy of the scenario with a top-level key set to `value`. The file may use the
-    /// key's `former` name.
+    /// Returns a copy of the scenario with a top-level key set to `value`.
     fn with_top_level_key(
         &self,
         key: &str,
-        former: Option<&str>,
         value: Literal,
     ) -> ParseResult<Self> {
         let mut document = Document::clone(&self.definition()?.document);
-        match document.root().get(key).or_else(|| document.root().get(former?)) {
+        match document.root().get(key) {
             Some(old) => document.replace(old.span.clone(), value),
             // Insert the key at the start of the file, because a key that follows a table header
             // belongs to that table.
@@ -159,7 +158,7 @@ pub fn with_requirements(scenario: &Scenario, texts: &[String]) -> Result<Scenar
         return Ok(scenario.clone());
     }
     let texts = Vec::from_iter(all.iter().map(ToString::to_string));
-    scenario.with_top_level_key("require", None, texts.into())
+    scenario.with_top_level_key("require", texts.into())
 }
 
 /// Validates the argument of `--fault`, and returns its table.
@@ -192,7 +191,10 @@ pub(crate) fn read_extended(
 
 /// Like [`Scenario::read_fault`], but returns the typed fault.
 pub fn read_fault(scenario: &Scenario, keys: &Document) -> ParseResult<Fault> {
-    let mut keys = keys.clone();
+    // A saved regression can have the keys of an earlier release.
+    let mut table = keys.root().clone();
+    rename_fault_keys(&mut table);
+    let mut keys = if table == *keys.root() { keys.clone() } else { Document::from_entries(table.iter()) };
     keys.write();
     let source = SourceText::new("fault", keys.text());
     fault(

@@ -22,7 +22,7 @@ pub fn keys(scenario: &Scenario) -> Option<Document> {
     Some(keys)
 }
 
-/// Resolves edited keys to a scenario, which inherits the revision and the other context of
+/// Resolves edited keys to a scenario, which inherits the context of
 /// `original`. The text that the scenario's traces store has a compact layout.
 ///
 /// The settings of `topics` keep their order, which determines the bytes of the metadata log.

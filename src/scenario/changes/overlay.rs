@@ -37,7 +37,7 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
 
     fn check(&self, setting: &KeyValue<'_>) -> ParseResult<()> {
         let name = setting.key.strip_prefix(self.prefix).unwrap_or_default();
-        let Some(key) = self.spec.keys.iter().find(|key| key.is_named(name)) else {
+        let Some(key) = self.spec.keys.iter().find(|key| key.name == name) else {
             let error = setting.key_error(format!("{} has no key `{name}`", self.spec.title));
             return Err(match nearest(name, self.settable_keys()) {
                 Some(suggestion) => {
@@ -98,7 +98,7 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
             .find(|spec| spec.name == key)
             .expect("the key is in the table's specification");
         let is_set = |setting: &&KeyValue<'_>| {
-            setting.key.strip_prefix(self.prefix).is_some_and(|name| spec.is_named(name))
+            setting.key.strip_prefix(self.prefix).is_some_and(|name| spec.name == name)
         };
         match self.settings.iter().rev().find(is_set) {
             Some(setting) => parse_override(setting, spec.shape, read).map(Some),

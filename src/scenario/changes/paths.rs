@@ -82,7 +82,7 @@ impl NamedTables {
 
 /// Returns the nested keys that lead to a setting. Kafka's keys belong to `config`.
 fn path_in<'s>(spec: &TableSpec, setting: &'s str) -> Vec<&'s str> {
-    let shape = |name: &str| spec.keys.iter().find(|key| key.is_named(name)).map(|key| key.shape);
+    let shape = |name: &str| spec.keys.iter().find(|key| key.name == name).map(|key| key.shape);
     if let Some((first, rest)) = setting.split_once('.')
         && let Some(Shape::Table(nested)) = shape(first)
     {

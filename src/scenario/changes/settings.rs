@@ -6,7 +6,6 @@ use std::ops::Range;
 
 use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::format::document::{KeyItem, TableEntry, ValidatedTable};
-use crate::format::security_tables::USER;
 use crate::format::tables::VARIANTS;
 use crate::parser::client_names::COUNT_MAX;
 use crate::parser::kafka_rules::is_timestamp_difference;
@@ -199,18 +198,6 @@ pub(crate) fn names(root: &ValidatedTable<'_>, list: &str, key: &str) -> Vec<Str
         names.push(name.to_owned());
     }
     names
-}
-
-/// Returns the current name of a setting. For example, `user.shop.may` is the former name of
-/// `user.shop.acls`.
-#[must_use]
-#[doc(hidden)]
-pub fn current_setting_name(setting: &str) -> String {
-    let user_key = setting.rsplit_once('.').filter(|_| setting.starts_with("user."));
-    let renamed = user_key.and_then(|(user, key)| {
-        Some((user, USER.keys.iter().find(|spec| spec.is_named(key))?.name))
-    });
-    renamed.map_or_else(|| setting.to_owned(), |(user, key)| format!("{user}.{key}"))
 }
 
 /// Resolves a setting of the form `user.NAME.KEY` or `certificate.OF.KEY`. Returns `None` for any

@@ -225,7 +225,7 @@ impl<'a> ValidatedTable<'a> {
             Self { source, span, spec, table, entries: Vec::new(), used: Cell::new(0) };
         let mut has_unknown_key = false;
         for entry in entries(source, table) {
-            match spec.keys.iter().find(|key| key.is_named(entry.item.key)) {
+            match spec.keys.iter().find(|key| key.name == entry.item.key) {
                 Some(key) => opened.add(key, entry).or_else(&mut *report)?,
                 None => {
                     has_unknown_key = true;
@@ -235,7 +235,7 @@ impl<'a> ValidatedTable<'a> {
         }
         // An unknown key may be a misspelling of a required key.
         for key in spec.keys.iter().filter(|key| key.is_required && !has_unknown_key) {
-            if !table.iter().any(|(given, _)| key.is_named(&given.name)) {
+            if !table.iter().any(|(given, _)| key.name == &*given.name) {
                 let missing = opened
                     .error(format!("{} is missing the required key `{}`", spec.title, key.name));
                 report(missing.help(format!(
@@ -248,17 +248,8 @@ impl<'a> ValidatedTable<'a> {
         Ok(opened)
     }
 
-    fn add(&mut self, key: &KeySpec, mut entry: TableEntry<'a>) -> ParseResult<()> {
+    fn add(&mut self, key: &KeySpec, entry: TableEntry<'a>) -> ParseResult<()> {
         key.shape.check(&entry.item)?;
-        if let Some(former) = key.former_name.filter(|_| self.has(key.name)) {
-            let duplicate_message =
-                format!("`{former}` is the former name of `{}`, and both are set", key.name);
-            return Err(self
-                .source
-                .error(&entry.key_span, duplicate_message)
-                .help(format!("remove `{former}`")));
-        }
-        entry.item.key = key.name;
         self.entries.push(entry);
         Ok(())
     }

@@ -132,8 +132,7 @@ pub(crate) const CHAOS: TableSpec = TableSpec {
              a disk that holds the last in-sync replica of a partition. With \"none\", that \
              protection applies only to partitions that have several replicas. Default: \
              \"last-copy\".",
-        )
-        .formerly("spare"),
+        ),
         optional(
             "swarm",
             Shape::Bool,

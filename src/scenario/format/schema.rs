@@ -95,14 +95,6 @@ fn kind(name: &str) -> Json {
 fn table(spec: &TableSpec) -> Json {
     let property =
         |key: &KeySpec| (key.name.to_owned(), with_description(key.doc, value(key.shape)));
-    // Editors suggest every key that is listed in `properties`. A deprecated key name is still
-    // valid, but editors must not suggest it.
-    let former = |key: &KeySpec| {
-        Some((
-            format!("^{}$", key.former_name?),
-            with_description(&format!("The former name of `{}`.", key.name), value(key.shape)),
-        ))
-    };
     let required = spec.keys.iter().filter(|key| key.is_required).map(|key| text(key.name));
     object([
         ("description", text(spec.doc)),
@@ -110,7 +102,6 @@ fn table(spec: &TableSpec) -> Json {
         ("additionalProperties", Json::Bool(false)),
         ("required", Json::List(required.collect())),
         ("properties", Json::Object(spec.keys.iter().map(property).collect())),
-        ("patternProperties", Json::Object(spec.keys.iter().filter_map(former).collect())),
     ])
 }
 

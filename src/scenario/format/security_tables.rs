@@ -28,15 +28,13 @@ pub(crate) const USER: TableSpec = TableSpec {
             "The operations that the user is allowed to perform, such as \"write topic orders\", \
              \"read,describe group pack*\", \"create cluster\" or \"write transactional-id t1 \
              from 10.0.0.7\".",
-        )
-        .formerly("may"),
+        ),
         optional(
             "deny-acls",
             ACLS,
             "The operations that the user is denied, in the same syntax as `acls`. A deny ACL \
              takes precedence over any allow ACL.",
-        )
-        .formerly("may-not"),
+        ),
         optional(
             "super",
             Shape::Bool,

@@ -69,30 +69,16 @@ pub(crate) struct KeySpec {
     pub is_required: bool,
     /// The description used in the schema and in error messages.
     pub doc: &'static str,
-    /// The name of the key in earlier releases. The parser still accepts the old name, but messages
-    /// and documentation omit it.
-    pub former_name: Option<&'static str>,
-}
-
-impl KeySpec {
-    pub(crate) const fn formerly(self, name: &'static str) -> Self {
-        Self { former_name: Some(name), ..self }
-    }
-
-    /// Returns whether `name` is the current or the former name of the key.
-    pub(crate) fn is_named(&self, name: &str) -> bool {
-        self.name == name || self.former_name == Some(name)
-    }
 }
 
 /// Defines an optional key.
 pub(crate) const fn optional(name: &'static str, shape: Shape, doc: &'static str) -> KeySpec {
-    KeySpec { name, shape, is_required: false, doc, former_name: None }
+    KeySpec { name, shape, is_required: false, doc }
 }
 
 /// Defines a required key.
 pub(crate) const fn required(name: &'static str, shape: Shape, doc: &'static str) -> KeySpec {
-    KeySpec { name, shape, is_required: true, doc, former_name: None }
+    KeySpec { name, shape, is_required: true, doc }
 }
 
 impl Shape {

@@ -7,14 +7,13 @@ use crate::format::fault_tables::{CHAOS, CHOICE, DRIFT_MAX, FAULT};
 use crate::format::region_tables::{CLUSTER_LINK, REGION};
 use crate::format::security_tables::{CERTIFICATE, USER};
 use crate::format::shape::{KeySpec, Shape, TableSpec, optional, required};
-use crate::parser::aliases::FORMER_NAMES;
+use crate::migration::LAST_EDITION;
 use crate::parser::expect::CHECKS;
 use crate::parser::guide::GUIDE;
 use crate::parser::lesson::LESSON;
 use tribunal_model::config::{Owner, Variants};
 use tribunal_model::ids::{BrokerId, BrokerSet};
 use tribunal_model::internal::Rule;
-use tribunal_trace::internal::FIRST_REPLAYABLE;
 
 /// The maximum number of partitions in a topic.
 pub(crate) const PARTITIONS_MAX: i64 = 10_000;
@@ -23,8 +22,6 @@ pub(crate) const PARTITIONS_MAX: i64 = 10_000;
 const VOTERS_MAX: i64 = 7;
 pub(crate) const NAME: Shape = Shape::Text;
 const TIMES: Shape = Shape::Pair(&Shape::Time);
-/// The latest edition of the scenario format.
-pub(crate) const EDITION_MAX: i64 = 3;
 const COUNTS: &str = "The expected counts, such as { elections = \"<= 2\" }.";
 const CHECK_NAMES: Shape = Shape::List(&Shape::Keywords(CHECKS));
 const ALLOWANCES: Shape = Shape::List(&Shape::Keywords(&crate::Allowance::NAMES));
@@ -73,15 +70,15 @@ pub(crate) const SCENARIO: TableSpec = TableSpec {
         required("name", NAME, "The scenario's name, as passed to `tribunal run`."),
         optional(
             "edition",
-            Shape::Integer(1, EDITION_MAX),
-            "The edition of the file format. Use 3 for new files, because it follows Kafka most \
-             closely. Files of earlier editions keep their runs. Default: 1.",
+            Shape::Integer(1, LAST_EDITION),
+            "For a file of an earlier release only. With 1 or 2, the keys that the file omits have \
+             the defaults of that edition. 3 has no effect.",
         ),
         optional(
             "revision",
-            Shape::Integer(FIRST_REPLAYABLE as i64, u32::MAX as i64),
-            "The simulator revision whose rules the runs follow, so that later releases repeat \
-             them exactly. Default: the latest.",
+            Shape::Integer(1, u32::MAX as i64),
+            "The simulator revision that saved the file. The keys that the file omits have the \
+             defaults of that revision.",
         ),
         optional(
             "kind",
@@ -112,7 +109,12 @@ pub(crate) const SCENARIO: TableSpec = TableSpec {
             Shape::Keywords(&["fast", "kafka"]),
             "The set of default configuration values. The `fast` profile divides timeouts and \
              intervals by ten and uses tiny log segments. The `kafka` profile uses Kafka's \
-             defaults. Default: `kafka`, or `fast` before edition 3.",
+             defaults. Default: `kafka`.",
+        ),
+        optional(
+            "invalid-settings",
+            Shape::Keywords(&["reject", "warn"]),
+            "What happens if the settings are outside Kafka's bounds. Default: `reject`.",
         ),
         optional(
             "randomness",
@@ -120,8 +122,7 @@ pub(crate) const SCENARIO: TableSpec = TableSpec {
             "The source of random choices. With `seeded`, the outcomes are derived from the seed. \
              With `none`, every choice that is not fixed in [[choices]] has its default outcome, \
              which causes no fault. Default: `seeded`.",
-        )
-        .formerly("luck"),
+        ),
         optional(
             "heal-time",
             Shape::Time,
@@ -131,8 +132,7 @@ pub(crate) const SCENARIO: TableSpec = TableSpec {
         optional(
             "skip-idle",
             Shape::Bool,
-            "Whether to skip the periods in which the cluster is idle. Skipping needs edition 3. \
-             Default: true.",
+            "Whether to skip the periods in which the cluster is idle. Default: true.",
         ),
         required("cluster", Shape::Table(&CLUSTER), "The brokers and controllers."),
         optional("servers", Shape::Tables(&SERVER), "The settings for individual servers."),
@@ -200,11 +200,6 @@ pub(crate) const SCENARIO: TableSpec = TableSpec {
             Shape::Tables(&RULE),
             "Alternative versions of the scenario, each with different settings and its own \
              expected result.",
-        ),
-        optional(
-            "former-names",
-            Shape::Table(&FORMER_NAMES),
-            "The former names of clients and record keys.",
         ),
         optional(
             "lesson",
@@ -434,12 +429,13 @@ pub(crate) const TOPIC: TableSpec = TableSpec {
         optional(
             "partitions",
             Shape::Integer(1, PARTITIONS_MAX),
-            "The number of partitions. Default: 1.",
+            "The number of partitions. Default: the brokers' `num.partitions`, which is 1.",
         ),
         optional(
             "replication-factor",
             Shape::Integer(1, BrokerSet::MAX as i64),
-            "The number of replicas of each partition. Default: 1.",
+            "The number of replicas of each partition. Default: the brokers' \
+             `default.replication.factor`, which is 1.",
         ),
         optional(
             "assignment",

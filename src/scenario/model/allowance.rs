@@ -51,26 +51,25 @@ impl Allowance {
         "leaderless",
     ];
 
-    /// Returns the kind of problem with this name. The names of earlier releases are accepted too.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.name() == name || kind.former_name() == Some(name))
+        Self::ALL.into_iter().find(|kind| kind.name() == name)
+    }
+
+    /// Like [`Allowance::from_name`], for a name in a file that an earlier release has stored.
+    #[must_use]
+    pub fn from_stored_name(name: &str) -> Option<Self> {
+        match name {
+            "doubled" => Some(Self::Duplicates),
+            "again" => Some(Self::Reprocessed),
+            "disorder" => Some(Self::Reordered),
+            _ => Self::from_name(name),
+        }
     }
 
     #[must_use]
     pub fn name(self) -> &'static str {
         Self::NAMES.get(self as usize).expect("every kind of problem has a name")
-    }
-
-    /// Returns the name that earlier releases used, if it was different.
-    #[must_use]
-    pub fn former_name(self) -> Option<&'static str> {
-        match self {
-            Self::Duplicates => Some("doubled"),
-            Self::Reprocessed => Some("again"),
-            Self::Reordered => Some("disorder"),
-            _ => None,
-        }
     }
 
     /// Returns a one-sentence description of the problem.

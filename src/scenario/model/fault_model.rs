@@ -113,7 +113,7 @@ impl FaultModel {
     /// A jump goes forward or backward by slightly more than a timeout or a retention period in force,
     /// or by this limit. Without a limit, a broker's clock can therefore jump past `retention.ms` and
     /// delete records. A clock is either corrected later, or stays skewed and then counts toward the
-    /// overlap for the rest of the run. Timeouts follow the wall clock only from edition 3.
+    /// overlap for the rest of the run.
     /// After a jump that can affect retention, a run continues until the next retention check.
     pub fn clock_error_up_to(self, error: impl Into<Duration>) -> Self {
         Self { clock_error: Some(error.into()), ..self }

@@ -1,12 +1,12 @@
 //! Collects the settings from which the checks derive the obligations of each process.
 
-use crate::editions::rules;
+use crate::migration::recorded::Behavior;
 use crate::{DiskSpec, Scenario};
 use tribunal_checks::internal::{ConsumerSettings, ProcessSettings};
 use tribunal_kafka::client::application::CommitMode;
 use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::choice::Distribution;
-use tribunal_model::internal::Rule;
+use tribunal_model::config::Profile;
 use tribunal_model::time::Duration;
 
 pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
@@ -14,7 +14,7 @@ pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
     let consumers = scenario.consumers.iter().map(|it| &it.setup).filter(|it| it.share.is_none());
     // An external client appears as a consumer that has nothing to do. Its settings are unknown.
     let consumers = consumers.filter(|it| it.config.group_id.is_some() || !it.assign.is_empty());
-    let has_producer_timer = rules(scenario).follows(Rule::ProducerExpiryTimer);
+    let has_producer_timer = scenario.has_behavior(Behavior::ProducerExpiryTimer);
     let producer_check_interval = |server| {
         let config =
             super::releases::server_config(scenario, server).filter(|_| has_producer_timer)?;
@@ -26,9 +26,9 @@ pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
         producers: scenario.all_producers().map(|(process, it)| (process, it.clone())).collect(),
         consumers: consumers.map(|setup| (setup.process, consumer_settings(setup))).collect(),
         disk_latency: longest_latency(&scenario.disk),
-        checks_sessions_periodically: rules(scenario).follows(Rule::CheckSessionsPeriodically),
+        checks_sessions_periodically: scenario.profile == Profile::Kafka && scenario.has_behavior(Behavior::PeriodicSessionChecks),
         has_mixed_releases: !scenario.releases.servers.is_empty(),
-        flushes_markers: rules(scenario).follows(Rule::FlushAfterMarker),
+        flushes_markers: scenario.has_behavior(Behavior::FlushAfterMarker),
         producer_check_intervals: cluster.servers().filter_map(producer_check_interval).collect(),
     }
 }

@@ -2,7 +2,7 @@
 
 use super::guarantees::prevents_convergence;
 use super::tolerances::{consumer_recovery, default_heal_time, election, server_recovery};
-use crate::editions::rules;
+use crate::migration::recorded::Behavior;
 use crate::{ConsumerSpec, FaultAction, ProducerSpec, Scenario, Target};
 use tribunal_checks::internal::{
     ConsumerPlan, HARMLESS_DELAY_DIVISOR, ProducerPlan, RecoveryPlan, deadline_length,
@@ -12,7 +12,6 @@ use tribunal_kafka::internal::PATTERN_REFRESH_INTERVAL;
 use tribunal_model::config::GroupProtocol;
 use tribunal_model::context::{Command, ConsumerCommand};
 use tribunal_model::ids::ProcessId;
-use tribunal_model::internal::Rule;
 use tribunal_model::time::Duration;
 
 pub(super) fn plan(scenario: &Scenario) -> RecoveryPlan {
@@ -122,7 +121,7 @@ fn longest_wait(scenario: &Scenario) -> Duration {
         if setup.pattern.is_some()
             && config.group_protocol == GroupProtocol::Consumer
             && cluster.config.has_authorizer()
-            && rules(scenario).follows(Rule::PatternNeedsDescribe)
+            && scenario.has_behavior(Behavior::PatternNeedsDescribe)
         {
             waits.push(PATTERN_REFRESH_INTERVAL);
         }

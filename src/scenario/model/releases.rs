@@ -12,7 +12,7 @@ use tribunal_model::config::{
     BrokerConfig, ExtraBrokerConfig, Owner, Release, TopicConfig, TransactionRules, Variants,
 };
 use tribunal_model::ids::ProcessId;
-use tribunal_model::internal::{Rule, Rules, ServerConfig};
+use tribunal_model::internal::{Rules, ServerConfig};
 
 /// The variants that depend on `metadata.version`, `kraft.version` or
 /// `eligible.leader.replicas.version`.
@@ -67,16 +67,22 @@ pub(crate) fn is_too_new(release: Release, cluster: Release) -> bool {
     release.major >= 4 && cluster < Release { major: 3, minor: 3 }
 }
 
-/// Returns the additional configuration of a server, or `None` before edition 3.
+/// Returns the rules that the runs of a scenario follow.
+#[must_use]
+pub fn rules(scenario: &Scenario) -> Rules {
+    Rules::latest(3, scenario.profile).without(scenario.resolved().options.repaired)
+}
+
+/// Returns the additional configuration of a server.
 #[must_use]
 pub fn server_config(scenario: &Scenario, server: ProcessId) -> Option<&ServerConfig> {
     let mut configs = scenario.resolved().options.extra_configs.iter();
     let found = configs.find(|(scope, _)| scope.is_none_or(|scope| scope == server));
-    found.map(|(_, config)| config).filter(|_| scenario.edition >= 3)
+    found.map(|(_, config)| config)
 }
 
 impl Scenario {
-    /// Returns the additional configuration of a server, or `None` before edition 3.
+    /// Returns the additional configuration of a server.
     #[doc(hidden)]
     pub fn extra_config(&self, server: ProcessId) -> Option<&ExtraBrokerConfig> {
         server_config(self, server).map(|config| &config.extra)
@@ -112,7 +118,6 @@ impl Scenario {
 pub struct ReleaseInstaller {
     releases: MixedReleases,
     profile: tribunal_model::config::Profile,
-    rules: Rules,
     pub cluster_release: Release,
 }
 
@@ -121,7 +126,6 @@ impl ReleaseInstaller {
         Self {
             releases: scenario.releases.clone(),
             profile: scenario.profile,
-            rules: crate::editions::rules(scenario),
             cluster_release: scenario.cluster_release(),
         }
     }
@@ -137,15 +141,13 @@ impl ReleaseInstaller {
 
     /// Returns whether a server with `release` supports the cluster's `metadata.version`.
     pub fn can_start(&self, release: Release) -> bool {
-        release >= self.cluster_release
-            && !(self.rules.follows(Rule::MinimumMetadataVersion)
-                && is_too_new(release, self.cluster_release))
+        release >= self.cluster_release && !is_too_new(release, self.cluster_release)
     }
 
-    /// Applies the topic defaults in which `release` differs from the cluster's release.
+    /// Applies the topic defaults in which `release` differs from the cluster's release
+    /// (`KafkaConfig.extractLogConfigMap`).
     pub fn install_topic_defaults(&self, release: Release, defaults: &mut TopicConfig) {
-        if !self.rules.follows(Rule::ReleaseTopicDefaults)
-            || self.releases.explicit_keys.iter().any(|(_, key)| key == FUTURE_TIMESTAMP_LIMIT)
+        if self.releases.explicit_keys.iter().any(|(_, key)| key == FUTURE_TIMESTAMP_LIMIT)
         {
             return;
         }

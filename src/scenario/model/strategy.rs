@@ -1,10 +1,8 @@
 //! The options of `[chaos]` that help a search to find bugs sooner, and the part of them that each
 //! seed decides.
 
-use crate::editions::rules;
 use crate::model::types::Scenario;
 use crate::parser::vary::splitmix64;
-use tribunal_model::internal::Rule;
 use tribunal_model::time::{Duration, Instant};
 
 /// With `tail = "short"`, the seeds that are divisible by this number run the quiet period.
@@ -160,8 +158,7 @@ impl Scenario {
     /// service are not visible to the simulator.
     #[must_use]
     pub fn skips_idle_time(&self) -> bool {
-        rules(self).follows(Rule::SkipIdleTime)
-            && !self.resolved().options.simulates_idle_time
+        !self.resolved().options.simulates_idle_time
             && self.services.is_empty()
     }
 }

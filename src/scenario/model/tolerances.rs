@@ -4,7 +4,7 @@
 //! recovers. With the default timeouts, no sum exceeds the default `heal-time`.
 
 use crate::Scenario;
-use crate::editions::rules;
+use crate::migration::recorded::Behavior;
 use crate::model::data_loss;
 use crate::model::expectation::nearest_expectation;
 use crate::model::process_settings::process_settings;
@@ -15,7 +15,6 @@ use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::config::{BrokerConfig, Profile};
 use tribunal_model::event::Acks;
 use tribunal_model::ids::ProcessId;
-use tribunal_model::internal::Rule;
 use tribunal_model::time::Duration;
 
 pub(crate) fn default_heal_time(profile: Profile) -> Duration {
@@ -40,7 +39,7 @@ impl Scenario {
     pub fn tolerances(&self) -> Tolerances {
         let mut tolerances = Tolerances::default();
         tolerances.plan = super::recovery::plan(self);
-        tolerances.has_wall_clock_timers = rules(self).follows(Rule::WallClockTimeouts);
+        tolerances.has_wall_clock_timers = self.has_behavior(Behavior::WallClockTimeouts);
         tolerances.clients = super::client_plan::client_plan(self);
         tolerances.has_scripted_disk_loss = data_loss::servers_at_risk(self)
             .iter()
@@ -49,7 +48,7 @@ impl Scenario {
         tolerances.has_scripted_disk_loss |= self.strategy.overlap.is_some();
         tolerances.settings = Some(process_settings(self).into());
         for setup in self.consumers.iter().map(|consumer| &consumer.setup) {
-            if setup.config.client_rack.is_some() && rules(self).follows(Rule::RackAwareAssignment)
+            if setup.config.client_rack.is_some() && self.has_behavior(Behavior::RackAwareAssignment)
             {
                 tolerances.rack_refresh.insert(setup.process, setup.config.metadata_max_age);
             }

@@ -43,9 +43,6 @@ pub struct Scenario {
     pub seed: u64,
     /// The simulated duration of a run.
     pub duration: Duration,
-    /// The edition of the file format. From edition 2 onward, producers are idempotent by default,
-    /// as in Kafka.
-    pub edition: u32,
     /// The set of default configuration values.
     pub profile: Profile,
     /// Whether the simulator makes random choices or always uses harmless default values. Pinned

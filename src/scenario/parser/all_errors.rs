@@ -13,6 +13,7 @@ use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::shape::Shape;
 use crate::format::tables::SCENARIO;
+use crate::migration::{Writer, migrate};
 use crate::model::types::Scenario;
 use crate::parser::read::{Reader, read_root};
 use crate::parser::units;
@@ -78,6 +79,7 @@ impl Scenario {
             _ if text.is_empty() => Ok(()),
             Err(first) => check_syntax(source, first.line, &mut report),
             Ok(root) => {
+                let root = migrate(&root, Writer::Unknown).unwrap_or(root);
                 let value = Value::Table(root.clone());
                 let item =
                     KeyItem { source, key: "", value: &value, span: 0..0, is_list_element: false };

@@ -12,7 +12,6 @@ use crate::error::ParseResult;
 use crate::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::model::types::Scenario;
-use crate::parser::aliases::Aliases;
 use crate::parser::named_list::NamedList;
 use tribunal_model::config::Owner;
 use tribunal_model::ids::ProcessId;
@@ -51,7 +50,6 @@ pub(crate) struct ClientNames {
     pub all: Vec<(String, ProcessId)>,
     /// The process of each client name.
     pub by_name: NamedList<ProcessId>,
-    pub aliases: Aliases,
     /// The IDs of the `[[producers]]` tables that set `count`.
     pub counted_producers: BTreeSet<String>,
     pub producers: Vec<ProcessId>,
@@ -69,7 +67,7 @@ pub(crate) struct ClientNames {
 
 impl ClientNames {
     pub(crate) fn parse(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<Self> {
-        let mut clients = Self { aliases: Aliases::parse(root)?, ..Self::default() };
+        let mut clients = Self::default();
         let mut used: BTreeSet<String> = BTreeSet::new();
         // Reserve the explicit numbers first. Clients that do not set `number` are assigned the
         // unused numbers.
@@ -144,7 +142,7 @@ impl ClientNames {
     /// Collects the clients of a scenario that has already been parsed.
     pub(crate) fn from_scenario(scenario: &Scenario) -> Self {
         let resolved = scenario.resolved();
-        let mut clients = Self { aliases: resolved.aliases.clone(), ..Self::default() };
+        let mut clients = Self::default();
         for producer in &scenario.producers {
             let table = resolved.producer_table(&producer.setup.name);
             clients.add_producer(&producer.setup.name, producer.setup.process, table);

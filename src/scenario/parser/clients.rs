@@ -18,6 +18,7 @@ use crate::model::types::{Load, ProducerSpec};
 use crate::parser::applications::WRITES_PREFIX;
 use crate::parser::client_names::{TableMember, explicit_number, members_of};
 use crate::parser::releases::release;
+use crate::parser::kafka_rules::accepts_invalid_settings;
 use crate::parser::scope::NamesInScope;
 use crate::parser::units;
 use crate::resolved::Options;
@@ -45,7 +46,6 @@ pub(crate) struct ClientParser<'r, 'a> {
     pub profile: Profile,
     pub release: Option<Release>,
     pub mixed_releases: &'r MixedReleases,
-    pub edition: u32,
     pub variants: Variants,
     pub settings: &'r Settings<'a>,
     pub ignored_keys: &'r mut Vec<String>,
@@ -234,9 +234,6 @@ impl<'a> ClientParser<'_, 'a> {
         for (key, value) in self.defaults(Owner::Producer, client_release) {
             config.set(key, value).expect("a test verifies that every release default is valid");
         }
-        // Scenario files that use edition 1 of the format predate support for idempotent producers,
-        // so idempotence is disabled for them.
-        config.enable_idempotence &= self.edition > 1;
         let item = table.and_then(|table| table.get("config"));
         let configured = configure(
             Owner::Producer,
@@ -245,6 +242,14 @@ impl<'a> ClientParser<'_, 'a> {
             |key, value| config.set(key, value),
             |_, _| Ok(()),
         )?;
+        // A `--set` option that makes a producer transactional also overrides the file's
+        // `enable.idempotence`.
+        let is_overridden = |key: &str| {
+            configured.pairs.iter().skip(configured.file_entry_count).any(|pair| pair.key == key)
+        };
+        if is_overridden("transactional.id") && !is_overridden("enable.idempotence") {
+            config.enable_idempotence |= config.transactional_id.is_some();
+        }
         // Kafka raises a default delivery timeout that is too low, but rejects an explicitly
         // configured value that is too low (`KafkaProducer.configureDeliveryTimeout`).
         let is_set = configured.has("delivery.timeout.ms");
@@ -259,7 +264,7 @@ impl<'a> ClientParser<'_, 'a> {
         }
         // The Java client checks the requests in flight even if `acks` or `retries` then disables
         // idempotence.
-        if self.edition >= 3 && !is_lenient {
+        if !is_lenient && !accepts_invalid_settings(self.root) {
             ProducerConfig { acks: Acks::All, retries: 1, ..config.clone() }
                 .resolve_idempotence(configured.has("enable.idempotence"), false)
                 .map_err(|error| configured.reject(table, &error))?;

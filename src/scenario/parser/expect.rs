@@ -39,7 +39,7 @@ impl Scenario {
         if settings.is_empty() {
             return Some(&self.expect);
         }
-        self.find_rule(&self.resolved().aliases.settings(settings)).map(|rule| &rule.expect)
+        self.find_rule(settings).map(|rule| &rule.expect)
     }
 
     /// Returns the `[[rules]]` entry whose `set` table equals the scenario's current settings.

@@ -1,14 +1,12 @@
-//! Applies the configuration rules that depend on the edition or the release, after every value has
-//! been parsed on its own.
+//! Applies the configuration rules that depend on the release or on several keys, after every value
+//! has been parsed on its own.
 //!
-//! From edition 3, a scenario with the `kafka` profile is invalid if Kafka would reject its
-//! settings. Earlier editions get a warning instead (see `editions`). The `fast` profile is exempt,
+//! A scenario is invalid if Kafka would reject its settings. The `fast` profile is exempt,
 //! because its defaults are already outside Kafka's bounds.
 //!
 //! Tests: `tests/runs/parity/setting_validity.rs`.
 
 use crate::changes::settings::{AppliedConfig, KeyValue, Settings};
-use crate::editions::rules;
 use crate::error::{ParseResult, ScenarioError};
 use crate::format::client_tables::{CONSUMER, PRODUCER};
 use crate::format::document::ValidatedTable;
@@ -20,7 +18,7 @@ use tribunal_model::config::{
     BrokerConfig, ConfigError, ConsumerConfig, ExtraBrokerConfig, GroupProtocol, Owner, Profile,
     TopicConfig,
 };
-use tribunal_model::internal::{Rule, ServerConfig};
+use tribunal_model::internal::ServerConfig;
 use tribunal_model::time::Duration;
 
 const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
@@ -149,12 +147,8 @@ pub(super) fn apply<'a>(
         topic.config.iter().for_each(|(key, value)| _ = config.set(key, value));
         validity = validity.and_then(|()| check_compaction_lags(&stated, &config));
     }
-    if rules(scenario).follows(Rule::SchedulerFlushInterval) {
-        set_default_flush_interval(&cluster, scenario);
-    }
-    if rules(scenario).follows(Rule::AssignorClassNames) {
-        shorten_assignor_names(scenario);
-    }
+    set_default_flush_interval(&cluster, scenario);
+    shorten_assignor_names(scenario);
     let mut result = read_servers(root, &cluster, scope, scenario);
     if scenario.profile == Profile::Kafka {
         result = result
@@ -162,11 +156,24 @@ pub(super) fn apply<'a>(
             .and_then(|()| check_topic_defaults(&cluster, &scenario.cluster.topic_defaults));
         result = result.and_then(|()| check_clients(root, settings, scenario));
     }
-    if scenario.edition >= 3 {
+    if !accepts_invalid_settings(root) {
         return result;
     }
     scenario.resolved_mut().options.invalid_setting = result.err().map(|error| error.message);
     Ok(())
+}
+
+pub(super) fn accepts_invalid_settings(root: &ValidatedTable<'_>) -> bool {
+    root.get("invalid-settings").is_some_and(|item| item.raw_text() == "warn")
+}
+
+impl Scenario {
+    /// Returns the warning for a setting that Kafka rejects and that `invalid-settings` accepts.
+    #[must_use]
+    pub fn invalid_setting_warnings(&self) -> Vec<String> {
+        let reasons = self.resolved().options.invalid_setting.iter();
+        reasons.map(|reason| format!("Kafka rejects this setting: {reason}")).collect()
+    }
 }
 
 fn set_default_flush_interval(stated: &Stated<'_>, scenario: &mut Scenario) {
@@ -182,6 +189,7 @@ fn set_default_flush_interval(stated: &Stated<'_>, scenario: &mut Scenario) {
     }
 }
 
+/// Kafka also accepts an assignor's class name (`GroupCoordinatorConfig.consumerGroupAssignors`).
 fn shorten_assignor_names(scenario: &mut Scenario) {
     let cluster = &mut scenario.cluster;
     for config in
@@ -208,7 +216,7 @@ fn read_servers(
     let mut shared = ServerConfig::of(scenario.profile);
     shared.extra.has_kafka_timing = scenario.profile == Profile::Kafka;
     cluster.apply_extra_keys(&mut shared)?;
-    check_server(cluster, &scenario.cluster.config, &shared.extra, has_groups)?;
+    let mut validity = check_server(cluster, &scenario.cluster.config, &shared.extra, has_groups);
     let mut applied: Vec<String> =
         cluster.config.pairs.iter().map(|pair| pair.key.clone()).collect();
     applied.retain(|key| ServerConfig::has_key(key));
@@ -219,15 +227,13 @@ fn read_servers(
         stated.apply_extra_keys(&mut own)?;
         let config =
             scenario.cluster.spec_of(server).map_or(&scenario.cluster.config, |spec| &spec.config);
-        check_server(&stated, config, &own.extra, has_groups)?;
+        validity = validity.and_then(|()| check_server(&stated, config, &own.extra, has_groups));
         applied.extend(ServerConfig::keys().map(|key| format!("{}.{}", id.raw_text(), key.name)));
         scenario.resolved_mut().options.extra_configs.push((Some(server), own));
     }
     scenario.resolved_mut().options.extra_configs.push((None, shared));
-    if scenario.edition >= 3 {
-        scenario.no_effect.retain(|key| !applied.contains(key));
-    }
-    Ok(())
+    scenario.no_effect.retain(|key| !applied.contains(key));
+    validity
 }
 
 fn check_server(

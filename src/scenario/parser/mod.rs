@@ -3,7 +3,6 @@
 
 pub(super) mod action;
 pub(super) mod admin;
-pub(super) mod aliases;
 mod all_errors;
 pub(super) mod applications;
 pub(super) mod chaos;

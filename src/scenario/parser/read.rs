@@ -13,13 +13,13 @@ use crate::format::audit_tables::{AUDIT, DEFECT, GAP};
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::limits;
 use crate::format::passwords::hide_passwords;
-use crate::format::tables::{EDITION_MAX, SCENARIO};
+use crate::format::tables::SCENARIO;
+use crate::migration::{self, Writer};
 use crate::model::geography::Geography;
 use crate::model::releases::MixedReleases;
 use crate::model::tolerances::default_heal_time;
 use crate::model::types::{Expectation, Functions, Scenario, ScenarioKind};
 use crate::parser::admin::{admin, ignored_keys, max_partition_counts};
-use crate::parser::aliases::Aliases;
 use crate::parser::chaos::{ParsedChaos, chaos, complete_chaos};
 use crate::parser::client_names::{ADMIN_ID, ClientNames};
 use crate::parser::clients::ClientParser;
@@ -48,8 +48,6 @@ use tribunal_model::choice::Randomness;
 use tribunal_model::config::known::{HIDDEN, is_password};
 use tribunal_model::config::{Profile, Value};
 use tribunal_model::time::{Duration, Instant};
-use tribunal_trace::REVISION;
-use tribunal_trace::internal::FIRST_REPLAYABLE;
 
 /// The maximum size of a scenario in bytes. The limit is large enough for the scenario of a long
 /// `tribunal shell` session.
@@ -173,11 +171,12 @@ pub(crate) struct Reader<'a> {
     pub settings: &'a [(String, String)],
     pub context: RunContext,
     pub validation: Validation,
+    pub writer: Writer,
 }
 
 impl<'a> Reader<'a> {
     pub(crate) fn new(file: &'a str) -> Self {
-        Self { file, settings: &[], context: RunContext::default(), validation: Validation::Full }
+        Self { file, settings: &[], context: RunContext::default(), validation: Validation::Full, writer: Writer::Unknown }
     }
 
     pub(crate) fn read(self, document: &Arc<Document>) -> ParseResult<Scenario> {
@@ -190,6 +189,9 @@ impl<'a> Reader<'a> {
         if let Some(redacted) = hide_passwords(document.text(), document.root()) {
             return self.read(&Arc::new(Document::parse(&redacted, self.file)?));
         }
+        if let Some(current) = migration::migrate(document.root(), self.writer) {
+            return migration::read(self, document, current);
+        }
         let mut scenario = read_root(self, document.text(), document.root())?;
         scenario.resolved_mut().definition = Some(Definition::new(Arc::clone(document), &scenario));
         Ok(scenario)
@@ -197,15 +199,14 @@ impl<'a> Reader<'a> {
 }
 
 /// Reads the values of a scenario, whose locations refer to `text`.
-pub(super) fn read_root(reader: Reader<'_>, text: &str, table: &Table) -> ParseResult<Scenario> {
-    let Reader { file, settings, context, validation } = reader;
+pub(crate) fn read_root(reader: Reader<'_>, text: &str, table: &Table) -> ParseResult<Scenario> {
+    let Reader { file, settings, context, validation, .. } = reader;
     let source = SourceText::new(file, text);
     let redacted = |(key, value): &(String, String)| {
         (key.clone(), if is_password(key) { HIDDEN.to_owned() } else { value.clone() })
     };
     let settings: Vec<(String, String)> = settings.iter().map(redacted).collect();
     let root = ValidatedTable::open(source, table, 0..0, &SCENARIO)?;
-    let settings = Aliases::parse(&root)?.settings(&settings);
     let setting_texts: Vec<String> =
         settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
     let overrides: Vec<KeyValue<'_>> = settings
@@ -229,6 +230,8 @@ pub(super) fn read_root(reader: Reader<'_>, text: &str, table: &Table) -> ParseR
         audit.tables("not-understood", &GAP)?;
         audit.tables("cannot-work", &DEFECT)?;
     }
+    // Only the migration needs the values of these keys.
+    let _ = (root.get("edition"), root.get("revision"));
     root.assert_all_read();
     text.clone_into(&mut scenario.text);
     file.clone_into(&mut scenario.file);
@@ -298,36 +301,9 @@ fn has_transactions(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> bool 
     root.has_nested(enables) || settings.has(enables)
 }
 
-/// Parses the edition and the profile, whose default depends on the edition.
-fn edition_and_profile(root: &ValidatedTable<'_>) -> ParseResult<(u32, Profile)> {
-    let edition = root.get_or("edition", 1, |item| item.number(1, EDITION_MAX))?;
-    let default = if edition >= 3 { Profile::Kafka } else { Profile::Fast };
-    Ok((
-        edition,
-        root.get_or("profile", default, |item| {
-            Profile::parse(item.text()?).map_err(|reason| item.error(reason))
-        })?,
-    ))
-}
-
-fn declared_revision(root: &ValidatedTable<'_>) -> ParseResult<Option<u32>> {
-    root.get_or("revision", None, |item| {
-        let revision: u32 = item.number(FIRST_REPLAYABLE.into(), u32::MAX.into())?;
-        if revision > REVISION {
-            let message = format!(
-                "the scenario needs simulator revision {revision}, but this release has only the \
-                 rules up to revision {REVISION}"
-            );
-            return Err(item.error(message).help("upgrade Tribunal, or remove `revision`"));
-        }
-        Ok(Some(revision))
-    })
-}
-
-fn is_skipping_disabled(root: &ValidatedTable<'_>, edition: u32) -> ParseResult<bool> {
-    root.get_or("skip-idle", false, |item| match item.boolean()? {
-        true if edition < 3 => Err(item.error("skipping idle time needs `edition = 3`")),
-        skips => Ok(!skips),
+fn profile(root: &ValidatedTable<'_>) -> ParseResult<Profile> {
+    root.get_or("profile", Profile::Kafka, |item| {
+        Profile::parse(item.text()?).map_err(|reason| item.error(reason))
     })
 }
 
@@ -337,7 +313,7 @@ fn assemble(
     settings: &Settings<'_>,
     context: RunContext,
 ) -> ParseResult<Scenario> {
-    let (edition, profile) = edition_and_profile(root)?;
+    let profile = profile(root)?;
     let duration = duration(root)?;
     let end = Instant::ZERO.plus(duration);
     let (mut cluster, mut no_effect) = cluster(root, profile, settings)?;
@@ -384,7 +360,7 @@ fn assemble(
         tokens: scope.tokens.clone(),
         required: super::require::requirements(root)?,
         repaired: super::cluster::repairs(root, settings)?,
-        revision: declared_revision(root)?,
+        simulates_idle_time: !root.get_or("skip-idle", true, KeyItem::boolean)?,
         ..Options::default()
     };
     let mut client_parser = ClientParser {
@@ -393,7 +369,6 @@ fn assemble(
         release,
         mixed_releases: mixed,
         options: &mut options,
-        edition,
         variants,
         settings,
         ignored_keys: &mut no_effect,
@@ -407,7 +382,6 @@ fn assemble(
         chaos(root, &scope)?;
     let resolved = Resolved {
         options,
-        aliases: scope.clients.aliases.clone(),
         counted_producers: scope.clients.counted_producers.clone(),
         context,
         ..Resolved::default()
@@ -422,7 +396,6 @@ fn assemble(
         })?,
         seed: root.get_or("seed", DEFAULT_SEED, KeyItem::seed)?,
         duration,
-        edition,
         profile,
         luck: root.get_or("randomness", Randomness::Seeded, randomness)?,
         heal_time: root.get_or("heal-time", default_heal_time(profile), KeyItem::time)?,
@@ -463,7 +436,6 @@ fn assemble(
     scenario.pins = choices(root, &scope)?;
     super::kafka_rules::apply(root, settings, &scope, &mut scenario)?;
     complete_chaos(root, &mut scenario)?;
-    scenario.resolved_mut().options.simulates_idle_time = is_skipping_disabled(root, edition)?;
     // The guide is parsed last, so that errors affecting the run are reported first.
     with_guide(scenario, root, &scope, !settings.is_empty())
 }

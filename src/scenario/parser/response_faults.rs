@@ -287,13 +287,11 @@ pub(crate) fn response_fault(
     // The IDs, topics and groups of external clients are not known until the clients connect.
     if !scope.clients.allows_external() {
         if let Some(client) = spec.clients.first().cloned() {
-            let current = scope.clients.aliases.client(&client);
             match scope.clients_of_table(&client) {
                 Some(clients) => {
                     spec.clients = clients.iter().map(|client| scope.name_of(*client)).collect();
                 }
                 None if scope.clients.by_name.contains(&client) => {}
-                None if current != client => spec.clients = vec![current.to_owned()],
                 None => {
                     return Err(item
                         .error(format!("unknown client `{client}`"))

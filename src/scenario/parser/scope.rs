@@ -119,8 +119,7 @@ impl NamesInScope {
     pub(crate) fn process_named(&self, name: &str) -> Option<ProcessId> {
         // A client cannot have the name of a server (see `client_id`).
         let client = self.clients.by_name.get(name).copied();
-        let current = client.or_else(|| self.servers().find(|server| server.to_string() == name));
-        current.or_else(|| self.clients.by_name.get(self.clients.aliases.client(name)).copied())
+        client.or_else(|| self.servers().find(|server| server.to_string() == name))
     }
 
     pub(crate) fn name_of(&self, process: ProcessId) -> String {
@@ -163,7 +162,7 @@ impl NamesInScope {
     /// Returns the clients of the table with the given ID, if that table uses `count` to define
     /// several clients.
     pub(crate) fn clients_of_table(&self, id: &str) -> Option<&[ProcessId]> {
-        self.clients.tables.get(self.clients.aliases.client(id)).map(Vec::as_slice)
+        self.clients.tables.get(id).map(Vec::as_slice)
     }
 
     /// Returns a suggestion for an unknown process name.

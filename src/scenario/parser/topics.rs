@@ -56,14 +56,11 @@ fn topic(
     let GroupedSettings { direct: own, kafka_keys: kafkas, .. } =
         OVERRIDES.group(settings.for_owner(Owner::Topic, &name))?;
     let overlay = TableOverlay::new(&TOPIC, Some(table), "", &own)?;
-    let mut topic = NewTopic {
-        name,
-        partitions: overlay.get_or("partitions", 1, |item| item.number(1, PARTITIONS_MAX))?,
-        replication_factor: overlay
-            .get_or("replication-factor", 1, |item| replication_factor(item, cluster))?,
-        assignment: Vec::new(),
-        config: Vec::new(),
-    };
+    let mut topic = default_topic(name, cluster);
+    topic.partitions =
+        overlay.get_or("partitions", topic.partitions, |item| item.number(1, PARTITIONS_MAX))?;
+    topic.replication_factor =
+        overlay.get_or("replication-factor", topic.replication_factor, |item| replication_factor(item, cluster))?;
     if let Some(item) = table.get("assignment") {
         topic.assignment = assignment(&item, cluster)?;
         let count = u32::try_from(topic.assignment.len()).unwrap_or(u32::MAX);
@@ -87,8 +84,35 @@ fn topic(
             topic.replication_factor = replica_count;
         }
     }
+    check_default_size(&table.required("name"), &topic, cluster)?;
     topic.config = topic_config(&topic.name, table.get("config").as_ref(), kafkas, ignored_keys)?;
     Ok(topic)
+}
+
+/// Returns a topic with the brokers' default size, as `kafka-topics.sh --create` does (KIP-464).
+fn default_topic(name: String, cluster: &Cluster) -> NewTopic {
+    let replicas = cluster.config.default_replication_factor;
+    NewTopic {
+        name,
+        partitions: cluster.config.num_partitions,
+        replication_factor: u16::try_from(replicas).unwrap_or(u16::MAX),
+        assignment: Vec::new(),
+        config: Vec::new(),
+    }
+}
+
+/// Returns an error if a topic is too large. A stated size has already been checked, so the size
+/// comes from the brokers' defaults.
+fn check_default_size(item: &KeyItem<'_>, topic: &NewTopic, cluster: &Cluster) -> ParseResult<()> {
+    if topic.replication_factor > cluster.initial_brokers() {
+        let error = too_many_replicas(item, u64::from(topic.replication_factor), cluster);
+        return Err(error.help("lower `default.replication.factor`, or set `replication-factor`"));
+    }
+    if topic.assignment.is_empty() && i64::from(topic.partitions) > PARTITIONS_MAX {
+        let error = item.error(format!("a topic can have at most {PARTITIONS_MAX} partitions"));
+        return Err(error.help("lower `num.partitions`, or set `partitions`"));
+    }
+    Ok(())
 }
 
 /// Returns an error if `key` is set and contradicts `assignment`.
@@ -281,13 +305,7 @@ pub(crate) fn parse_create_topic<'t>(
     tokens: impl Iterator<Item = &'t str>,
     cluster: &Cluster,
 ) -> ParseResult<NewTopic> {
-    let mut topic = NewTopic {
-        name,
-        partitions: 1,
-        replication_factor: 1,
-        assignment: Vec::new(),
-        config: Vec::new(),
-    };
+    let mut topic = default_topic(name, cluster);
     let mut check = TopicConfig::of(Profile::Kafka);
     for token in tokens {
         let Some((key, value)) = token.split_once('=') else {
@@ -325,5 +343,6 @@ pub(crate) fn parse_create_topic<'t>(
             }
         }
     }
+    check_default_size(item, &topic, cluster)?;
     Ok(topic)
 }

@@ -25,7 +25,6 @@ use self::definition::Definition;
 use crate::fault::view::ParsedActions;
 use crate::model::security_model::TokenSpec;
 use crate::model::types::Scenario;
-use crate::parser::aliases::Aliases;
 use crate::parser::read::read_with;
 use tribunal_checks::internal::RequiredGuarantee;
 use tribunal_model::ids::ProcessId;
@@ -35,7 +34,6 @@ use tribunal_model::internal::ServerConfig;
 #[derive(Clone, Debug, Default)]
 pub struct Resolved {
     pub(crate) options: Options,
-    pub(crate) aliases: Aliases,
     pub(crate) actions: ParsedActions,
     /// The IDs of the `[[producers]]` tables that set `count`.
     pub(crate) counted_producers: BTreeSet<String>,
@@ -51,16 +49,14 @@ pub(crate) struct Options {
     pub consumers: BTreeMap<String, ConsumerOptions>,
     /// The additional configuration of individual servers, followed by that of all other servers.
     pub extra_configs: Vec<(Option<ProcessId>, ServerConfig)>,
-    /// The reason why Kafka would reject the settings of a scenario whose edition accepts them.
+    /// The reason why Kafka would reject the settings, if `invalid-settings` accepts them.
     pub invalid_setting: Option<String>,
     pub tokens: Vec<TokenSpec>,
     pub required: Vec<RequiredGuarantee>,
     /// The rules that a variant turns off.
     pub repaired: tribunal_model::internal::Rules,
-    /// Whether idle time is simulated although the edition would skip it (`skip-idle = false`).
+    /// Whether idle time is simulated (`skip-idle = false`).
     pub simulates_idle_time: bool,
-    /// The value of the key `revision`.
-    pub revision: Option<u32>,
 }
 
 /// The keys of a consumer that [`ConsumerSpec`](crate::ConsumerSpec) has no field for.
@@ -93,12 +89,6 @@ impl Resolved {
     #[must_use]
     pub fn required(&self) -> &[RequiredGuarantee] {
         &self.options.required
-    }
-
-    /// Returns the value of the key `revision`, which a saved run's own revision overrides.
-    #[must_use]
-    pub fn declared_revision(&self) -> Option<u32> {
-        self.options.revision
     }
 
     /// Returns the users who authenticate with tokens.

@@ -127,8 +127,27 @@ impl Table {
         self.iter().find(|(key, _)| *key.name == *name).map(|(_, value)| value)
     }
 
-    pub(super) fn get_mut(&mut self, name: &str) -> Option<&mut Literal> {
+    pub(crate) fn get_mut(&mut self, name: &str) -> Option<&mut Literal> {
         self.entries_mut().iter_mut().find(|(key, _)| *key.name == *name).map(|(_, value)| value)
+    }
+
+    /// Returns a nested table for editing.
+    pub(crate) fn table_mut(&mut self, name: &str) -> Option<&mut Self> {
+        if let Value::Table(table) = self.get_mut(name)?.edit() { Some(table) } else { None }
+    }
+
+    pub(crate) fn remove(&mut self, name: &str) {
+        self.entries_mut().retain(|(key, _)| *key.name != *name);
+    }
+
+    /// Renames a key, unless the table already has a key with the new name.
+    pub(crate) fn rename(&mut self, name: &str, new_name: &str) {
+        if self.contains_key(new_name) {
+            return;
+        }
+        for (key, _) in self.entries_mut().iter_mut().filter(|(key, _)| *key.name == *name) {
+            *key = Key { span: key.span.clone(), ..Key::new(new_name) };
+        }
     }
 
     /// Returns the tables of a list for editing.
@@ -207,6 +226,29 @@ impl Literal {
     fn edit(&mut self) -> &mut Value {
         self.spelling = Spelling::Default;
         &mut self.value
+    }
+
+    /// Replaces the value with a string, and keeps its location.
+    pub(crate) fn set_string(&mut self, text: &str) {
+        *self.edit() = Value::String(text.into());
+    }
+
+    /// Replaces each string at any depth for which `change` returns a new one.
+    pub(crate) fn change_strings(&mut self, change: &dyn Fn(&str) -> Option<String>) {
+        match &self.value {
+            Value::String(text) => {
+ if let Some(new) = change(text) { self.set_string(&new); } }
+            Value::Array(_) | Value::Table(_) => match self.edit() {
+                Value::Array(items) => {
+                    Arc::make_mut(items).iter_mut().for_each(|item| item.change_strings(change));
+                }
+                Value::Table(table) => {
+                    table.entries_mut().iter_mut().for_each(|(_, item)| item.change_strings(change));
+                }
+                _ => {}
+            },
+            _ => {}
+        }
     }
 
     pub(crate) fn new(value: Value) -> Self {

@@ -1,16 +1,6 @@
 //! The items that this crate shares with Tribunal's other crates. This module is not an API, and
 //! any release may change it.
 
-/// The first revision whose runs can be repeated. Up to this revision, some corrections replaced
-/// the former behavior instead of adding a rule.
-pub const FIRST_REPLAYABLE: u32 = 5;
-
-/// Like [`writer`](crate::revision::writer), for a run with the rules of `revision`.
-#[must_use]
-pub fn writer_at(revision: u32) -> String {
-    format!("{}{}{revision}", crate::PROGRAM, crate::revision::SEPARATOR)
-}
-
 mod command_line;
 mod ownership;
 pub mod run_options;

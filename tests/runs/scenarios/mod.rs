@@ -7,6 +7,7 @@ mod features;
 mod format;
 mod groups;
 mod guides;
+mod migration;
 mod museum;
 mod resolved;
 mod settings;

@@ -2,9 +2,9 @@
 
 use clap::Args;
 use serde_json::{Value, json};
-use tribunal_core::internal::{failure_named, is_replayable};
+use tribunal_core::internal::failure_named;
 use tribunal_core::scenario::Scenario;
-use tribunal_core::trace::REVISION;
+use tribunal_core::trace::{REVISION, revision};
 use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
 use tribunal_core::trace::internal::Verb;
 use tribunal_core::trace::internal::run_options::FINGERPRINT;
@@ -81,8 +81,8 @@ pub fn watch_command(file: &str, scenario: &Scenario, check: Option<&str>) -> (O
 #[derive(Clone, Debug)]
 pub struct ReplayNotice {
     seed: u64,
-    /// Whether the runs differ, or `None` if the original events are unknown.
-    differs: Option<bool>,
+    /// Whether the runs are known to differ. Otherwise, the original events are unknown.
+    differs: bool,
     is_other_scenario: bool,
     original_revision: Option<u32>,
     /// The check that the original run failed, and whether the replay fails it too.
@@ -107,9 +107,8 @@ impl ReplayNotice {
         };
         let failure = named_failure(expected).map(|name| (name, fails(name)));
         let differs = match (failure, expected.run.matches(digest)) {
-            (Some((_, false)), _) | (_, Some(false)) => Some(true),
-            (_, None) if is_other_scenario || !is_replayable(expected.revision) => None,
-            _ if is_other_scenario => Some(false),
+            (Some((_, false)), _) | (_, Some(false)) => true,
+            (_, None) if is_other_scenario || expected.revision != Some(REVISION) => false,
             _ => return None,
         };
         Some(Self {
@@ -124,16 +123,12 @@ impl ReplayNotice {
 
     /// Returns whether the replay is known to differ from the original run.
     pub fn differs(&self) -> bool {
-        self.differs == Some(true)
+        self.differs
     }
 
     /// Returns the result of the comparison as a clause.
     pub fn summary(&self) -> String {
-        let comparison = match self.differs {
-            Some(true) => "differs from",
-            Some(false) => "has the same sequence of events as",
-            None => "may differ from",
-        };
+        let comparison = if self.differs { "differs from" } else { "may differ from" };
         let failure = match self.failure {
             Some((name, false)) => format!(" and no longer fails {name}"),
             Some((name, true)) => format!(" and still fails {name}"),
@@ -147,14 +142,8 @@ impl ReplayNotice {
         if self.is_other_scenario {
             causes.push("The scenario, its options or the seed have changed.".to_owned());
         }
-        if !is_replayable(self.original_revision) {
-            let original = match self.original_revision {
-                Some(revision) => format!("Simulator revision {revision}"),
-                None => "An earlier simulator revision".to_owned(),
-            };
-            causes.push(format!(
-                "{original} produced the original run, and this is revision {REVISION}."
-            ));
+        if self.original_revision != Some(REVISION) {
+ causes.push(revision::describe_origin(self.original_revision));
         }
         if causes.is_empty() {
             return "The scenario and the simulator revision are the same, so the fingerprint is \
@@ -168,17 +157,15 @@ impl ReplayNotice {
         if self.differs() { "Changed run: " } else { "Note: " }
     }
 
-    fn search_lines(&self) -> Option<String> {
-        (self.differs != Some(false)).then(|| {
-            format!("  To search for the same failure:\n  {}", output::escape_line(&self.search))
-        })
+    fn search_lines(&self) -> String {
+        format!("  To search for the same failure:\n  {}", output::escape_line(&self.search))
     }
 
     pub fn print(&self) -> Result<(), Problem> {
         let printer = Printer::stdout();
         printer.row(Color::Warning, self.label(), &self.summary())?;
         printer.row(Color::Plain, "  ", &self.cause())?;
-        self.search_lines().map_or(Ok(()), |lines| output::line(&lines))?;
+        output::line(&self.search_lines())?;
         output::line("")
     }
 
@@ -188,14 +175,14 @@ impl ReplayNotice {
             self.label(),
             self.summary(),
             self.cause(),
-            self.search_lines().unwrap_or_default()
+            self.search_lines()
         ));
     }
 
     pub fn json(&self) -> Value {
         json!({
             "seed": self.seed,
-            "differs": self.differs,
+            "differs": self.differs.then_some(true),
             "scenario_changed": self.is_other_scenario,
             "original_revision": self.original_revision,
             "check": self.failure.map(|(name, _)| name),

@@ -26,7 +26,7 @@ pub fn run_json(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Value {
         "seed": outcome.seed,
         "random_settings": random_settings,
         "version": env!("CARGO_PKG_VERSION"),
-        "revision": tribunal_core::internal::run_revision(scenario),
+        "revision": tribunal_core::trace::REVISION,
         "events": outcome.summary.events,
         "turns": outcome.summary.turns,
         "simulated_us": outcome.summary.simulated.0,

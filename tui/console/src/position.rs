@@ -1,11 +1,9 @@
 //! Parses a position in a run, which users write as a step, a time or a record.
 
-use tribunal_core::event::{Event, Names};
+use tribunal_core::event::{Event, };
 use tribunal_core::ids::Step;
-use tribunal_core::scenario::renamed_record;
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::Trace;
-use tribunal_core::trace::record_history::{self, RecordError, RecordId};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RunPosition {
@@ -77,19 +75,6 @@ pub fn read_time(text: &str) -> Result<Instant, String> {
         Some(RunPosition::Time(time)) => Ok(time),
         _ => Err(format!("invalid time `{text}`: expected a time such as 1.284s")),
     }
-}
-
-/// Returns the records that match a reference such as `orders-0@1` or `key=Bob`, which may use a
-/// key's former name.
-pub fn find_records(
-    trace: &Trace,
-    names: &Names,
-    text: &str,
-) -> Result<Vec<RecordId>, RecordError> {
-    record_history::find(&trace.events, names, text).or_else(|error| {
-        let renamed = trace.run().and_then(|run| renamed_record(run, text)).ok_or(error)?;
-        record_history::find(&trace.events, names, &renamed)
-    })
 }
 
 #[cfg(test)]

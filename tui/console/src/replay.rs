@@ -4,27 +4,15 @@
 use std::path::Path;
 
 use tribunal_core::choice::Randomness;
-use tribunal_core::internal::{ReplayError, earlier_rules, fingerprint, scenario_for};
+use tribunal_core::internal::{fingerprint, scenario_for};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::trace::fingerprint::RunDigest;
 use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
 use tribunal_core::trial::{Outcome, Trial};
 
 use crate::fingerprint::{FingerprintOption, ReplayNotice, named_failure};
-use crate::output;
 use crate::problem::Problem;
 use crate::source::{self, RecordedRun, ScenarioOptions};
-
-const LATER_CORRECTIONS: &str = "`tribunal run --long` lists the later corrections that change it.";
-
-impl From<ReplayError> for Problem {
-    fn from(error: ReplayError) -> Self {
-        match error {
-            ReplayError::Scenario(error) => error.into(),
-            ReplayError::Revision(error) => Self::new(error.to_string()),
-        }
-    }
-}
 
 /// Returns the run that the options of a command select.
 #[must_use]
@@ -50,9 +38,6 @@ pub fn load(run: &RunReference) -> Result<(Scenario, u64), Problem> {
 fn prepare(run: &RunReference, named: Scenario) -> Result<(Scenario, u64), Problem> {
     let scenario = scenario_for(run, named)?;
     let seed = run.seed.unwrap_or(scenario.seed);
-    if let Some(note) = earlier_rules(&scenario) {
-        output::note(&format!("{note} {LATER_CORRECTIONS}"));
-    }
     Ok((scenario, seed))
 }
 

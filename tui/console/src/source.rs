@@ -8,7 +8,7 @@ use clap::{Args, ValueEnum};
 use tribunal_core::choice::Randomness;
 use tribunal_core::event::{ClientFact, Event, Fact, counted};
 use tribunal_core::ids::Step;
-use tribunal_core::internal::{is_replayable, scenario_for, trace_scenario};
+use tribunal_core::internal::{scenario_for, trace_scenario};
 use tribunal_core::live::RecordingExtent;
 use tribunal_core::live::replay::{Replay, SessionError, SessionFile, is_session_file};
 use tribunal_core::scenario::{self, Scenario, ScenarioFile, ScenarioKind};
@@ -16,7 +16,7 @@ use tribunal_core::sim::inputs::WorldInput;
 use tribunal_core::trace::internal::run_options::{CHOOSE, FAULT, RANDOMNESS, SEED, SET};
 use tribunal_core::trace::internal::{CommandLine, RunReference, Verb, parse_seed, parse_setting};
 use tribunal_core::trace::record_history::RecordId;
-use tribunal_core::trace::{Names, PROGRAM, Trace, TraceError, revision};
+use tribunal_core::trace::{Names, Trace, TraceError, record_history, revision};
 use tribunal_core::trial::explore::Shard;
 use tribunal_core::trial::{Outcome, Trial};
 
@@ -230,7 +230,7 @@ pub fn find_with_seed(name: &str) -> Result<(Scenario, Option<u64>), Problem> {
     if is_trace(path) {
         let trace = read_trace(path)?;
         reject_lab_trace(&trace)?;
-        return Ok((scenario_from_trace(&trace)?, trace.run().map(|run| run.seed)));
+        return Ok((scenario_from_trace(&trace)?.for_new_runs(), trace.run().map(|run| run.seed)));
     }
     Ok((find(name)?, None))
 }
@@ -315,17 +315,6 @@ pub fn read_recording(path: &Path) -> Result<(Trace, Option<Divergence>), Proble
     tribunal_core::internal::verify_attachments(&trace).map_err(|why| {
         Problem::new(TraceError::Damaged { path: path.display().to_string(), why }.to_string())
     })?;
-    if trace.version() != PROGRAM
-        || trace.revision().is_some_and(|recorded| !is_replayable(Some(recorded)))
-    {
-        output::note(&format!(
-            "{}: the trace was written by version {}, but this is version {}, so its scenario may \
-             now produce a different run",
-            path.display(),
-            revision::describe(&trace.written_by),
-            revision::describe_current()
-        ));
-    }
     Ok((trace, None))
 }
 
@@ -352,7 +341,15 @@ pub fn built_in(path: &Path) -> Option<&'static [u8]> {
 pub fn scenario_from_trace(trace: &Trace) -> Result<Scenario, Problem> {
     let run =
         trace.run().ok_or_else(|| Problem::new("the trace does not begin with RunStarted"))?;
-    Ok(trace_scenario(trace, run)?)
+    let scenario = trace_scenario(trace, run)?;
+    if scenario.is_changed_run() {
+        output::note(&format!(
+            "note: the trace has its recorded events, but its scenario now gives another run, so no \
+             fix is tested on it. {}",
+            revision::describe_origin(trace.revision())
+        ));
+    }
+    Ok(scenario)
 }
 
 /// Parses a hexadecimal or decimal seed.
@@ -403,7 +400,7 @@ fn fault(text: &str) -> Result<String, std::convert::Infallible> {
 
 /// Returns the records that match the argument of `--follow`.
 pub fn records(trace: &Trace, names: &Names, text: &str) -> Result<Vec<RecordId>, Problem> {
-    crate::position::find_records(trace, names, text)
+    record_history::find(&trace.events, names, text)
         .map_err(|error| Problem::new(format!("`--follow {text}`: {error}")))
 }
 

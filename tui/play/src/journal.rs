@@ -4,13 +4,13 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use tribunal_core::internal::{LaterCorrections, at_revision, later_corrections, run_revision};
 use tribunal_core::time::Instant;
+use tribunal_core::trace::REVISION;
 
 use crate::action::Action;
 use crate::challenge::CHALLENGES;
 use crate::display::Severity;
-use crate::playground::{Playground, Source};
+use crate::playground::Playground;
 use crate::session::Session;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,7 +23,7 @@ pub struct Journal {
     challenge: Option<usize>,
     /// Whether the session began with [`Playground::minimal`].
     is_minimal: bool,
-    /// The simulator revision whose rules the session follows. Earlier releases did not store it.
+    /// The simulator revision that stored the session. The oldest journals name none.
     pub(crate) revision: Option<u32>,
 }
 
@@ -37,9 +37,7 @@ impl Playground {
             solved: self.progress.solved.clone(),
             challenge: self.progress.current,
             is_minimal: self.is_minimal,
-            revision: self
-                .session()
-                .map(|session| run_revision(&session.plan_at(Instant::ZERO).scenario)),
+            revision: Some(REVISION),
         }
     }
 
@@ -49,7 +47,7 @@ impl Playground {
     /// # Errors
     ///
     /// Returns an error if an action is not possible, which happens if the journal is damaged or
-    /// belongs to another scenario. Also returns an error for a journal of a newer revision.
+    /// belongs to another scenario.
     pub fn restore(&mut self, journal: &Journal) -> Result<(), String> {
         if self.has_challenges
             && self.is_minimal != journal.is_minimal
@@ -63,7 +61,6 @@ impl Playground {
         if journal.actions.is_empty() {
             return Ok(());
         }
-        self.select_revision(journal.revision)?;
         for (at, action) in &journal.actions {
             self.move_to(Instant(at.saturating_sub(1)).max(self.cursor.now));
             let (actions, at) = self
@@ -77,29 +74,11 @@ impl Playground {
         let mut notice =
             "Your session has been restored, and it is paused. \"Start over\" is under More."
                 .to_owned();
-        if let Some(later) = self.later_corrections() {
-            notice += &format!(" {later}");
+        if journal.revision != Some(REVISION) {
+ notice += " Another release stored it, so the same actions may now have other results.";
         }
         self.pin(Severity::Plain, notice);
         Ok(())
     }
 
-    /// Makes a session without actions follow the rules of a revision, or the latest rules.
-    pub(crate) fn select_revision(&mut self, named: Option<u32>) -> Result<(), String> {
-        let Some(session) = self.session() else { return Ok(()) };
-        let mut plan = session.plan_at(Instant::ZERO).clone();
-        let scenario = at_revision(&plan.scenario, named).map_err(|error| error.to_string())?;
-        if run_revision(&scenario) != run_revision(&plan.scenario) {
-            plan.scenario = scenario.into();
-            plan.rebuild()?;
-            self.source = Source::Simulated(Box::new(Session::new(plan)));
-            self.restart_at(self.cursor.start_time);
-        }
-        Ok(())
-    }
-
-    pub(crate) fn later_corrections(&self) -> Option<LaterCorrections> {
-        let scenario = self.session()?.to_saved_scenario().ok()?;
-        later_corrections(&scenario, scenario.seed)
-    }
 }

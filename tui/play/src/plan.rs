@@ -11,7 +11,6 @@ use std::sync::Arc;
 use tribunal_core::config::{GroupProtocol, Value as _};
 use tribunal_core::event::Acks;
 use tribunal_core::ids::{BrokerSet, ProcessId};
-use tribunal_core::scenario::internal::with_rules_of;
 use tribunal_core::scenario::{Document, FaultAction, Literal, Load, Scenario, ScenarioError};
 use tribunal_core::time::{Duration, Instant};
 
@@ -182,7 +181,6 @@ impl Plan {
             });
         }
         Scenario::from_document(&values, self.seed, "playground.toml")
-            .map(|scenario| with_rules_of(scenario, &self.scenario))
             .map_err(|error| error_text(&error))
     }
 

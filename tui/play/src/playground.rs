@@ -368,10 +368,6 @@ impl Playground {
             Message::Replay => self.replay()?,
             Message::Reset => {
                 self.replace_actions(Vec::new())?;
-                // The built-in cluster has earlier rules only for the sake of a restored session.
-                if self.has_challenges {
-                    self.select_revision(None)?;
-                }
                 self.restart_at(self.cursor.start_time);
             }
             Message::Why => self.explain(!was_explaining),
@@ -586,11 +582,6 @@ impl Playground {
         let session =
             self.session().ok_or("No scenario can repeat what real applications have done.")?;
         let scenario = session.to_saved_scenario()?;
-        if self.later_corrections().is_some() {
-            let warning = "The file does not replay this session exactly, because the session \
-                           follows the rules of an earlier simulator revision.";
-            return Ok(SavedSession { text: scenario.text, warning: Some(warning) });
-        }
         // A scripted fault that targets a role or a region can also match a client that the user
         // added later. Only a replay finds that out, which takes too long to do without need.
         let is_exact = self.has_challenges || session.is_reproduced_by(&scenario);

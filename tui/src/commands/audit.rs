@@ -14,7 +14,7 @@ use tribunal_console::progress::ProgressBar;
 use tribunal_console::run::printer::Printer;
 use tribunal_console::run::report::RunReport;
 use tribunal_console::{output, source};
-use tribunal_core::internal::{ReplayError, at_revision, earlier_rules, fingerprint};
+use tribunal_core::internal::fingerprint;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
@@ -258,13 +258,7 @@ impl Audit {
     ) -> Result<ExitVerdict, Problem> {
         let seed = u64::from(self.seed.unwrap_or(0));
         let text = subject.scenario_text(&self.settings, failure, seed)?;
-        let revision = self.fingerprint.as_ref().and_then(|fingerprint| fingerprint.revision);
-        let scenario =
-            at_revision(&Scenario::read(&text, "audit")?, revision).map_err(ReplayError::from)?;
-        if let Some(note) = earlier_rules(&scenario) {
-            output::note(&note);
-        }
-        let run = source::record_scenario(scenario, seed);
+        let run = source::record_scenario(Scenario::read(&text, "audit")?, seed);
         let command = format!("{audit} --replay {} --seed {seed}", failure.name());
         let digest = RunDigest::from_events(&run.trace.events);
         if let Some(outcome) = &run.outcome {

@@ -18,7 +18,7 @@ use tribunal_console::search::results::{batch_json_with, failure_json_with};
 use tribunal_console::search::run::ReportOptions;
 use tribunal_core::Verdict;
 use tribunal_core::event::counted;
-use tribunal_core::internal::{add_cases, at_revision};
+use tribunal_core::internal::add_cases;
 
 /// Combine the files written by `explore --results` or `test --results` on one or more machines,
 /// and report each kind of failure and any missing shards or seeds.
@@ -49,7 +49,7 @@ impl Merge {
         }
         let (mut runs, mut notes) = (CombinedRuns::default(), Vec::new());
         let files = self.read_files(&mut runs, &mut notes)?;
-        let Some(ResultsInfo { head, revision, .. }) = files.first() else {
+        let Some(ResultsInfo { head, .. }) = files.first() else {
             return Err(Problem::new("none of the files contains results"));
         };
         let mut batch = runs.batch;
@@ -67,8 +67,7 @@ impl Merge {
         let verdict = if self.report.strict { verdict.strict() } else { verdict };
         // A run that has changed since the search would be diagnosed wrongly.
         let scenario = stored_scenario(head)
-            .filter(|_| changed.is_empty())
-            .and_then(|scenario| at_revision(&scenario, *revision).ok());
+            .filter(|_| changed.is_empty());
         let incident =
             scenario.as_ref().and_then(|scenario| SeedIncident::from_batch(scenario, &batch));
         if self.json {
@@ -77,7 +76,7 @@ impl Merge {
                 ("version", json!(head.version)),
                 (
                     "revision",
-                    json!(revision.filter(|_| files.iter().all(|file| file.revision.is_some()))),
+                    json!(head.revision.filter(|_| files.iter().all(|file| file.head.revision.is_some()))),
                 ),
                 (
                     "failures",
@@ -141,7 +140,7 @@ impl Merge {
                 ));
             }
             if let Some((revision, earlier)) =
-                file.revision.zip(files.iter().find_map(|earlier| earlier.revision))
+                file.head.revision.zip(files.iter().find_map(|earlier| earlier.head.revision))
                 && revision != earlier
             {
                 let message = format!(
@@ -166,8 +165,8 @@ impl Merge {
             }
             files.push(file);
         }
-        if files.iter().any(|file| file.revision.is_some())
-            && files.iter().any(|file| file.revision.is_none())
+        if files.iter().any(|file| file.head.revision.is_some())
+            && files.iter().any(|file| file.head.revision.is_none())
         {
             notes.push(
                 "some files have an unknown simulator revision, so their seeds may now produce \

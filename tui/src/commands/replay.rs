@@ -8,7 +8,6 @@ use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{output, source, verdict};
 use tribunal_core::Verdict;
-use tribunal_core::internal::{earlier_revision, session_corrections};
 use tribunal_core::live::replay;
 use tribunal_core::trace::line::line;
 use tribunal_core::trace::revision;
@@ -39,12 +38,9 @@ impl ReplaySession {
         if let Some(file) = &self.trace {
             trace.write(file).map_err(|error| Problem::new(error.to_string()))?;
         }
-        if difference.is_none() {
-            if let Some(later) = session_corrections(&session) {
-                output::note(&format!("note: {later}"));
-            }
-        } else if let Err(newer) = earlier_revision(revision::split(&session.written_by).1) {
-            output::note(&format!("note: {newer}"));
+        let (_, recorded_by) = revision::split(&session.written_by);
+        if difference.is_some() && recorded_by != Some(revision::REVISION) {
+            output::note(&format!("note: {}", revision::describe_origin(recorded_by)));
         }
         let (mut verdict, ..) = Verdict::from_trace(&source::scenario_from_trace(&trace)?, &trace);
         if let Some(step) = difference {

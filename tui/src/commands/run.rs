@@ -15,7 +15,7 @@ use tribunal_console::run::report::Events;
 use tribunal_console::source::ScenarioOptions;
 use tribunal_console::stopwatch::Stopwatch;
 use tribunal_console::{history, json, output, shutdown};
-use tribunal_core::internal::{fingerprint, later_corrections};
+use tribunal_core::internal::fingerprint;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::scenario::internal::following;
 use tribunal_core::sim::host::{HostKind, abandon_runs};
@@ -267,11 +267,6 @@ impl Run {
         };
         if self.quiet || self.long || self.steps || self.all {
             report.print_problems()?;
-        }
-        if (self.long || self.steps || self.all)
-            && let Some(corrections) = later_corrections(scenario, outcome.seed)
-        {
-            output::note(&corrections.to_string());
         }
         let budget = self.budget.map_or(Budget::Default(run_time), Budget::Events);
         match outcome.trace.as_ref().filter(|_| !self.quiet) {

@@ -295,7 +295,6 @@ mod tests {
     /// Kafka 3.6 does not limit `min.insync.replicas` to the replication factor.
     const ONE_BROKER: &str = r#"
         name = "one-broker"
-        edition = 3
         profile = "kafka"
         duration = "1min"
         cluster = { brokers = 1, kafka = "3.6", config = { "offsets.topic.replication.factor" = 1 } }

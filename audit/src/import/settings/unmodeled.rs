@@ -52,7 +52,7 @@ const BROKER_RULES: &[Rule] = &[
     (
         "controlled.shutdown.enable",
         Not("true"),
-        "This setting needs `edition = 3`. Without a controlled shutdown, a restart pauses \
+        "Without a controlled shutdown, a restart pauses \
          clients as a crash does.",
     ),
     (
@@ -98,7 +98,7 @@ const BROKER_RULES: &[Rule] = &[
     (
         "connections.max.idle.ms",
         Below(30_000),
-        "This setting needs `edition = 3`. A limit this low can disconnect clients.",
+        "A limit this low can disconnect clients.",
     ),
     ("max.connections", Below(50), CONNECTIONS),
     ("max.connections.per.ip", Below(10), CONNECTIONS),

@@ -35,9 +35,7 @@ impl SupervisedTest {
             Some(scenario) => scenario.document_with_settings()?,
             None => {
                 let mut document = Document::from_entry("name", "test")
-                    .with("edition", 3)
-                    .with("duration", "1h")
-                    .with("profile", "kafka");
+                    .with("duration", "1h");
                 document.set("cluster", Document::from_entry("brokers", 3));
                 document
             }

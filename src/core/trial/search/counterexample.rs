@@ -4,7 +4,6 @@ use std::ops::ControlFlow;
 
 use super::{Finding, SearchTotals};
 use crate::scenario::Scenario;
-use crate::scenario::internal::with_rules_of;
 use crate::trial::batch::Failure;
 use crate::trial::options::CheckSource;
 use crate::trial::shrink::Goal;
@@ -46,20 +45,8 @@ impl Trial<'_> {
     #[track_caller]
     pub(super) fn refutation(
         &self,
-        finding: (&String, &Finding),
-        runs: String,
-        passes: &dyn Fn(&Scenario) -> bool,
-    ) -> TestFailure {
-        self.refutation_with_rules(finding, runs, self.scenario, passes)
-    }
-
-    /// Like [`Trial::refutation`], for a run that followed the rules of `original`.
-    #[track_caller]
-    pub(super) fn refutation_with_rules(
-        &self,
         (check, finding): (&String, &Finding),
         runs: String,
-        original: &Scenario,
         passes: &dyn Fn(&Scenario) -> bool,
     ) -> TestFailure {
         let source = self.check_source();
@@ -70,7 +57,7 @@ impl Trial<'_> {
             ));
         };
         let scenario =
-            Scenario { functions: self.scenario.functions, ..with_rules_of(scenario, original) };
+            Scenario { functions: self.scenario.functions, ..scenario };
         let shrunk = self.search.shrinks.then(|| shrink(&scenario, check, source)).flatten();
         let custom = self.new_checks().names();
         let mut names = custom.into_iter().chain(crate::trial::replay::failure_names());
@@ -102,7 +89,6 @@ impl Trial<'_> {
             .as_ref()
             .and_then(|text| Scenario::read(text, "unsettled.toml").ok());
         let Some(scenario) = example else { return self.untested(reason) };
-        let scenario = with_rules_of(scenario, self.scenario);
         let trial = Trial::new(&scenario).at_end("search", |_| Err(&reason));
         let failure = Failure::new(scenario.seed, "search", &reason);
         report_failure(

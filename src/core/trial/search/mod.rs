@@ -76,11 +76,6 @@ pub enum SearchError {
     InvalidRegression(u64, String),
     #[error("an exhaustive search cannot fork a service; use `check_random`")]
     Services,
-    #[error(
-        "case {0} in {1} was saved by a newer simulator revision; upgrade Tribunal or delete the \
-         case's line"
-    )]
-    NewerRegression(u64, String),
 }
 
 /// What a search that passed has covered.

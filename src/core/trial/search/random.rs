@@ -7,17 +7,13 @@ use super::baseline::Baseline;
 use super::cases::{CaseFaults, CaseResults, RandomCases};
 use super::guarantee_cases::{CaseReport, attacks};
 use super::regressions::{Regressions, number_from_env};
-use super::{Finding, SearchError, SearchSummary, systematic};
+use super::{ SearchError, SearchSummary, systematic};
 use crate::event::counted;
-use crate::revisions::later::LaterCorrections;
-use crate::revisions::run_revision;
 use crate::scenario::{FaultModel, Scenario};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::trial::explore::{Plan, explore};
-use crate::trial::simulation::settled;
 use crate::trial::verdict::guarantees::{unattacked, with_workload};
 use crate::trial::{TestFailure, Trial};
-use tribunal_scenario::internal::revision;
 
 const DEFAULT_CASES: u64 = 200;
 /// The distance between the first cases of two values of `PROPTEST_RNG_SEED`.
@@ -144,11 +140,6 @@ impl Trial<'_> {
             return self.summarize(&cases, &plan, results);
         };
         let mut runs = plan.describe_failure(index);
-        if let Some(replayed) =
-            plan.saved_scenario(index).filter(|it| revision(it).is_some() && self.fails(it))
-        {
-            return Err(self.replayed_refutation(finding, runs, replayed, passes));
-        }
         // The cases for services all run with the seed of the scenario.
         let seed =
             plan.seed(index).filter(|_| self.services.is_none()).unwrap_or(self.scenario.seed);
@@ -275,31 +266,6 @@ impl Trial<'_> {
             self.run_cases(&RandomCases { baseline, model: model.clone() }, &plan).0.totals;
         let is_safe = totals.guarantees.weaknesses.is_empty() || self.is_limited(model, &plan);
         Ok(totals.failed == 0 && totals.gap("case").is_none() && is_safe)
-    }
-
-    fn fails(&self, scenario: &Scenario) -> bool {
-        settled::run(scenario, true, self.check_source()).violations().next().is_some()
-    }
-
-    /// Returns the error for a saved case that failed with the rules of an earlier revision.
-    #[track_caller]
-    fn replayed_refutation(
-        &self,
-        finding: (&String, &Finding),
-        mut runs: String,
-        replayed: &Scenario,
-        passes: &dyn Fn(&Scenario) -> bool,
-    ) -> TestFailure {
-        runs += &format!(" with the rules of simulator revision {}", run_revision(replayed));
-        if let Some(later) = LaterCorrections::find(replayed, |scenario| self.fails(scenario)) {
-            let names: Vec<_> = later.rules.iter().map(|rule| rule.name()).collect();
-            runs += &format!(
-                " (it passes with the correction {}, so you can delete its line in \
-                 proptest-regressions)",
-                names.join(" and ")
-            );
-        }
-        self.refutation_with_rules(finding, runs, replayed, passes)
     }
 
     fn run_case(&self, cases: &RandomCases, plan: &CasePlan, index: usize) -> CaseResults {

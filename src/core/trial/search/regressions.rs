@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::SearchError;
-use crate::revisions::{at_revision, run_revision};
+use crate::trace::REVISION;
 use crate::scenario::{Document, FaultModel, Scenario};
 use crate::trial::shrink::{AddedFault, Schedule};
 use crate::trial::simulation::setup::RunSetup;
@@ -60,11 +60,11 @@ impl Regressions {
             let mut fields = line.trim().splitn(4, ' ');
             let (seed, test) = (fields.next()?.parse().ok()?, fields.next()?);
             let suffix = fields.next().and_then(|it| it.strip_prefix(&self.subject));
-            // Earlier releases saved no revision.
-            let revision = suffix.and_then(|it| it.strip_prefix(REVISION_PREFIX)?.parse().ok());
-            let faults = fields.next().filter(|_| suffix == Some("") || revision.is_some());
+            // The revision is only information, and the oldest files have none.
+            let is_same_subject = |rest: &str| rest.is_empty() || rest.starts_with(REVISION_PREFIX);
+            let faults = fields.next().filter(|_| suffix.is_some_and(is_same_subject));
             let is_own = [self.test.as_str(), UNNAMED].contains(&test) || self.test == UNNAMED;
-            is_own.then(|| Case { seed, revision, faults: faults.map(str::to_owned) })
+            is_own.then(|| Case { seed, faults: faults.map(str::to_owned) })
         };
         std::fs::read_to_string(&self.file).unwrap_or_default().lines().filter_map(parse).collect()
     }
@@ -75,11 +75,9 @@ impl Regressions {
         let faults = keys.get("faults").and_then(toml::Value::as_array).into_iter().flatten();
         let faults =
             toml::Value::Array(faults.skip(base.faults.len()).cloned().collect()).to_string();
-        let revision = run_revision(base);
         if self
             .cases()
             .iter()
-            .filter(|case| case.revision.is_none_or(|saved| saved == revision))
             .any(|case| case.seed == seed && case.faults.as_ref() == Some(&faults))
         {
             return Ok(());
@@ -93,14 +91,14 @@ impl Regressions {
         // Tests run in parallel, so each line is appended in a single write.
         std::fs::File::options().create(true).append(true).open(&self.file)?.write_all(
             format!(
-                "{prefix}{seed} {} {}{REVISION_PREFIX}{revision} {faults}\n",
+                "{prefix}{seed} {} {}{REVISION_PREFIX}{REVISION} {faults}\n",
                 self.test, self.subject
             )
             .as_bytes(),
         )
     }
 
-    /// Returns the scenario with the saved faults and the rules of a case, if it has any faults.
+    /// Returns the scenario with the saved faults of a case, if it has any faults.
     pub fn scenario(&self, case: &Case, setup: &RunSetup) -> Result<Option<Scenario>, SearchError> {
         let build = |faults: &str| {
             let mut schedule =
@@ -118,17 +116,12 @@ impl Regressions {
             schedule.add_to(&setup.original)
         };
         let invalid = || SearchError::InvalidRegression(case.seed, self.file.display().to_string());
-        let newer = |_| SearchError::NewerRegression(case.seed, self.file.display().to_string());
-        let Some(faults) = &case.faults else { return Ok(None) };
-        let scenario = build(faults).ok_or_else(invalid)?;
-        at_revision(&scenario, case.revision).map(Some).map_err(newer)
+        case.faults.as_deref().map(|faults| build(faults).ok_or_else(invalid)).transpose()
     }
 }
 
 pub(super) struct Case {
     pub seed: u64,
-    /// The simulator revision in which the saved faults failed.
-    pub revision: Option<u32>,
     /// The saved faults, as a TOML array.
     pub faults: Option<String>,
 }

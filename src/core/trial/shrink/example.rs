@@ -11,7 +11,7 @@ use super::start::starts;
 use super::timing::Pace;
 use super::{Goal, ShrinkError, Size};
 use crate::check::{Harm, Status, check_info};
-use crate::scenario::internal::{self, resolve, set_expectation, with_rules_of};
+use crate::scenario::internal::{self, resolve, set_expectation};
 use crate::scenario::{Document, Expectation, Scenario};
 use crate::trial::Trial;
 use crate::trial::remedies::Remedy;
@@ -183,7 +183,7 @@ pub fn following_goal(scenario: &Scenario, goal: &Goal) -> Scenario {
 /// of `original` remain, and no other option of its command.
 fn standalone(keys: &Document, original: &Scenario) -> Option<Scenario> {
     let text = resolve(keys, original, &original.topics).ok()?.text;
-    let scenario = with_rules_of(Scenario::read(&text, "small.toml").ok()?, original);
+    let scenario = Scenario::read(&text, "small.toml").ok()?;
     Some(Scenario { functions: original.functions, ..scenario })
 }
 

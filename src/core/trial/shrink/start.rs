@@ -6,7 +6,7 @@ use super::edits::without_indexes;
 use super::scripted::with_scripted_faults;
 use crate::check::check_info;
 use crate::config::Variants;
-use crate::revisions::run_revision;
+use crate::trace::REVISION;
 use crate::scenario::internal::{
     self, resolve, resolved, seed_literal, set_expectation, with_setting,
 };
@@ -62,7 +62,7 @@ pub(super) fn starts<'a>(
     goal: Option<&Goal>,
 ) -> Option<impl Iterator<Item = Document> + 'a> {
     let mut keys = keys_for_seed(scenario, seed, &["services", "expect"])?;
-    keys.set("revision", run_revision(scenario));
+    keys.set("revision", REVISION);
     remove_empty_tables(&mut keys);
     // The default would follow a change of the duration.
     let duration = time_of(&keys, "duration")?;

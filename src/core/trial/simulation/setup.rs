@@ -2,10 +2,9 @@
 
 use crate::check::Harm;
 use crate::ids::ProcessId;
-use crate::scenario::internal::{Effect, Fault, resolved, rules, typed_faults};
+use crate::scenario::internal::{Effect, Fault, resolved,  typed_faults};
 use crate::scenario::{DURATION_MAX, FailureTimeouts, ProducerSpec, Scenario};
 use crate::time::{Duration, Instant};
-use tribunal_model::internal::Rule;
 
 /// The time by which the liveness checks can postpone their evaluation.
 const POSTPONEMENT: Duration = Duration::from_secs(4);
@@ -127,7 +126,7 @@ pub(super) fn clock_effects_end(scenario: &Scenario, fault: &Fault) -> Option<In
     let (size, config) = (Duration(by.us.unsigned_abs()), &scenario.cluster.config);
     let mut wait = Duration::ZERO;
     // The last move of the clock postpones the timers if it goes backward.
-    if (by.us < 0) == fault.lasts.is_none() && rules(scenario).follows(Rule::WallClockTimeouts) {
+    if (by.us < 0) == fault.lasts.is_none() {
         wait = size.min(scenario.failure_timeouts().longest());
     }
     if scenario.retention_periods().iter().any(|period| period.0 / 2 <= size.0) {

@@ -124,10 +124,10 @@ pub struct Verdict {
     pub allowed: Vec<FailureReason>,
     /// Facts that do not fail the run but may be errors, such as a setting that has no effect.
     pub warnings: Vec<String>,
-    /// The differences from Kafka that affect the scenario because of its edition.
+    /// The settings that Kafka rejects, and that the scenario accepts with `invalid-settings`.
     /// [`Verdict::strict`] accepts these warnings.
     #[doc(hidden)]
-    pub edition_warnings: Vec<String>,
+    pub invalid_settings: Vec<String>,
     /// The parts of the test that the run did not exercise or that cannot be evaluated.
     pub not_tested: Vec<String>,
     /// The signs that the run tested less than intended, such as a consumer that stopped early. If
@@ -225,10 +225,10 @@ impl Verdict {
         (is_met || self.status() == VerdictStatus::Failed).then_some(is_met)
     }
 
-    /// Returns the warnings to display, which include those about the scenario's edition.
+    /// Returns the warnings to display, which include those about invalid settings.
     #[doc(hidden)]
     pub fn all_warnings(&self) -> impl Iterator<Item = &String> {
-        self.warnings.iter().chain(&self.edition_warnings)
+        self.warnings.iter().chain(&self.invalid_settings)
     }
 
     /// Adds a failure that only the front end can observe, such as an application that exited with
@@ -254,7 +254,7 @@ impl fmt::Display for Verdict {
         // A problem is labeled with the name that allows it, because some checks keep a former name
         // for programs.
         let label = |failure: &FailureReason| {
-            Allowance::from_name(failure.check).map_or(failure.check, Allowance::name)
+            Allowance::from_stored_name(failure.check).map_or(failure.check, Allowance::name)
         };
         let failures = self.failures.iter().map(|failure| (label(failure), &failure.detail));
         let warnings = self.all_warnings().map(|text| ("warning", text));

@@ -232,7 +232,7 @@ impl FailureReason {
             (
                 check,
                 FailureKind::Violation(_) | FailureKind::SkippedRecords | FailureKind::NoLeader,
-            ) => Allowance::from_name(check),
+            ) => Allowance::from_stored_name(check),
             _ => None,
         }
     }

@@ -310,7 +310,7 @@ impl Verdict {
         for check in checks.iter().filter(|check| check.decides && check.status == Status::AtRisk) {
             self.warnings.push(format!("data is at risk at the end of the run: {}", check.detail));
         }
-        self.edition_warnings = scenario.edition_warnings();
+        self.invalid_settings = scenario.invalid_setting_warnings();
         self.warnings.extend(self.harmful_bugs().iter().map(ToString::to_string));
         self.warnings.extend(scenario.notes.iter().cloned());
         self.warnings.extend(

@@ -90,7 +90,7 @@ impl Field for ExpectedRecords {
     fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
         let (counts, pairs) = Field::take(input)?;
         let names = Vec::<String>::take(input)?;
-        let allowed = names.iter().filter_map(|name| Allowance::from_name(name)).collect();
+        let allowed = names.iter().filter_map(|name| Allowance::from_stored_name(name)).collect();
         Ok(Self { counts, pairs, allowed, differences: Vec::new() })
     }
 }

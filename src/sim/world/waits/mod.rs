@@ -131,7 +131,8 @@ impl<'a> WaitRecorder<'a> {
             if original.step != event.step {
                 return;
             }
-            if original.at == event.at && original.fact == event.fact {
+            // The first event contains the scenario's text, which a migration can change.
+            if event.step.0 == 0 || (original.at == event.at && original.fact == event.fact) {
                 self.expected = rest;
                 self.end = event.at;
             } else {

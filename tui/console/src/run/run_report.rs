@@ -1,14 +1,13 @@
 //! The text that `tribunal run` prints: what happened, the cause, the fix and the result.
 
 use tribunal_core::check::{CheckResult, Status, check_info};
-use tribunal_core::config::Profile;
 use tribunal_core::event::counted;
 use tribunal_core::ids::Step;
 use tribunal_core::internal::{
     Guarantee, deciding_check, failure_to_shrink, fingerprint, run_digest,
 };
 use tribunal_core::scenario::internal::nearest_expectation;
-use tribunal_core::scenario::{MUSEUM, Omissions, Scenario, ScenarioKind, embedded};
+use tribunal_core::scenario::{ Omissions, Scenario, ScenarioKind, };
 use tribunal_core::trace::fold::{self, CollapsedEvents, Part};
 use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
 use tribunal_core::trace::narration::line::line;
@@ -84,9 +83,6 @@ impl Report<'_> {
             outcome.seed,
             cluster(scenario, outcome)
         );
-        if let Some(notice) = edition_notice(scenario) {
-            page.row(Rank::Required, Color::Warning, "", &notice);
-        }
         page.row(Rank::Required, Color::Plain, "", &heading);
         if deciding.is_none() && !scenario.story.is_empty() {
             page.row(Rank::Background, Color::Faint, "", &scenario.story.replace('\n', " "));
@@ -254,7 +250,6 @@ impl Report<'_> {
     /// Prints the scenario's name, description and setup.
     fn print_heading(&self) -> Result<(), Problem> {
         let scenario = self.scenario;
-        edition_notice(scenario).iter().try_for_each(|it| self.printer.text(Color::Warning, it))?;
         let colon = if scenario.story.is_empty() { "" } else { ":" };
         let heading = format!("{}{colon} {}", title(scenario), scenario.story).replace('\n', " ");
         self.printer.text(Color::Plain, &heading)?;
@@ -434,20 +429,6 @@ fn describe_setup(scenario: &Scenario, outcome: &Outcome) -> String {
     }
 
     lines.join("\n")
-}
-
-/// Returns the first line of the report on a user's file that has no `edition`.
-pub(crate) fn edition_notice(scenario: &Scenario) -> Option<String> {
-    let is_built_in =
-        embedded(&scenario.name).is_some() || MUSEUM.iter().any(|it| it.0 == scenario.name);
-    if scenario.edition > 1 || is_built_in || scenario.document()?.has("edition") {
-        return None;
-    }
-    let timeouts = if scenario.profile == Profile::Fast { "timeouts are shorter and " } else { "" };
-    Some(format!(
-        "This is not today's Kafka: {timeouts}idempotence is off by default. Start the file with \
-         `edition = 3`."
-    ))
 }
 
 /// Returns the results of a `measure` scenario: its counters, and how long the partitions of each

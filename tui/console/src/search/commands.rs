@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use tribunal_core::Trial;
-use tribunal_core::internal::{at_revision, failure_named, run_revision};
+use tribunal_core::internal::failure_named;
 use tribunal_core::scenario::internal::with_added_faults;
 use tribunal_core::scenario::{Scenario, run_text};
 use tribunal_core::trace::REVISION;
@@ -41,8 +41,6 @@ pub(super) fn reported_seeds(batch: &Batch) -> impl Iterator<Item = u64> {
 pub struct ReplayCommands {
     /// The scenario and the options that all runs share.
     search: RunReference,
-    /// The revision whose rules new runs follow.
-    revision: u32,
     scenario: Option<ScenarioDigest>,
     runs: RunIdentities,
     pub(super) host_comparison: HostComparison,
@@ -50,25 +48,17 @@ pub struct ReplayCommands {
 
 impl ReplayCommands {
     /// Returns the commands for `runs`.
-    #[allow(clippy::needless_pass_by_value, reason = "the signature has been released")]
-    pub fn new(
-        rerun: RerunCommand,
-        scenario: &Scenario,
-        runs: RunIdentities,
-        _batch: &Batch,
-    ) -> Self {
+    pub fn new(rerun: &RerunCommand, scenario: &Scenario, runs: RunIdentities) -> Self {
         Self {
             scenario: Some(scenario_digest(scenario)),
-            revision: run_revision(scenario),
             runs,
-            ..Self::without_fingerprints(&rerun)
+            ..Self::without_fingerprints(rerun)
         }
     }
 
     pub fn without_fingerprints(rerun: &RerunCommand) -> Self {
         Self {
             search: rerun.decode(),
-            revision: REVISION,
             scenario: None,
             runs: RunIdentities::new(),
             host_comparison: HostComparison::default(),
@@ -84,7 +74,7 @@ impl ReplayCommands {
             batch.done.first() == Some(&seed) || reported_seeds(batch).any(|other| other == seed)
         };
         if last.failed > 0 || totals.is_none_or(is_named) {
-            self.runs.insert(seed, (Some(self.revision), RunIdentity::Digest(digest.value())));
+            self.runs.insert(seed, (Some(REVISION), RunIdentity::Digest(digest.value())));
         }
     }
 
@@ -116,7 +106,7 @@ impl ReplayCommands {
             batch.kinds().iter().map(|kind| (kind.shortest.seed, kind.shortest.check)).collect();
         for (seed, check) in examples {
             let run = self.reference(seed, Some(check));
-            if run.fingerprint.as_ref().is_none_or(|it| it.revision == Some(self.revision)) {
+            if run.fingerprint.as_ref().is_none_or(|it| it.revision == Some(REVISION)) {
                 continue;
             }
             let (outcome, digest) = replays
@@ -172,12 +162,7 @@ impl ReplayCommands {
                 )),
             },
         }
-        let revision = runs.values().find_map(|(revision, _)| *revision);
-        match at_revision(&scenario, revision) {
-            Ok(recorded) => scenario = recorded,
-            Err(newer) => notes.push(newer.to_string()),
-        }
-        let commands = Self::new(rerun, &scenario, runs, batch);
+        let commands = Self::new(&rerun, &scenario, runs);
         let changed = commands.changed_runs(&scenario, batch);
         (commands, changed)
     }
@@ -185,7 +170,7 @@ impl ReplayCommands {
 
 /// Saves the scenario of a results file in the current directory, and returns the command that runs
 /// the copy.
-pub(super) fn save_stored(scenario: &Scenario) -> std::io::Result<RerunCommand> {
+fn save_stored(scenario: &Scenario) -> std::io::Result<RerunCommand> {
     // The name comes from a file, so it must not be able to select a directory.
     let name = format!(
         "{}-saved",
@@ -203,7 +188,7 @@ pub(super) fn save_stored(scenario: &Scenario) -> std::io::Result<RerunCommand> 
 pub fn stored_scenario(header: &ResultsHeader) -> Option<Scenario> {
     let search = header.reference();
     let scenario =
-        Scenario::read(&header.text, &header.explore).ok()?.with_settings(&search.settings).ok()?;
+        Scenario::read_stored_with(&header.text, &header.explore, header.revision, &search.settings).ok()?;
     // The stored text already contains the added faults.
     Some(if search.faults.is_empty() { scenario } else { with_added_faults(&scenario) })
 }

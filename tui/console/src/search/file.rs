@@ -4,16 +4,15 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use serde::{Deserialize, Serialize};
 use tribunal_core::trace::REVISION;
 use tribunal_core::trace::fingerprint::RunDigest;
+use tribunal_core::trace::revision::describe_origin;
 use tribunal_core::trial::batch::Batch;
 
 use super::combined::{CombinedRuns, can_add};
 use super::commands::RunIdentities;
 use super::journal::{Journal, JournalReader};
 use super::results::{ResultsHeader, format_line_with, read_line_with_digests};
-use crate::output;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
 
@@ -21,19 +20,9 @@ use crate::stopwatch::Stopwatch;
 /// of runs.
 const INTERVAL_US: u64 = 1_000_000;
 
-/// The first line of a results file.
-#[derive(Serialize, Deserialize)]
-struct FirstLine {
-    #[serde(flatten)]
-    header: ResultsHeader,
-    revision: Option<u32>,
-}
-
 /// The file to which a search appends its results.
 pub struct ResultsFile {
     journal: Journal,
-    /// The simulator revision whose rules the new runs follow.
-    revision: u32,
     /// The results that the file already contained when it was opened.
     previous: Batch,
     previous_identities: RunIdentities,
@@ -48,20 +37,11 @@ impl ResultsFile {
     /// Resuming matters because a machine can be preempted at any time. The file stays locked until
     /// the process exits, so that a second search cannot write to it.
     pub fn open(path: &Path, header: &ResultsHeader) -> Result<Self, Problem> {
-        Self::open_at(path, header, REVISION)
-    }
-
-    /// Like [`ResultsFile::open`], for a search that follows the rules of `revision`.
-    pub(super) fn open_at(
-        path: &Path,
-        header: &ResultsHeader,
-        revision: u32,
-    ) -> Result<Self, Problem> {
         let name = path.display();
-        let first = FirstLine { header: header.clone(), revision: Some(revision) };
         let mut previous = CombinedRuns::default();
-        let journal = Journal::open(path, &first, |reader| {
+        let journal = Journal::open(path, header, |reader| {
             let info = read_from(reader, &mut previous)?;
+            check_revision(path, info.head.revision)?;
             if !info.head.is_same_search(header) || info.head.shard != header.shard {
                 let help = "that file is unchanged; give this search another file";
                 return Err(Problem::with_help(
@@ -73,11 +53,10 @@ impl ResultsFile {
             if !can_add(&previous.batch, &previous.batch) {
                 return Err(Problem::new(format!("{name} is damaged: its counts are too large")));
             }
-            check_revision(path, info.revision, revision)
+            Ok(())
         })?;
         Ok(Self {
             journal,
-            revision,
             previous: previous.batch,
             previous_identities: previous.identities,
             pending: Batch::default(),
@@ -121,43 +100,24 @@ impl ResultsFile {
             return Ok(());
         }
         let line =
-            format_line_with(&pending, &std::mem::take(&mut self.pending_digests), self.revision);
+            format_line_with(&pending, &std::mem::take(&mut self.pending_digests));
         self.journal.append_json(&line)
     }
 }
 
-/// Returns an error if the search does not follow the revision that began it, because its seeds
-/// then stand for different runs.
-fn check_revision(path: &Path, revision: Option<u32>, followed: u32) -> Result<(), Problem> {
-    let name = path.display();
-    match revision {
-        Some(revision) if revision == followed => {}
-        Some(other) => {
-            let message = format!(
-                "{name} contains results of simulator revision {other}, but this is revision \
-                 {REVISION}"
-            );
-            return Err(Problem::with_help(
-                message,
-                "choose a different file, or resume with the program that began the search",
-            ));
-        }
-        None => {
-            output::note(&format!(
-                "note: {name} has an unknown simulator revision, so its seeds may now produce \
-                 different runs"
-            ));
-        }
+/// Returns an error if another revision began a search, because its seeds stand for other runs.
+pub(super) fn check_revision(path: &Path, revision: Option<u32>) -> Result<(), Problem> {
+    if revision == Some(REVISION) {
+        return Ok(());
     }
-    Ok(())
+    let message = format!("cannot resume the search in {}. {}", path.display(), describe_origin(revision));
+    Err(Problem::with_help(message, "`tribunal merge` shows its results; give this search another file"))
 }
 
 /// The properties of a results file, apart from its runs.
 #[non_exhaustive]
 pub struct ResultsInfo {
     pub head: ResultsHeader,
-    /// The simulator revision that began the search, or `None` if the file predates revisions.
-    pub revision: Option<u32>,
     pub has_runs: bool,
     /// The length of the last line if the search was stopped while writing that line, and zero
     /// otherwise.
@@ -169,6 +129,7 @@ impl ResultsInfo {
     pub(super) fn for_plan(seeds: [u64; 2], shard: [u64; 2], has_runs: bool) -> Self {
         let [explore, version, scenario, arguments, text] = Default::default();
         let head = ResultsHeader {
+revision: None,
             explore,
             version,
             scenario,
@@ -177,7 +138,7 @@ impl ResultsInfo {
             seeds: Some(seeds),
             shard,
         };
-        Self { head, revision: None, has_runs, incomplete_bytes: 0 }
+        Self { head, has_runs, incomplete_bytes: 0 }
     }
 }
 
@@ -190,7 +151,7 @@ fn read_from(
     reader: &mut JournalReader<'_>,
     runs: &mut CombinedRuns,
 ) -> Result<ResultsInfo, Problem> {
-    let Some(FirstLine { header, revision }) = reader.header()? else {
+    let Some(header) = reader.header::<ResultsHeader>()? else {
         let message = format!("{} is not a results file", reader.path().display());
         let help = "create a results file with `tribunal explore SCENARIO --results FILE`";
         return Err(Problem::with_help(message, help));
@@ -202,13 +163,12 @@ fn read_from(
     let parse = |line: &[u8]| read_line_with_digests(String::from_utf8_lossy(line).trim());
     let mut has_runs = false;
     while let Some((batch, digests)) = reader.next_entry(parse)? {
-        runs.identify(&batch, &digests, revision);
+        runs.identify(&batch, &digests, header.revision);
         has_runs |= batch.seeds > 0;
         runs.add(batch).map_err(|reason| reader.damaged(reason))?;
     }
     Ok(ResultsInfo {
         head: header,
-        revision,
         has_runs,
         incomplete_bytes: reader.incomplete_bytes(),
     })

@@ -26,5 +26,4 @@ pub(crate) mod repairs;
 pub mod report;
 pub mod rerun;
 pub mod results;
-mod revision;
 pub mod run;

@@ -46,6 +46,8 @@ pub struct ResultsHeader {
     pub seeds: Option<[u64; 2]>,
     /// The zero-based shard index and the total number of shards.
     pub shard: [u64; 2],
+    /// The simulator revision that began the search, or `None` if the file predates revisions.
+    pub revision: Option<u32>,
 }
 
 impl ResultsHeader {
@@ -64,7 +66,7 @@ impl ResultsHeader {
     /// the two files may differ.
     pub fn is_same_search(&self, other: &Self) -> bool {
         let arguments = |header: &Self| header.reference().options();
-        let read = |header: &Self| Scenario::read(&header.text, &header.explore).ok();
+        let read = |header: &Self| Scenario::read_stored(&header.text, &header.explore, header.revision).ok();
         let is_same_scenario =
             || read(self).zip(read(other)).is_some_and(|(this, other)| this.behaves_like(&other));
         (&self.explore, &self.version, arguments(self))
@@ -171,7 +173,7 @@ pub fn batch_json_with<const N: usize>(
 
 /// Serializes the results of a batch of runs as one line of a results file.
 pub fn format_line(batch: &Batch) -> String {
-    format_line_with(batch, &BTreeMap::new(), REVISION)
+    format_line_with(batch, &BTreeMap::new())
 }
 
 /// Like [`format_line`], but also stores the digests of the runs that a report can name. `digests`
@@ -179,7 +181,6 @@ pub fn format_line(batch: &Batch) -> String {
 pub(super) fn format_line_with(
     batch: &Batch,
     digests: &BTreeMap<u64, u64>,
-    revision: u32,
 ) -> String {
     let reported: BTreeMap<_, _> =
         reported_seeds(batch).filter_map(|seed| digests.get_key_value(&seed)).collect();
@@ -208,7 +209,7 @@ pub(super) fn format_line_with(
     let mut line = json!({
         "seeds": batch.done,
         "digests": reported.into_iter()
-            .map(|(seed, digest)| json!([seed, revision, digest]))
+            .map(|(seed, digest)| json!([seed, REVISION, digest]))
             .collect::<Vec<_>>(),
         "failures": failures.collect::<Vec<_>>(),
         "failure_kinds": failure_kinds.collect::<Vec<_>>(),
@@ -280,8 +281,7 @@ impl StoredKind {
     }
 }
 
-/// The seed, the simulator revision and the digest of a run. A file without a revision can be
-/// resumed by any revision.
+/// The seed, the simulator revision and the digest of a run.
 type StoredDigest = (u64, u32, u64);
 
 /// A parsed line of a results file. Empty lists are omitted from the file.

@@ -10,9 +10,10 @@ use serde_json::json;
 use tribunal_core::Verdict;
 use tribunal_core::choice::Randomness;
 use tribunal_core::event::counted;
-use tribunal_core::internal::{add_cases, needs_cases, run_revision};
+use tribunal_core::internal::{add_cases, needs_cases};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::scenario::internal::following;
+use tribunal_core::trace::REVISION;
 use tribunal_core::sorted::SortedMap;
 use tribunal_core::trace::internal::Verb;
 use tribunal_core::trial::batch::{Batch, Failure, FailureKind};
@@ -20,23 +21,20 @@ use tribunal_core::trial::diagnosis::Remedy;
 use tribunal_core::trial::explore::{Plan, Shard};
 
 use super::cases;
-use super::combined::CombinedRuns;
-use super::commands::{ReplayCommands, save_stored};
+use super::commands::{ReplayCommands, };
 use super::diagnosis::{ExplainedExample, FailedSearch, SeedIncident, leading_failure};
 use super::failures::Failures;
-use super::file::{ResultsFile, ResultsInfo, read};
+use super::file::{ResultsFile,  };
 use super::layout::{Explanation, print_search};
 use super::repairs::repairs_notice;
 use super::report::SearchReport;
 use super::rerun::RerunCommand;
 use super::results::{ResultsHeader, batch_json_with, failure_json_with};
-use super::revision::note_later_corrections;
 use crate::files::{CommandPaths, replace};
 use crate::fingerprint::ReplayNotice;
 use crate::problem::{ExitVerdict, Problem};
 use crate::progress::ProgressBar;
 use crate::replay::saved_run;
-use crate::run::run_report::edition_notice;
 use crate::stopwatch::Stopwatch;
 use crate::{output, shutdown};
 
@@ -84,59 +82,13 @@ impl SeedSearch<'_> {
         paths: &CommandPaths,
         options: ReportOptions,
     ) -> Result<ExitVerdict, Problem> {
-        match self.stored_version()? {
-            Some((search, header)) => search.run(&header, paths, options),
-            None => self.run(&self.header(), paths, options),
-        }
-    }
-
-    /// Returns the search that the results file describes, if that search began with an earlier
-    /// version of this built-in scenario. The earlier version is saved to a file, because the
-    /// commands that repeat its runs can no longer use the scenario's name.
-    fn stored_version(&self) -> Result<Option<(Self, ResultsHeader)>, Problem> {
-        let is_built_in = !Path::new(&self.repeat.scenario).exists();
-        let Some(path) = self.results.filter(|path| is_built_in && path.is_file()) else {
-            return Ok(None);
-        };
-        let Ok(ResultsInfo { head: header, .. }) = read(path, &mut CombinedRuns::default()) else {
-            return Ok(None);
-        };
-        let current = self.header();
-        let is_same_command = header.scenario == current.scenario && header.shard == current.shard;
-        if !is_same_command
-            || header.is_same_search(&current)
-            || !header.is_same_search(&ResultsHeader { text: header.text.clone(), ..current })
-        {
-            return Ok(None);
-        }
-        let settings = &self.scenario.settings;
-        let scenario =
-            Scenario::read(&header.text, &path.display().to_string())?.with_settings(settings)?;
-        let rerun = save_stored(&scenario)
-            .map_err(|error| Problem::new(format!("cannot save the stored scenario: {error}")))?;
-        let file = &rerun.scenario;
-        output::note(&format!(
-            "note: {} has changed since this search began, so the search continues with the \
-             earlier version in {file}",
-            self.scenario.name
-        ));
-        Ok(Some((Self { scenario, repeat: rerun, plan: self.plan.clone(), ..*self }, header)))
-    }
-
-    fn run(
-        &self,
-        header: &ResultsHeader,
-        paths: &CommandPaths,
-        options: ReportOptions,
-    ) -> Result<ExitVerdict, Problem> {
-        let Self { plan, repeat: rerun, .. } = self;
-        let scenario = &self.resumed_scenario()?;
-        let open = |path| ResultsFile::open_at(path, header, run_revision(scenario));
+        let Self { plan, scenario, repeat: rerun, .. } = self;
+        let open = |path| ResultsFile::open(path, &self.header());
         let mut file = self.results.map(open).transpose()?;
         let previous = file.as_mut().map(ResultsFile::take_previous).unwrap_or_default();
         let identities =
             file.as_mut().map(ResultsFile::take_previous_identities).unwrap_or_default();
-        let mut commands = ReplayCommands::new(rerun.clone(), scenario, identities, &previous);
+        let mut commands = ReplayCommands::new(rerun, scenario, identities);
         let bar = ProgressBar::new(!self.json);
         bar.show(previous.seeds, plan.count(), "seeds");
         let started = Stopwatch::start();
@@ -191,9 +143,6 @@ impl SeedSearch<'_> {
         batch.add(&previous);
         batch.sort();
         for kind in batch.kinds().iter().filter(|_| !output::is_closed()) {
-            if options.long {
-                note_later_corrections(scenario, kind.shortest.seed);
-            }
             if !streamed_kinds.contains(&(kind.shortest.check, kind.kind.cloned())) {
                 commands.host_comparison.repeat(scenario, kind.shortest.seed);
             }
@@ -222,7 +171,6 @@ impl SeedSearch<'_> {
             ];
             stream.end(&batch_json_with(&batch, &verdict, &commands, extra))?;
         } else {
-            edition_notice(scenario).iter().try_for_each(|notice| output::line(notice))?;
             repairs_notice(scenario).into_iter().try_for_each(output::line)?;
             if let Some(cases) = &cases {
                 output::line(&output::escape_line(&cases::header(scenario, &batch, cases)))?;
@@ -365,6 +313,7 @@ impl SeedSearch<'_> {
         // as missing.
         let has_end = self.time.is_none();
         ResultsHeader {
+            revision: Some(REVISION),
             explore: scenario.name.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             scenario: rerun.scenario.clone(),
@@ -444,7 +393,7 @@ impl JsonStream {
         let header = json!({
             "scenario": scenario.name,
             "version": env!("CARGO_PKG_VERSION"),
-            "revision": run_revision(scenario)
+            "revision": REVISION
         })
         .to_string();
         self.write(&format!("{},\"failures\":[", header.trim_end_matches('}')))

@@ -286,7 +286,6 @@ pub(super) static COMMANDS: [CommandSpec; 40] = [
             "delays messages from b1 to b2 by a fixed time, or a time in a range",
         )],
     ),
-    command("answer", faults::response_fault, &[]),
     command(
         "response",
         faults::response_fault,

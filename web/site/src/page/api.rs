@@ -216,7 +216,7 @@ impl Page {
                 // The faults and settings of the previous run may not fit the new text.
                 let run = OpenRun::new(&link, &mut files)
                     .or_else(|_| OpenRun::new(&link.without_changes(), &mut files))?;
-                let (link, _) = files.shareable(&run.link, &run.model().recording);
+                let (link, _) = files.shareable(&run.link);
                 (self.files, self.run) = (files, Some(run.into()));
                 SiteReply::Link(link.to_string())
             }
@@ -272,7 +272,7 @@ impl Page {
         let run = small.run();
         let text = small.scenario.as_ref().map(|scenario| scenario.text.clone());
         self.files.scenarios.insert(run.scenario.clone(), text.unwrap_or_default());
-        Ok(self.files.shareable(&FrameLink::from(&run), &small).0.to_string())
+        Ok(self.files.shareable(&FrameLink::from(&run)).0.to_string())
     }
 
     /// Returns the run of a link. The latest run is kept, because a menu or a resized window needs

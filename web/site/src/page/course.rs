@@ -217,7 +217,7 @@ impl MeasuredGrade {
         if let Some(Ok(link)) = self.graded.link.as_deref().map(FrameLink::parse)
             && let Some(text) = texts.get(&link.story)
         {
-            self.graded.link = Some(link.with("toml", super::link::compress(text)).to_string());
+            self.graded.link = Some(link.with_scenario(text).to_string());
         }
         self
     }

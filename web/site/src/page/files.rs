@@ -191,28 +191,13 @@ impl Files {
 
     /// Adds the scenario's text to a link if it is not built in and fits. Also returns the name of
     /// the file that the link refers to, and whether the link contains that file.
-    ///
-    /// A link to a seed or to the user's own scenario also names the revision of `shown`, so that a
-    /// later release repeats the run. A link to a lesson opens the latest version of that lesson.
-    pub fn shareable(
-        &self,
-        link: &FrameLink,
-        shown: &Recording,
-    ) -> (FrameLink, Option<(String, bool)>) {
-        let mut link = link.clone();
-        let is_own_scenario =
-            self.scenarios.contains_key(&link.story) && !self.traces.contains_key(&link.story);
-        if (is_own_scenario || link.get("seed").is_some())
-            && link.get("revision").or(link.get("fingerprint")).is_none()
-            && let Some(revision) = shown.trace.revision()
-        {
-            link = link.with("revision", revision.to_string());
-        }
+    pub fn shareable(&self, link: &FrameLink) -> (FrameLink, Option<(String, bool)>) {
+        let link = link.clone();
         let Some(text) = self.scenarios.get(&link.story) else { return (link, None) };
         // A scenario above this size cannot fit in a link even when compressed.
         let may_fit = text.len() <= 10 * LINK_MAX && !self.traces.contains_key(&link.story);
         let complete = may_fit
-            .then(|| link.clone().with("toml", compress(text)))
+            .then(|| link.with_scenario(text))
             .filter(|it| it.to_string().len() <= LINK_MAX);
         let file = Some((link.story.clone(), complete.is_some()));
         (complete.unwrap_or(link), file)

@@ -18,6 +18,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use tribunal_core::trace::REVISION;
 use tribunal_core::trace::internal::{InvalidOption, RunReference, run_options};
 
 /// The options that select a frame of a run, which `tribunal watch` has too.
@@ -99,6 +100,13 @@ impl FrameLink {
     pub fn with(mut self, name: &str, value: String) -> Self {
         self.options.push((name.to_owned(), value));
         self
+    }
+
+    /// Returns a copy that contains a scenario's text. The link names this revision, so that a later
+    /// release knows which defaults the text relies on.
+    pub(crate) fn with_scenario(&self, text: &str) -> Self {
+        let link = self.without(&["revision", "toml"]);
+        link.with("revision", REVISION.to_string()).with("toml", compress(text))
     }
 
     pub(crate) fn without(&self, names: &[&str]) -> Self {

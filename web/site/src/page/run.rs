@@ -7,10 +7,11 @@ use tribunal_console::catalog::{builtin, suggestion};
 use tribunal_console::position::{find_records, find_step};
 use tribunal_core::event::Event;
 use tribunal_core::internal::{
-    ReplayError, at_revision, earlier_rules, scenario_for, shipped_text,
+    scenario_for
 };
 use tribunal_core::scenario::internal::following;
 use tribunal_core::scenario::{Scenario, embedded};
+use tribunal_core::trace::revision::{REVISION, describe_origin};
 use tribunal_core::trace::fingerprint::RunDigest;
 use tribunal_core::trace::internal::{InvalidOption, RunReference};
 use tribunal_core::trial::reporting::scenario_digest;
@@ -29,15 +30,6 @@ pub(super) const EVENTS_MAX: u64 = 500_000;
 impl From<InvalidOption> for PageError {
     fn from(error: InvalidOption) -> Self {
         Self::new(error.to_string())
-    }
-}
-
-impl From<ReplayError> for PageError {
-    fn from(error: ReplayError) -> Self {
-        match error {
-            ReplayError::Scenario(error) => error.into(),
-            ReplayError::Revision(error) => Self::new(error.to_string()),
-        }
     }
 }
 
@@ -71,8 +63,8 @@ pub(super) fn modified_scenario(
 /// Simulates a run of the scenario `named`.
 pub(super) fn replay(mut run: RunReference, named: Scenario) -> Result<Recording, PageError> {
     let mut scenario = scenario_for(&run, named)?;
-    // The page's controls add options to a link. The new run keeps the rules of the fingerprint's
-    // revision, but not its finding.
+    // The page's controls add options to a link. The new run does not follow the finding of
+    // the fingerprint.
     let seed = run.seed.unwrap_or(scenario.seed);
     if run
         .fingerprint
@@ -84,17 +76,20 @@ pub(super) fn replay(mut run: RunReference, named: Scenario) -> Result<Recording
     Ok(record(scenario, run.seed)?.with_run(run))
 }
 
-/// Returns a note if a run differs from its fingerprint, or if it follows earlier rules.
+/// Returns a note if a run differs from its fingerprint.
 pub(super) fn replay_note(recording: &Recording) -> Option<String> {
-    if let Some(expected) = recording.run().fingerprint
-        && expected.run.matches(RunDigest::from_events(recording.events())) == Some(false)
-    {
-        return Some("This run differs from the run for which the link was created.".to_owned());
+    let expected = recording.run().fingerprint?;
+    if expected.run.matches(RunDigest::from_events(recording.events())) != Some(false) {
+        return None;
     }
-    earlier_rules(recording.scenario.as_deref()?)
+    let mut note = "This run differs from the run for which the link was created.".to_owned();
+    if expected.revision != Some(REVISION) {
+        note += &format!(" {}", describe_origin(expected.revision));
+    }
+    Some(note)
 }
 
-/// Returns the full name and contents of a link's scenario, as of the revision that the link names.
+/// Returns the full name and contents of a link's scenario.
 pub(super) fn scenario(
     link: &FrameLink,
     sources: &mut ScenarioSources,
@@ -105,15 +100,22 @@ pub(super) fn scenario(
     let invalid = |text| format!("invalid revision `{text}` in the link: expected a number");
     let revision =
         link.get("revision").map(|text| text.parse().map_err(|_| invalid(text))).transpose()?;
-    let read = |text: &str, file: &str| -> Result<Scenario, ReplayError> {
-        Ok(at_revision(&Scenario::read(text, file)?, revision)?)
-    };
     let name = link.story.as_str();
     if let Some(text) = sources.get(name) {
-        return Ok((name.to_owned(), read(text, name)?));
+        // A file that the user has just opened is current. The oldest links name no revision.
+        let scenario = match link.get("toml") {
+            Some(_) => {
+                let fingerprint = link.run()?.fingerprint;
+                Scenario::read_stored(text, name, revision.or(fingerprint.and_then(|named| named.revision)))?
+            }
+            None => Scenario::read(text, name)?,
+        };
+        // Later changes of the link refer to this text, and name no revision.
+        sources.insert(name.to_owned(), scenario.text.clone());
+        return Ok((name.to_owned(), scenario));
     }
-    match builtin(name).and_then(|(full, _)| shipped_text(full, revision)) {
-        Some((full, text)) => Ok((full.to_owned(), read(text, &format!("{full}.toml"))?)),
+    match builtin(name) {
+        Some((full, text)) => Ok((full.to_owned(), Scenario::read(text, &format!("{full}.toml"))?)),
         None if name.contains('.') => Err(PageError {
             help: Some("drop the file on this page".to_owned()),
             ..PageError::new(format!("the link refers to the file {name} but does not contain it"))

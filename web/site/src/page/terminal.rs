@@ -154,7 +154,7 @@ impl Page {
         if let Some(index) = model.guide.index.filter(|_| model.guide_step().is_some()) {
             link = link.with("moment", (index + 1).to_string());
         }
-        let (link, file) = self.files.shareable(&link, &model.recording);
+        let (link, file) = self.files.shareable(&link);
         let missing = file.filter(|(_, is_included)| !is_included).map(|(name, _)| name);
         let warning = |name| {
             format!(

@@ -86,7 +86,7 @@ impl Focus {
             .record()
             .filter(|record| record.send(&trace.events).is_some())
             .ok_or(SceneError::NoRecord)?;
-        let recording = match trace.run().and_then(|run| Scenario::from_run(run).ok()) {
+        let recording = match trace.run().and_then(|run| Scenario::from_run(run, trace.revision()).ok()) {
             Some(scenario) => Recording::from_run(trace.clone(), scenario, None),
             None => Recording::new(trace.clone(), &[], Vec::new()),
         };

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use tribunal_core::internal::run_revision;
-use tribunal_core::scenario::internal::{former_versions, with_rules_of};
+use tribunal_core::trace::REVISION;
 use tribunal_core::scenario::{ChaosKind, Scenario, run_text};
 use tribunal_core::trial::search::{Branch, ExhaustiveReport, SearchSpace};
 
 use crate::guarantees::StoredGuarantees;
 use crate::problem::Problem;
+use crate::search::file::check_revision;
 use crate::search::journal::{Journal, JournalReader};
 
 /// No search has more branches, so a larger number shows that a file is damaged.
@@ -38,7 +38,7 @@ impl Header {
         Self {
             exhaustive: scenario.name.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            revision: run_revision(scenario),
+            revision: REVISION,
             text: run_text(&scenario.text),
             settings: scenario.settings.clone(),
             kinds: space.kinds.iter().map(|kind| kind.word().to_owned()).collect(),
@@ -57,12 +57,6 @@ impl Header {
         space
     }
 
-    /// Returns the former version of a built-in scenario, if the search began with one.
-    pub fn former_version(&self, current: &Scenario) -> Option<Scenario> {
-        let former =
-            former_versions(current).into_iter().find(|it| run_text(&it.text) == self.text)?;
-        Some(with_rules_of(former.with_settings(&current.settings).ok()?, current))
-    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -170,6 +164,9 @@ impl BranchFile {
         header: &Header,
         report: &mut ExhaustiveReport,
     ) -> Result<Self, Problem> {
+        if let Some(stored) = read_header(path) {
+ check_revision(path, Some(stored.revision))?;
+ }
         let journal = Journal::open(path, header, |reader| read_branches(reader, header, report))?;
         Ok(Self { journal })
     }

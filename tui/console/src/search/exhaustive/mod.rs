@@ -10,8 +10,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use tribunal_core::check::Harm;
 use tribunal_core::event::counted;
-use tribunal_core::internal::{failure_named, is_replayable};
+use tribunal_core::internal::{failure_named};
 use tribunal_core::scenario::internal::resolved;
+use tribunal_core::trace::REVISION;
 use tribunal_core::trial::diagnosis::Remedy;
 use tribunal_core::trial::explore::Shard;
 use tribunal_core::trial::search::{
@@ -26,7 +27,6 @@ use super::journal::JournalReader;
 use super::run::SeedSearch;
 use crate::problem::{ExitVerdict, Problem};
 use crate::progress::ProgressBar;
-use crate::run::run_report::edition_notice;
 use crate::stopwatch::Stopwatch;
 use crate::{output, shutdown};
 
@@ -41,14 +41,12 @@ impl SeedSearch<'_> {
         model: &FaultModel,
         depth: u32,
     ) -> Result<ExitVerdict, Problem> {
-        let scenario = self.resumed_scenario()?;
-        let stored = self.results.and_then(read_header);
-        let scenario = stored.and_then(|it| it.former_version(&scenario)).unwrap_or(scenario);
-        let (trial, started) = (Trial::new(&scenario), Stopwatch::start());
+        let scenario = &self.scenario;
+        let (trial, started) = (Trial::new(scenario), Stopwatch::start());
         let search =
             trial.exhaustive(model, depth).map_err(|error| Problem::new(error.to_string()))?;
         let (header, mut report) =
-            (Header::new(&scenario, search.space()), ExhaustiveReport::new(search.space().clone()));
+            (Header::new(scenario, search.space()), ExhaustiveReport::new(search.space().clone()));
         let is_stopped = shutdown::set_on_request(Arc::default())?;
         let mut file =
             self.results.map(|path| BranchFile::open(path, &header, &mut report)).transpose()?;
@@ -79,14 +77,14 @@ impl SeedSearch<'_> {
         let totals = report.totals();
         let passes = |remedy: &Remedy| {
             remedy
-                .apply(&scenario)
+                .apply(scenario)
                 .is_some_and(|changed| self.passes_exhaustive(&changed, model, depth))
         };
         let failed = FailedSearch { events: totals.events, seeds: None, passes: &passes };
         // With `--shrink`, every finding gets its own small scenario.
         let shows_example =
             self.shows_example() && self.shrink.is_none() && !shutdown::is_requested();
-        let leading = leading_finding(&scenario, &totals).filter(|_| shows_example);
+        let leading = leading_finding(scenario, &totals).filter(|_| shows_example);
         let example = leading.and_then(|(check, finding)| {
             let full = counterexample(finding, header.revision)?;
             let failure = Failure::new(full.seed, check, &finding.detail);
@@ -138,7 +136,6 @@ impl SeedSearch<'_> {
             120..7_200 => counted(seconds / 60, "minute"),
             _ => counted(seconds / 3_600, "hour"),
         };
-        edition_notice(&self.scenario).iter().try_for_each(|notice| output::line(notice))?;
         let name = &self.scenario.name;
         output::line(&format!(
             "{name}: searching {missing} of {}, one for each first fault",
@@ -176,7 +173,7 @@ pub fn merge(files: &[PathBuf], json: bool) -> Result<Option<ExitVerdict>, Probl
     for path in files {
         read_branches(&mut JournalReader::open(path)?, &header, &mut report)?;
     }
-    if !is_replayable(Some(header.revision)) {
+    if header.revision != REVISION {
         output::note(
             "note: another simulator revision produced these results, so their counterexamples \
              may now run differently",

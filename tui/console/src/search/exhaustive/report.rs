@@ -7,7 +7,6 @@ use serde_json::json;
 use tribunal_core::VerdictStatus;
 use tribunal_core::choice::Randomness;
 use tribunal_core::event::counted;
-use tribunal_core::internal::at_revision;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::trace::internal::Verb;
 use tribunal_core::trial::explore::{Plan, Shard};
@@ -25,7 +24,7 @@ use crate::search::host_comparison::HostComparison;
 
 pub(super) struct ReportOptions<'a> {
     pub name: &'a str,
-    /// The simulator revision whose rules the search followed.
+    /// The simulator revision that ran the search.
     pub revision: u32,
     pub shard: Shard,
     /// The directory for shrunk counterexamples. Without it, the counterexamples are saved as they
@@ -38,8 +37,7 @@ pub(super) struct ReportOptions<'a> {
 
 /// Returns the scenario that repeats the simplest schedule of a finding.
 pub(super) fn counterexample(finding: &Finding, revision: u32) -> Option<Scenario> {
-    let scenario = Scenario::read(&finding.scenario, "counterexample.toml").ok()?;
-    Some(at_revision(&scenario, Some(revision)).unwrap_or(scenario))
+    Scenario::read_stored(&finding.scenario, "counterexample.toml", Some(revision)).ok()
 }
 
 impl ReportOptions<'_> {

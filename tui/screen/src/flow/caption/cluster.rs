@@ -126,8 +126,8 @@ impl CaptionWriter<'_> {
                 format!("A network partition separates {left_side} from {other}.")
             }
             (Some((from, to, _)), ..) | (_, Some((from, to, _)), ..) => {
-                // From edition 2 on, TCP retransmits whatever the network drops.
-                let is_final = self.flow.scenario.as_ref().is_none_or(|it| it.edition < 2);
+                // TCP retransmits whatever the network drops.
+                let is_final = self.flow.scenario.is_none();
                 format!(
                     "Messages from {from} to {to} {}.",
                     state(if is_final { "dropped" } else { "delayed by packet loss" })

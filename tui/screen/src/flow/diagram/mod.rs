@@ -420,7 +420,7 @@ impl Builder<'_> {
                 );
             }
         }
-        let is_final = self.flow.scenario.as_ref().is_none_or(|it| it.edition < 2);
+        let is_final = self.flow.scenario.is_none();
         let wordings = [
             ("cannot reach", "╳"),
             (

@@ -68,8 +68,7 @@ fn link(playground: &mut Playground) -> Result<String, PageError> {
     let link = FrameLink { story: format!("{PLAY}/{FILE}"), options: Vec::new() };
     let link = link
         .with("at", format!("{}us", playground.now().0))
-        .with("revision", REVISION.to_string())
-        .with("toml", compress(&saved.text))
+        .with_scenario(&saved.text)
         .to_string();
     if link.len() > LINK_MAX {
         return Err(PageError::new(

@@ -40,7 +40,7 @@ impl OpenRun {
         };
         if self.base.chaos.is_none() {
             let link = source_link(&self.link).without(&["compare", "follow", "partition"]);
-            let (link, _) = files.shareable(&files.with_seed(&link), &self.model().recording);
+            let (link, _) = files.shareable(&files.with_seed(&link));
             let link = FrameLink { story: format!("{PLAY}/{}", link.story), ..link }
                 .with("at", format!("{}us", view.at().0));
             entries.push(MenuEntry::new(

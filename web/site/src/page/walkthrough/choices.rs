@@ -107,7 +107,7 @@ impl OpenRun {
             None if is_in(CHAOS) => ("museum", "Random faults".to_owned()),
             None => ("", "Scenario".to_owned()),
         };
-        let (link, file) = files.shareable(&self.link, &self.model().recording);
+        let (link, file) = files.shareable(&self.link);
         let (chapter, exercise, successor) = catalog::related_to_run(&self.link.story);
         let fix = self
             .model()
