@@ -3,7 +3,7 @@
 
 use std::sync::LazyLock;
 
-use tribunal_book::{Entry, contents, redirects};
+use tribunal_book::{Entry, contents};
 use tribunal_core::sorted::StableSort;
 
 use super::{Exercise, Pack};
@@ -42,19 +42,22 @@ impl Chapter {
         &CHAPTERS
     }
 
-    /// Finds a chapter by the name of its page, or by its number in earlier releases.
+    /// Finds a chapter by the name of its page, or by the number with which that name starts.
     fn find(name: &str) -> Option<Self> {
         let prefix = format!("{name:0>2}-");
-        CHAPTERS.iter().copied().find(|chapter| {
-            chapter.page == name || chapter.number() == name || chapter.page.starts_with(&prefix)
-        })
+        CHAPTERS
+            .iter()
+            .copied()
+            .find(|chapter| chapter.page == name || chapter.page.starts_with(&prefix))
     }
 
     /// Returns the chapter that explains a built-in lesson.
     #[must_use]
     pub fn of_lesson(lesson: &str) -> Option<Self> {
-        let renamed = redirects().find(|moved| moved.old == lesson).map(|moved| moved.new);
-        Self::find(renamed.or(lesson.split('-').next())?)
+        match lesson {
+            "05-two-seconds" => Self::find("05b-network-partitions"),
+            _ => Self::find(lesson.split('-').next()?),
+        }
     }
 
     #[must_use]
@@ -86,10 +89,6 @@ impl Exercise {
     #[must_use]
     pub fn chapter_page(&self) -> Option<&'static str> {
         Chapter::of_exercise(self).map(|chapter| chapter.page)
-    }
-
-    pub(super) fn chapter_number(&self) -> Option<&'static str> {
-        Chapter::of_exercise(self).map(|chapter| chapter.number())
     }
 
     /// Returns the exercises with each built-in assignment in the order of the book. The pack's own

@@ -203,12 +203,7 @@ fn missed_goal_takes_at_most_ten_lines_before_its_hint() {
 #[test]
 fn chapter_number_selects_exercise() {
     let all = Pack::built_in().exercises(None).expect("the course is valid");
-    for (name, page) in [
-        ("5a", "00-tour"),
-        ("0", "00-tour"),
-        ("05", "05-replication"),
-        ("8b", "08b-unclean-election"),
-    ] {
+    for (name, page) in [("0", "00-tour"), ("05", "05-replication")] {
         assert_eq!(Exercise::find(&all, name).map(Exercise::chapter_page), Ok(Some(page)));
     }
     assert_eq!(Exercise::in_reading_order(&all)[0].chapter_page(), Some("what-is-kafka"));
