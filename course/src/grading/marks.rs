@@ -26,7 +26,7 @@ pub(crate) struct Mark {
     pub points: u64,
     /// The text of each goal, and whether the answer meets it.
     pub goals: Vec<(String, bool)>,
-    /// The reason why the answer has not passed, or a note about the rules with which it has.
+    /// The reason why the answer has not passed.
     pub feedback: String,
 }
 
@@ -80,7 +80,7 @@ impl Grader {
         Self { pack, oldest_version, has_compiler, runs_programs, cache: Mutex::default() }
     }
 
-    pub fn mark(&self, exercise: &Exercise, answer: &str, receipt_version: u32) -> Mark {
+    pub fn mark(&self, exercise: &Exercise, answer: &str) -> Mark {
         if exercise.rust.is_some() && !self.has_compiler {
             return Mark::without_report(
                 Status::Ungraded,
@@ -96,22 +96,6 @@ impl Grader {
         let mark = self.mark_version(exercise, answer);
         if mark.status == Status::Passed {
             return mark;
-        }
-        // The receipt's version selects only the rules and not the task, because students can edit it.
-        if let Some(revision) = self.pack.earlier_revision(receipt_version)
-            && !exercise.is_lab()
-        {
-            let mut replayed = exercise.clone();
-            replayed.revision = Some(revision);
-            let replayed = self.mark_version(&replayed, answer);
-            if replayed.status == Status::Passed {
-                let feedback = format!(
-                    "{} passes with simulator revision {revision} of its course version, \
-                     but not with the latest revision",
-                    exercise.id
-                );
-                return Mark { feedback, ..replayed };
-            }
         }
         let mut earlier = exercise.earlier_versions();
         earlier.stable_sort_by_key(|(version, _)| std::cmp::Reverse(*version));

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use tribunal_core::config::nearest;
-use tribunal_core::internal::shipped_text;
-use tribunal_core::scenario::{Scenario, ScenarioError};
+use tribunal_core::scenario::{Scenario, ScenarioError, embedded};
 
 use super::acls::AclBounds;
 use super::answer::AnswerSource;
@@ -48,7 +47,7 @@ pub struct Exercise {
     /// The additional seeds with which the teacher grades an answer.
     #[serde(skip)]
     pub(crate) private_seeds: Vec<u64>,
-    /// The earlier simulator revision whose rules and built-in scenarios the runs use, if any.
+    /// The revision for which the exercise was written, if its scenarios need the migration.
     #[serde(skip)]
     pub(crate) revision: Option<u32>,
     /// The built-in scenario or the file of the pack that the answer modifies.
@@ -310,41 +309,47 @@ impl Exercise {
     /// used it.
     #[must_use]
     pub fn earlier_versions(&self) -> Vec<(u32, Self)> {
-        let complete = |(course, earlier): (u32, Self)| match self.shop {
-            // The workload of a shop exercise is built from all preceding shop exercises, so the
-            // earlier file does not contain it.
-            Some(_) => (course, Self { goals: earlier.goals, ..self.clone() }),
-            None => (course, Self { private_seeds: self.private_seeds.clone(), ..earlier }),
-        };
-        let mut versions: Vec<_> = self
-            .pack
-            .earlier_versions(self.id, self.salt.as_deref())
-            .unwrap_or_default()
-            .into_iter()
-            .map(complete)
-            .collect();
-        // A version can also differ only in the rules of the simulator, which no lab selects.
-        for version in self.pack.versions_with_earlier_rules() {
-            let task =
-                versions.iter().filter(|(last, _)| *last >= version).min_by_key(|(last, _)| *last);
-            let is_listed = task.is_some_and(|(last, _)| *last == version);
-            if !is_listed && !self.is_lab() && self.since <= version {
-                versions.push((version, task.map_or(self, |(_, task)| task).clone()));
+        let salt = self.salt.as_deref();
+        let mut versions = self.pack.earlier_versions(self.id, salt).unwrap_or_default();
+        for (version, earlier) in &mut versions {
+            if self.shop.is_some() {
+                // The workload of a shop exercise is built from all preceding shop exercises, so the
+                // earlier file does not contain it.
+                let stage = self.pack.earlier_shop_stage(self.id, *version, salt);
+                let goals = earlier.goals.clone();
+                *earlier = stage.unwrap_or_else(|| Self { goals, ..self.clone() });
             }
-        }
-        for (version, exercise) in &mut versions {
-            exercise.revision = self.pack.earlier_revision(*version);
+            earlier.private_seeds.clone_from(&self.private_seeds);
         }
         versions
     }
 
     /// Returns the exercise's unmodified scenario.
     pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
-        match self.pack.file(&self.story) {
-            Some(text) => Scenario::read(text, &self.story),
-            None => built_in_scenario(&self.story, self.revision)
-                .and_then(|(name, text)| Scenario::read(text, &format!("{name}.toml"))),
+        if let Some(text) = self.scenario_text(&self.story) {
+            return read_scenario(text, &self.story, self.scenario_revision(&self.story));
         }
+        let (name, text) = built_in_scenario(&self.story)?;
+        Scenario::read(text, &format!("{name}.toml"))
+    }
+
+    /// Returns the text of a scenario that the exercise names, or `None` if the name refers to the
+    /// current text of a built-in scenario.
+    pub(super) fn scenario_text(&self, name: &str) -> Option<&str> {
+        if self.revision.is_some() {
+            self.pack.file(name).or_else(|| self.pack.earlier_scenario(name))
+        } else {
+            self.pack.file(name)
+        }
+    }
+
+    /// Returns the revision that stored the text of a scenario, if that text needs the migration.
+    pub(super) fn scenario_revision(&self, name: &str) -> Option<u32> {
+        // An earlier exercise can share a file with the current version of its pack.
+        if self.pack.file(name).is_some() && !name.starts_with("earlier/") {
+            return self.pack.stored_revision(self.pack.version());
+        }
+        self.scenario_text(name).and(self.revision)
     }
 
     /// Parses an exercise file. Returns an error if a key is unknown or missing.
@@ -443,8 +448,8 @@ impl Exercise {
             .sum()
     }
 
-    /// Finds an exercise by name, such as `06-durable`, `06-durable.toml` or `durable`. A chapter
-    /// number such as `6` or `5b` selects that chapter's first exercise.
+    /// Finds an exercise by name, such as `06-durable`, `06-durable.toml` or `durable`. A number
+    /// such as `6` selects the first exercise with that `chapter`.
     ///
     /// If no exercise matches, returns a suggestion as the error.
     pub fn find<'a>(all: &'a [Self], name: &str) -> Result<&'a Self, String> {
@@ -458,9 +463,6 @@ impl Exercise {
         let found = all
             .iter()
             .find(|exercise| exercise.id == name || short_name(exercise.id) == name)
-            .or_else(|| {
-                all.iter().find(|it| it.chapter_number() == Some(name.trim_start_matches('0')))
-            })
             .or_else(chapter);
         found.ok_or_else(|| {
             match nearest(
@@ -486,12 +488,21 @@ impl Exercise {
     }
 }
 
-/// Returns the name and the text of a built-in scenario.
-pub(super) fn built_in_scenario(
-    name: &str,
+/// Parses the text of a scenario, and migrates it if an earlier `revision` stored it.
+pub(super) fn read_scenario(
+    text: &str,
+    file: &str,
     revision: Option<u32>,
-) -> Result<(&'static str, &'static str), ScenarioError> {
-    shipped_text(name, revision).ok_or_else(|| {
+) -> Result<Scenario, ScenarioError> {
+    match revision {
+        Some(_) => Scenario::read_stored(text, file, revision),
+        None => Scenario::read(text, file),
+    }
+}
+
+/// Returns the name and the text of a built-in scenario.
+pub(super) fn built_in_scenario(name: &str) -> Result<(&'static str, &'static str), ScenarioError> {
+    embedded(name).ok_or_else(|| {
         AnswerSource { file: name, text: "" }.error(
             &(0..0),
             "there is no such built-in scenario",

@@ -18,7 +18,6 @@ use tribunal_core::choice::Randomness;
 use tribunal_core::guide::Guide;
 use tribunal_core::ids::{ProcessId, Step};
 use tribunal_core::internal::scripted_trial;
-use tribunal_core::scenario::internal::with_revision;
 use tribunal_core::scenario::{
     Document, Expectation, Functions, RuleBlock, Scenario, ScenarioError,
 };
@@ -31,7 +30,7 @@ use tribunal_core::trial::verdict::{Allowance, FailureKind, FailureReason};
 
 use super::answer::{AnswerSource, StudentAnswer};
 use super::event_counter::REBALANCES;
-use super::exercise::{Exercise, ExpectedValue, Goal, built_in_scenario};
+use super::exercise::{Exercise, ExpectedValue, Goal, built_in_scenario, read_scenario};
 use super::shop::Orders;
 use super::{condition, on_call, rust, steps};
 
@@ -494,7 +493,10 @@ pub(super) fn run_spec(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer)
             .collect(),
         faults: exercise.faults.iter().chain(&answer.faults).chain(&goal.faults).cloned().collect(),
         at: None,
-        scenario: answer.scenario.clone().or_else(|| exercise.pack.file(name).map(str::to_owned)),
+        scenario: answer
+            .scenario
+            .clone()
+            .or_else(|| exercise.scenario_text(name).map(str::to_owned)),
         recorded: None,
     }
 }
@@ -507,8 +509,14 @@ pub(super) fn scenario(
     run: &RunSpec,
 ) -> Result<Scenario, ScenarioError> {
     let (name, text) = match &run.scenario {
-        Some(text) => (run.story.strip_suffix(".toml").unwrap_or("shop"), text.as_str()),
-        None => built_in_scenario(&run.story, exercise.revision)?,
+        Some(text) if exercise.shop.is_some() => ("shop", text.as_str()),
+        Some(text) => (run.story.trim_end_matches(".toml"), text.as_str()),
+        None => built_in_scenario(&run.story)?,
+    };
+    let revision = if exercise.shop.is_some() {
+        exercise.revision
+    } else {
+        exercise.scenario_revision(goal.story.as_ref().unwrap_or(&exercise.story))
     };
     let mut text = format!("{text}\n{}\n", goal.adds);
     for (index, value) in goal.values.iter().enumerate() {
@@ -518,10 +526,7 @@ pub(super) fn scenario(
         text += &format!("[[guide]]\n{}", query_step.with_some("by", value.by.as_ref()).text());
     }
     let mut scenario =
-        Scenario::read(&text, &format!("{name}.toml"))?.with_settings(&run.settings)?;
-    if let Some(revision) = exercise.revision {
-        scenario = with_revision(&scenario, revision);
-    }
+        read_scenario(&text, &format!("{name}.toml"), revision)?.with_settings(&run.settings)?;
     for fault in &run.faults {
         scenario = scenario.with_fault(fault)?;
     }

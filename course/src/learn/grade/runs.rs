@@ -50,7 +50,7 @@ impl GradedRun {
         let mut spec = self.spec.clone();
         spec.at.take_if(|_| !self.goal.values.is_empty());
         if !self.goal.adds.is_empty() {
-            let built_in = built_in_scenario(&spec.story, None).ok().map(|(_, text)| text);
+            let built_in = built_in_scenario(&spec.story).ok().map(|(_, text)| text);
             let base = spec.scenario.as_deref().or(built_in);
             spec.scenario = base.map(|text| format!("{text}\n{}\n", self.goal.adds));
         }

@@ -29,6 +29,7 @@ pub(super) fn exercise(
     pack: &Pack,
     id: &str,
     path: &str,
+    revision: Option<u32>,
     salt: Option<&str>,
 ) -> Result<Exercise, String> {
     if !is_name(id) || id.contains('.') || id.starts_with('-') {
@@ -41,6 +42,7 @@ pub(super) fn exercise(
     let mut exercise = Exercise::read(intern(id), &variables::fill(text, &values))
         .map_err(|error| error.to_string())?;
     (exercise.pack, exercise.salt) = (pack.clone(), salt.map(str::to_owned));
+    exercise.revision = revision;
     if let Some(text) =
         pack.file(&format!("private/{id}.toml")).filter(|_| !path.starts_with("earlier/"))
     {

@@ -20,7 +20,8 @@ use std::sync::{Arc, LazyLock};
 
 use serde::Deserialize;
 use thiserror::Error;
-use tribunal_core::internal::earlier_revision;
+use tribunal_core::scenario::embedded;
+use tribunal_core::trace::REVISION;
 
 use super::exercise::Exercise;
 use super::{project, shop};
@@ -28,6 +29,10 @@ use super::{project, shop};
 const BUILT_IN_FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/pack.rs"));
 const MANIFEST: &str = "pack.toml";
 const PRIVATE_MANIFEST: &str = "private/pack.toml";
+/// The last simulator revision whose scenarios need the migration.
+const LAST_MIGRATED_REVISION: u32 = 14;
+/// The directory with the texts that built-in scenarios had in that revision.
+const EARLIER_SCENARIOS: &str = "earlier/scenarios/14/";
 const FILES_MAX: usize = 2_000;
 const BYTES_MAX: usize = 16 << 20;
 const PRIVATE_SEEDS_MAX: usize = 1_000;
@@ -75,8 +80,8 @@ struct Contents {
     /// The text of each file, keyed by its relative path with `/` as the separator.
     files: BTreeMap<String, String>,
     manifest: Manifest,
-    /// The earlier simulator revision of each listed version, or `None` for the latest rules.
-    revisions: BTreeMap<u32, Option<u32>>,
+    /// The simulator revision of each listed version.
+    revisions: BTreeMap<u32, u32>,
     private: PrivateManifest,
 }
 
@@ -144,12 +149,12 @@ impl Pack {
                 contents
                     .error(MANIFEST, format!("`{version}` in `revisions` is not a version number"))
             })?;
-            let earlier = earlier_revision(Some(*revision)).map_err(|_| {
+            if *revision > REVISION {
                 let message =
                     format!("the pack needs simulator revision {revision}; upgrade Tribunal");
-                contents.error(MANIFEST, message)
-            })?;
-            contents.revisions.insert(version, earlier);
+                return Err(contents.error(MANIFEST, message));
+            }
+            contents.revisions.insert(version, *revision);
         }
         (contents.manifest, contents.private) = (manifest, private);
         Ok(Self(Arc::new(contents)))
@@ -161,15 +166,21 @@ impl Pack {
         self.0.manifest.version.unwrap_or(1)
     }
 
-    /// Returns the earlier simulator revision with which the answers of a version were written. An
-    /// unlisted version has the revision of the next listed version.
-    pub(crate) fn earlier_revision(&self, version: u32) -> Option<u32> {
-        *self.0.revisions.range(version..).next()?.1
+    /// Returns the simulator revision for which a version was written, if its scenarios need the
+    /// migration. An unlisted version has the revision of the next listed version.
+    pub(crate) fn stored_revision(&self, version: u32) -> Option<u32> {
+        let (_, revision) = self.0.revisions.range(version..).next()?;
+        (*revision <= LAST_MIGRATED_REVISION).then_some(*revision)
     }
 
-    /// Returns the listed versions that have an earlier simulator revision.
-    pub(crate) fn versions_with_earlier_rules(&self) -> impl Iterator<Item = u32> {
-        self.0.revisions.iter().filter_map(|(version, revision)| revision.map(|_| *version))
+    /// Returns the text that a built-in scenario had before the migration, if the course keeps it.
+    pub(crate) fn earlier_scenario(&self, name: &str) -> Option<&str> {
+        let name = embedded(name).map_or(name, |(full_name, _)| full_name);
+        let path = format!("{EARLIER_SCENARIOS}{name}.toml");
+        // A web page has no earlier files of the built-in course, so a published pack has a copy.
+        self.file(&path).or_else(|| {
+            BUILT_IN_FILES.iter().find(|(known, _)| *known == path).map(|(_, text)| *text)
+        })
     }
 
     #[must_use]
@@ -224,13 +235,14 @@ impl Pack {
         Ok(exercises)
     }
 
+    fn read_directory(&self, prefix: &str, salt: Option<&str>) -> Result<Vec<Exercise>, PackError> {
+        let names = self.files_in(prefix).filter_map(|(name, _)| name.strip_suffix(".toml"));
+        let ids = names.filter(|name| !name.contains('/') && *name != "pack");
+        ids.map(|id| self.load(id, &format!("{prefix}{id}.toml"), self.version(), salt)).collect()
+    }
+
     fn own_exercises(&self, salt: Option<&str>) -> Result<Vec<Exercise>, PackError> {
-        let read_directory = |prefix: &str| -> Result<Vec<Exercise>, PackError> {
-            let names = self.files_in(prefix).filter_map(|(name, _)| name.strip_suffix(".toml"));
-            let ids = names.filter(|name| !name.contains('/') && *name != "pack");
-            ids.map(|id| self.load(id, &format!("{prefix}{id}.toml"), salt)).collect()
-        };
-        let mut exercises = read_directory("")?;
+        let mut exercises = self.read_directory("", salt)?;
         if let Some(misplaced) = exercises.iter().find(|exercise| exercise.shop.is_some()) {
             return Err(self.0.error(
                 &format!("{}.toml", misplaced.id),
@@ -238,7 +250,7 @@ impl Pack {
             ));
         }
         exercises.extend(
-            shop::build_stages(read_directory("shop/")?)
+            shop::build_stages(self.read_directory("shop/", salt)?)
                 .map_err(|message| self.0.error("shop", message))?,
         );
         Ok(exercises)
@@ -258,13 +270,40 @@ impl Pack {
             let version = version.ok_or_else(|| {
                 self.0.error(&path, "the name must have the form ID.VERSION.toml")
             })?;
-            Ok((version, self.load(id, &path, salt)?))
+            Ok((version, self.load(id, &path, version, salt)?))
         };
         self.files_in(&prefix).map(load).collect()
     }
 
-    fn load(&self, id: &str, path: &str, salt: Option<&str>) -> Result<Exercise, PackError> {
-        load::exercise(self, id, path, salt).map_err(|message| self.0.error(path, message))
+    /// Returns a shop exercise with the workload that it had in an earlier version, or `None` if the
+    /// shop exercises of that version do not build on each other.
+    pub(crate) fn earlier_shop_stage(
+        &self,
+        id: &str,
+        version: u32,
+        salt: Option<&str>,
+    ) -> Option<Exercise> {
+        let mut stages = self.read_directory("shop/", salt).ok()?;
+        for stage in &mut stages {
+            let mut versions = self.earlier_versions(stage.id, salt).ok()?;
+            versions.retain(|(last, _)| *last >= version);
+            if let Some((_, earlier)) = versions.into_iter().min_by_key(|(last, _)| *last) {
+                *stage = earlier;
+            }
+        }
+        shop::build_stages(stages).ok()?.into_iter().find(|stage| stage.id == id)
+    }
+
+    /// Loads an exercise that belongs to `version` of the pack.
+    fn load(
+        &self,
+        id: &str,
+        path: &str,
+        version: u32,
+        salt: Option<&str>,
+    ) -> Result<Exercise, PackError> {
+        load::exercise(self, id, path, self.stored_revision(version), salt)
+            .map_err(|message| self.0.error(path, message))
     }
 
     pub(crate) fn file(&self, path: &str) -> Option<&str> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use toml::{Table, Value};
 
-use super::{MANIFEST, Pack, PackError, variables};
+use super::{BUILT_IN_FILES, EARLIER_SCENARIOS, MANIFEST, Pack, PackError, variables};
 
 impl Pack {
     /// Returns the files of the exercises that a browser can grade, keyed by their paths. The files
@@ -43,6 +43,13 @@ impl Pack {
         // A variable can select another scenario for another student.
         for (name, text) in self.files_in("scenarios/") {
             files.insert(format!("scenarios/{name}"), text.to_owned());
+        }
+        if self.stored_revision(self.version()).is_some() {
+            for (path, text) in BUILT_IN_FILES {
+                if path.starts_with(EARLIER_SCENARIOS) {
+                    files.insert((*path).to_owned(), (*text).to_owned());
+                }
+            }
         }
         let mut manifest: Table = self
             .file(MANIFEST)

@@ -1,42 +1,36 @@
-//! Tests that an answer is graded with the simulator rules of its course version.
+//! Tests that a pack of an earlier simulator revision keeps its scenarios.
 
-use tribunal_core::trace::REVISION;
+use tribunal_core::config::Profile;
 
 use super::*;
-use crate::grading::marks::{Grader, Status};
 
-/// The shutdown is controlled only without a rule of revision 3.
 const SCENARIO: &str = r#"
-name = "stop"
-edition = 3
-duration = "6s"
-cluster = { brokers = 2, config = { "controlled.shutdown.enable" = false } }
-topics = [{ name = "t", assignment = [[1, 2]] }]
-faults = [{ at = "3s", shutdown = "b1" }]
+name = "idle"
+duration = "1s"
+cluster = { brokers = 1 }
 "#;
 
 const EXERCISE: &str = r#"
-title = "Stop"
+title = "Idle"
 minutes = 1
-scenario = "scenarios/stop.toml"
-task = "Move the leadership."
-may = { set = ["topic.t.flush.ms"] }
-starter = ''
-hints = ["Set any interval."]
-solution = 'set = { "topic.t.flush.ms" = 5 }'
-
-[[goals]]
-text = "The leadership moves."
-why = "The shutdown is not controlled."
-one-run = true
-counts = { elections = ">= 1" }
+scenario = "SCENARIO"
+task = "Wait."
+goals = [{ text = "No election occurs.", counts = { elections = "= 0" } }]
 "#;
 
-fn pack(revisions: &str) -> Result<Pack, PackError> {
-    let manifest = format!("version = 3\nrevisions = {{ {revisions} }}");
-    let files =
-        [(MANIFEST, manifest.as_str()), ("stop.toml", EXERCISE), ("scenarios/stop.toml", SCENARIO)];
-    Pack::from_public_files(files.map(|(path, text)| (path.to_owned(), text.to_owned())).into())
+/// Returns a pack of version 3 whose only exercise names `scenario`, as does its version 2.
+fn pack(revisions: &str, scenario: &str) -> Result<Pack, PackError> {
+    let files = [
+        (MANIFEST, format!("version = 3\nrevisions = {{ {revisions} }}")),
+        ("idle.toml", EXERCISE.replace("SCENARIO", scenario)),
+        ("earlier/idle.2.toml", EXERCISE.replace("SCENARIO", scenario)),
+        ("scenarios/idle.toml", SCENARIO.to_owned()),
+    ];
+    Pack::from_public_files(files.map(|(path, text)| (path.to_owned(), text)).into())
+}
+
+fn profile(exercise: &Exercise) -> Profile {
+    exercise.scenario().expect("the scenario is valid").profile
 }
 
 #[test]
@@ -49,24 +43,50 @@ fn built_in_course_has_a_version_for_the_current_revision() {
 
 #[test]
 fn rejects_invalid_versions_and_newer_revisions() {
-    let message = |revisions: &str| pack(revisions).expect_err(revisions).message;
+    let message = |revisions: &str| pack(revisions, "").expect_err(revisions).message;
     assert!(message("x = 5").contains("not a version number"));
     assert!(message(&format!("1 = {}", REVISION + 1)).contains("upgrade Tribunal"));
 }
 
 #[test]
-fn answer_passes_with_the_rules_of_its_receipt() {
-    let mut pack = pack("").expect("the pack is valid");
-    // A manifest cannot select revision 2, because that revision is not replayable.
-    Arc::get_mut(&mut pack.0).expect("the pack is not shared").revisions.insert(2, Some(2));
-    let exercise = pack.load("stop", "stop.toml", None).expect("the exercise is valid");
-    let mark = |oldest, receipt| {
-        Grader::new(pack.clone(), oldest, false, false).mark(&exercise, &exercise.solution, receipt)
-    };
-    let old = mark(3, 2);
-    assert_eq!(old.status, Status::Passed, "{}", old.feedback);
-    assert!(old.feedback.contains("simulator revision 2"), "{}", old.feedback);
-    assert_eq!(mark(3, 1).status, Status::Passed);
-    assert_eq!(mark(3, 3).status, Status::Earlier);
-    assert_eq!(mark(2, 3).status, Status::Passed);
+fn migrates_only_the_texts_of_earlier_revisions() {
+    // The expected profiles of the current exercise and of its earlier version.
+    for (revisions, scenario, expected) in [
+        ("", "scenarios/idle.toml", [Profile::Kafka, Profile::Kafka]),
+        ("3 = 14", "scenarios/idle.toml", [Profile::Fast, Profile::Fast]),
+        ("2 = 14, 3 = 15", "scenarios/idle.toml", [Profile::Kafka, Profile::Kafka]),
+        ("3 = 14", "exercises/one-log", [Profile::Fast, Profile::Fast]),
+        ("2 = 14, 3 = 15", "exercises/one-log", [Profile::Kafka, Profile::Fast]),
+        ("3 = 14", "01-one-log", [Profile::Kafka, Profile::Kafka]),
+    ] {
+        let pack = pack(revisions, scenario).expect("the pack is valid");
+        let exercise = pack.exercises(None).expect("the exercise is valid").remove(0);
+        let (_, earlier) = exercise.earlier_versions().remove(0);
+        assert_eq!([profile(&exercise), profile(&earlier)], expected, "{revisions} {scenario}");
+    }
+}
+
+#[test]
+fn earlier_scenarios_state_their_edition_and_parse() {
+    let pack = Pack::built_in();
+    for (name, text) in pack.files_in("earlier/scenarios/") {
+        let table: toml::Table = text.parse().expect("the text is valid TOML");
+        assert!(table.contains_key("edition"), "without `edition`, {name} has edition 1");
+        tribunal_core::scenario::Scenario::read_stored(text, name, Some(LAST_MIGRATED_REVISION))
+            .unwrap_or_else(|error| panic!("{error}"));
+    }
+}
+
+#[test]
+fn earlier_shop_exercises_keep_their_workload() {
+    let exercises = Exercise::all();
+    for exercise in exercises.iter().filter(|exercise| exercise.shop.is_some()) {
+        let versions = exercise.earlier_versions();
+        assert!(!versions.is_empty(), "{}", exercise.id);
+        for (version, earlier) in versions {
+            let workload: toml::Table = earlier.starter.parse().expect("the shop is valid TOML");
+            let edition = workload.get("edition").and_then(toml::Value::as_integer);
+            assert_eq!(edition, Some(2), "{} of version {version}", exercise.id);
+        }
+    }
 }

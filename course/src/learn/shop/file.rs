@@ -6,12 +6,12 @@
 //! student could pass by removing all the orders.
 
 use tribunal_core::internal::scripted_trial;
-use tribunal_core::scenario::{Document, Scenario, ScenarioError};
+use tribunal_core::scenario::{Document, ScenarioError};
 
 use super::skipped::with_skipped_solutions;
 use super::{Orders, ShopStage, append_section};
 use crate::learn::answer::AnswerSource;
-use crate::learn::exercise::Exercise;
+use crate::learn::exercise::{Exercise, read_scenario};
 
 /// The scenario arrays that `shop.toml` uses. Each tuple holds the array's name, the TOML key that
 /// identifies an entry, and the singular noun for an entry.
@@ -35,9 +35,9 @@ pub(in crate::learn) fn read(
     text: &str,
 ) -> Result<String, ScenarioError> {
     // The student's own text is composed first, so that an error points to it.
-    let own = compose(&exercise.starter, file, text, true)?;
+    let own = compose(Some(exercise), file, text, true)?;
     let completed = with_skipped_solutions(&exercise.earlier_stages, text);
-    Ok(completed.and_then(|text| compose(&exercise.starter, file, &text, true).ok()).unwrap_or(own))
+    Ok(completed.and_then(|text| compose(Some(exercise), file, &text, true).ok()).unwrap_or(own))
 }
 
 /// Runs the student's current `shop.toml` with two crashes and returns the outcomes of the customer
@@ -49,11 +49,9 @@ pub fn run_summary(
     file: &str,
     text: &str,
 ) -> Result<Orders, ScenarioError> {
-    let last = exercises
-        .iter()
-        .rfind(|exercise| exercise.shop.is_some())
-        .map_or("", |exercise| &exercise.starter);
-    let mut scenario = Scenario::read(&compose(last, file, text, false)?, file)?;
+    let last = exercises.iter().rfind(|exercise| exercise.shop.is_some());
+    let revision = last.and_then(|exercise| exercise.revision);
+    let mut scenario = read_scenario(&compose(last, file, text, false)?, file, revision)?;
     for fault in SUMMARY_FAULTS {
         // Skip a fault if the student has not added its target to `shop.toml` yet.
         scenario = scenario.with_fault(fault).unwrap_or(scenario);
@@ -79,11 +77,18 @@ pub fn append_missing_sections(text: &str, stage: &ShopStage) -> Option<String> 
     })
 }
 
-/// Merges the student's choices into `base`, which is the exercise's own scenario. If `require_all`
-/// is set, every topic and client in `base` must also be in the student's file.
-fn compose(base: &str, file: &str, text: &str, require_all: bool) -> Result<String, ScenarioError> {
+/// Merges the student's choices into the exercise's own scenario. If `require_all` is set, every
+/// topic and client in that scenario must also be in the student's file.
+fn compose(
+    exercise: Option<&Exercise>,
+    file: &str,
+    text: &str,
+    require_all: bool,
+) -> Result<String, ScenarioError> {
+    let base = exercise.map_or("", |exercise| exercise.starter.as_str());
+    let revision = exercise.and_then(|exercise| exercise.revision);
     // Run the scenario parser first, because its errors include a location.
-    Scenario::read(text, file)?;
+    read_scenario(text, file, revision)?;
     let source = AnswerSource { file, text };
     let (mut scenario, student) =
         (Document::parse_values(base, file)?, Document::parse_values(text, file)?);
@@ -112,7 +117,7 @@ fn compose(base: &str, file: &str, text: &str, require_all: bool) -> Result<Stri
     let composed = scenario.sorted_text();
     // The student never sees the composed text, so an error points to the same line in the
     // student's file, if there is one.
-    Scenario::read(&composed, file).map_err(|error| {
+    read_scenario(&composed, file, revision).map_err(|error| {
         let line = composed
             .lines()
             .zip(1..)
