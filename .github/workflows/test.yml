@@ -46,8 +46,6 @@ jobs:
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0 # the `api` stage compares with an earlier release
       - name: Install Rust
         run: |
           version=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)

@@ -17,11 +17,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[2]
-STABLE_LIST = "tests/stable-api.txt"
 # The default feature of tribunal-rdkafka compiles librdkafka, so default features are disabled.
 FEATURES = "madsim,service,testing,simulation"
 FORMAT_VERSION = 57
+AUTO_TRAITS = {"Send", "Sync"}  # the only traits that are listed although the compiler implements them
 UNLISTED_TRAITS = {"StructuralPartialEq", "TrivialClone"}  # implementation details of `derive`
 
 Json = Any
@@ -56,10 +55,6 @@ class Crate:
     """The rustdoc output for one crate."""
 
     document: Json
-    includes_hidden: bool
-
-    def hides(self, item: Json) -> bool:
-        return not self.includes_hidden and has_doc_attribute(item, "hidden")
 
     def item(self, item_id: int | str | None) -> Json:
         return self.document["index"].get(str(item_id))
@@ -73,18 +68,14 @@ class Crate:
         return ()
 
     def visible(self, item_ids: Iterable[int | str | None]) -> list[Json]:
-        return [item for item in map(self.item, item_ids) if item and not self.hides(item)]
+        return [item for item in map(self.item, item_ids) if item and not has_doc_attribute(item, "hidden")]
 
 
 class Api:
-    """The items that are reachable from the crates in `roots`, with their public paths.
+    """The items that are reachable from the crates in `roots`, with their public paths."""
 
-    Of the traits that the compiler implements, only those in `auto_traits` are listed.
-    """
-
-    def __init__(self, crates: dict[str, Crate], roots: list[str], auto_traits: tuple[str, ...]) -> None:
+    def __init__(self, crates: dict[str, Crate], roots: list[str]) -> None:
         self.roots = roots
-        self.auto_traits = auto_traits
         self.crates = crates
         self.definitions = {
             crate.key(item_id): (crate, item)
@@ -132,7 +123,7 @@ class Api:
             elif use["is_glob"]:
                 if key not in globs:
                     yield from self.visible_names(key, (*globs, key))
-            elif has_doc_attribute(item, "inline") or not crate.hides(self.definitions[key][1]):
+            elif has_doc_attribute(item, "inline") or not has_doc_attribute(self.definitions[key][1], "hidden"):
                 yield use["name"], key
 
     def name(self, key: Key) -> str:
@@ -220,7 +211,7 @@ class Printer:
         if impl["blanket_impl"] or impl["is_negative"]:
             return
         trait = self.path(impl["trait"]) if impl["trait"] else ""
-        if trait in UNLISTED_TRAITS or (impl["is_synthetic"] and trait not in self.api.auto_traits):
+        if trait in UNLISTED_TRAITS or (impl["is_synthetic"] and trait not in AUTO_TRAITS):
             return
         subject = self.type(impl["for"])
         crates = set(re.findall(r"(?<![\w:])(\w+)::", f"{subject} {trait}"))
@@ -350,7 +341,7 @@ def read_metadata(workspace: Path) -> Json:
     return json.loads(cargo(workspace, "metadata", "--no-deps", "--format-version=1"))
 
 
-def document_workspace(workspace: Path, features: str = FEATURES) -> list[Path]:
+def document_workspace(workspace: Path) -> list[Path]:
     """Runs rustdoc on every library in the workspace, with warnings as errors, and returns the JSON files."""
     metadata = read_metadata(workspace)
     directory = Path(metadata["target_directory"])
@@ -370,14 +361,14 @@ def document_workspace(workspace: Path, features: str = FEATURES) -> list[Path]:
 
     # Hidden items are included, because a visible re-export can lead into a hidden module of another crate.
     flags = ["-Dwarnings", "-Zunstable-options", "--output-format=json", "--document-hidden-items", "--cfg=full_docs"]
-    selection = ["--workspace", "--no-deps", "--no-default-features", f"--features={features}"]
+    selection = ["--workspace", "--no-deps", "--no-default-features", f"--features={FEATURES}"]
     config = f"--config=build.rustdocflags={json.dumps(flags)}"
     cargo(workspace, "doc", "--quiet", "--keep-going", *selection, config, RUSTDOC=str(wrapper))
     return files
 
 
-def load(files: Iterable[Path], includes_hidden: bool = False) -> dict[str, Crate]:
-    crates = {file.stem: Crate(json.loads(file.read_bytes()), includes_hidden) for file in files}
+def load(files: Iterable[Path]) -> dict[str, Crate]:
+    crates = {file.stem: Crate(json.loads(file.read_bytes())) for file in files}
     for version in {crate.document["format_version"] for crate in crates.values()} - {FORMAT_VERSION}:
         print(
             f"warning: rustdoc wrote JSON format {version}, but this script expects format {FORMAT_VERSION}. "

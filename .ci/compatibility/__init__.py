@@ -1,1 +1,0 @@
-"""The code that `.ci/api` and `.ci/stable-api` share, and its tests."""
