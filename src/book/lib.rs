@@ -124,77 +124,27 @@ pub fn exhibits() -> impl Iterator<Item = Exhibit> {
     })
 }
 
-/// A redirect for a page that was renamed or merged into another page.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MovedPage {
-    pub old: &'static str,
-    /// The page's current name in [`PAGES`].
-    pub new: &'static str,
-    /// The anchor of the target heading without the `#`, or `None` if the redirect points to the
-    /// whole page.
-    pub anchor: Option<&'static str>,
-}
-
-/// Returns the redirects for whole pages that are listed in `book/src/moved.tsv`.
-pub fn redirects() -> impl Iterator<Item = MovedPage> {
-    static MOVED: LazyLock<Vec<MovedPage>> =
-        LazyLock::new(|| redirect_table().filter(|moved| !moved.old.contains('#')).collect());
-    MOVED.iter().copied()
-}
-
-/// Returns the redirects for sections, each with the section's former anchor.
-#[doc(hidden)]
-pub fn moved_sections() -> impl Iterator<Item = (&'static str, MovedPage)> {
-    redirect_table().filter_map(|moved| {
-        moved.old.split_once('#').map(|(old, anchor)| (anchor, MovedPage { old, ..moved }))
-    })
-}
-
-fn redirect_table() -> impl Iterator<Item = MovedPage> {
-    book_file!("moved.tsv").lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
-        let (old, target) = line.trim().split_once('\t')?;
-        let (new, anchor) =
-            target.split_once('#').map_or((target, None), |(new, anchor)| (new, Some(anchor)));
-        Some(MovedPage { old, new, anchor })
-    })
-}
-
-/// Like [`resolve`], but also accepts an address such as `checks#deadlines`, and follows the
-/// redirects for sections.
+/// Returns the full name of the page and the anchor of an address such as `checks#deadlines`. The
+/// page's name can be abbreviated as for [`page`].
 #[doc(hidden)]
 #[must_use]
 pub fn locate(address: &str) -> Option<(&'static str, Option<&str>)> {
-    let Some((name, anchor)) = address.split_once('#') else { return resolve(address) };
-    let (page, replacement) = resolve(name)?;
-    let of_page = |name| moved_sections().find(|(old, moved)| *old == anchor && moved.old == name);
-    match of_page(name).or_else(|| of_page(page)) {
-        Some((_, moved)) => Some((moved.new, moved.anchor)),
-        None => Some((page, replacement.or(Some(anchor)))),
-    }
+    let (name, anchor) = match address.split_once('#') {
+        Some((name, anchor)) => (name, Some(anchor)),
+        None => (address, None),
+    };
+    page(name).map(|(full_name, _)| (full_name, anchor))
 }
 
 /// Looks up a page and returns its full name and text.
 ///
 /// Page names can be abbreviated. For example, `acknowledgments`, `06` and `6` all select
-/// `06-acknowledgments`, and `r1` selects the museum page `r1-truncate-hw`. Former page names also
-/// work.
+/// `06-acknowledgments`, and `r1` selects the museum page `r1-truncate-hw`.
 #[must_use]
 pub fn page(name: &str) -> Option<(&'static str, &'static str)> {
-    let (full_name, _) = resolve(name)?;
-    PAGES.iter().copied().find(|(page_name, _)| *page_name == full_name)
-}
-
-/// Returns the full name of the book page that [`page`] finds. If `name` belongs to a page that has
-/// moved, also returns the anchor of the section that replaced the old page.
-#[must_use]
-pub fn resolve(name: &str) -> Option<(&'static str, Option<&'static str>)> {
-    // Earlier releases showed the tour, whose name starts with 00, as 5a.
-    let name = if name == "5a" { "00" } else { name };
     let padded = format!("0{name}");
     let name =
         if matches!(name.as_bytes(), [b'0'..=b'9'] | [b'0'..=b'9', b'b']) { &padded } else { name };
-    let is_match =
-        |full_name: &str, normalize: fn(&str) -> Option<&str>| normalize(full_name) == Some(name);
     // Exact names take precedence. A number such as `08` selects the first page with that number.
     let normalizers: [fn(&str) -> Option<&str>; 4] = [
         |full_name| Some(full_name),
@@ -213,15 +163,7 @@ pub fn resolve(name: &str) -> Option<(&'static str, Option<&'static str>)> {
         },
     ];
     normalizers.into_iter().find_map(|normalize| {
-        let current_page = PAGES
-            .iter()
-            .find(|(full_name, _)| is_match(full_name, normalize))
-            .map(|(full_name, _)| (*full_name, None));
-        current_page.or_else(|| {
-            redirects()
-                .find(|page| is_match(page.old, normalize))
-                .map(|page| (page.new, page.anchor))
-        })
+        PAGES.iter().copied().find(|(full_name, _)| normalize(full_name) == Some(name))
     })
 }
 

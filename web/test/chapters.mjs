@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { activate, seriousFindings } from "./accessibility.mjs";
-import { DESKTOP, PHONE, address, browser, click, idle, key, open, picture, run, shows, textOf, until, visit, withReducedMotion } from "./harness.mjs";
+import { DESKTOP, PHONE, address, browser, click, idle, key, picture, run, shows, textOf, until, visit, withReducedMotion } from "./harness.mjs";
 
 const isShown = (words) => run(`document.body.innerText.includes(${JSON.stringify(words)})`);
 
@@ -39,11 +39,6 @@ export default {
       await visit("", await run("document.querySelector('.transport a').href"));
       assert.match(await textOf("#panels"), /warehouse/);
     });
-  },
-
-  async "the former address of a listing leads to the tour of the source code"() {
-    await open(new URL("book/03-offset-commits.html#the-source-code", address).href);
-    await shows("fn commit_after_processing");
   },
 
   async "the reader types a key, and the course marks the begun chapter"() {

@@ -153,17 +153,6 @@ export default {
     await until(`location.href === ${JSON.stringify(chosen)}`);
   },
 
-  async "former addresses of the book lead to the current pages and sections"() {
-    for (const [former, current] of [
-      ["06-lost-ack.html#the-verdict", "06-acknowledgments.html#a-power-failure"],
-      ["glossary.html#partition-logs", "events.html#partition-logs"],
-      ["found.html#3-two-members-process-one-partition", "findings/recreated-topic-two-owners.html"],
-    ]) {
-      await open(new URL(`book/${former}`, address).href);
-      await until(`location.href.endsWith(${JSON.stringify(`/book/${current}`)})`);
-    }
-  },
-
   async "the book's sidebar shows the current page and follows the section that is being read"() {
     await read("museum/s16-epoch-cleaned-away.html");
     await until(inView("nav [aria-current=page]"));

@@ -3,7 +3,7 @@
 
 use std::sync::LazyLock;
 
-use tribunal_book::{Entry, contents, redirects};
+use tribunal_book::{Entry, contents};
 use tribunal_core::sorted::StableSort;
 
 use super::{Exercise, Pack};
@@ -50,11 +50,14 @@ impl Chapter {
         })
     }
 
-    /// Returns the chapter that explains a built-in lesson.
+    /// Returns the chapter that explains a built-in lesson, which is usually the chapter with the
+    /// lesson's number.
     #[must_use]
     pub fn of_lesson(lesson: &str) -> Option<Self> {
-        let renamed = redirects().find(|moved| moved.old == lesson).map(|moved| moved.new);
-        Self::find(renamed.or(lesson.split('-').next())?)
+        match lesson {
+            "05-two-seconds" => Self::find("05b-network-partitions"),
+            _ => Self::find(lesson.split('-').next()?),
+        }
     }
 
     #[must_use]

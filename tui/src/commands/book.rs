@@ -206,19 +206,11 @@ fn contents() -> String {
 
 /// Returns the name of a page that is close to a misspelled name.
 fn suggestion(name: &str) -> Option<&'static str> {
-    let names = PAGES
-        .iter()
-        .map(|(name, _)| *name)
-        .chain(book::redirects().map(|moved| moved.old))
-        .map(book::short_name);
-    let names: Vec<&str> = names.collect();
-    // Also compare the names without their numbers, because `lost-akc` is close to `lost-ack` but
-    // not to `06-lost-ack`.
+    let names: Vec<&str> = PAGES.iter().map(|(name, _)| book::short_name(name)).collect();
+    // Also compare the names without their numbers, because `compactoin` is close to `compaction`
+    // but not to `12-compaction`.
     let unnumbered = names.iter().filter_map(|name| name.split_once('-')).map(|(_, rest)| rest);
-    nearest(
-        name,
-        names.iter().copied().chain(unnumbered.filter(|name| book::resolve(name).is_some())),
-    )
+    nearest(name, names.iter().copied().chain(unnumbered.filter(|name| book::page(name).is_some())))
 }
 
 fn unknown(query: &str) -> Problem {

@@ -1,4 +1,4 @@
-// The script of the book's pages: the search box, the sidebar, and redirects from moved pages. `book-search.js` ranks the results.
+// The script of the book's pages: the search box and the sidebar. `book-search.js` ranks the results.
 "use strict";
 
 function beginSearch(form, root) {
@@ -91,21 +91,8 @@ function followReader(sidebar) {
 // A picture within an `img` element does not learn of the reader's wish for less motion.
 if (matchMedia("(prefers-reduced-motion: reduce)").matches) document.querySelectorAll("img").forEach((image) => (image.src += "#still"));
 
-/** Opens the current address of the section that the URL names, and returns whether that section has moved. */
-function followMovedSection() {
-  const links = JSON.parse(document.getElementById("moved-sections")?.textContent ?? "{}");
-  const hasMoved = Object.hasOwn(links, location.hash.slice(1));
-  if (hasMoved) location.replace(links[location.hash.slice(1)]);
-  return hasMoved;
-}
-
-addEventListener("hashchange", followMovedSection);
-const [hasSectionMoved, moved] = [followMovedSection(), document.getElementById("moved")];
-if (moved && !hasSectionMoved) location.replace(moved.hash ? moved.href : moved.href + location.hash);
-else if (!moved) {
-  beginSearch(document.getElementById("search"), document.currentScript.src);
-  followReader(document.getElementById("chapters"));
-}
+beginSearch(document.getElementById("search"), document.currentScript.src);
+followReader(document.getElementById("chapters"));
 
 // A picture that can scroll must be reachable with the keyboard.
 for (const picture of document.querySelectorAll("p:has(> img)")) picture.tabIndex = 0;

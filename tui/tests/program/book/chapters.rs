@@ -76,3 +76,15 @@ fn rust_listings_contain_lines_that_text_quotes() {
     }
     assert!(listings > 20, "the tour has only {listings} Rust listings");
 }
+
+#[test]
+fn every_lesson_has_a_chapter() {
+    let page_of = |lesson: &str| {
+        tribunal_course::internal::Chapter::of_lesson(lesson).map(|chapter| chapter.page)
+    };
+    for (lesson, _) in tribunal_core::scenario::LESSONS {
+        assert!(page_of(lesson).is_some(), "{lesson} has no chapter");
+    }
+    assert_eq!(page_of("05-pull"), Some("05-replication"));
+    assert_eq!(page_of("05-two-seconds"), Some("05b-network-partitions"));
+}

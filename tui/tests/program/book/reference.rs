@@ -188,36 +188,6 @@ pub(super) fn compare_table(page: &str, table: &str) {
 }
 
 #[test]
-fn mdbook_redirects_every_former_address() {
-    use tribunal_book::MovedPage;
-
-    const TABLE: &str = "\n# This table is generated from src/moved.tsv.\n[output.html.redirect]\n";
-    let (path, file) = (book().join("../book.toml"), tribunal_site::site::path_of);
-    let mut text = fs::read_to_string(&path)
-        .expect("the file exists")
-        .split(TABLE)
-        .next()
-        .unwrap_or_default()
-        .to_owned()
-        + TABLE;
-    let sections = tribunal_book::moved_sections().map(|(anchor, moved)| (Some(anchor), moved));
-    let source =
-        |page| file(tribunal_book::internal::file_of(page).expect(page).trim_end_matches(".md"));
-    let pages = tribunal_book::PAGES.iter().filter(|(page, _)| source(page) != file(page));
-    let pages = pages.map(|(page, _)| MovedPage { old: page, new: page, anchor: None });
-    let pages = pages.chain(tribunal_book::redirects()).map(|moved| (None, moved));
-    for (anchor, moved) in pages.chain(sections) {
-        let [from, to] =
-            [anchor, moved.anchor].map(|it| it.map(|it| format!("#{it}")).unwrap_or_default());
-        let root = "../".repeat(moved.old.matches('/').count());
-        text += &format!("\"/{}{from}\" = \"{root}{}{to}\"\n", file(moved.old), source(moved.new));
-    }
-    let mut problems = Vec::new();
-    compare(&path, &text, &mut problems);
-    report(&problems);
-}
-
-#[test]
 fn museum_index_lists_every_museum_scenario() {
     let index =
         fs::read_to_string(book().join("casebook/museum/README.md")).expect("the page is readable");

@@ -622,7 +622,7 @@ fn book_lists_its_chapters_and_prints_one_as_plain_text() {
     for markup in ["<!--", "```", "**", "](", "<details>"] {
         assert!(!chapter.contains(markup), "{markup} is left in the text");
     }
-    assert_eq!(chapter, combined_output(&tribunal(&["book", "lost-ack"])));
+    assert_eq!(chapter, combined_output(&tribunal(&["book", "acknowledgments"])));
 }
 
 #[test]
@@ -644,7 +644,7 @@ fn book_is_written_as_web_pages() {
 
 #[test]
 fn unknown_chapter_of_book_has_suggestion() {
-    let typos = [("06-lost-akc", "06-lost-ack"), ("then-and-nwo", "then-and-now")];
+    let typos = [("05-replicatoin", "05-replication"), ("outdated-advcie", "outdated-advice")];
     for (name, suggestion) in first_or_all(typos) {
         let output = tribunal(&["book", name]);
         let stderr = String::from_utf8_lossy(&output.stderr).into_owned();

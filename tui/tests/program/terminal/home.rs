@@ -98,7 +98,6 @@ fn museum_lists_every_exhibit_once_and_starts_each_symptom_with_current_kafka() 
     assert_eq!(listed, all);
     let position = |name| exhibits.iter().position(|it| it.name == name).expect(name);
     assert!(position("s8-clock-jump") < position("r1-truncate-hw"));
-    assert_eq!(["05-pull", "05-two-seconds"].map(tribunal_site::page::chapter_number), ["5", "5b"]);
 }
 
 #[test]

@@ -50,14 +50,7 @@ fn page_title(page: &str) -> Option<&'static str> {
 /// Returns the page of the book that explains a built-in scenario.
 fn page_of(name: &str) -> Option<&'static str> {
     let own = pages().map(|(page, _)| page).find(|page| tribunal_book::short_name(page) == name);
-    let renamed =
-        || tribunal_book::redirects().find(|moved| moved.old == name).map(|moved| moved.new);
-    own.or_else(renamed).or_else(|| Some(Chapter::of_lesson(name)?.page))
-}
-
-/// Returns the former number of the chapter that explains a built-in lesson, such as `5b`.
-pub fn chapter_number(lesson: &str) -> &'static str {
-    Chapter::of_lesson(lesson).map_or("", |chapter| chapter.number())
+    own.or_else(|| Some(Chapter::of_lesson(name)?.page))
 }
 
 pub(super) fn catalog() -> Vec<CatalogGroup> {

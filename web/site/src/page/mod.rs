@@ -32,8 +32,6 @@ pub mod run;
 mod terminal;
 pub(crate) mod walkthrough;
 
-pub use catalog::chapter_number;
-
 use std::sync::Arc;
 
 use ratatui_core::layout::{Position, Size};

@@ -1,9 +1,7 @@
 //! Renders the book as offline web pages for `tribunal book --open`.
 //!
 //! The pages are rendered from the Markdown embedded in the library, so an installed binary always
-//! has the book for its own version. mdBook renders the same pages with the same anchors, and
-//! redirects these URLs to its directories.
-//! A page that has moved leaves a redirect to its new location.
+//! has the book for its own version. mdBook renders the same pages with the same anchors.
 //!
 //! The renderer folds no prose. A page hides an answer with a `details` element, which mdBook and
 //! code hosting sites also support.
@@ -14,7 +12,6 @@
 mod blocks;
 mod highlight;
 mod live;
-mod redirects;
 mod sidebar;
 
 use base64::Engine as _;
@@ -22,7 +19,7 @@ use base64::engine::general_purpose::STANDARD;
 use pulldown_cmark::{
     CodeBlockKind, CowStr, Event, Options, Parser, Tag, TagEnd, TextMergeStream, html,
 };
-use tribunal_book::{Entry, MovedPage, PAGES, PICTURES, contents, redirects};
+use tribunal_book::{Entry, PAGES, PICTURES, contents};
 use tribunal_console::markup;
 use tribunal_core::scenario::embedded;
 use tribunal_core::trace::internal::run_options;
@@ -72,8 +69,7 @@ pub struct SiteExtras<'a> {
 /// Returns all files of the book.
 pub fn files(extras: SiteExtras<'_>) -> impl Iterator<Item = File> {
     let others = [STYLE, SCRIPT, CHAPTER_SCRIPT, SEARCH_INDEX, INDEX].map(str::to_owned);
-    let pages =
-        PAGES.iter().map(|(name, _)| *name).chain(redirects().map(|page| page.old)).map(path_of);
+    let pages = PAGES.iter().map(|(name, _)| path_of(name));
     others.into_iter().chain(pages).filter_map(move |path| file(&path, extras))
 }
 
@@ -95,13 +91,24 @@ pub fn file(path: &str, extras: SiteExtras<'_>) -> Option<File> {
         CHAPTER_SCRIPT => crate::html::chapter_script(),
         SCRIPT => include_str!("../../page/book.js").to_owned(),
         SEARCH_INDEX => Index::of_book().script(),
-        INDEX => redirects::page(MovedPage { old: "index", new: PAGES.first()?.0, anchor: None }),
-        _ => match PAGES.iter().find(|(name, _)| path_of(name) == path) {
-            Some((name, markdown)) => page(name, markdown, extras),
-            None => redirects::page(redirects().find(|page| path_of(page.old) == path)?),
-        },
+        INDEX => index_page(PAGES.first()?.0),
+        _ => {
+            let (name, markdown) = PAGES.iter().find(|(name, _)| path_of(name) == path)?;
+            page(name, markdown, extras)
+        }
     };
     Some(File { path: path.to_owned(), text })
+}
+
+/// Returns the index page, which forwards the reader to the page `first`.
+fn index_page(first: &str) -> String {
+    let target = path_of(first);
+    let title = markup::content(title_of(first));
+    format!(
+        "<!doctype html>\n<meta charset=\"utf-8\">\n\
+         <meta http-equiv=\"refresh\" content=\"0; url={target}\">\n<title>{title}</title>\n\
+         <a href=\"{target}\">{title}</a>\n"
+    )
 }
 
 /// Returns the file path for a page name from [`PAGES`].
@@ -149,11 +156,10 @@ fn page(name: &str, markdown: &str, extras: SiteExtras<'_>) -> String {
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <title>{title} · Tribunal</title>\n<link rel=\"stylesheet\" href=\"{root}{STYLE}\">\n\
          <script src=\"{root}{SCRIPT}\" defer></script>\n{script}</head>\n<body>\n\
-         {header}{menu}{main}\n{form}{body}{neighbours}</main>\n{contents}{moved}</body>\n\
+         {header}{menu}{main}\n{form}{body}{neighbours}</main>\n{contents}</body>\n\
          </html>\n",
         title = markup::content(title),
         form = SEARCH_FORM,
-        moved = redirects::sections(name),
         menu = sidebar::BUTTON,
         contents = Sidebar { current: name, root: &root, headings: &headings }.html(),
         neighbours = prev_next_links(name, &root),
