@@ -14,7 +14,7 @@ fn with(text: &str, settings: &str) -> Result<Scenario, ScenarioError> {
     )
 }
 
-/// Returns whether `book/src/manual/editions.md` lists the difference.
+/// Returns whether `book/src/manual/scenario-format.md` lists the difference.
 fn is_deliberate(owner: Owner, key: &str, value: &str, kafka_accepts: bool) -> bool {
     if key.ends_with("segment.bytes") {
         return value

@@ -4,8 +4,7 @@
 use std::fs;
 
 use tribunal_core::check::CLAIMS;
-use tribunal_core::config::Profile;
-use tribunal_core::internal::{Call, Direction, Obligation, Rule, SETTINGS_WITHOUT_OBLIGATION};
+use tribunal_core::internal::{Call, Direction, Obligation, Repair, SETTINGS_WITHOUT_OBLIGATION};
 
 use super::{book, code_spans, compare, files_below, links, report, root, text};
 use crate::support::directory::Directory;
@@ -62,54 +61,26 @@ fn calls_page_lists_every_call() {
 }
 
 #[test]
-fn appendix_lists_every_rule() {
-    let mut table = String::from(
-        "| rule | without the rule | edition | revision | source in Kafka |\n|---|---|---|---|---|\n",
-    );
-    for rule in Rule::ALL.iter().filter(|rule| rule.info().edition > 0) {
-        let info = rule.info();
-        let profile = match info.profile {
-            Some(Profile::Kafka) => ", not with `fast`",
-            Some(Profile::Fast) => ", only with `fast`",
-            None => "",
-        };
-        let source = info.source.map_or_else(|| "none".to_owned(), |source| format!("`{source}`"));
-        // Revisions 6 to 12 were never released.
-        let revision = if (6..=12).contains(&info.revision) { 13 } else { info.revision };
-        table += &format!(
-            "| `{}` | {} | {}{profile} | {} | {source} |\n",
-            rule.name(),
-            info.former,
-            info.edition,
-            revision
-        );
-    }
-    compare_table("simulator-rules.md", &table);
-}
-
-#[test]
 fn repairs_page_describes_every_repair() {
-    let mut text = String::new();
-    for (rule, name) in Rule::repairs() {
-        let info = rule.info();
-        let failure = info.failure.expect("a repair avoids a failure");
+    let text = fs::read_to_string(book().join("manual/repairs.md")).expect("the page is readable");
+    let entries: Vec<&str> = text.split("\n### ").skip(1).collect();
+    assert_eq!(entries.len(), Repair::ALL.len(), "the page has one entry for each repair");
+    for repair in Repair::ALL {
+        let name = repair.name();
+        let failure = repair.failure();
+        let start = format!("`{name}`\n\nIn Kafka, {} (`", failure.description);
+        let Some(entry) = entries.iter().find(|entry| entry.starts_with(&start)) else {
+            panic!("repairs.md has no entry that starts with {start}");
+        };
         let evidence = match failure.page {
             Some(page) => {
-                assert!(
-                    book().join(format!("casebook/findings/{page}.md")).is_file(),
-                    "{page} is missing"
-                );
                 format!("This was [reproduced on real brokers](../casebook/findings/{page}.md)")
             }
             None => "This is unconfirmed on real brokers".to_owned(),
         };
-        let source = info.source.expect("a repair names Kafka's code");
-        text += &format!(
-            "\n### `{name}`\n\nIn Kafka, {} (`{source}`). {evidence}. With the repair, {}.\n",
-            failure.description, info.former
-        );
+        let continuation = format!("`). {evidence}. With the repair, ");
+        assert!(entry.contains(&continuation), "the entry of {name} lacks {continuation}");
     }
-    compare_table("repairs.md", &text);
 }
 
 #[test]

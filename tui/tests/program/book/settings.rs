@@ -49,16 +49,14 @@ pub fn settings() -> String {
         let extra = ServerConfig::keys().filter(|_| is_broker);
         page += &format!(
             "\n## Simulated {name} settings\n\n{}",
-            table(owner.keys().iter().chain(extra.clone()))
+            table(owner.keys().iter().chain(extra))
         );
         let mut ignored: Vec<&str> = owner.ignored_keys().to_vec();
         if is_broker {
             page += &format!(
                 "\nThese settings are the defaults of simulated topic settings: {}.\n\n\
-                 These settings take effect in scenarios from [edition 3](editions.md): {}.\n\n\
                  These settings apply to the connections of [real clients](serve.md): {}.\n",
                 list(owner.synonyms().iter().map(|synonym| synonym.server)),
-                list(extra.map(|key| key.name)),
                 list(for_real_clients()),
             );
             ignored.retain(|key| {
