@@ -51,7 +51,8 @@ impl Chapter {
             .find(|chapter| chapter.page == name || chapter.page.starts_with(&prefix))
     }
 
-    /// Returns the chapter that explains a built-in lesson.
+    /// Returns the chapter that explains a built-in lesson, which is usually the chapter with the
+    /// lesson's number.
     #[must_use]
     pub fn of_lesson(lesson: &str) -> Option<Self> {
         match lesson {
