@@ -1,8 +1,8 @@
 //! The items that this crate shares with Tribunal's other crates. This module is not an API, and
 //! any release may change it.
 
-pub use crate::trace_scenario::{stamp, trace_scenario};
 use crate::sorted::SortedSet;
+pub use crate::trace_scenario::{stamp, trace_scenario};
 pub use tribunal_checks::internal::{
     Call, Direction, Guarantee, GuaranteeStatus, Obligation, SETTINGS_WITHOUT_OBLIGATION,
 };
@@ -53,8 +53,7 @@ pub use crate::trial::guarantee_totals::{
 };
 pub use crate::trial::options::scripted_trial;
 pub use crate::trial::replay::{
-    deciding_check, failure_named, failure_names, fingerprint, run_digest,
-    scenario_for,
+    deciding_check, failure_named, failure_names, fingerprint, run_digest, scenario_for,
 };
 pub use crate::trial::search::guarantee_cases::{
     CaseReport, case_scenario, search_cases, search_model,

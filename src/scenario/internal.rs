@@ -19,6 +19,8 @@ pub use crate::model::unsafe_settings::{Weakness, weakness};
 pub use crate::parser::admin::COMMANDS as ADMIN_EXAMPLES;
 pub use crate::parser::units::signed_time;
 pub use crate::parser::vary::sampled_keys;
-pub use crate::resolved::context::{followed_check, following, has_added_faults, with_added_faults};
+pub use crate::resolved::context::{
+    followed_check, following, has_added_faults, with_added_faults,
+};
 pub use crate::resolved::{ConsumerOptions, OnFailure, Resolved, resolved};
 pub use crate::value::{as_integer, same_values, seed_literal};

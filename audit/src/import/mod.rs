@@ -88,11 +88,7 @@ pub fn import(files: &[PathBuf], options: &ImportOptions) -> Result<Imported, Pr
 
 /// Returns the gaps in a `config` table of a scenario, which can contain keys that the simulator
 /// accepts but does not model.
-pub(crate) fn unmodeled_settings(
-    owner: Owner,
-    config: &Document,
-    file: &str,
-) -> Vec<Gap> {
+pub(crate) fn unmodeled_settings(owner: Owner, config: &Document, file: &str) -> Vec<Gap> {
     let mut notes = Notes::default();
     let is_modeled = |key: &str| {
         owner.keys().iter().any(|known| known.name == key)

@@ -26,7 +26,8 @@ pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
         producers: scenario.all_producers().map(|(process, it)| (process, it.clone())).collect(),
         consumers: consumers.map(|setup| (setup.process, consumer_settings(setup))).collect(),
         disk_latency: longest_latency(&scenario.disk),
-        checks_sessions_periodically: scenario.profile == Profile::Kafka && scenario.has_behavior(Behavior::PeriodicSessionChecks),
+        checks_sessions_periodically: scenario.profile == Profile::Kafka
+            && scenario.has_behavior(Behavior::PeriodicSessionChecks),
         has_mixed_releases: !scenario.releases.servers.is_empty(),
         flushes_markers: scenario.has_behavior(Behavior::FlushAfterMarker),
         producer_check_intervals: cluster.servers().filter_map(producer_check_interval).collect(),

@@ -147,8 +147,7 @@ impl ReleaseInstaller {
     /// Applies the topic defaults in which `release` differs from the cluster's release
     /// (`KafkaConfig.extractLogConfigMap`).
     pub fn install_topic_defaults(&self, release: Release, defaults: &mut TopicConfig) {
-        if self.releases.explicit_keys.iter().any(|(_, key)| key == FUTURE_TIMESTAMP_LIMIT)
-        {
+        if self.releases.explicit_keys.iter().any(|(_, key)| key == FUTURE_TIMESTAMP_LIMIT) {
             return;
         }
         for (key, value) in release.defaults(Owner::Topic, self.profile) {

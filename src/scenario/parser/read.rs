@@ -176,7 +176,13 @@ pub(crate) struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     pub(crate) fn new(file: &'a str) -> Self {
-        Self { file, settings: &[], context: RunContext::default(), validation: Validation::Full, writer: Writer::Unknown }
+        Self {
+            file,
+            settings: &[],
+            context: RunContext::default(),
+            validation: Validation::Full,
+            writer: Writer::Unknown,
+        }
     }
 
     pub(crate) fn read(self, document: &Arc<Document>) -> ParseResult<Scenario> {

@@ -6,11 +6,11 @@ use super::edits::without_indexes;
 use super::scripted::with_scripted_faults;
 use crate::check::check_info;
 use crate::config::Variants;
-use crate::trace::REVISION;
 use crate::scenario::internal::{
     self, resolve, resolved, seed_literal, set_expectation, with_setting,
 };
 use crate::scenario::{Document, Expectation, Literal, Scenario};
+use crate::trace::REVISION;
 use crate::trial::batch::COUNTS;
 use crate::trial::verdict::expectation::{allowances, for_file};
 

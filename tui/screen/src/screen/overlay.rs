@@ -1,6 +1,7 @@
 //! Handles the messages for overlays, which are the help, the menus and the prompts.
 
 use tribunal_core::trace::find::Kind;
+use tribunal_core::trace::record_history;
 use tribunal_core::trace::record_history::RecordError;
 
 use tribunal_core::trial::what_if::{Argument, Change};
@@ -194,8 +195,7 @@ fn go_to(model: &mut Model, text: &str) {
     if model.move_to_text(text) {
         return;
     }
-    match super::position::find_records(&model.recording.trace, &model.recording.names, text.trim())
-    {
+    match record_history::find(&model.recording.trace.events, &model.recording.names, text.trim()) {
         Ok(records) => records.first().into_iter().for_each(|record| model.follow(*record)),
         Err(RecordError::Missing) => {
             model.notice = Some(format!("this run has no record that matches `{text}`"));

@@ -93,7 +93,7 @@ impl CommandSpec {
 }
 
 /// All commands, in the order that `help` lists them.
-pub(super) static COMMANDS: [CommandSpec; 40] = [
+pub(super) static COMMANDS: [CommandSpec; 39] = [
     command(
         "topics",
         topics::read,

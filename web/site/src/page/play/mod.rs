@@ -9,10 +9,9 @@ mod view;
 
 use serde::{Deserialize, Serialize};
 use tribunal_console::position::read_time;
-use tribunal_core::trace::REVISION;
 use tribunal_play::{Display, Effect, Menu, MenuId, Message, Playground, Setting, Severity};
 
-use super::link::{FrameLink, compress};
+use super::link::FrameLink;
 use super::run::{self, ScenarioSources};
 use super::{LINK_MAX, PageDownload, PageError, PageReply};
 use crate::scene::STYLE_SHEET;
@@ -66,10 +65,8 @@ fn open(link: &str, sources: &mut ScenarioSources) -> Result<Playground, PageErr
 fn link(playground: &mut Playground) -> Result<String, PageError> {
     let saved = playground.save()?;
     let link = FrameLink { story: format!("{PLAY}/{FILE}"), options: Vec::new() };
-    let link = link
-        .with("at", format!("{}us", playground.now().0))
-        .with_scenario(&saved.text)
-        .to_string();
+    let link =
+        link.with("at", format!("{}us", playground.now().0)).with_scenario(&saved.text).to_string();
     if link.len() > LINK_MAX {
         return Err(PageError::new(
             "This session is too long for a link. Save it as a scenario and share the file \

@@ -1,11 +1,12 @@
 //! Runs the scenario that a link describes, and finds the step at which its walkthrough opens.
 
-use tribunal_console::position::{RunPosition, find_records, find_step, read_position};
+use tribunal_console::position::{RunPosition, find_step, read_position};
 use tribunal_core::Scenario;
 use tribunal_core::event::{ClientFact, Event, Fact};
 use tribunal_core::ids::Step;
 use tribunal_core::scenario::FigureKind;
 use tribunal_core::trace::Trace;
+use tribunal_core::trace::record_history;
 use tribunal_core::trace::record_history::{at_offset, with_key};
 use tribunal_screen::flow::SentRecord;
 use tribunal_screen::internal::Picture;
@@ -88,7 +89,7 @@ impl OpenRun {
             links.iter().map(|link| recording(link, files)).collect::<Result<Vec<_>, _>>()?;
         let followed = match (link.get("follow"), recordings.last()) {
             (Some(text), Some(main)) => {
-                let records = find_records(&main.trace, &main.names, text)
+                let records = record_history::find(&main.trace.events, &main.names, text)
                     .map_err(|error| format!("`{text}`: {error}"))?;
                 records.first().map(|record| SentRecord::new(record.partition, record.digest))
             }
