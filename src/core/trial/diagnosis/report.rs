@@ -194,7 +194,9 @@ fn labeled(label: Label, texts: impl IntoIterator<Item = impl Into<String>>) -> 
 
 fn cause(incident: &Incident, summary: &Row) -> Vec<Row> {
     let remark = incident.attribution_remark().map(|text| Row::new(None, text));
-    explanation(incident, summary).into_iter().chain(remark).collect()
+    let profile = incident.fix.as_ref().and_then(|fix| fix.profile_note.as_ref());
+    let profile = profile.map(|text| Row::new(Label::Note, text));
+    explanation(incident, summary).into_iter().chain(remark).chain(profile).collect()
 }
 
 /// Returns the parts of a wait, and one row for each link of the cause.

@@ -74,6 +74,20 @@ pub(super) fn on_kafka<'a>(scenario: &Scenario, change: &Change, simulated: &'a 
         .map_or(simulated, |key| key.kafka)
 }
 
+/// Returns a sentence that names the `fast` profile, if a change raises a value that the profile has
+/// shortened. The harm may then not occur on a real cluster.
+pub(super) fn profile_note(scenario: &Scenario, change: &Change) -> Option<String> {
+    let simulated = value(scenario, change)?;
+    let real = on_kafka(scenario, change, &simulated);
+    // A negative value means no limit.
+    let size = |value: &str| Some(value.parse::<i64>().ok()?.cast_unsigned());
+    if real == simulated || size(&change.value)? <= size(&simulated)? {
+        return None;
+    }
+    let key = change.entry.key;
+    Some(format!("The scenario's `fast` profile sets {key} to {simulated}. Kafka's default is {real}."))
+}
+
 impl Change {
     /// Returns the value that the change replaces, if it is known.
     #[must_use]

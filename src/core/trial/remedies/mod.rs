@@ -183,6 +183,8 @@ pub struct Remedy {
     pub(super) has_measured_trade_off: bool,
     /// Whether the search that found the failure passes with the remedy, if it was repeated.
     pub passes_search: Option<bool>,
+    /// A sentence that names the `fast` profile, if the remedy undoes one of its values.
+    pub(super) profile_note: Option<String>,
     #[doc(hidden)]
     pub changes: Vec<Change>,
 }
@@ -216,6 +218,7 @@ impl Remedy {
             .then_some("without idempotence, the earlier retries can duplicate or reorder records");
         let trade_off =
             changes.iter().find_map(|it| it.entry.risk).or(outage).or(retries).map(str::to_owned);
+        let profile_note = changes.iter().find_map(|change| current::profile_note(scenario, change));
         let changes = bounds::complete(scenario, changes);
         let settings = changes.iter().map(Change::setting);
         Some(Self {
@@ -229,6 +232,7 @@ impl Remedy {
             effects: Vec::new(),
             has_measured_trade_off: false,
             passes_search: None,
+            profile_note,
             changes,
         })
     }

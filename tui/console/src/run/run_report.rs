@@ -1,6 +1,7 @@
 //! The text that `tribunal run` prints: what happened, the cause, the fix and the result.
 
 use tribunal_core::check::{CheckResult, Status, check_info};
+use tribunal_core::config::Profile;
 use tribunal_core::event::counted;
 use tribunal_core::ids::Step;
 use tribunal_core::internal::{
@@ -407,7 +408,8 @@ fn cluster(scenario: &Scenario, outcome: &Outcome) -> String {
     let length = scenario.duration.min(tribunal_core::time::Duration::from_secs(
         outcome.summary.simulated.0.div_ceil(1_000_000),
     ));
-    format!("{}, {length} simulated", parts.join(", "))
+    let profile = if scenario.profile == Profile::Fast { " with the fast profile" } else { "" };
+    format!("{}, {length} simulated{profile}", parts.join(", "))
 }
 
 /// Describes the cluster and the seed, followed by the settings that were chosen randomly for this
