@@ -12,7 +12,6 @@ cd "$directory"
 measure() {
   cat >run.toml <<TOML
 name = "scaling"
-edition = 3
 duration = "$4s"
 # As in Kafka, a classic group cannot rebalance if its metadata exceeds this size.
 cluster = { brokers = 3, config = { "message.max.bytes" = 10485760 } }

@@ -175,7 +175,7 @@ fn clone_large_world() {
         );
     }
     text.push_str(
-        "[[producers]]\nid = \"p1\"\ntopic = \"t0\"\n\
+        "[[producers]]\nid = \"p1\"\ntopic = \"t0\"\nconfig = { \"enable.idempotence\" = false }\n\
          load = { from = \"1s\", until = \"9s\", rate = 200, keys = 64 }\n",
     );
     text.push_str("[expect]\nviolated = []\n");
@@ -419,7 +419,7 @@ fn format_thousands(number: u64) -> String {
     out
 }
 
-/// Compares long runs that skip idle time with the same scenarios in edition 2. Select only `idle`
+/// Compares long runs that skip idle time with the same runs without skipping. Select only `idle`
 /// to get their peak memory.
 fn idle_time() {
     let measure = |text: &str| {
@@ -437,7 +437,7 @@ fn idle_time() {
     ];
     println!("long runs with and without skipping, all checks enabled:");
     for (text, (name, skipping, megabytes)) in texts.into_iter().zip(texts.map(measure)) {
-        let (_, full, _) = measure(&text.replace("edition = 3", "edition = 2\nprofile = 'kafka'"));
+        let (_, full, _) = measure(&format!("skip-idle = false\n{text}"));
         println!(
             "  {name}: {skipping} ms against {full} ms, {} times faster, peak {megabytes} MB",
             full / skipping.max(1)

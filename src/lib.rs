@@ -15,7 +15,6 @@
 //!
 //! # fn main() -> TestResult {
 //! let shop = Scenario::builder("shop")
-//!     .edition(3) // Kafka's own timeouts and clocks
 //!     .topic("orders", |topic| topic.replication_factor(3).min_insync_replicas(2))
 //!     .producer("till", "orders", |till| till.acks(Acks::All).records_per_second(10))
 //!     .build()?;
@@ -42,7 +41,6 @@
 //!
 //! # fn main() -> TestResult {
 //! let shop = Scenario::builder("shop")
-//!     .edition(3)
 //!     .topic("orders", |topic| topic.replication_factor(3).log_append_time())
 //!     .producer("till", "orders", |till| till.records_per_second(10))
 //!     .build()?;

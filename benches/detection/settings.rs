@@ -8,7 +8,6 @@ use crate::{Pair, Subject};
 
 const SAFE: &str = r#"
 name = "safe-settings"
-edition = 2
 profile = "fast"
 duration = "24s"
 cluster = { brokers = 3 }

@@ -44,7 +44,6 @@ fn two_crashes(duration: &str, second: &str) -> Scenario {
     let text = format!(
         r#"
         name = "forks"
-        edition = 3
         duration = "{duration}"
         cluster = {{ brokers = 3 }}
         topics = [{{ name = "orders", replication-factor = 3 }}]

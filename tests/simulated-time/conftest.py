@@ -59,4 +59,4 @@ def python(source):
 
 def scenario(text):
     topics = 'topics = [{ name = "orders", partitions = 3 }, { name = "parcels", partitions = 3 }]\n'
-    return write("cluster.toml", 'name = "cluster"\nedition = 3\nduration = "2min"\ncluster = { brokers = 3 }\n' + topics + textwrap.dedent(text))
+    return write("cluster.toml", 'name = "cluster"\nduration = "2min"\ncluster = { brokers = 3 }\n' + topics + textwrap.dedent(text))

@@ -187,7 +187,7 @@ impl Rule {
         let retention = if self.workload == Workload::Retention { 1_000 } else { -1 };
         let cluster = format!(
             r#"name = "{}"
-edition = 2
+profile = "fast"
 duration = "14s"
 [cluster]
 brokers = 3

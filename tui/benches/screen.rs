@@ -148,7 +148,6 @@ fn large_cluster() {
 fn large_cluster_trace() -> Trace {
     let text = r#"
 name = "wide"
-edition = 2
 duration = "10min"
 profile = "kafka"
 cluster = { brokers = 20 }

@@ -15,6 +15,7 @@ const PACK = {
   "private/my-shop-sale.toml": 'solution = "# CLASSIFIED"',
   "scenarios/sale.toml": `name = "sale"
     duration = "3s"
+    profile = "fast"
     cluster = { brokers = 3 }
     topics = [{ name = "sales" }]
     producers = [{ id = "till", topic = "sales", send = [{ at = "1s", key = "first" }] }]`,

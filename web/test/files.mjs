@@ -11,6 +11,7 @@ const MARKUP = "</script><img src=x onerror=failures.push(1)>";
 const SCENARIO = `name = "own"
 story = ${json(MARKUP)}
 duration = "4s"
+profile = "fast"
 cluster = { brokers = 2 }
 topics = [{ name = "events" }]
 producers = [{ id = "app", topic = "events", send = [{ at = "1s", key = "<b>&amp;", value = ${json(MARKUP)} }] }]
@@ -95,7 +96,7 @@ export default {
   async "a run that is too large ends or is stopped, and the page continues"() {
     // The program has more memory, and no button that stops it.
     if (!isSingleFile) return;
-    const large = (bytes, until) => `name = "large"\nduration = "1h"\n[cluster]\nbrokers = 1\n[[topics]]\nname = "orders"\n
+    const large = (bytes, until) => `name = "large"\nduration = "1h"\nprofile = "fast"\n[cluster]\nbrokers = 1\n[[topics]]\nname = "orders"\n
       [[producers]]\nid = "p1"\ntopic = "orders"\nload = { rate = 100, from = "1s", until = "${until}s", value-bytes = ${bytes} }\n`;
     await visit("#edit/06-lost-ack");
     await write(json(large(10, 3_000)));

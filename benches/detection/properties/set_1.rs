@@ -17,7 +17,7 @@ fn ms(count: u64) -> Duration {
 }
 
 fn cluster() -> ScenarioBuilder {
-    Scenario::builder("shop").duration(ms(8000))
+    Scenario::builder("shop").toml("profile = 'fast'").duration(ms(8000))
 }
 
 fn replicated(topic: TopicBuilder) -> TopicBuilder {

@@ -23,7 +23,7 @@ const fn ms(count: u64) -> Duration {
 }
 
 fn unsynced_cluster() -> ScenarioBuilder {
-    Scenario::builder("shop").duration(ms(8000))
+    Scenario::builder("shop").toml("profile = 'fast'").duration(ms(8000))
 }
 
 /// Returns a cluster in which all topics, including the internal topics, survive two overlapping

@@ -22,7 +22,10 @@ fn ms(count: u64) -> Duration {
 }
 
 fn cluster() -> ScenarioBuilder {
-    Scenario::builder("payments").duration(ms(8000)).server_config("min.insync.replicas", 2)
+    Scenario::builder("payments")
+        .toml("profile = 'fast'")
+        .duration(ms(8000))
+        .server_config("min.insync.replicas", 2)
 }
 
 fn replicated(topic: TopicBuilder) -> TopicBuilder {

@@ -22,7 +22,10 @@ fn ms(count: u64) -> Duration {
 }
 
 fn cluster() -> ScenarioBuilder {
-    Scenario::builder("set-4").duration(ms(8000)).server_config("min.insync.replicas", 2)
+    Scenario::builder("set-4")
+        .toml("profile = 'fast'")
+        .duration(ms(8000))
+        .server_config("min.insync.replicas", 2)
 }
 
 /// Returns a cluster that syncs every record, including the records of the internal topics.

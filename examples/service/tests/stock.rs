@@ -11,7 +11,6 @@ use tribunal::service::ServiceTrial;
 /// Builds a fault-free scenario with four orders per second for ten seconds.
 fn shop() -> Scenario {
     let shop = Scenario::builder("shop")
-        .edition(3)
         .min_insync_replicas(2)
         .topic("orders", |topic| topic.replication_factor(3))
         .topic("reserved", |topic| topic.replication_factor(3))
@@ -54,7 +53,7 @@ fn shrinks_failing_service_scenario() {
         "at = \"5.7s\", crash = \"stock\", restart-after = \"1s\"",
         "at = \"8s\", cut = [\"b2\", \"b3\"], heal-after = \"300ms\"",
     ];
-    let fast = Scenario::read(&shop().text.replace("edition = 3", "edition = 2"), "shop.toml");
+    let fast = Scenario::read(&format!("profile = 'fast'\n{}", shop().text), "shop.toml");
     let shop = faults.into_iter().fold(fast.expect("the scenario is valid"), |shop, fault| {
         shop.with_fault(fault).expect("the fault is valid")
     });

@@ -5,6 +5,7 @@ use crate::support::Kafka;
 const SCENARIO: &str = r#"
 name = "conformance"
 duration = "90s"
+profile = "fast"
 cluster = { brokers = 3, config = { "auto.create.topics.enable" = false } }
 topics = [
     { name = "orders", assignment = [[2, 1, 3]] },

@@ -405,7 +405,7 @@ impl ApplicationBug {
             format!("[[faults]]\n{}\n", self.fault)
         };
         let text = format!(
-            "name = \"{}\"\nduration = \"30s\"\n[cluster]\nbrokers = 3\n{topics}[[services]]\n\
+            "name = \"{}\"\nduration = \"30s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 3\n{topics}[[services]]\n\
              id = \"shop\"\n{fault}",
             self.name
         );

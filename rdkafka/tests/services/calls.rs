@@ -17,8 +17,11 @@ use tribunal::service::service;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 fn healthy_scenario() -> Scenario {
-    Scenario::read("name = \"calls\"\nduration = \"30s\"\n[cluster]\nbrokers = 3\n", "calls.toml")
-        .expect("the scenario is valid")
+    Scenario::read(
+        "name = \"calls\"\nduration = \"30s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 3\n",
+        "calls.toml",
+    )
+    .expect("the scenario is valid")
 }
 
 /// Runs a service and asserts that it completes successfully.

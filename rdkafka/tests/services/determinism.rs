@@ -8,8 +8,11 @@ use tribunal::Scenario;
 use tribunal::service::service;
 
 fn healthy_scenario() -> Scenario {
-    Scenario::read("name = \"calm\"\nduration = \"2s\"\n[cluster]\nbrokers = 1\n", "calm.toml")
-        .expect("the scenario is valid")
+    Scenario::read(
+        "name = \"calm\"\nduration = \"2s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n",
+        "calm.toml",
+    )
+    .expect("the scenario is valid")
 }
 
 #[test]

@@ -94,7 +94,7 @@ async fn packer(bug: &str) -> KafkaResult<()> {
 
 fn pipeline(bug: &'static str, faults: &str) -> (ServiceTrial, Scenario) {
     let text = format!(
-        "name = 'shop'\nduration = '25s'\ncluster = {{ brokers = 3 }}\n\
+        "name = 'shop'\nduration = '25s'\nprofile = 'fast'\ncluster = {{ brokers = 3 }}\n\
          services = [{{ id = 'shop' }}, {{ id = 'packer' }}]\n\
          topics = [{{ name = 'orders', assignment = [[3]] }}, {{ name = 'parcels', assignment = \
          [[1, 2]] }}]\nfaults = [{faults}]"

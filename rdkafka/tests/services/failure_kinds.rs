@@ -11,7 +11,8 @@ use tribunal::{
 };
 
 fn two_topics() -> Scenario {
-    let scenario = Scenario::builder("kinds").duration(Duration::from_secs(2));
+    let scenario =
+        Scenario::builder("kinds").toml("profile = 'fast'").duration(Duration::from_secs(2));
     scenario
         .topic("orders", |topic| topic)
         .topic("invoices", |topic| topic)
@@ -119,6 +120,7 @@ impl CustomCheck for MisleadingMessage {
 fn custom_check_failure_is_shrunk_regardless_of_its_message() {
     let message = || {
         let scenario = Scenario::builder("audit")
+            .toml("profile = 'fast'")
             .duration(Duration::from_secs(2))
             .topic("orders", |topic| topic)
             .topic("unused", |topic| topic)

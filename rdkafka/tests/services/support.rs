@@ -13,7 +13,7 @@ pub fn scenario(services: &[&str], faults: &[&str]) -> Scenario {
     let services: Vec<_> = services.iter().map(|name| format!("{{ id = '{name}' }}")).collect();
     let faults: Vec<_> = faults.iter().map(|fault| format!("{{ {fault} }}")).collect();
     let text = format!(
-        "name = 'shop'\nduration = '15s'\ncluster = {{ brokers = 3 }}\n\
+        "name = 'shop'\nduration = '15s'\nprofile = 'fast'\ncluster = {{ brokers = 3 }}\n\
          topics = [{{ name = 'orders', assignment = [[2, 1, 3]] }}]\nservices = [{}]\n\
          faults = [{}]",
         services.join(", "),

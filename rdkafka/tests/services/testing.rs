@@ -11,6 +11,7 @@ use tribunal::{ClientFact, CustomCheck, Duration, Event, Fact, RunState, Scenari
 
 fn orders() -> Scenario {
     let orders = Scenario::builder("orders")
+        .toml("profile = 'fast'")
         .topic("orders", |topic| {
             topic.partitions(2).replication_factor(3).config("min.insync.replicas", 2)
         })
@@ -156,6 +157,7 @@ fn guarantees_hold_in_thousands_of_samples() {
 fn unsafe_scenario() -> Scenario {
     let second = Duration::from_secs(1);
     let unsafe_scenario = Scenario::builder("careless")
+        .toml("profile = 'fast'")
         .topic("orders", |topic| topic.replication_factor(3))
         .topic("others", |topic| topic)
         .producer("shop", "orders", |producer| producer.config("acks", 1).records_per_second(200))
@@ -259,6 +261,7 @@ fn shrinks_custom_check_failure() {
 #[test]
 fn runs_that_exercise_nothing_fail() {
     let quiet = Scenario::builder("quiet")
+        .toml("profile = 'fast'")
         .topic("orders", |topic| topic)
         .build()
         .expect("the scenario is valid");

@@ -164,6 +164,7 @@ fn a_panic_in_a_blocking_closure_fails_the_run_even_with_a_custom_panic_hook() {
 #[test]
 fn undeclared_service_works_with_randomized_settings() {
     let scenario = Scenario::builder("vary")
+        .toml("profile = 'fast'")
         .duration(Duration::from_secs(5))
         .topic("orders", |topic| topic)
         .producer("shop", "orders", |shop| shop.records_per_second(4))
@@ -203,7 +204,10 @@ fn records_may_be_reordered_across_service_restart() {
         { at = "1.5s", delay = { from = "shop", to = "b1", by = "3s" }, heal-after = "1.5s" },
         { at = "3s", crash = "shop", restart-after = "100ms" },
     ]"#;
-    let scenario = Scenario::builder("late").duration(Duration::from_secs(6)).service("shop");
+    let scenario = Scenario::builder("late")
+        .toml("profile = 'fast'")
+        .duration(Duration::from_secs(6))
+        .service("shop");
     let scenario = scenario
         .toml("topics = [{ name = \"orders\", assignment = [[1]] }]")
         .toml(faults)

@@ -262,11 +262,10 @@ fn connect_worker_cannot_join_consumer_group() {
     assert_eq!(join("connect"), code::INCONSISTENT_GROUP_PROTOCOL);
 }
 
-/// Real clients get Kafka's errors in every edition.
 #[test]
 fn empty_group_id_can_store_offsets_but_cannot_have_members() {
     let cluster =
-        Cluster::from_scenario("name = 'old'\nduration = '1h'\ncluster = { brokers = 3 }");
+        Cluster::from_scenario("name = 'groups'\nduration = '1h'\ncluster = { brokers = 3 }");
     cluster.create_topic("orders", 1);
     assert_eq!(fetch_offset(&mut cluster.connect(1), 7, "packers").0, code::NOT_COORDINATOR);
     let mut coordinator = cluster.coordinator(0, "");

@@ -26,7 +26,6 @@ use tribunal_model::time::Duration;
 /// use tribunal::prelude::*;
 ///
 /// let scenario = Scenario::builder("orders")
-///     .edition(3)
 ///     .topic("orders", |topic| topic.replication_factor(3).min_insync_replicas(2))
 ///     .producer("p1", "orders", |producer| {
 ///         producer.acks(Acks::All).records_per_second(100)
@@ -238,7 +237,6 @@ mod tests {
             .must_hold("any-ack-durable");
         let text = r#"
             name = "small"
-            edition = 2
             duration = "4s"
             cluster = { brokers = 3, kafka = "3.6", config = { "log.segment.bytes" = 8192 } }
             topics = [{ name = "orders", replication-factor = 3 }]
@@ -287,7 +285,7 @@ mod tests {
     fn added_toml_can_set_top_level_keys() {
         let scenario = small_scenario()
             .toml("[[topics]]\nname = \"payments\"\n")
-            .toml("luck = \"none\"\nduration = \"3s\"")
+            .toml("randomness = \"none\"\nduration = \"3s\"")
             .build();
         let scenario = scenario.expect("the scenario is valid");
         assert_eq!((scenario.topics.len(), scenario.duration), (2, Duration::from_secs(3)));

@@ -25,7 +25,7 @@ use tribunal::time::{Duration, Instant};
 const B1: ProcessId = ProcessId::Broker(BrokerId(1));
 const B2: ProcessId = ProcessId::Broker(BrokerId(2));
 const P1: ProcessId = ProcessId::Client(1);
-const BASE: &str = "name = 'test'\nedition = 3\nduration = '2s'\nprofile = 'fast'\n\
+const BASE: &str = "name = 'test'\nduration = '2s'\nprofile = 'fast'\n\
                     cluster = { brokers = 3, config = { 'auto.create.topics.enable' = true } }";
 
 /// Builds a scenario with three brokers, one controller, a producer and an admin client, in which

@@ -8,7 +8,7 @@ use tribunal::scenario::ScenarioError;
 use tribunal::time::Duration;
 
 fn read(body: &str) -> Result<Scenario, ScenarioError> {
-    let head = "name = \"input\"\nduration = \"5s\"\n[cluster]\nbrokers = 1\n[[topics]]\n\
+    let head = "name = \"input\"\nduration = \"5s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n[[topics]]\n\
                 name = \"orders\"\n";
     Scenario::read(&format!("{head}{body}"), "input.toml")
 }
@@ -34,7 +34,7 @@ fn values_of_more_than_64_kib_are_sent_and_read() {
 
 #[test]
 fn comments_line_endings_and_bom_do_not_change_hash() {
-    let text = "name = \"input\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n";
+    let text = "name = \"input\"\nduration = \"1s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n";
     let commented = format!("\u{feff}# a comment\n\n{text}# another\n").replace('\n', "\r\n");
     let hash = |text: &str| {
         run(&Scenario::read(text, "input.toml").expect("the scenario is valid"), 1).hash
@@ -89,6 +89,7 @@ fn topic_that_was_not_created_gives_warning() {
 
 fn healthy_scenario() -> Scenario {
     Scenario::builder("calm")
+        .toml("profile = 'fast'")
         .duration(Duration::from_secs(1))
         .build()
         .expect("the scenario is valid")

@@ -8,7 +8,6 @@ use tribunal_tests::parse_valid;
 fn scenario(topic: &str, producer: &str, consumer: &str) -> String {
     format!(
         r#"name = "bad-records"
-        edition = 3
         profile = "fast"
         duration = "30s"
         cluster = {{ brokers = 3 }}

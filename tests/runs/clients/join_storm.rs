@@ -15,7 +15,7 @@ fn member_count() -> usize {
 fn storm(config: &str) -> (Vec<usize>, usize) {
     let (members, partitions) = (member_count(), member_count() * PARTITIONS_PER_MEMBER);
     let text = format!(
-        "name = \"join-storm\"\nduration = \"12s\"\nprofile = \"fast\"\nluck = \"none\"\n\
+        "name = \"join-storm\"\nduration = \"12s\"\nprofile = \"fast\"\nrandomness = \"none\"\n\
          [cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\npartitions = {partitions}\n\
          replication-factor = 1\n[[consumers]]\nid = \"c\"\ncount = {members}\nstart = \"3s\"\n\
          group = \"g1\"\ntopics = [\"orders\"]\nconfig = {{ {config} }}\n"

@@ -8,7 +8,7 @@ use tribunal_tests::run_text;
 fn verdict(consumers: &str, partition: &str, from: u32) -> Verdict {
     let text = format!(
         r#"name = "new-partitions"
-        edition = 2
+        profile = "fast"
         duration = "20s"
         cluster = {{ brokers = 3, config = {{ "offsets.topic.num.partitions" = 1 }} }}
         topics = [{{ name = "notes-a" }}]

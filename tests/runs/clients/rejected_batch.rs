@@ -6,7 +6,7 @@ use tribunal_tests::run_text;
 /// A scenario whose first record is too large for its topic. The second record is sent before the
 /// producer sees the error.
 const TOO_LARGE: &str = "name = \"refused-batch\"\nstory = \"A record is too large.\"\n\
-                         edition = 2\nprofile = \"kafka\"\nluck = \"none\"\nduration = \"90s\"\n\
+                         profile = \"kafka\"\nrandomness = \"none\"\nduration = \"90s\"\n\
                          cluster = { brokers = 3 }\n[[topics]]\nname = \"orders\"\n\
                          replication-factor = 3\nconfig = { \"max.message.bytes\" = 200 }\n\
                          [[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\

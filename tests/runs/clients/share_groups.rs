@@ -20,7 +20,6 @@ fn scenario(top_level: &str, consumer: &str) -> String {
     let cluster = if top_level.contains("cluster =") { "" } else { "cluster = { brokers = 3 }" };
     format!(
         r#"name = "shares"
-        edition = 2
         profile = "fast"
         duration = "40s"
         {cluster}
@@ -87,7 +86,7 @@ fn new_group_starts_at_end_of_log_by_default() {
 fn group_whose_records_all_failed_leaves_no_doubt() {
     for (start, has_doubt) in [("8s", false), ("21s", true)] {
         let scenario = parse_valid(&format!(
-            "name = 'shares'\nedition = 3\nprofile = 'fast'\nduration = '40s'
+            "name = 'shares'\nprofile = 'fast'\nduration = '40s'
 cluster = {{ brokers = 3 }}\ntopics = [{{ name = 'jobs' }}]
 producers = [{{ id = 'p1', topic = 'jobs', load = {{ from = '3s', until = '20s', rate = 1 }} }}]
 consumers = [{{ id = 'w', share-group = 'workers', topics = ['jobs'], start = '{start}' }}]

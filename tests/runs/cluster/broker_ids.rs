@@ -12,7 +12,9 @@ use tribunal_tests::first_or_all;
 const B0: ProcessId = ProcessId::Broker(BrokerId(0));
 
 fn read(cluster: &str, body: &str) -> Result<Scenario, String> {
-    let text = format!("name = \"zero\"\nduration = \"5s\"\ncluster = {{ {cluster} }}\n{body}");
+    let text = format!(
+        "name = \"zero\"\nduration = \"5s\"\nprofile = \"fast\"\ncluster = {{ {cluster} }}\n{body}"
+    );
     Scenario::read(&text, "zero.toml").map_err(|error| error.to_string())
 }
 

@@ -55,10 +55,11 @@ fn assert_in_order(events: &[Event], label: &str) -> usize {
 fn delayed_request_does_not_overtake_retransmissions() {
     let text = r#"name = "overtaken"
         duration = "0.9s"
+        profile = "fast"
         randomness = "none"
         cluster = { brokers = 2 }
         topics = [{ name = "audit" }]
-        producers = [{ id = "p3", topic = "audit", load = { rate = 9 } }]
+        producers = [{ id = "p3", topic = "audit", config = { "enable.idempotence" = false }, load = { rate = 9 } }]
         faults = [{ at = "0.6s", cut = ["b2", "p3"], heal-after = "0.2s" }]
         choices = [
             { pin = "delay p3->b2 metadata #0 = 361310us" },
@@ -84,6 +85,7 @@ fn unreliable_link(seed: u64) -> String {
     };
     let mut text = r#"name = "unreliable"
         duration = "6s"
+        profile = "fast"
         cluster = { brokers = 1 }
         topics = [{ name = "t" }]
         producers = [
@@ -163,7 +165,7 @@ fn successful_connection_resets_setup_timeout() {
         [[producers]]
         id = "p1"
         topic = "t"
-        config = { "delivery.timeout.ms" = 40000, "request.timeout.ms" = 35000 }
+        config = { "delivery.timeout.ms" = 40000, "request.timeout.ms" = 35000, "enable.idempotence" = false }
         send = [{ at = "1s", value = "a" }, { at = "75s", value = "b" }, { at = "90s", value = "c" }]"#;
     assert_eq!(setup_timeouts(text), [10, 20, 30, 10].map(Duration::from_secs));
 }
@@ -176,7 +178,7 @@ fn restarted_client_starts_with_initial_setup_timeout() {
         randomness = "none"
         cluster = { brokers = 1 }
         topics = [{ name = "t" }]
-        producers = [{ id = "p1", topic = "t", load = { rate = 1 } }]
+        producers = [{ id = "p1", topic = "t", config = { "enable.idempotence" = false }, load = { rate = 1 } }]
         faults = [{ at = "0s", cut = ["p1", "b1"], heal = "never" }, { at = "35s", crash = "p1", restart-after = "1s" }]"#;
     assert_eq!(setup_timeouts(text), [10, 20, 10].map(Duration::from_secs));
 }

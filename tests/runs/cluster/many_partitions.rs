@@ -7,7 +7,7 @@ use tribunal_tests::run_text;
 
 fn run(duration: &str, body: &str) -> Outcome {
     let text = format!(
-        "name = \"many\"\nedition = 2\nduration = \"{duration}\"\ncluster = {{ brokers = 3 }}\n\
+        "name = \"many\"\nduration = \"{duration}\"\ncluster = {{ brokers = 3 }}\n\
          {body}"
     );
     run_text(&text, 1)
@@ -38,7 +38,8 @@ fn partitions_of_large_scenario_have_leaders_from_start() {
 fn creating_topic_during_run_incurs_disk_latency() {
     let outcome = run(
         "2s",
-        r#"topics = [{ name = "t", partitions = 300, replication-factor = 3 }]
+        r#"profile = "fast"
+        topics = [{ name = "t", partitions = 300, replication-factor = 3 }]
         admin = [{ at = "1s", do = "create-topic later partitions=300 replication-factor=3" }]"#,
     );
     let mut created = times(&outcome, |fact| matches!(fact, Fact::Log(LogFact::LogCreated { .. })));
@@ -58,7 +59,8 @@ fn creating_topic_during_run_incurs_disk_latency() {
 fn follower_of_idle_partition_stays_in_isr_until_max_lag_time_elapses() {
     let outcome = run(
         "15s",
-        r#"topics = [{ name = "t", assignment = [[1, 2]] }]
+        r#"profile = "fast"
+        topics = [{ name = "t", assignment = [[1, 2]] }]
         producers = [{ id = "p1", topic = "t", config = { acks = 1 }, send = [{ at = "10.1s", value = "a" }] }]
         faults = [{ at = "10s", cut = ["b1", "b2"], heal = "never" }]"#,
     );

@@ -12,7 +12,6 @@ fn with_commands(commands: &[&str], acks: &str) -> Outcome {
         commands.iter().map(|command| format!(r#"{{ at = "0s", do = "{command}" }}"#)).collect();
     let text = format!(
         r#"name = "quotas"
-        edition = 2
         profile = "kafka"
         duration = "100s"
         cluster = {{ brokers = 1 }}

@@ -12,12 +12,11 @@ use tribunal::trial::{Outcome, Trial};
 const SHOP: &str = r#"
 name = "shop"
 duration = "11s"
-luck = "none"
-edition = 2
+randomness = "none"
 profile = "fast"
 cluster = { brokers = 3 }
 topics = [{ name = "orders", assignment = [[1, 2]] }]
-users = [{ name = "shop", may = ["write topic orders"] }, { name = "packer", may = ["read topic ord*", "read group packers"] }]
+users = [{ name = "shop", acls = ["write topic orders"] }, { name = "packer", acls = ["read topic ord*", "read group packers"] }]
 producers = [{ id = "p1", user = "shop", topic = "orders", load = { from = "2s", until = "7s", rate = 2 } }]
 consumers = [{ id = "c1", user = "packer", group = "packers", topics = ["orders"], config = { "auto.offset.reset" = "earliest" } }]
 "#;

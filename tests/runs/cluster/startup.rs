@@ -18,7 +18,7 @@ consumers = [{ id = "billing", group = "g", topics = ["orders"] }]
 
 fn scenario(duration: &str, body: &str) -> Scenario {
     parse_valid(&format!(
-        "name = \"startup\"\nedition = 2\nprofile = \"kafka\"\nduration = \"{duration}\"\n{body}"
+        "name = \"startup\"\nprofile = \"kafka\"\nduration = \"{duration}\"\n{body}"
     ))
 }
 

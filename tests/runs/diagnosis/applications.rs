@@ -10,9 +10,10 @@ fn diagnose(commit: &str, fault: &str) -> Diagnosis {
     let text = format!(
         "name = 'shop'
         duration = '20s'
+        profile = 'fast'
         cluster = {{ brokers = 3 }}
         topics = [{{ name = 'orders' }}, {{ name = 'parcels' }}]
-        producers = [{{ id = 'p1', topic = 'orders', load = {{ from = '1s', until = '2s', rate = \
+        producers = [{{ id = 'p1', topic = 'orders', config = {{ 'enable.idempotence' = false }}, load = {{ from = '1s', until = '2s', rate = \
          10, keys = 100000 }} }}]
         faults = [{{ {fault} }}]
         [[consumers]]

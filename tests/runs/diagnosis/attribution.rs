@@ -3,7 +3,6 @@
 use tribunal::trial::diagnosis::{Diagnosis, Incident};
 use tribunal::{Scenario, Trial};
 use tribunal_model::internal::Rule;
-use tribunal_scenario::internal::shipped_text;
 use tribunal_tests::generated::without_expectations;
 use tribunal_tests::parse_valid;
 
@@ -11,7 +10,7 @@ const BUDGET: u64 = 4_000_000;
 
 /// Returns the text of a built-in scenario as a user would have written it, without a prediction.
 fn text_of(name: &str) -> String {
-    let (_, text) = shipped_text(name, None).expect("the scenario is built in");
+    let (_, text) = tribunal_scenario::embedded(name).expect("the scenario is built in");
     without_expectations(text).to_string()
 }
 

@@ -138,7 +138,6 @@ fn falsify(claim: &mut Claim) -> Option<&'static str> {
 fn checker_rejects_a_falsified_claim_of_each_kind() {
     let scenario = parse_valid(
         "name = 'claims'
-        edition = 3
         duration = '100s'
         cluster = { brokers = 3, config = { 'offsets.topic.num.partitions' = 1 } }
         topics = [{ name = 't', assignment = [[1, 2, 3]] }]
@@ -198,7 +197,6 @@ fn deleted_topic_lost_group_and_former_coordinator_cause_no_wait() {
 fn loss_names_a_reassignment_that_removed_the_intact_replicas() {
     let scenario = parse_valid(
         "name = 'reduced'
-        edition = 2
         profile = 'fast'
         duration = '30s'
         cluster = { brokers = 3, config = { 'broker.session.timeout.ms' = 9000 } }
@@ -218,7 +216,6 @@ fn loss_names_a_reassignment_that_removed_the_intact_replicas() {
 fn idle_time_after_a_failed_send_is_no_wait() {
     let scenario = parse_valid(
         "name = 'idle'
-        edition = 3
         duration = '70s'
         cluster = { brokers = 1 }
         topics = [{ name = 't' }]

@@ -11,6 +11,7 @@ use tribunal::{Outcome, ProcessId, Scenario, Step, run};
 pub(crate) const LOST_CONVERSION: &str = r#"
 name = "lost-conversion"
 duration = "19s"
+profile = "fast"
 randomness = "none"
 cluster = { brokers = 3 }
 topics = [{ name = "orders" }]

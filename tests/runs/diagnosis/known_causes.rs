@@ -10,7 +10,6 @@ mod causes;
 fn diagnose(fault: &str, kind: IncidentKind, budget: u64) -> Option<Incident> {
     let text = format!(
         "name = 'incident'
-        edition = 3
         duration = '80s'
         cluster = {{ brokers = 3, config = {{ 'offsets.topic.num.partitions' = 1 }} }}
         topics = [{{ name = 't', assignment = [[1, 2, 3]] }}]
@@ -169,7 +168,6 @@ fn each_rule_matches_its_scenario_but_not_its_near_miss() {
 fn group_scenario(config: &str, faults: &str) -> Scenario {
     parse_valid(&format!(
         "name = 'group'
-         edition = 3
          profile = 'fast'
          duration = '30s'
          cluster = {{ brokers = 3, {config} }}
@@ -265,7 +263,6 @@ fn isolated_member_explains_only_stalls_of_its_own_partitions() {
     let diagnosis = Diagnosis::from_seed(
         &parse_valid(
             "name = 'members'
-         edition = 3
          duration = '40s'
          cluster = { brokers = 3, config = { 'offsets.topic.num.partitions' = 1 } }
          topics = [{ name = 'idle' }, { name = 't' }]
@@ -367,7 +364,6 @@ fn blocker_that_did_not_delay_the_request_is_no_cause() {
 fn all_failed_calls_of_a_batch_that_outlasts_its_transaction_have_one_cause() {
     let scenario = parse_valid(
         "name = 'slow-batch'
-        edition = 3
         duration = '100s'
         cluster = { brokers = 3, kafka = '3.6' }
         topics = [{ name = 'input' }, { name = 'output' }]

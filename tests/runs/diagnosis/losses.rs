@@ -36,7 +36,6 @@ fn embedded(name: &str) -> Scenario {
 fn scenario(replicas: &str, config: &str, acks: &str, faults: &str) -> Scenario {
     parse_valid(&format!(
         "name = 'loss'
-        edition = 3
         profile = 'fast'
         randomness = 'none'
         duration = '18s'

@@ -15,7 +15,6 @@ const HARMLESS: &str = r#"
 fn scenario(fault: &str, min_isr: u32) -> Scenario {
     let text = format!(
         r#"name = "wait"
-        edition = 3
         duration = "90s"
         cluster = {{ brokers = 4 }}
         topics = [{{ name = "t", assignment = [[1, 2, 3]], config = {{ "min.insync.replicas" = {min_isr} }} }}]

@@ -245,7 +245,6 @@ fn records_in_progress_at_the_end_are_not_skipped() {
 fn retries_are_no_remedy_for_a_lasting_error() {
     let report = report(
         "name = 'strict'
-        edition = 3
         duration = '20s'
         cluster = { brokers = 1, kafka = '3.6' }
         topics = [{ name = 't', config = { 'min.insync.replicas' = 2 } }]
@@ -361,7 +360,6 @@ fn every_remedy_can_be_exported() {
 #[test]
 fn longer_block_after_a_restart_is_a_wait_and_no_fix() {
     let text = "name = 'restart'
-        edition = 3
         duration = '30s'
         cluster = { brokers = 1 }
         topics = [{ name = 't' }]
@@ -384,7 +382,6 @@ fn longer_block_after_a_restart_is_a_wait_and_no_fix() {
 #[test]
 fn repeated_resets_of_a_slow_consumer_have_a_start_and_name_its_processing() {
     let report = report("name = 'slow'
-        edition = 3
         duration = '120s'
         cluster = { brokers = 3, config = { 'log.retention.check.interval.ms' = 5000 } }
         topics = [{ name = 't', config = { 'retention.ms' = 10000, 'segment.ms' = 3000 } }]

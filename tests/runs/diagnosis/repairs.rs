@@ -15,7 +15,6 @@ fn tested_repair(text: &str) -> Option<Repair> {
 fn outage([cluster, topic, producer, consumer]: [&str; 4], faults: &str) -> Option<Repair> {
     tested_repair(&format!(
         "name = 'outage'
-        edition = 3
         profile = 'fast'
         duration = '16s'
         cluster = {{ brokers = 3, config = {{ 'offsets.topic.num.partitions' = 1, {cluster} }} }}

@@ -8,6 +8,7 @@ use tribunal_core::scenario::internal::{Effect, Fault, Selector, read_fault, typ
 const CLUSTER: &str = "\
 name = 'faults'
 duration = '3s'
+profile = 'fast'
 cluster = { brokers = 3 }
 topics = [{ name = 'o', replication-factor = 3 }]
 consumers = [{ id = 'c1', group = 'g', topics = ['o'] }]
@@ -77,6 +78,7 @@ fn edits_of_a_public_view_take_effect() {
 fn external_members_keep_their_public_view() {
     let text = "name = 'external'
         duration = '3s'
+        profile = 'fast'
         cluster = { brokers = 1 }
         services = [{ id = 'app' }]
         faults = [{ at = '1s', crash = 'members(g)' }]";

@@ -12,7 +12,6 @@ use tribunal_tests::{parse_valid, run_text};
 fn after_idling(config: &str, fault: &str) -> ProducerSummary {
     let scenario = parse_valid(&format!(
         r#"name = "nat"
-        edition = 2
         profile = "kafka"
         duration = "500s"
         cluster = {{ brokers = 1 }}
@@ -64,7 +63,7 @@ fn send_is_not_delayed_unless_network_drops_idle_connection_before_client() {
 fn filling_disk(topic_config: &str) -> String {
     format!(
         r#"name = "full"
-        edition = 2
+        profile = "fast"
         duration = "45s"
         cluster = {{ brokers = 3, config = {{ "log.retention.check.interval.ms" = 500, "log.segment.delete.delay.ms" = 100 }} }}
         topics = [{{ name = "orders", replication-factor = 3, config = {{ {topic_config} }} }}]
@@ -109,7 +108,7 @@ fn retention_keeps_disk_from_filling_up() {
 fn count_key_creates_producers_that_settings_and_faults_can_target() {
     let scenario = parse_valid(
         r#"name = "many"
-        edition = 2
+        profile = "fast"
         duration = "10s"
         cluster = { brokers = 3 }
         topics = [{ name = "orders" }]

@@ -15,18 +15,20 @@ use tribunal::trial::what_if::{self, Target};
 use tribunal::trial::{Outcome, Trial};
 use tribunal_tests::{parse_valid, run_text};
 
+const NOT_IDEMPOTENT: &str = "config = { \"enable.idempotence\" = false }";
+
 /// Runs a producer that sends one record every 100 ms, one request at a time, under the given
 /// faults.
 fn run(producer: &str, faults: &[&str]) -> Outcome {
     let faults: String =
         faults.iter().map(|fault| format!("[[faults]]\nat = \"1s\"\n{fault}\n")).collect();
     let text = format!(
-        "name = \"answers\"\nduration = \"6s\"\nluck = \"none\"\n[cluster]\nbrokers = 3\n\
+        "name = \"answers\"\nduration = \"6s\"\nprofile = \"fast\"\nrandomness = \"none\"\n[cluster]\nbrokers = 3\n\
          [[topics]]\nname = \"orders\"\nassignment = [[1, 2, 3]]\n[[topics]]\nname = \"bills\"\n\
          assignment = [[1, 2, 3]]\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
          load = {{ from = \"1100ms\", until = \"2100ms\", rate = 10 }}\n{producer}\n\
          [[producers]]\nid = \"p2\"\ntopic = \"bills\"\n\
-         load = {{ from = \"1150ms\", until = \"2100ms\", rate = 10 }}\n{faults}"
+         load = {{ from = \"1150ms\", until = \"2100ms\", rate = 10 }}\n{NOT_IDEMPOTENT}\n{faults}"
     );
     run_text(&text, 1)
 }
@@ -100,7 +102,7 @@ fn request_with_dropped_response_is_executed() {
 
 #[test]
 fn rejected_request_is_not_executed_and_trace_shows_fault_as_cause() {
-    let outcome = run("", &["answer = \"Produce=INVALID_RECORD,topic=orders,from=2\""]);
+    let outcome = run(NOT_IDEMPOTENT, &["answer = \"Produce=INVALID_RECORD,topic=orders,from=2\""]);
     let events = outcome.events();
     let rejected = events.iter().find_map(|event| match event.fact {
         Fact::Network(NetworkFact::RequestRefused { sent, code, fault, .. }) => {
@@ -137,7 +139,7 @@ fn drop_and_delay_faults_take_effect() {
         "answer = \"Produce=1ms,times=always,client=p1\"\nheal = \"never\"",
         "answer = \"Produce=drop,from=3,client=p1\"",
     ];
-    let outcome = run("", &faults);
+    let outcome = run(NOT_IDEMPOTENT, &faults);
     let events = outcome.events();
     let times: Vec<(Duration, bool)> = events
         .iter()
@@ -188,7 +190,7 @@ fn drop_and_delay_faults_take_effect() {
 #[test]
 fn error_and_drop_faults_apply_to_successive_requests() {
     let outcome = run(
-        "",
+        NOT_IDEMPOTENT,
         &[
             "answer = \"Produce=NOT_ENOUGH_REPLICAS,client=p1\"",
             "answer = \"Produce=drop,client=p1\"",
@@ -208,7 +210,7 @@ fn error_and_drop_faults_apply_to_successive_requests() {
 fn crash_discards_delayed_responses() {
     let crash = "delay-after = \"200ms\"\nafter = \"p1 ack 1\"\ncrash = \"b1\"";
     let faults = format!("answer = \"Produce=500ms,client=p1,from=2\"\n[[faults]]\n{crash}");
-    let outcome = run("", &[&faults]);
+    let outcome = run(NOT_IDEMPOTENT, &[&faults]);
     let events = outcome.events();
     let late = events.iter().find_map(|event| match event.fact {
         Fact::Network(NetworkFact::MessageDelayed { sent, fault: Some(FaultIndex(0)), .. }) => {
@@ -302,7 +304,6 @@ fn injected_unknown_member_id_removes_member() {
     ] {
         let text = format!(
             r#"name = "unknown-member"
-            edition = 2
             duration = "35s"
             profile = "kafka"
             cluster = {{ brokers = 1, config = {{ "offsets.topic.num.partitions" = 1, "offsets.topic.replication.factor" = 1 }} }}

@@ -12,6 +12,7 @@ fn scenario(rest: &str) -> Scenario {
     let text = format!(
         "name = 'faults'
         duration = '12s'
+        profile = 'fast'
         cluster = {{ brokers = 3 }}
         topics = [{{ name = 'o', replication-factor = 3 }}]
         consumers = [{{ id = 'c1', group = 'g', topics = ['o'] }}, {{ id = 'fetch', group = 'g', \
@@ -220,6 +221,7 @@ fn names_are_not_mistaken_for_notation() {
             let text = format!(
                 "name = 'names'
                 duration = '5s'
+                profile = 'fast'
                 cluster = {{ brokers = 3 }}
                 topics = [{{ name = 'o' }}]
                 consumers = [{{ id = 'c1', group = '@', topics = ['o'] }}]

@@ -10,7 +10,7 @@ use tribunal::trial::Trial;
 
 fn read(body: &str) -> Scenario {
     let text = format!(
-        "name = \"targets\"\nedition = 2\nduration = \"20s\"\ncluster = {{ brokers = 3 }}\n\
+        "name = \"targets\"\nprofile = \"fast\"\nduration = \"20s\"\ncluster = {{ brokers = 3 }}\n\
          topics = [{{ name = \"orders\" }}]\n{body}"
     );
     Scenario::read(&text, "targets.toml").unwrap_or_else(|error| panic!("{error}"))

@@ -97,7 +97,6 @@ impl Generator {
         );
         format!(
             "name = 'generated'
-            edition = 3
             duration = '40min'
             randomness = 'none'
             clocks = [{{ process = 'b2', drift-ppm = {drift} }}]

@@ -5,7 +5,6 @@
 mod generated;
 
 use tribunal::event::{Event, Fact, GroupFact, LogFact, WorldFact};
-use tribunal::scenario::Scenario;
 use tribunal::sim::world::World;
 use tribunal::time::Instant;
 use tribunal::trial::Outcome;
@@ -88,16 +87,12 @@ fn long_session_of_crashed_member_expires_on_time() {
 }
 
 #[test]
-fn earlier_editions_and_active_link_faults_are_not_skipped() {
+fn nothing_is_skipped_during_link_fault_or_if_skipping_is_disabled() {
     let text = WEEK.replace("7d1h", "5min");
     assert!(skipped_seconds(&run_text(&text, 1)) > 200);
     let cut = format!("{text}\nfaults = [{{ at = '20s', cut = ['shop', 'b1'], heal = 'never' }}]");
-    let older = text.replace("edition = 3", "edition = 2\nprofile = 'kafka'");
-    assert_eq!([&cut, &older].map(|text| skipped_seconds(&run_text(text, 1))), [0, 0]);
-    assert!(
-        Scenario::read(&format!("skip-idle = true\n{older}"), "older.toml")
-            .is_err_and(|error| error.message.contains("edition = 3"))
-    );
+    let disabled = format!("skip-idle = false\n{text}");
+    assert_eq!([&cut, &disabled].map(|text| skipped_seconds(&run_text(text, 1))), [0, 0]);
 }
 
 #[test]

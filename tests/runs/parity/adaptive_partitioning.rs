@@ -18,7 +18,6 @@ use tribunal_tests::run_text;
 fn expect_failures(config: &str, measured: RangeInclusive<u64>) {
     let text = format!(
         r#"name = "adaptive-partitioning"
-        edition = 2
         duration = "45s"
         profile = "kafka"
         cluster = {{ brokers = 3 }}
@@ -58,7 +57,7 @@ fn partitioner_avoids_unreachable_leader_after_availability_timeout() {
 #[test]
 fn leader_receives_records_again_once_it_is_available() {
     let text = r#"name = "available-again"
-        edition = 2
+        profile = "fast"
         duration = "12s"
         cluster = { brokers = 2 }
         topics = [{ name = "clicks", assignment = [[1], [2]] }]
@@ -98,7 +97,7 @@ fn librdkafka_partitioner_spreads_records_without_filling_batch() {
         [[producers]]
         id = "web"
         topic = "clicks"
-        config = { "batch.size" = 1000000, "partitioner" = "consistent_random" }
+        config = { "batch.size" = 1000000, "partitioner" = "consistent_random", "enable.idempotence" = false }
         load = { from = "1s", until = "11s", rate = 40, keys = 0 }"#;
     let outcome = run_text(text, 1);
     for number in 0..3 {

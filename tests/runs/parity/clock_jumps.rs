@@ -7,7 +7,7 @@ use tribunal::event::{
 };
 use tribunal::time::{Duration, Instant};
 use tribunal::trial::Outcome;
-use tribunal_tests::{first_or_all, parse_valid, quick_or, run_text};
+use tribunal_tests::{first_or_all, quick_or, run_text};
 
 const JUMP: Instant = Instant(20_250_000);
 
@@ -90,20 +90,11 @@ fn clock_jumps_have_same_outcome_as_in_kafka() {
 }
 
 #[test]
-fn edition_2_keeps_its_timeouts_and_has_warning() {
-    let text =
-        situation("quorum-leader-forward").replace("edition = 3", "edition = 2\nprofile = 'kafka'");
-    assert!(!has_outcome(&run_text(&text, 1), "quorum_election"));
-    assert!(parse_valid(&text).edition_warnings().concat().contains("clock jump"));
-}
-
-#[test]
 fn backward_jump_delays_election_and_its_deadline_until_clock_has_caught_up() {
     let run = |duration: &str, config: &str| {
         run_text(
             &format!(
                 "name = 'voter'
-        edition = 3
         profile = 'fast'
         randomness = 'none'
         duration = '{duration}'

@@ -1,4 +1,4 @@
-//! Compares the settings that edition 3 accepts with those that the configuration classes of Apache
+//! Compares the settings that a scenario accepts with those that the configuration classes of Apache
 //! Kafka 4.3.0 accept.
 
 use tribunal::config::{Lookup, Owner};
@@ -69,7 +69,7 @@ fn single_values_are_valid_as_in_kafka() {
 }
 
 #[test]
-fn only_edition_3_with_kafka_profile_enforces_constraints() {
+fn only_kafka_profile_enforces_constraints() {
     for settings in [
         "group.consumer.session.timeout.ms=10000",
         "group.consumer.heartbeat.interval.ms=1000",
@@ -84,8 +84,6 @@ fn only_edition_3_with_kafka_profile_enforces_constraints() {
     ] {
         assert!(with(BASE, settings).is_err(), "{settings}");
         with(&BASE.replace("\"kafka\"", "\"fast\""), settings).expect(settings);
-        let earlier = with(&BASE.replace("edition = 3", "edition = 2"), settings).expect(settings);
-        assert_eq!(earlier.edition_warnings().len(), 1, "{settings}");
     }
 }
 
@@ -118,10 +116,9 @@ fn accepted_values_take_effect() {
 
 #[test]
 fn six_requests_in_flight_need_idempotence_to_be_disabled_explicitly() {
-    let text = "name = 'n'\nedition = 3\nduration = '1s'\ntopics = [{ name = 't' }]\n\
+    let text = "name = 'n'\nduration = '1s'\ntopics = [{ name = 't' }]\n\
                 cluster = { brokers = 1 }\nproducers = [{ id = 'p', topic = 't' }]";
     let six = "producer.p.acks=1 producer.p.max.in.flight.requests.per.connection=6";
     assert!(with(text, six).is_err_and(|error| error.to_string().contains("at most 5")));
     assert!(with(text, &format!("{six} producer.p.enable.idempotence=false")).is_ok());
-    assert!(with(&text.replace("edition = 3", "edition = 2"), six).is_ok());
 }

@@ -97,7 +97,7 @@ fn scenario(name: &str, script: &str, lines: &[Line]) -> Scenario {
     let config: String =
         settings(script).iter().map(|(key, value)| format!("\"{key}\" = {value}, ")).collect();
     let mut text = format!(
-        "name = \"{name}\"\nstory = \"Calls as recorded.\"\nedition = 2\nprofile = \"kafka\"\n\
+        "name = \"{name}\"\nstory = \"Calls as recorded.\"\nprofile = \"kafka\"\n\
          duration = \"{end}ms\"\n[cluster]\nbrokers = 3\nconfig = {{ {config} }}\n[[topics]]\n\
          name = \"orders\"\npartitions = 2\nreplication-factor = 3\n\
          config = {{ \"min.insync.replicas\" = 2 }}\n"

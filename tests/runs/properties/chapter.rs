@@ -5,7 +5,6 @@ use tribunal::prelude::*;
 
 fn shop(acks: Acks) -> tribunal::ScenarioBuilder {
     Scenario::builder("shop")
-        .edition(3)
         .min_insync_replicas(2)
         .producer("till", "orders", |till| till.acks(acks).records_per_second(5))
 }

@@ -53,7 +53,7 @@ fn safe_configuration_survives_each_kind_unless_it_deletes_records() {
     for &kind in first_or_all(ChaosKind::ALL) {
         let needs_sync = matches!(kind, ChaosKind::SyncFails | ChaosKind::SyncLies);
         let flush = if needs_sync { 1 } else { i64::MAX };
-        let shop = Scenario::builder("safe").edition(3).min_insync_replicas(2).allow(Allowance::Skipped)
+        let shop = Scenario::builder("safe").min_insync_replicas(2).allow(Allowance::Skipped)
             .controllers(if kind == ChaosKind::Voter { 3 } else { 1 })
             .server_config("offsets.topic.num.partitions", 1)
             .toml("users = [{ name = '*', acls = ['read,write topic orders', 'read group billing'] }]")
@@ -84,6 +84,7 @@ fn safe_configuration_survives_each_kind_unless_it_deletes_records() {
 
 fn two_records() -> Scenario {
     let shop = Scenario::builder("two-records")
+        .toml("profile = 'fast'")
         .duration(ms(3_000))
         .cleanup_interval(ms(500))
         .topic("orders", |topic| topic.replication_factor(3).min_insync_replicas(2))
@@ -119,7 +120,6 @@ fn exhaustive_search_tries_the_longest_duration() -> TestResult {
 
 fn busy(topic: fn(tribunal::TopicBuilder) -> tribunal::TopicBuilder) -> Scenario {
     let shop = Scenario::builder("shop")
-        .edition(3)
         .duration(ms(8_000))
         .min_insync_replicas(2)
         .topic("t", topic)

@@ -8,7 +8,6 @@ use tribunal_core::internal::guarantee_lines;
 use tribunal_tests::parse_valid;
 
 const CITY: &str = "name = 'city'
-edition = 3
 duration = '20s'
 cluster = { brokers = 3, config = { 'min.insync.replicas' = 2, 'offsets.topic.num.partitions' = 1 } }
 topics = [{ name = 'rides', assignment = [[1, 2, 3]] }, { name = 'fares', replication-factor = 3 }]
@@ -123,7 +122,7 @@ fn topic_that_is_subscribed_later_must_be_processed() {
 #[test]
 fn identical_send_of_another_producer_hides_no_duplicate() {
     let scenario = parse_valid(
-        "name = 'twins'\nedition = 3\nduration = '40s'\nrequire = ['stored-once']
+        "name = 'twins'\nduration = '40s'\nrequire = ['stored-once']
 cluster = { brokers = 1 }\ntopics = [{ name = 'rides' }]
 faults = [
   { at = '4s', response = 'Produce=drop,topic=rides' },

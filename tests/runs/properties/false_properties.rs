@@ -19,6 +19,7 @@ type Property = (Scenario, fn(&Scenario) -> Result<(), TestFailure>);
 
 fn shop(partitions: u32, topic: Settings, producer: Settings) -> ScenarioBuilder {
     Scenario::builder("shop")
+        .toml("profile = 'fast'")
         .topic("orders", |t| {
             topic.iter().fold(
                 t.partitions(partitions).replication_factor(3).config("min.insync.replicas", 2),
@@ -194,10 +195,10 @@ fn property(name: &str, holds: bool) -> Property {
             built_in,
         ),
         "one_replica" => {
-            let shop =
-                Scenario::builder("shop")
-                    .topic("orders", |t| t)
-                    .producer("till", "orders", |p| p.config("acks", 1).records_per_second(20));
+            let shop = Scenario::builder("shop")
+                .toml("profile = 'fast'")
+                .topic("orders", |t| t)
+                .producer("till", "orders", |p| p.config("acks", 1).records_per_second(20));
             (shop.must_hold("any-ack-durable"), built_in)
         }
         _ => unreachable!(),

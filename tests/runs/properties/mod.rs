@@ -17,9 +17,10 @@ mod with_proptest;
 use tribunal::ProducerBuilder;
 use tribunal::prelude::*;
 
-/// Returns a scenario of the builder's default edition, which existing tests of users have.
+/// Returns a short scenario with the `fast` profile and one producer.
 fn shop(configure: fn(ProducerBuilder) -> ProducerBuilder) -> Scenario {
     let shop = Scenario::builder("shop")
+        .toml("profile = 'fast'")
         .duration(Duration::from_secs(5))
         .topic("orders", |topic| topic.replication_factor(3).min_insync_replicas(2))
         .producer("till", "orders", |till| configure(till.records_per_second(20).keys(2)));

@@ -156,6 +156,7 @@ fn records_show_aborted_transactions_and_the_input_of_each_output() {
 
 fn check_pipeline(commit: Commit) {
     let pipeline = Scenario::builder("pipeline")
+        .toml("profile = 'fast'")
         .duration(Duration::from_secs(3))
         .topic("in", |topic| topic)
         .topic("out", |topic| topic)

@@ -23,7 +23,6 @@ fn with_final_read(case: u64) -> Scenario {
     let (acks, unclean) = (pick(&["all", "1"], 3), pick(&["false", "true"], 7));
     parse_valid(&format!(
         "name = 'final-read'
-        edition = 3
         profile = 'fast'
         duration = '41s'
         cluster = {{ brokers = 3, config = {{ 'log.retention.check.interval.ms' = 3000 }} }}
@@ -69,6 +68,7 @@ fn stored_is_what_a_new_consumer_reads() {
 
 fn one_record() -> ScenarioBuilder {
     Scenario::builder("one-record")
+        .toml("profile = 'fast'")
         .duration(ms(3_000))
         .topic("orders", |topic| topic.partition_on([1, 2, 3]).min_insync_replicas(2))
         .producer("till", "orders", |till| till.send(ms(1_000), "a", "1"))
@@ -147,6 +147,7 @@ fn dropping_a_violated_simulation_fails_once() -> TestResult {
 #[test]
 fn closures_see_transactions_commits_and_timestamps() -> TestResult {
     let scenario = Scenario::builder("progress")
+        .toml("profile = 'fast'")
         .topic("orders", |topic| topic)
         .producer("till", "orders", |till| till.transactions("till", ms(200)).abort_every(2))
         .consumer("clerk", |clerk| {

@@ -6,7 +6,6 @@ use tribunal::trial::diagnosis::Diagnosis;
 use tribunal_tests::parse_valid;
 
 const PIPELINE: &str = "name = 'pipeline'
-edition = 3
 profile = 'fast'
 duration = '6s'
 cluster = { brokers = 3, config = { 'log.retention.check.interval.ms' = 500 } }

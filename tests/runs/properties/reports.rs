@@ -89,7 +89,6 @@ fn note_on_slow_builds_has_the_documented_lines() {
 #[ignore = "slow"]
 fn late_record_is_explained_by_the_wait_of_its_group() -> TestResult {
     let shop = Scenario::builder("late")
-        .edition(3)
         .topic("orders", |topic| topic)
         .producer("till", "orders", |till| till.records_per_second(2))
         .consumer("clerk", |clerk| {

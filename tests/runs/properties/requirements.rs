@@ -13,6 +13,7 @@ use super::panic_message;
 
 fn shop(acks: &str) -> ScenarioBuilder {
     Scenario::builder("shop")
+        .toml("profile = 'fast'")
         .duration(Duration::from_secs(5))
         .topic("orders", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
         .producer("till", "orders", |till| till.config("acks", acks).records_per_second(20))

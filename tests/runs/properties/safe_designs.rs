@@ -30,7 +30,7 @@ fn design(case: u64) -> String {
         "group-offsets packers",
     ]);
     format!(
-        "name = 'safe-{case}'\nedition = 3\nseed = {case}\nduration = '60s'\nrequire = {required:?}
+        "name = 'safe-{case}'\nseed = {case}\nduration = '60s'\nrequire = {required:?}
 admin = [{{ at = '{}s', do = '{command}' }}]\nchaos = {{}}
 [cluster]\nbrokers = {}\ncontrollers = 3\ncombined = {}
 config = {{ 'min.insync.replicas' = 2, 'offsets.topic.num.partitions' = 2, 'transaction.state.log.num.partitions' = 2 }}

@@ -48,6 +48,7 @@ impl StateMachineTest for LogMatchesModel {
 
     fn init_test(_: &Vec<String>) -> Simulation<'static> {
         let shop = Scenario::builder("shop")
+            .toml("profile = 'fast'")
             .topic("orders", |topic| topic.replication_factor(3))
             .producer("till", "orders", |till| till);
         let mut cluster = Simulation::new(&shop.build().expect("the scenario is valid"), 1);

@@ -9,7 +9,6 @@ use super::panic_message;
 
 fn idle_shop(acks: Acks) -> Scenario {
     let shop = Scenario::builder("shop")
-        .edition(3)
         .topic("orders", |topic| topic.replication_factor(3).min_insync_replicas(2));
     shop.producer("till", "orders", |till| till.acks(acks)).build().expect("the scenario is valid")
 }
@@ -60,9 +59,9 @@ fn one_case_with_evidence_is_enough_and_necessary() {
 }
 
 #[test]
-fn current_scenarios_have_edition_3_and_pass() {
-    proptest!(testing::config(2), |(scenario in testing::current_scenarios())| {
-        prop_assert_eq!(scenario.edition, 3);
+fn generated_scenarios_have_kafka_profile_and_pass() {
+    proptest!(testing::config(2), |(scenario in testing::scenarios())| {
+        prop_assert_eq!(scenario.profile, tribunal::config::Profile::Kafka);
         Trial::new(&scenario).check()?;
     });
 }

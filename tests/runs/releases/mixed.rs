@@ -11,7 +11,7 @@ use tribunal_tests::{parse_valid, run_text};
 fn scenario(body: &str) -> String {
     format!(
         r#"name = "mixed"
-        edition = 2
+        profile = "fast"
         duration = "20s"
         cluster = {{ brokers = 3, controllers = 3, kafka = "3.6.2" }}
         topics = [{{ name = "orders", assignment = [[1, 2, 3]], config = {{ "min.insync.replicas" = 2 }} }}]

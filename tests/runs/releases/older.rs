@@ -7,14 +7,14 @@ use tribunal::ids::BrokerId;
 use tribunal_tests::run_text;
 
 const PRODUCER: &str = "[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
-                        config = { acks = \"all\" }\n\
+                        config = { acks = \"all\", \"enable.idempotence\" = false }\n\
                         load = { from = \"3s\", until = \"28s\", rate = 20, keys = 4 }\n";
 
 /// Runs a 30 s scenario that consists of three brokers of the given Kafka release and the TOML in
 /// `body`.
 fn run(kafka: &str, body: &str) -> Vec<Event> {
     let text = format!(
-        "name = \"older\"\nstory = \"An older release.\"\nduration = \"30s\"\n\n[cluster]\n\
+        "name = \"older\"\nstory = \"An older release.\"\nduration = \"30s\"\nprofile = \"fast\"\n\n[cluster]\n\
          brokers = 3\nkafka = \"{kafka}\"\n\n{body}"
     );
     let outcome = run_text(&text, 1);
@@ -125,7 +125,7 @@ fn voters_can_be_added_since_3_9() {
 #[test]
 fn keyless_records_switch_partition_per_batch_before_3_3() {
     let body = "[[topics]]\nname = \"orders\"\nassignment = [[1], [2], [3]]\n\n[[producers]]\n\
-                id = \"p1\"\ntopic = \"orders\"\nconfig = { \"linger.ms\" = 50 }\n\
+                id = \"p1\"\ntopic = \"orders\"\nconfig = { \"linger.ms\" = 50, \"enable.idempotence\" = false }\n\
                 load = { from = \"3s\", until = \"28s\", rate = 100, keys = 0, value-bytes = 100 \
                 }\n";
     let changes = |kafka| {
@@ -169,7 +169,7 @@ fn too_large_batch_is_split_even_if_smaller_than_batch_size_since_4_2() {
     let body = format!(
         "[[topics]]\nname = \"orders\"\nassignment = [[1]]\n\
          config = {{ \"max.message.bytes\" = 2000 }}\n\n[[producers]]\nid = \"p1\"\n\
-         topic = \"orders\"\nconfig = {{ \"linger.ms\" = 50 }}\nsend = [{send}]\n"
+         topic = \"orders\"\nconfig = {{ \"linger.ms\" = 50, \"enable.idempotence\" = false }}\nsend = [{send}]\n"
     );
     let is_stored = |fact: &Fact| matches!(fact, Fact::Client(ClientFact::SendAcknowledged { .. }));
     assert_eq!(occurs_in_releases("4.1", "4.2", &body, is_stored), (false, true));

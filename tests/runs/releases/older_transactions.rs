@@ -10,9 +10,8 @@ fn run(end: &str, second: &str) -> Vec<Event> {
     let text = format!(
         r#"name = "adding"
 story = "A partition is being added."
-edition = 2
 profile = "fast"
-luck = "none"
+randomness = "none"
 duration = "5s"
 cluster = {{ brokers = 3 }}
 variants = {{ transactions = "verification" }}

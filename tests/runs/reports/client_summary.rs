@@ -33,7 +33,7 @@ fn orders(brokers: u16, replicas: u16, extra_toml: &str) -> Scenario {
     parse_valid(&format!(
         "name = \"orders\"\nduration = \"20s\"\nprofile = \"kafka\"\n[cluster]\n\
          brokers = {brokers}\n[[topics]]\nname = \"orders\"\nreplication-factor = {replicas}\n\
-         [[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = {{ acks = \"all\" }}\n\
+         [[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = {{ acks = \"all\", \"enable.idempotence\" = false }}\n\
          load = {{ from = \"3s\", until = \"5s\", rate = 50 }}\n{extra_toml}"
     ))
 }
@@ -214,7 +214,7 @@ fn summary_text(text: &str) -> String {
     client_summary(&run_scenario(&parse_valid(text))).to_string()
 }
 
-const SHOP: &str = "edition = 2\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\n\
+const SHOP: &str = "[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\n\
                     [[producers]]\nid = \"p1\"\ntopic = \"orders\"\n";
 
 /// The producer is unreachable for longer than its `transaction.timeout.ms` and is not notified of
@@ -239,7 +239,7 @@ fn reports_transaction_timeout_and_rejected_commit() {
 #[test]
 fn reports_hung_call_and_unsent_load() {
     let text = summary_text(&format!(
-        "name = \"one\"\nduration = \"5.5s\"\nexpect = {{ allow = [\"idle\"] }}\n\
+        "name = \"one\"\nduration = \"5.5s\"\nprofile = \"fast\"\nexpect = {{ allow = [\"idle\"] }}\n\
          {}config = {{ \"transactional.id\" = \"shop\" }}\nload = {{ rate = 100 }}\n",
         SHOP.replace("brokers = 3", "brokers = 1")
     ));
@@ -257,7 +257,7 @@ fn reports_full_stall_of_client_that_is_isolated_from_start_of_run() {
         format!("[[faults]]\nat = \"0s\"\ncut = [\"{client}\", \"b1\"]\nheal-after = \"15s\"\n")
     };
     let head = format!(
-        "name = \"cut\"\nduration = \"20s\"\n{}",
+        "name = \"cut\"\nduration = \"20s\"\nprofile = \"fast\"\n{}",
         SHOP.replace("brokers = 3", "brokers = 1")
     );
     let consumer = "[[consumers]]\nid = \"c1\"\nassign = [\"orders-0\"]\nfrom = \"beginning\"\n";
@@ -277,7 +277,7 @@ fn reports_full_stall_of_client_that_is_isolated_from_start_of_run() {
 #[test]
 fn reports_single_stalled_partition() {
     let text = summary_text(
-        "name = \"disks\"\nedition = 2\nduration = \"90s\"\nprofile = \"kafka\"\n[cluster]\n\
+        "name = \"disks\"\nduration = \"90s\"\nprofile = \"kafka\"\n[cluster]\n\
          brokers = 3\nconfig = { \"log.dirs\" = \"/data/a,/data/b\" }\n[[topics]]\n\
          name = \"orders\"\nassignment = [[3, 1, 2], [2, 1, 3]]\n[[producers]]\nid = \"p1\"\n\
          topic = \"orders\"\nload = { from = \"1s\", until = \"80s\", rate = 10, keys = 16 }\n\

@@ -56,7 +56,6 @@ fn idle_cluster_adds_no_events_and_runs_once() {
     let retained = |seconds: u32| {
         let text = format!(
             r#"name = "idle"
-            edition = 2
             profile = "kafka"
             duration = "{seconds}s"
             cluster = {{ brokers = 3 }}

@@ -6,9 +6,7 @@ use tribunal::trial::Trial;
 use tribunal_tests::parse_valid;
 
 fn read(body: &str) -> Scenario {
-    parse_valid(&format!(
-        "name = \"loss\"\nedition = 2\nprofile = \"kafka\"\nduration = \"130s\"\n{body}"
-    ))
+    parse_valid(&format!("name = \"loss\"\nprofile = \"kafka\"\nduration = \"130s\"\n{body}"))
 }
 
 /// Returns the explanation of a violated check and the client summary.

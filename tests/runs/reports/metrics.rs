@@ -8,6 +8,7 @@ const REPLICA_MANAGER: &str = "kafka.server:type=ReplicaManager,name=";
 
 fn run() -> Vec<tribunal::Event> {
     let scenario = Scenario::builder("orders")
+        .toml("profile = 'fast'")
         .duration(Duration::from_secs(12))
         .topic("orders", |topic| topic.replication_factor(3).config("min.insync.replicas", 3))
         .producer("p1", "orders", |producer| producer.config("acks", "1").records_per_second(100))
@@ -95,7 +96,7 @@ fn file_has_row_for_each_sample() {
 fn read_committed_lag_ends_at_last_stable_offset() {
     let text = r#"
         name = "held"
-        edition = 2
+        profile = "fast"
         duration = "12s"
         [cluster]
         brokers = 3

@@ -42,6 +42,7 @@ fn history_of_lost_record_ends_with_truncation_of_last_replica() {
 #[test]
 fn history_of_consumed_record_ends_with_offset_commit() {
     let scenario = Scenario::builder("orders")
+        .toml("profile = 'fast'")
         .duration(Duration::from_secs(6))
         .topic("orders", |topic| topic.replication_factor(3))
         .producer("p1", "orders", |producer| producer.config("acks", "all").records_per_second(10))
@@ -79,7 +80,6 @@ fn history_of_transactional_record_includes_commit_or_abort_marker() {
 name = "transactions"
 duration = "4s"
 profile = "fast"
-edition = 2
 
 [cluster]
 brokers = 3
@@ -143,6 +143,7 @@ send = [{ at = "2.1s", key = "a" }, { at = "2.2s", key = "b" }, { at = "3.1s", k
 fn history_has_one_send_even_if_restarted_producer_reuses_send_id() {
     // A restarted producer numbers its sends from 1 again.
     let scenario = Scenario::builder("twice")
+        .toml("profile = 'fast'")
         .duration(Duration::from_secs(5))
         .topic("orders", |topic| topic.replication_factor(3))
         .producer("p1", "orders", |producer| producer.config("acks", "all").records_per_second(10))

@@ -19,7 +19,7 @@ const K2: ProcessId = ProcessId::Controller(2);
 /// Runs a three-broker scenario that is extended with the TOML in `head` and `body`.
 fn run(head: &str, body: &str) -> Outcome {
     let text = format!(
-        "name = \"ability\"\nduration = \"8s\"\nluck = \"none\"\n[cluster]\nbrokers = 3\n{head}\n\
+        "name = \"ability\"\nduration = \"8s\"\nprofile = \"fast\"\nrandomness = \"none\"\n[cluster]\nbrokers = 3\n{head}\n\
          [[topics]]\nname = \"orders\"\nassignment = [[1, 2, 3]]\n\
          config = {{ \"min.insync.replicas\" = 2 }}\n[[producers]]\nid = \"p1\"\n\
          topic = \"orders\"\nload = {{ from = \"1s\", until = \"4s\", rate = 50 }}\n{body}"
@@ -257,7 +257,7 @@ fn admin_commands_return_kafka_error_codes() {
 
 #[test]
 fn scenario_overrides_release_defaults() {
-    let text = "name = \"old\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\nkafka = \"3.2\"\n\
+    let text = "name = \"old\"\nduration = \"1s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\nkafka = \"3.2\"\n\
                 [variants]\nprevote = \"on\"\n[[topics]]\nname = \"orders\"\n[[producers]]\n\
                 id = \"p1\"\ntopic = \"orders\"\n[[producers]]\nid = \"p2\"\ntopic = \"orders\"\n\
                 config = { \"linger.ms\" = 3 }\n";
@@ -295,8 +295,11 @@ fn combined_broker_and_controller_fail_together() {
     assert_eq!((outcome.counts.sends, outcome.counts.acked + outcome.counts.unknown), (150, 150));
     assert_eq!((outcome.counts.shutdowns, outcome.counts.unclean_elections), (1, 0));
     let violated: Vec<_> = trial::failures(
-        &Scenario::read("name = \"x\"\nduration = \"1s\"\n[cluster]\nbrokers = 1\n", "x")
-            .expect("the scenario is valid"),
+        &Scenario::read(
+            "name = \"x\"\nduration = \"1s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n",
+            "x",
+        )
+        .expect("the scenario is valid"),
         &outcome.checks,
     )
     .map(|check| (check.name, check.detail.clone()))
@@ -309,6 +312,7 @@ fn combined_broker_and_controller_fail_together() {
 #[test]
 fn cluster_with_paused_client_need_not_converge() {
     let scenario = Scenario::builder("pause")
+        .toml("profile = 'fast'")
         .duration(Duration::from_secs(90))
         .topic("orders", |topic| topic.replication_factor(3))
         .consumer("c1", |consumer| consumer.group("billing").subscribe(["orders"]))
@@ -328,7 +332,7 @@ fn cluster_with_paused_client_need_not_converge() {
 /// user's own settings.
 #[test]
 fn varied_settings_are_sampled_from_seed() {
-    let text = "name = \"vary\"\nduration = \"4s\"\nedition = 2\n[cluster]\nbrokers = 1\n\
+    let text = "name = \"vary\"\nduration = \"4s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n\
                 [[topics]]\nname = \"orders\"\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
                 [[vary]]\nsetting = \"producer.p1.acks\"\nvalues = [\"all\", \"1\", 0]\n\
                 [[vary]]\nsetting = \"producer.p1.enable.idempotence\"\nvalues = [true]\n";
@@ -360,7 +364,6 @@ fn setting_min_isr_to_its_current_value_does_not_clear_elr() {
         let text = format!(
             r#"
 name = "same-min-isr"
-edition = 2
 duration = "10s"
 profile = "fast"
 randomness = "none"

@@ -20,8 +20,8 @@ fn examples() -> Vec<(String, String)> {
     for (number, block) in page.split("```toml").skip(1).enumerate() {
         let (kind, rest) = block.split_once('\n').expect("the code block has a newline");
         let (text, _) = rest.split_once("```").expect("the code block has a closing fence");
-        let head = if kind.trim() == "snippet" { ["edition = 3\n", HEAD] } else { ["", ""] };
-        examples.push((format!("example {number}"), head.concat() + text));
+        let head = if kind.trim() == "snippet" { HEAD } else { "" };
+        examples.push((format!("example {number}"), format!("{head}{text}")));
     }
     examples
 }

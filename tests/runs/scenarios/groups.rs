@@ -17,7 +17,7 @@ use tribunal::trial::{Outcome, Trial};
 use tribunal_tests::parse_valid;
 
 /// The common prefix of every test scenario.
-const HEAD: &str = "name = \"group\"\nduration = \"8s\"\nluck = \"none\"\n[cluster]\nbrokers = 3\n\
+const HEAD: &str = "name = \"group\"\nduration = \"8s\"\nprofile = \"fast\"\nrandomness = \"none\"\n[cluster]\nbrokers = 3\n\
                     [[topics]]\nname = \"orders\"\npartitions = 2\nreplication-factor = 3\n\
                     [[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
                     load = { from = \"1s\", until = \"4s\", rate = 50 }\n";

@@ -83,9 +83,9 @@ fn every_quiz_answer_is_computable_and_not_constant() {
 #[test]
 #[ignore = "slow"]
 fn detects_unreachable_quiz_questions_and_constant_answers() {
-    let head = "name = \"calm\"\nduration = \"3s\"\n[cluster]\nbrokers = 3\n[[topics]]\n\
+    let head = "name = \"calm\"\nduration = \"3s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 3\n[[topics]]\n\
                 name = \"orders\"\nreplication-factor = 3\n[[producers]]\nid = \"p1\"\n\
-                topic = \"orders\"\nsend = [{ at = \"1s\", value = \"1\" }]\n";
+                topic = \"orders\"\nconfig = { \"enable.idempotence\" = false }\nsend = [{ at = \"1s\", value = \"1\" }]\n";
     let with_guide = |guide: &str| {
         let scenario =
             Scenario::read(&format!("{head}[[guide]]\ntext = \"A record.\"\n{guide}"), "calm.toml");
@@ -105,7 +105,7 @@ fn detects_unreachable_quiz_questions_and_constant_answers() {
     let missing = with_guide("after = \"p1 ack 2\"\nask = \"leader of orders-0\"\n");
     assert!(
         missing.iter().any(|error| error.ends_with(
-            "line 12: this guide stop waits for an event that does not occur in this run"
+            "line 13: this guide stop waits for an event that does not occur in this run"
         )),
         "{missing:?}"
     );
@@ -215,7 +215,8 @@ fn invalid_question_options_are_rejected() {
 const MEASURED: &str = r#"
 name = "measured"
 duration = "8s"
-luck = "none"
+profile = "fast"
+randomness = "none"
 [cluster]
 brokers = 3
 [[topics]]
@@ -226,7 +227,7 @@ config = { "min.insync.replicas" = 2 }
 [[producers]]
 id = "p1"
 topic = "orders"
-config = { acks = "all" }
+config = { acks = "all", "enable.idempotence" = false }
 send = [{ at = "1s", key = "a", value = "1" }, { at = "1.1s", key = "b b", value = "2" }, { at = "6s", key = "c", value = "3" }]
 [[consumers]]
 id = "c1"
@@ -418,35 +419,6 @@ fn lesson_with_unknown_layer_or_partition_is_rejected() {
             .to_string();
         assert!(error.contains(expected), "{error}");
     }
-}
-
-#[test]
-fn former_client_names_work_in_settings_and_faults() {
-    let lesson = Scenario::embedded("02-grow")
-        .expect("the scenario is built in")
-        .expect("the scenario is valid");
-    let set = |id: &str| {
-        lesson
-            .with_settings(&[(format!("consumer.{id}.metadata.max.age.ms"), "2000".to_owned())])
-            .expect(id)
-    };
-    assert_eq!(set("c").settings, set("warehouse").settings);
-    assert_eq!(set("c-2").settings, set("warehouse-2").settings);
-    assert!(set("c").rule().is_some());
-    let crash = |id: &str| lesson.with_fault(&format!("at = \"2.5s\", crash = \"{id}\""));
-    let crashed = |id: &str| {
-        let outcome = tribunal::run(&crash(id).expect(id), 1);
-        outcome
-            .events()
-            .iter()
-            .filter(|event| event.fact.name() == "ProcessCrashed")
-            .map(|event| event.process)
-            .collect::<Vec<_>>()
-    };
-    for (former, current) in [("p1", "shop"), ("c", "warehouse"), ("c-2", "warehouse-2")] {
-        assert_eq!(crashed(former), crashed(current));
-    }
-    assert!(crash("c-4").is_err());
 }
 
 #[test]

@@ -12,6 +12,7 @@ use tribunal_tests::{parse_valid, sample};
 /// A leader acknowledges records alone and then crashes. The pause is unrelated.
 const LOSS: &str = r#"name = "loss"
 duration = "4s"
+profile = "fast"
 cluster = { brokers = 2, controllers = 1 }
 topics = [{ name = "orders", assignment = [[1, 2]] }]
 expect = { holds = ["any-ack-durable"] }

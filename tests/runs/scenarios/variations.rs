@@ -7,7 +7,6 @@ use tribunal::trial::shrink::script_random_faults;
 use tribunal_tests::parse_valid;
 
 const BASE: &str = r#"name = "variations"
-edition = 3
 profile = "fast"
 duration = "3s"
 cluster = { brokers = 2 }
@@ -39,7 +38,7 @@ fn with_setting(scenario: &Scenario, key: &str, value: &str) -> Scenario {
 fn value_may_depend_on_an_entry_with_one_value() {
     let read = |ids: &str| {
         let text = format!(
-            "name = 'v'\nedition = 3\nduration = '5s'\ncluster = {{ brokers = 3 }}
+            "name = 'v'\nduration = '5s'\ncluster = {{ brokers = 3 }}
 topics = [{{ name = 't' }}]\nproducers = [{{ id = 'p', topic = 't' }}]
 vary = [{ids}{{ setting = 'producer.p.transactions.every', values = ['2s'] }}]"
         );
@@ -118,7 +117,7 @@ fn rejects_invalid_alternatives_at_their_location() {
         ("for = []\nsettings = {}", "must not be empty"),
     ] {
         let error = Scenario::read(&format!("{BASE}{keys}"), "v.toml").expect_err(keys).to_string();
-        assert!(error.contains(expected) && error.contains("v.toml:10:"), "{error}");
+        assert!(error.contains(expected) && error.contains("v.toml:9:"), "{error}");
     }
     assert!(Scenario::read(&format!("{BASE}setting = 'elr'"), "v.toml").is_err());
 }

@@ -27,7 +27,7 @@ fn run_reports_reached_coverage_points() {
     let text = r#"
         name = "old-leader"
         duration = "6s"
-        edition = 2
+        profile = "fast"
         cluster = { brokers = 3 }
         topics = [{ name = "orders", replication-factor = 3 }]
         producers = [{ id = "p1", topic = "orders", load = { from = "1s", until = "5s", rate = 50 } }]
@@ -73,7 +73,7 @@ fn swarm_testing_omits_fault_types_deterministically_per_seed() {
     let text = r#"
         name = "swarm"
         duration = "5s"
-        edition = 2
+        profile = "fast"
         cluster = { brokers = 3 }
         topics = [{ name = "orders", replication-factor = 3 }]
         producers = [{ id = "p1", topic = "orders", load = { rate = 20 } }, { id = "p2", topic = "orders", load = { rate = 20 } }]

@@ -40,10 +40,11 @@ fn restart_after_data_loss_is_delayed_until_pending_heartbeat_is_processed() {
         let text = format!(
             r#"name = "old-heartbeat"
             duration = "12s"
+            profile = "fast"
             randomness = "none"
             cluster = {{ brokers = 2 }}
             topics = [{{ name = "orders", assignment = [[1, 2]], config = {{ "min.insync.replicas" = 2 }} }}]
-            producers = [{{ id = "p1", topic = "orders", config = {{ acks = "all" }}, send = [{{ at = "0.8s", value = "1" }}] }}]
+            producers = [{{ id = "p1", topic = "orders", config = {{ acks = "all", "enable.idempotence" = false }}, send = [{{ at = "0.8s", value = "1" }}] }}]
             faults = [
                 {{ at = "1s", cut = ["k1", "b2"], heal-after = "3s" }},
                 {{ at = "2.5s", cut = ["k1", "b1"], heal-after = "6s" }},

@@ -17,7 +17,7 @@ use tribunal_tests::parse_valid;
 
 /// A small cluster with one producer and one consumer group. It lacks only its `[chaos]` table.
 const CLUSTER: &str = r#"name = "search"
-edition = 2
+profile = "fast"
 duration = "20s"
 heal-time = "8s"
 cluster = { brokers = 3, config = { "offsets.topic.num.partitions" = 1, "replica.fetch.wait.max.ms" = 250 } }

@@ -68,7 +68,7 @@ fn random_offset_reset_rewinds_group() {
 fn sequence_numbers_wrap_around() {
     let outcome = run_text(
         r#"name = "wrap"
-        edition = 2
+        profile = "fast"
         duration = "4s"
         cluster = { brokers = 1 }
         topics = [{ name = "orders" }]
@@ -89,7 +89,7 @@ fn sequence_numbers_wrap_around() {
 fn transactional_producer_gets_new_id_after_its_last_epoch() {
     let outcome = run_text(
         r#"name = "last-epoch"
-        edition = 2
+        profile = "fast"
         duration = "6s"
         cluster = { brokers = 3, first-producer-epoch = 32764 }
         topics = [{ name = "orders" }]

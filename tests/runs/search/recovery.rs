@@ -7,7 +7,7 @@ use super::count;
 #[test]
 fn sole_combined_controller_restarts_after_power_failure() {
     for seed in [2, 7, 14] {
-        let outcome = run_text(include_str!("../../data/frozen/combined-power-off.toml"), seed);
+        let outcome = run_text(include_str!("../../data/search/combined-power-off.toml"), seed);
         assert!(outcome.summary.faults.iter().any(|fault| fault.effect.was_spared), "seed {seed}");
         assert_eq!(outcome.counts.restarts, outcome.counts.crashes, "seed {seed}");
         assert!(outcome.verdict.is_passed(), "seed {seed}: {}", outcome.verdict);
@@ -16,7 +16,7 @@ fn sole_combined_controller_restarts_after_power_failure() {
 
 #[test]
 fn broker_restarts_after_registration_timeout() {
-    let outcome = run_text(include_str!("../../data/frozen/registration-timeout.toml"), 7);
+    let outcome = run_text(include_str!("../../data/search/registration-timeout.toml"), 7);
     let halts = count(&outcome, "ProcessHalted") as u64;
     assert!(halts > 0);
     assert_eq!(outcome.counts.restarts, count(&outcome, "ProcessCrashed") as u64 + halts);

@@ -41,9 +41,7 @@ fn data_loss_under_random_faults_shrinks_to_small_reproducible_scenario() {
 #[test]
 #[ignore = "slow"]
 fn shrinks_data_loss_and_stalls_that_violate_no_guarantee() {
-    let (_, text) =
-        tribunal_scenario::internal::shipped_text("06-lost-ack", Some(13)).expect("it was shipped");
-    let scenario = parse_valid(text);
+    let scenario = parse_valid(include_str!("../../data/scenarios/06-lost-ack.toml"));
     let shrunk =
         shrink(&scenario, scenario.seed, &Goal::lost(), &mut |_| ControlFlow::Continue(()))
             .expect("the run loses a record");
@@ -116,10 +114,11 @@ fn longest_wait(scenario: &Scenario) -> Duration {
 const ONE_RECORD: &str = r#"
 name = "one-record"
 duration = "6s"
+profile = "fast"
 randomness = "none"
 cluster = { brokers = 1 }
 topics = [{ name = "orders" }]
-producers = [{ id = "p1", topic = "orders", config = { acks = "all" }, send = [{ at = "1s", value = "a pan" }] }]
+producers = [{ id = "p1", topic = "orders", config = { acks = "all", "enable.idempotence" = false }, send = [{ at = "1s", value = "a pan" }] }]
 "#;
 const DROPPED_RESPONSE: &str = r#"faults = [{ at = "0.5s", answer = "Produce=drop" }]"#;
 const POWER_FAILURE: &str = r#"faults = [{ at = "1.5s", power-off = "b1", restart-after = "1s" }]"#;
@@ -207,7 +206,6 @@ fn losses_and_duplicates_that_violate_no_check_are_shrunk() {
 /// would never form.
 const PAUSED_COORDINATOR: &str = r#"
 name = "paused-coordinator"
-edition = 2
 duration = "1min"
 profile = "kafka"
 cluster = { brokers = 3 }
@@ -318,7 +316,6 @@ fn only_brokers_without_a_replica_are_removed() {
     let scenario = parse_valid(
         r#"
         name = "duplicates"
-        edition = 3
         duration = "4s"
         cluster = { brokers = 6, config = { "min.insync.replicas" = 3 } }
         topics = [{ name = "orders", replication-factor = 4 }]

@@ -4,7 +4,7 @@ use tribunal::{FailureKind, Verdict, VerdictStatus};
 use tribunal_tests::parse_valid;
 
 const CLUSTER: &str = r#"name = "admin"
-edition = 2
+profile = "fast"
 duration = "3s"
 cluster = { brokers = 2 }
 topics = [{ name = "orders", replication-factor = 2 }]

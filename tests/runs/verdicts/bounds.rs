@@ -36,7 +36,6 @@ impl Accepted {
     fn new(producer: &str, rest: &str) -> Self {
         Self::from_scenario(parse_valid(&format!(
             "name = 'bounds'
-            edition = 3
             profile = 'fast'
             randomness = 'none'
             duration = '50s'
@@ -428,7 +427,6 @@ pub(super) fn expired_offset_excuses_only_the_records_below_it() {
     ] {
         let scenario = parse_valid(&format!(
             "name = 'expiry'
-            edition = 3
             duration = '200s'
             cluster = {{ brokers = 3, config = {{ 'offsets.retention.minutes' = 1, 'offsets.retention.check.interval.ms' = 5000 }} }}
             topics = [{{ name = 't' }}, {{ name = 'out' }}]

@@ -57,7 +57,7 @@ fn promise(call: &ClientCall) -> Option<Call> {
 fn every_admin_command_has_a_promise() {
     for (name, example) in ADMIN_EXAMPLES {
         let scenario = parse_valid(&format!(
-            "name = 'admin'\nedition = 3\nduration = '9s'
+            "name = 'admin'\nduration = '9s'
 cluster = {{ brokers = 4, controllers = 3, standby-controllers = 1 }}
 topics = [{{ name = 'orders' }}]\nusers = [{{ name = 'shop' }}]
 admin = [{{ at = '1s', do = '{example}' }}]"

@@ -6,6 +6,7 @@ use tribunal::{
 
 fn scenario() -> Scenario {
     Scenario::builder("orders")
+        .toml("profile = 'fast'")
         .duration(Duration::from_secs(4))
         .topic("orders", |topic| topic.replication_factor(3))
         .producer("p1", "orders", |producer| producer.records_per_second(50))

@@ -9,7 +9,7 @@ use tribunal_model::internal::Rule;
 use tribunal_scenario::internal::with_rule;
 
 fn run(body: &str) -> Outcome {
-    let text = format!("name = \"alarm\"\nedition = 2\nrandomness = \"none\"\n{body}");
+    let text = format!("name = \"alarm\"\nrandomness = \"none\"\n{body}");
     Trial::new(&Scenario::read(&text, "alarm.toml").unwrap_or_else(|error| panic!("{error}")))
         .run(1)
 }
@@ -29,6 +29,7 @@ fn assert_nothing_is_violated(outcome: &Outcome) {
 #[test]
 fn commit_after_downgrade_and_upgrade_is_not_stale() {
     let outcome = run(r#"duration = "2.4s"
+        profile = "fast"
         cluster = { brokers = 3 }
         topics = [{ name = "orders", partitions = 2 }]
         consumers = [
@@ -50,6 +51,7 @@ fn commit_after_downgrade_and_upgrade_is_not_stale() {
 #[test]
 fn corrupted_log_that_was_never_synced_may_vanish_in_power_failure() {
     let outcome = run(r#"duration = "8s"
+        profile = "fast"
         cluster = { brokers = 2, config = { "metadata.log.max.record.bytes.between.snapshots" = 500 } }
         faults = [
             { at = "5.3s", replace-disk = "b2", restart-after = "50ms" },
@@ -83,6 +85,7 @@ fn order_is_not_compared_across_incarnations_of_producer() {
     for idempotence in [true, false] {
         let outcome = run(&format!(
             r#"duration = "20s"
+            profile = "fast"
             cluster = {{ brokers = 1 }}
             topics = [{{ name = "orders" }}]
             consumers = [{{ id = "c1", assign = ["orders-0"], from = "beginning" }}]
@@ -177,6 +180,7 @@ fn only_isr_member_may_lose_data_if_an_eligible_leader_has_it() {
     for (min_isr, expected) in [(2, Status::Ok), (1, Status::Violated)] {
         let outcome = run(&format!(
             r#"duration = "14s"
+            profile = "fast"
             cluster = {{ brokers = 3 }}
             topics = [{{ name = "t", assignment = [[1, 2, 3]], config = {{ "min.insync.replicas" = {min_isr} }} }}]
             producers = [{{ id = "p", topic = "t", load = {{ until = "3s", rate = 5 }} }}]
@@ -295,7 +299,7 @@ fn background_write_does_not_make_a_heartbeat_response_early() {
 fn removed_cooperative_member_has_until_its_join_times_out() {
     let text = |poll_interval: u32| {
         format!(
-            "name = 'alarm'\nedition = 3\nrandomness = 'none'\nduration = '400s'
+            "name = 'alarm'\nrandomness = 'none'\nduration = '400s'
 cluster = {{ brokers = 3, config = {{ 'offsets.topic.num.partitions' = 2 }} }}
 topics = [{{ name = 'orders', partitions = 2, replication-factor = 3 }}]
 faults = [{{ at = '15s', power-off = 'b2', restart-after = '1s' }}]

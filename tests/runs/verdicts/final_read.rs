@@ -55,6 +55,10 @@ impl Run {
     }
 
     fn text(topic_config: &str, producer_keys: &str, other_keys: &str) -> String {
+        let producer_keys = match producer_keys {
+            "" => "config = { 'enable.idempotence' = false }",
+            keys => keys,
+        };
         format!(
             r#"
             name = "final-read"

@@ -19,7 +19,6 @@ const CONSUMER: &str = "'group.protocol' = 'consumer'";
 fn assert_detects(config: &str, kind: &str, mut edit: impl FnMut(&mut Fact) -> bool) {
     let scenario = parse_valid(&format!(
         "name = 'group'
-        edition = 3
         profile = 'fast'
         duration = '12s'
         cluster = {{ brokers = 3, config = {{ 'offsets.topic.num.partitions' = 1, 'offsets.topic.replication.factor' = 3 }} }}

@@ -29,16 +29,18 @@ use tribunal::{Scenario, Trial};
 use tribunal_tests::generated::without_expectations;
 use tribunal_tests::parse_valid;
 
-/// Returns the text of a built-in scenario or of a file in `data/verdicts`.
+/// Returns the text of a built-in scenario or of a file in `data/verdicts`. If `data/scenarios` has a
+/// variant of the built-in scenario, returns that variant, because the tests' seeds depend on it.
 #[allow(clippy::disallowed_methods, reason = "the test reads its input")]
 fn text_of(name: &str) -> String {
-    let file = || {
-        std::fs::read_to_string(format!("data/verdicts/{name}.toml"))
-            .unwrap_or_else(|error| panic!("{name}: {error}"))
-    };
-    // The seeds in these tests were found with the texts of this revision.
-    tribunal_scenario::internal::shipped_text(name, Some(5))
-        .map_or_else(file, |(_, text)| text.to_owned())
+    let read = |path: String| std::fs::read_to_string(path);
+    match tribunal_scenario::embedded(name) {
+        Some((full_name, text)) => {
+            read(format!("data/scenarios/{full_name}.toml")).unwrap_or_else(|_| text.to_owned())
+        }
+        None => read(format!("data/verdicts/{name}.toml"))
+            .unwrap_or_else(|error| panic!("{name}: {error}")),
+    }
 }
 
 /// Returns a scenario of `data/verdicts/exempt`.

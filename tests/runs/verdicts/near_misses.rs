@@ -248,7 +248,7 @@ fn election_of_a_readded_replica_fails() {
 fn two_replicas(topic_config: &str, producer_config: &str, faults: &str) -> Scenario {
     parse_valid(&format!(
         r#"name = "near-miss"
-        edition = 2
+        profile = "fast"
         duration = "30s"
         cluster = {{ brokers = 3 }}
         topics = [{{ name = "orders", assignment = [[1, 2]], config = {{ {topic_config} }} }}]
@@ -322,7 +322,7 @@ pub(super) fn loss_fails_unless_min_insync_replicas_disks_were_lost() {
 
 #[test]
 pub(super) fn lost_metadata_fails_unless_the_scenario_can_destroy_half_of_the_voters() {
-    let text = "name = 'voters'\nedition = 3\nprofile = 'fast'\nduration = '8s'
+    let text = "name = 'voters'\nprofile = 'fast'\nduration = '8s'
 cluster = { brokers = 1, controllers = 3, kafka = '3.7' }\ntopics = [{ name = 'orders' }]";
     let loss =
         |voter| format!("{{ at = '2s', replace-disk = 'k{voter}', restart-after = '100ms' }}");
@@ -518,7 +518,6 @@ fn new_partition_may_lack_an_owner_only_if_the_group_leader_restarted() {
     let scenario = parse_valid(
         "name = 'restart'
         cluster = { brokers = 3 }
-        edition = 3
         profile = 'fast'
         duration = '30s'
         topics = [{ name = 't' }]

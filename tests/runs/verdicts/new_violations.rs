@@ -14,7 +14,7 @@ use super::{run, violations_after};
 
 const PIPELINE: &str = r#"
 name = "pipeline"
-edition = 2
+profile = "fast"
 duration = "9s"
 cluster = { brokers = 3, config = { "offsets.topic.replication.factor" = 1 } }
 topics = [{ name = "orders", config = { "cleanup.policy" = "compact", "segment.ms" = 500 } }, { name = "invoices" }]

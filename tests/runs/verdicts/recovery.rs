@@ -20,7 +20,7 @@ const CRASHES: &str = "processing = { commit = 'after', fails-on = 'bad', on-fai
 /// Returns a scenario with four orders and one consumer, to which `consumer` adds keys.
 fn shop_text(consumer: &str, rest: &str) -> String {
     format!(
-        "name = 'shop'\nedition = 3\nprofile = 'fast'\nduration = '3s'\n{rest}
+        "name = 'shop'\nprofile = 'fast'\nduration = '3s'\n{rest}
 [cluster]
 brokers = 3
 [[topics]]

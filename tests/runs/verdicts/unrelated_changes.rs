@@ -319,7 +319,6 @@ fn permanent_fault_explains_only_the_stalls_of_its_own_client() {
         let crash = "{ at = '20s', crash = 'c', restart-after = '1s' }";
         let scenario = parse_valid(&format!(
             "name = 'stalled'
-             edition = 3
              duration = '30s'
              cluster = {{ brokers = 3 }}
              topics = [{{ name = 't' }}, {{ name = 'u' }}]

@@ -163,8 +163,7 @@ fn scenario(risk: &Risk, random: &mut Random) -> Scenario {
     let output =
         if processing.is_some_and(|table| table.contains("writes")) { &output } else { "" };
     let mut text = format!(
-        "edition = 3
-name = 'generated'
+        "name = 'generated'
 duration = '{duration}s'
 require = ['{requirement}']
 topics = [

@@ -49,7 +49,7 @@ impl Generator {
             config.push(format!("'{topic}.replication.factor' = {}", brokers.min(3)));
         }
         let mut text = format!(
-            "name = 'valid'\nedition = 2\nprofile = 'fast'\nseed = {case}\nduration = '{}s'\n\
+            "name = 'valid'\nprofile = 'fast'\nseed = {case}\nduration = '{}s'\n\
              cluster = {{ brokers = {brokers}, controllers = {controllers}, combined = \
              {is_combined}, config = {{ {} }} }}\n\
              expect = {{ violated = [], allow = ['skipped', 'unused', 'idle', 'leaderless'] }}\n",

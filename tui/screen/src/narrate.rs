@@ -273,7 +273,7 @@ mod tests {
     }
 
     const TEXT: &str = "name = \"told\"\nstory = \"A \\u001b[31mred\\u001b[0m story.\"\n\
-                        duration = \"2s\"\n[cluster]\nbrokers = 1\n[[topics]]\n\
+                        duration = \"2s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n[[topics]]\n\
                         name = \"orders\"\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
                         send = [{ at = \"1s\", value = \"1\" }]\n";
     const GUIDE: &str = "[[guide]]\nat = \"0.9s\"\ntext = \"Caf\u{e9} \u{2192} \\u001b[2J\"\n\

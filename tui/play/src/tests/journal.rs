@@ -25,7 +25,7 @@ fn journal_of_another_cluster_is_rejected() {
     let mut original = started_playground();
     original.perform(Action::Crash("b3".to_owned()));
     let single = Scenario::read(
-        "name = \"single\"\nduration = \"1s\"\ncluster = { brokers = 1 }\n\
+        "name = \"single\"\nduration = \"1s\"\nprofile = \"fast\"\ncluster = { brokers = 1 }\n\
          topics = [{ name = \"t\" }]",
         "single.toml",
     )
@@ -67,7 +67,7 @@ fn buttons_of_the_minimal_cluster_can_lose_a_record() {
 
 #[test]
 fn journal_selects_the_rules_of_its_revision() {
-    let text = "name = 'old'\nedition = 3\nduration = '1s'\ncluster = { brokers = 3 }\n\
+    let text = "name = 'old'\nduration = '1s'\ncluster = { brokers = 3 }\n\
                 topics = [{ name = 't' }]";
     let scenario = Scenario::read(text, "old.toml").expect("the scenario is valid");
     let start = || {

@@ -23,7 +23,6 @@ use crate::{Message, Playground};
 /// With `acks=1`, the crash of the isolated b2 loses records.
 const SCENARIO: &str = r#"
 name = "served"
-edition = 3
 duration = "90s"
 cluster = { brokers = 3 }
 topics = [{ name = "orders", partitions = 6, replication-factor = 3 }]

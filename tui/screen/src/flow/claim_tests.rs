@@ -113,9 +113,9 @@ fn captions_agree_with_the_state() {
     let exhibits = tribunal_tests::first_or_all(MUSEUM.iter())
         .chain(MUSEUM.iter().filter(|(name, _)| name.starts_with("t1-")));
     let exhibits = exhibits.map(|(name, _)| (*name, generated(name)));
-    // Only the earlier text replicates a record behind an open transaction.
-    let replicated = include_str!("../../../../src/scenario/former/13/t1-hanging-transaction.toml");
-    for (name, model) in lessons.chain(exhibits).chain([("the earlier t1", read(replicated))]) {
+    // Only this variant of the exhibit replicates a record behind an open transaction.
+    let replicated = include_str!("../../../../tests/data/scenarios/t1-hanging-transaction.toml");
+    for (name, model) in lessons.chain(exhibits).chain([("t1 with replicas", read(replicated))]) {
         for (model, caption) in walk(&model) {
             let step = current_step(&model);
             let event = step

@@ -31,7 +31,6 @@ fn scenario(seed: u64) -> Scenario {
     let mut text = format!(
         r#"
         name = "counts"
-        edition = 3
         profile = "fast"
         duration = "12s"
         [cluster]

@@ -244,7 +244,7 @@ fn random_faults_cause_no_overlap_in_any_figure_or_size() {
 #[test]
 fn wide_characters_keep_the_boxes_aligned() {
     let mut model = read(
-        "name = 'wide'\nedition = 3\nduration = '9s'\ncluster = { brokers = 1, config = { \
+        "name = 'wide'\nduration = '9s'\ncluster = { brokers = 1, config = { \
          'offsets.topic.replication.factor' = 1 } }\ntopics = [{ name = 't' }]
          producers = [{ id = 'p', topic = 't', send = [{ at = '6s', key = '日本🎉' }, { at = '7s', \
          key = 'e\u{301}' }] }]

@@ -165,7 +165,7 @@ fn diagram_matches_caption() {
     assert!(screen("10-rebalance", "packer-3 joins group").contains("packer-3 joins"));
     assert!(screen("08-cut-leader", "only b1 has the record").contains("old leader"));
     assert!(row(&screen("00-tour", "the leader crashes"), "✖").contains("b1"));
-    let outage = read(include_str!("../../../../src/scenario/former/13/21-two-regions.toml"));
+    let outage = read(include_str!("../../../../tests/data/scenarios/21-two-regions.toml"));
     let (recovery, _) = walk(&outage)
         .find(|(_, caption)| caption.contains("b1 recovers partition 0 without offsets 0 to 124"))
         .expect("b1 loses its unsynced records");
@@ -175,11 +175,7 @@ fn diagram_matches_caption() {
 
 #[test]
 fn group_lag_is_measured_from_the_committed_offset() {
-    let run = read(
-        tribunal_core::internal::shipped_text("03-commit-crash", Some(13))
-            .expect("it is built in")
-            .1,
-    );
+    let run = read(include_str!("../../../../tests/data/scenarios/03-commit-crash.toml"));
     let (mut model, _) = walk(&run)
         .find(|it| it.1.contains("Group billers commits offset 10"))
         .expect("the group commits");
@@ -274,8 +270,7 @@ fn animates_record_along_arrow() {
 
 #[test]
 fn tab_shows_the_table_and_back_tab_the_other_figures() {
-    let mut model =
-        read(tribunal_core::internal::shipped_text("02-grow", Some(13)).expect("it is built in").1);
+    let mut model = read(include_str!("../../../../tests/data/scenarios/02-grow.toml"));
     update(&mut model, ScreenMessage::End);
     for is_table in [true, false] {
         update(&mut model, ScreenMessage::NextPane);
@@ -313,7 +308,7 @@ fn share_group_shows_owner_and_delivery_count() {
 }
 
 const CLUSTER: &str =
-    "name = \"test\"\nedition = 2\nduration = \"4s\"\ncluster = { brokers = 3 }\n";
+    "name = \"test\"\nprofile = \"fast\"\nduration = \"4s\"\ncluster = { brokers = 3 }\n";
 
 #[test]
 fn shows_notice_if_run_has_no_topics_or_no_consumers() {
@@ -334,7 +329,7 @@ fn shows_notice_if_run_has_no_topics_or_no_consumers() {
 #[test]
 fn stage_of_a_large_run_shows_the_selected_partition() {
     let mut model = read(
-        "name = \"large\"\nedition = 2\nduration = \"4s\"\ncluster = { brokers = 12 }\n\
+        "name = \"large\"\nprofile = \"fast\"\nduration = \"4s\"\ncluster = { brokers = 12 }\n\
          topics = [{ name = \"orders\", partitions = 60, replication-factor = 3 }]\n\
          producers = [{ id = \"shop\", topic = \"orders\", load = { from = \"1s\", until = \
          \"3s\", rate = 300, keys = 500 } }]\n\

@@ -92,8 +92,7 @@ fn reset_skips_only_the_records_that_poll_has_not_returned() {
 
 #[test]
 fn fault_at_time_zero_does_not_add_the_startup_to_the_walkthrough() {
-    let former = tribunal_core::internal::shipped_text("c9-stuck-group", Some(13));
-    let model = read(former.expect("it is built in").1);
+    let model = read(include_str!("../../../../tests/data/scenarios/c9-stuck-group.toml"));
     let kinds = Vec::from_iter(model.shown_steps().map(|(step, _)| step.kind));
     assert!(
         kinds.contains(&StepKind::Fault) && !kinds.contains(&StepKind::Controller),
@@ -171,7 +170,7 @@ fn timer_is_full_when_its_timeout_takes_effect() {
     ];
     for (fault, name, is_expiry) in cases {
         let scenario = format!(
-            "name = 'timers'\nedition = 3\nprofile = 'fast'\nduration = '10s'\ncluster = {{ \
+            "name = 'timers'\nprofile = 'fast'\nduration = '10s'\ncluster = {{ \
              brokers = 3 }}
              topics = [{{ name = 't', assignment = [[1, 2, 3]] }}]
              producers = [{{ id = 'p', topic = 't', load = {{ from = '1s', until = '9s', rate = 10 \

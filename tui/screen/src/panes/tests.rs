@@ -17,7 +17,6 @@ story = "One transaction is committed, one is aborted, one stays open."
 seed = 1
 duration = "5s"
 profile = "fast"
-edition = 2
 
 [cluster]
 brokers = 3
@@ -77,6 +76,7 @@ fn inspector_shows_active_link_faults() {
     let faults = r#"
         name = "links"
         duration = "5s"
+        profile = "fast"
         cluster = { brokers = 3 }
         topics = [{ name = "orders", replication-factor = 3 }]
         faults = [

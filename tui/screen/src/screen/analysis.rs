@@ -252,7 +252,7 @@ mod tests {
     const LOSS: &str = r#"
         name = "loss"
         duration = "6s"
-        edition = 2
+        profile = "fast"
         cluster = { brokers = 3 }
         topics = [{ name = "orders", replication-factor = 3 }, { name = "other", replication-factor = 3 }]
         producers = [
@@ -352,7 +352,9 @@ mod tests {
 
     #[test]
     fn shrinking_passing_run_reports_that_no_check_is_violated() {
-        let mut model = model("name = \"calm\"\nduration = \"1s\"\ncluster = { brokers = 1 }");
+        let mut model = model(
+            "name = \"calm\"\nduration = \"1s\"\nprofile = \"fast\"\ncluster = { brokers = 1 }",
+        );
         update(&mut model, ScreenMessage::Shrink);
         assert_eq!(
             (model.effect.take(), model.notice.as_deref()),

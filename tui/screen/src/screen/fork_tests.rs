@@ -75,9 +75,9 @@ fn displayed_command_has_only_last_value_of_setting_changed_twice() {
 
 #[test]
 fn fixes_suggested_for_slow_poll_exclude_session_timeout() {
-    let (name, text) =
-        tribunal_core::internal::shipped_text("09-slow-poll", Some(13)).expect("it was shipped");
-    let scenario = tribunal_core::Scenario::read(text, name).expect("the lesson is valid");
+    let text = include_str!("../../../../tests/data/scenarios/09-slow-poll.toml");
+    let scenario =
+        tribunal_core::Scenario::read(text, "09-slow-poll").expect("the lesson is valid");
     let (recording, _) = record::record(scenario.clone(), scenario.seed, u64::MAX)
         .expect("the run fits in the event budget");
     let fixes: Vec<String> =

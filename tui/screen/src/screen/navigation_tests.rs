@@ -16,9 +16,8 @@ use super::{
 
 /// Returns the model of the lesson in which an acknowledged record is lost.
 pub(super) fn lost_ack() -> Model {
-    let (name, text) =
-        tribunal_core::internal::shipped_text("06-lost-ack", Some(13)).expect("it was shipped");
-    let scenario = Scenario::read(text, name).expect("the scenario is valid");
+    let text = include_str!("../../../../tests/data/scenarios/06-lost-ack.toml");
+    let scenario = Scenario::read(text, "06-lost-ack").expect("the scenario is valid");
     Model::new(Arc::new(super::tests::record(scenario)))
 }
 

@@ -106,7 +106,6 @@ fn rows_can_be_filtered_and_sorted() {
 /// A paused leader acknowledges a record of the second partition after it has been replaced.
 const LOSS: &str = r#"
 name = "shop"
-edition = 3
 duration = "17s"
 randomness = "none"
 require = ["acknowledged-records-survive"]

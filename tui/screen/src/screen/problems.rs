@@ -97,8 +97,7 @@ mod tests {
             .collect()
     }
 
-    const CLUSTER: &str = "name = \"trouble\"\nprofile = \"fast\"\nedition = 2\n\
-                           duration = \"8s\"\n[cluster]\nbrokers = 3\n[[topics]]\n\
+    const CLUSTER: &str = "name = \"trouble\"\nprofile = \"fast\"\nduration = \"8s\"\n[cluster]\nbrokers = 3\n[[topics]]\n\
                            name = \"orders\"\nreplication-factor = 3\n";
 
     #[test]

@@ -83,7 +83,7 @@ impl Cluster {
             }
         };
         format!(
-            "name = 'generated'\nedition = 3\nprofile = 'kafka'\nduration = '{seconds}s'\n\
+            "name = 'generated'\nprofile = 'kafka'\nduration = '{seconds}s'\n\
              [cluster]\nbrokers = {}\nspare-brokers = {spares}\nstandby-controllers = {standbys}\n\
              {}{}{}\n{}",
             self.brokers,

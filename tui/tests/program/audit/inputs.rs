@@ -238,7 +238,6 @@ fn passing_report_fits_on_one_screen() {
 #[ignore = "slow"]
 fn higher_minimum_isr_comes_with_a_third_broker() {
     let scenario = "name = 'two'
-        edition = 3
         duration = '60s'
         cluster = { brokers = 2, config = { 'offsets.topic.replication.factor' = 2 } }
         topics = [{ name = 't', replication-factor = 2 }]";

@@ -372,7 +372,7 @@ fn fix_that_loses_records_in_another_failure_is_dropped() {
     let directory = Directory::empty();
     directory.write(
         "c.toml",
-        "name = 'c'\nedition = 2\nduration = '1s'\n\
+        "name = 'c'\nprofile = 'fast'\nduration = '1s'\n\
          cluster = { brokers = 3, controllers = 3, racks = ['a', 'a', 'b'], controller-racks = \
          ['a', 'b', 'c'] }\n\
          topics = [{ name = 't', assignment = [[1, 2, 3]], config = { 'min.insync.replicas' = 3 \

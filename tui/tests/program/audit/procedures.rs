@@ -9,7 +9,6 @@ use crate::support::directory::Directory;
 /// One server is both the broker and the controller.
 const ONE_BROKER: &str = r#"
 name = "one-broker"
-edition = 3
 profile = "kafka"
 duration = "2min"
 topics = [{ name = "orders" }]
@@ -131,7 +130,6 @@ fn fix_names_the_topics_that_the_import_has_left_out() {
 fn fix_names_the_producers_of_topics_that_the_audit_has_left_out() {
     let scenario = r#"
         name = "two"
-        edition = 3
         duration = "1s"
         cluster = { brokers = 3, controllers = 3, config = { "min.insync.replicas" = 2 } }
         topics = [{ name = "a", replication-factor = 3 }, { name = "b", replication-factor = 3 }]

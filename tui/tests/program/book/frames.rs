@@ -12,7 +12,6 @@ use super::{book, compare, report, root};
 
 /// The cluster that `kafka.svg` shows.
 const OVERVIEW: &str = r#"name = "kafka"
-edition = 3
 duration = "15s"
 cluster = { brokers = 3, controllers = 1 }
 topics = [{ name = "orders", partitions = 2, replication-factor = 3 }]

@@ -47,6 +47,7 @@ kind = "story"
 story = "Nothing happens."
 seed = 1
 duration = "2s"
+profile = "fast"
 
 [cluster]
 brokers = 3
@@ -350,7 +351,7 @@ fn log_view_lists_consumers_or_shows_count_if_they_do_not_fit() {
     let frame = |size| {
         combined_output(&tribunal(&[
             "watch",
-            concat!(env!("CARGO_MANIFEST_DIR"), "/../src/scenario/former/13/12-late-reader.toml"),
+            concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/data/scenarios/12-late-reader.toml"),
             "--at",
             "25s",
             "--view",
@@ -473,7 +474,6 @@ fn dumps_disk_at_given_step() {
 const LATE_REORDERING: &str = r#"
 name = "late"
 duration = "2s"
-edition = 3
 randomness = "none"
 require = ["order-per-key"]
 cluster = { brokers = 3 }

@@ -17,6 +17,7 @@ use crate::support::process::PipedProcess;
 
 const CLUSTER: &str = r#"name = "west"
 duration = "3s"
+profile = "fast"
 cluster = { brokers = 3 }
 topics = [{ name = "orders" }]
 users = [{ name = "alice", acls = "write topic orders" }, { name = "bob", token-lifetime = "1h" }]

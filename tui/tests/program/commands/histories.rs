@@ -145,7 +145,6 @@ fn prints_verdict_despite_full_disk() {
 }
 
 const EQUAL_PAUSES: &str = r#"name = "fault-labels"
-edition = 3
 duration = "90s"
 faults = [
   { at = "3s", pause = "b2", resume-after = "1s" },

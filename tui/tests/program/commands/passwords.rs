@@ -15,6 +15,7 @@ const SECRET: &str = "MARKER-4711";
 const SCENARIO: &str = r#"
 name = "passwords"
 duration = "4s"
+profile = "fast"
 
 [cluster]
 brokers = 1

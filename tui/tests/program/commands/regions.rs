@@ -39,7 +39,6 @@ fn cross_region_write_latency_matches_kafka() {
             .collect();
         let text = format!(
             r#"name = "measured"
-            edition = 2
             profile = "kafka"
             duration = "50s"
             cluster = {{ brokers = 3, controllers = 3, combined = true }}
@@ -70,7 +69,7 @@ fn consumer_fetches_from_local_replica_only_if_replica_selector_allows_it() {
     let from_west =
         |arguments: &[&str]| distances(arguments)["reads"][0]["batches_from"]["west"].as_u64();
     let file =
-        concat!(env!("CARGO_MANIFEST_DIR"), "/../src/scenario/former/13/21-three-regions.toml");
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/data/scenarios/21-three-regions.toml");
     assert_eq!(from_west(&[file]), None);
     assert!(from_west(&[file, "--set", "replica.selector.class=LeaderSelector"]) > Some(20));
     assert_eq!(distances(&["01-one-log"]), Value::Null);
@@ -97,7 +96,8 @@ fn shrinking_removes_client_listed_in_region() {
         std::env::temp_dir().join(format!("tribunal-regions-small-{}.toml", std::process::id()));
     let text = r#"name = "far"
         duration = "6s"
-        luck = "none"
+        profile = "fast"
+        randomness = "none"
         cluster = { brokers = 2 }
         regions = [
             { name = "east", machines = ["b2", "k1", "idler"], distance = { west = "70ms" } },
@@ -123,6 +123,7 @@ fn remote_broker_leads_its_assigned_partitions() {
         std::env::temp_dir().join(format!("tribunal-regions-far-{}.toml", std::process::id()));
     let text = r#"name = "far"
         duration = "3s"
+        profile = "fast"
         cluster = { brokers = 2 }
         regions = [{ name = "west", machines = ["b1"], distance = { east = "70ms" } }, { name = "east", machines = ["b2", "k1"] }]
         topics = [{ name = "orders", assignment = [[1, 2]] }]

@@ -7,6 +7,7 @@ use crate::support::directory::Directory;
 const SCENARIO: &str = r#"name = "names"
 story = "TEXT"
 duration = "3s"
+profile = "fast"
 cluster = { brokers = 3 }
 topics = [{ name = "orders", assignment = [[1]] }]
 consumers = [{ id = "c1", group = "TEXT", topics = ["orders"], processing = { commit = "after" } }]

@@ -17,9 +17,10 @@ use crate::support::process::{PipedProcess, finish};
 /// A scenario whose only record is stored twice, which fails the run only if that is forbidden.
 const SCENARIO: &str = r#"name = "twice"
 duration = "6s"
+profile = "fast"
 cluster = { brokers = 1 }
 topics = [{ name = "o" }]
-producers = [{ id = "p1", topic = "o", config = { acks = "all" }, send = [{ at = "1s", value = "1" }] }]
+producers = [{ id = "p1", topic = "o", config = { acks = "all", "enable.idempotence" = false }, send = [{ at = "1s", value = "1" }] }]
 faults = [{ at = "0.5s", response = "Produce=drop" }]
 "#;
 

@@ -22,7 +22,6 @@ use crate::support::directory::Directory;
 
 /// A short version of `safe-settings` without an `[expect]` table.
 const SHOP: &str = r#"name = "shop"
-edition = 3
 profile = "fast"
 duration = "12s"
 cluster = { brokers = 3, config = { "offsets.topic.num.partitions" = 1, "min.insync.replicas" = 2, "replica.fetch.wait.max.ms" = 250 } }
@@ -154,7 +153,7 @@ fn assert_small_version_fails(directory: &Directory, mut model: Model, check: &s
 
     let run = model.recording.run();
     let scenario = model.recording.scenario.as_ref().expect("a small version has a scenario");
-    assert_eq!(Some(scenario.edition), full.scenario.as_ref().map(|it| it.edition));
+    assert_eq!(Some(scenario.profile), full.scenario.as_ref().map(|it| it.profile));
     directory.write(&run.scenario, &scenario.text);
     for run in [run.without_fingerprint(), run] {
         let (status, printed) = directory.run(&(arguments(&run, Verb::Run) + " --quiet"));

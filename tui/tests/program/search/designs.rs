@@ -229,7 +229,7 @@ fn guarantees_and_periods_are_accepted_as_people_type_them() {
 fn run(keys: &str) -> (i32, String) {
     let directory = Directory::empty();
     let cluster = "cluster = { brokers = 3, config = { 'min.insync.replicas' = 2 } }";
-    directory.write("test.toml", format!("name = 'test'\nedition = 3\n{cluster}\n{keys}"));
+    directory.write("test.toml", format!("name = 'test'\n{cluster}\n{keys}"));
     directory.run("run test.toml --budget 0")
 }
 

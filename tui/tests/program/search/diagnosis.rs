@@ -11,10 +11,11 @@ fn only_a_failing_search_is_diagnosed() {
         format!(
             "name = 'loss'
             duration = '8s'
+            profile = 'fast'
             cluster = {{ brokers = 3 }}
             topics = [{{ name = 'o', replication-factor = 3, config = {{ 'min.insync.replicas' = 2 \
              }} }}]
-            producers = [{{ id = 'p1', topic = 'o', config = {{ acks = '{acks}' }}, send = [{{ at \
+            producers = [{{ id = 'p1', topic = 'o', config = {{ acks = '{acks}', 'enable.idempotence' = false }}, send = [{{ at \
              = '1.2s', value = 'E' }}] }}]
             faults = [
                 {{ at = '1.1s', cut = ['leader(o-0)', 'followers(o-0)'], heal-after = '400ms' }},

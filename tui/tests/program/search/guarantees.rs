@@ -81,18 +81,3 @@ fn invalid_requirement_says_how_to_write_it() {
     }
     assert!(directory.run("--list guarantees").1.contains("\norder-per-key "));
 }
-
-#[test]
-fn report_begins_with_a_missing_edition() {
-    let directory = Directory::empty();
-    for (edition, has_notice) in [("", true), ("edition = 1", false), ("edition = 3", false)] {
-        directory.write(
-            "old.toml",
-            format!("{edition}\nname = 'old'\nduration = '1s'\ncluster = {{ brokers = 1 }}"),
-        );
-        for command in ["run old.toml", "explore old.toml --seeds 0..1"] {
-            let (_, printed) = directory.run(command);
-            assert_eq!(printed.starts_with("This is not today's Kafka"), has_notice, "{printed}");
-        }
-    }
-}

@@ -9,9 +9,10 @@ use crate::support::directory::Directory;
 
 const SHORT_TAIL: &str = r#"name = "short"
 duration = "12s"
+profile = "fast"
 cluster = { brokers = 3 }
 topics = [{ name = "o", replication-factor = 3 }]
-producers = [{ id = "p1", topic = "o", load = { from = "0.5s", until = "2s", rate = 10 } }]
+producers = [{ id = "p1", topic = "o", config = { "enable.idempotence" = false }, load = { from = "0.5s", until = "2s", rate = 10 } }]
 chaos = { from = "1s", until = "2s", every = "300ms", lasts = ["50ms", "200ms"], kinds = ["pause"], tail = "short" }
 "#;
 

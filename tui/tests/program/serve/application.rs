@@ -35,7 +35,7 @@ fn test_with(arguments: &[&str], application: impl Fn(&str, Uuid)) -> (Option<i3
     let directory = Directory::empty();
     directory.write(
         "topic.toml",
-        "name = \"topic\"\nduration = \"1min\"\ncluster = { brokers = 3 }\n\
+        "name = \"topic\"\nduration = \"1min\"\nprofile = \"fast\"\ncluster = { brokers = 3 }\n\
          topics = [{ name = \"orders\", replication-factor = 3 }, { name = \"parcels\" }]\n",
     );
     // The command prints the bootstrap addresses and exits when its input is closed.

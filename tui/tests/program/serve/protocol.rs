@@ -556,7 +556,7 @@ fn rust_test_starts_dedicated_cluster() {
 /// not run.
 #[test]
 fn warns_about_ignored_scenario_keys() {
-    let scenario = "name = \"keys\"\nduration = \"10s\"\n[cluster]\nbrokers = 1\n\
+    let scenario = "name = \"keys\"\nduration = \"10s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n\
                     config = { \"num.io.threads\" = 3, \"max.connections.per.ip\" = 9, \
                     \"log.retention.ms\" = 60000 }\n[[topics]]\nname = \"orders\"\n\
                     [[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\

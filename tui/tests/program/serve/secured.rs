@@ -40,6 +40,7 @@ const INVALID_RECORD: i16 = 87;
 const SCENARIO: &str = r#"
 name = "secured"
 duration = "1min"
+profile = "fast"
 cluster = { brokers = 1 }
 topics = [{ name = "orders" }, { name = "salaries" }]
 users = [

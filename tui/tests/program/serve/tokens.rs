@@ -33,7 +33,7 @@ fn scenario(config: &str, user: &str, extra: &str) -> (TempDir, String) {
     let directory = tempfile::tempdir().expect("a temporary directory can be created");
     let file = directory.path().join("s.toml").display().to_string();
     let text = format!(
-        "name = \"tokens\"\nduration = \"1min\"\n\
+        "name = \"tokens\"\nduration = \"1min\"\nprofile = \"fast\"\n\
          cluster = {{ brokers = 1, config = {{ {config} }} }}\n\
          topics = [{{ name = \"orders\" }}]\n\
          users = [{{ name = \"shop\", super = true, {user} }}]\n{extra}"

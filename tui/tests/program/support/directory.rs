@@ -11,18 +11,20 @@ use crate::support::process::finish;
 
 pub(crate) const TINY: &str = r#"name = "tiny"
 duration = "1s"
+profile = "fast"
 cluster = { brokers = 1 }
 topics = [{ name = "o" }]
-producers = [{ id = "p1", topic = "o", send = [{ at = "0.5s", value = "1" }] }]
+producers = [{ id = "p1", topic = "o", config = { "enable.idempotence" = false }, send = [{ at = "0.5s", value = "1" }] }]
 "#;
 
 /// A scenario that fails, because it creates a duplicate and expects no violation of that check.
 pub(crate) const FAILING: &str = r#"name = "twice"
 duration = "6s"
+profile = "fast"
 randomness = "none"
 cluster = { brokers = 1 }
 topics = [{ name = "o" }]
-producers = [{ id = "p1", topic = "o", config = { acks = "all" }, send = [{ at = "1s", value = "1" }] }]
+producers = [{ id = "p1", topic = "o", config = { acks = "all", "enable.idempotence" = false }, send = [{ at = "1s", value = "1" }] }]
 faults = [{ at = "0.5s", response = "Produce=drop" }]
 expect = { holds = ["no-duplicates"] }
 "#;

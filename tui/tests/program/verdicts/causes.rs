@@ -63,7 +63,6 @@ fn scenario(case: u64, harmful: &str) -> (String, Vec<u64>) {
         format!("config = {{ 'group.protocol' = '{}' }}", random.pick(&["classic", "consumer"]));
     let text = format!(
         "name = 'known'
-        edition = 3
         seed = {case}
         duration = '90s'
         cluster = {{ brokers = 3, config = {{ 'offsets.topic.num.partitions' = 1 }} }}

@@ -5,7 +5,7 @@ use super::{directory_with, stdout, tribunal};
 const ORDERS: &str = "topics = [{ name = 'orders', partitions = 6, replication-factor = 3 }]\n";
 
 fn ask(scenario: &str, commands: &[&str]) -> Vec<String> {
-    let directory = directory_with(&format!("name = 'outage'\nedition = 3\n{scenario}"));
+    let directory = directory_with(&format!("name = 'outage'\n{scenario}"));
     let ask = |command: &&str| tribunal(directory.path(), &Vec::from_iter(command.split(' ')));
     commands.iter().map(|command| stdout(&ask(command))).collect()
 }

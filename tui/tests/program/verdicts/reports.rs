@@ -2,7 +2,7 @@
 
 use super::{directory_with, stdout, tribunal};
 
-const HEAD: &str = "name = \"report\"\nedition = 2\nprofile = \"kafka\"\n";
+const HEAD: &str = "name = \"report\"\nprofile = \"kafka\"\n";
 
 /// Returns the output of a command, with the words of wrapped lines joined by single spaces.
 fn output(scenario: &str, arguments: &[&str]) -> String {

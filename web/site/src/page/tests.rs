@@ -126,7 +126,7 @@ fn oversized_scenario_is_offered_as_file() {
     };
     for count in [1_000, 10_000] {
         let text = format!(
-            "name = \"long\"\nduration = \"1s\"\n{}[cluster]\nbrokers = 1\n",
+            "name = \"long\"\nduration = \"1s\"\nprofile = \"fast\"\n{}[cluster]\nbrokers = 1\n",
             numbers(count)
         );
         let frame = send(&mut page, PageRequest::Run { text: text.clone() })
@@ -204,7 +204,7 @@ fn reports_invalid_links() {
 #[test]
 #[ignore = "slow"]
 fn aborts_oversized_run() {
-    let text = "name = \"flood\"\nduration = \"10000s\"\n[cluster]\nbrokers = 1\n[[topics]]\n\
+    let text = "name = \"flood\"\nduration = \"10000s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n[[topics]]\n\
                 name = \"orders\"\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
                 load = { rate = 900, from = \"1s\", until = \"9000s\" }\n";
     let problem = expect_error(&mut Page::default(), PageRequest::Run { text: text.to_owned() });

@@ -79,6 +79,7 @@ fn escapes_record_keys() {
     let text = r#"
         name = "keys"
         duration = "2s"
+        profile = "fast"
         cluster = { brokers = 1 }
         topics = [{ name = "orders" }]
         producers = [{ id = "p1", topic = "orders", send = [{ at = "1s", key = "<b>&\"", value = "1" }] }]
@@ -129,6 +130,7 @@ fn flow_animation_escapes_keys_and_names() {
     let hostile = r#"
 name = "text"
 duration = "4s"
+profile = "fast"
 cluster = { brokers = 1 }
 topics = [{ name = "t" }]
 producers = [{ id = "p", topic = "t", send = [{ at = "1s", key = "<b>&\u001b[2J", value = "</svg>\n" }, { at = "1.1s", key = "日本" }] }]

@@ -369,7 +369,6 @@ fn fetch_from_a_former_leader_has_an_arrow() {
     // The controller resumes and elects b3 while the fetch response from b1 is on its way.
     let text = r#"
         name = "former-leader"
-        edition = 3
         profile = "fast"
         duration = "4.001s"
         seed = 1

@@ -60,9 +60,8 @@ fn symbols_are_distinct_in_monochrome_ascii() {
 
 #[test]
 fn hides_routine_messages_by_default() {
-    let (name, toml) =
-        tribunal_core::internal::shipped_text("06-lost-ack", Some(13)).expect("it was shipped");
-    let scenario = Scenario::read(toml, name).expect("the scenario is valid");
+    let toml = include_str!("../../../../../tests/data/scenarios/06-lost-ack.toml");
+    let scenario = Scenario::read(toml, "06-lost-ack").expect("the scenario is valid");
     let trace = Trial::new(&scenario).run(scenario.seed).trace.expect("the run kept its trace");
     let mut model = model(trace);
     assert!(model.move_to_text("1.205s"));

@@ -34,7 +34,7 @@ fn generated(case: u64) -> Scenario {
     let topics = (1 + below(5)).min(partitions);
     let factor = (1 + below(3)).min(brokers);
     let mut text = format!(
-        "name = 'generated'\nedition = 3\nduration = '14s'\nseed = {case}\n[cluster]\nbrokers = \
+        "name = 'generated'\nduration = '14s'\nseed = {case}\n[cluster]\nbrokers = \
          {brokers}\nconfig = {{ 'broker.session.timeout.ms' = 2000, 'broker.heartbeat.interval.ms' \
          = 500, 'offsets.topic.num.partitions' = 1, 'offsets.topic.replication.factor' = {factor}, \
          'group.initial.rebalance.delay.ms' = 0 }}\n"

@@ -108,6 +108,7 @@ fn nothing_overlaps_with_many_objects_and_long_names() {
     let text = format!(
         r#"name = "crowded"
 duration = "6s"
+profile = "fast"
 cluster = {{ brokers = 12, controllers = 5 }}
 topics = [{{ name = "t", partitions = 40 }}, {{ name = "a.topic.with.a.very.long.name.that.does.not.fit.anywhere.v12" }}]
 consumers = [{consumers}]
