@@ -68,7 +68,7 @@ export default {
   },
 
   async "the links of earlier releases open"() {
-    const links = { "picture?acks=all": /is safe/, "picture?copies=1": /is lost/, "picture?cut=p1,b3@1.1s": /is safe/, "picture/09-slow-poll?rule=2&both": / \| / };
+    const links = { "picture?acks=all": /is safe/, "picture?copies=1": /is lost/, "picture?cut=shop,b3@1.1s": /is safe/, "picture/09-slow-poll?rule=2&both": / \| / };
     for (const [link, end] of Object.entries(links)) {
       await visit(`#${link}`);
       assert.match(await finish(), end, link);

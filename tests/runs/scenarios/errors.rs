@@ -1,8 +1,8 @@
 //! Tests the exact location, message and hint that the scenario parser reports for invalid files.
 //!
-//! Each test case makes one change to the `exercises/lost-ack` scenario file.
+//! Each test case makes one change to the scenario file `data/scenarios/annotated.toml`.
 
-use tribunal::scenario::{Scenario, embedded};
+use tribunal::scenario::Scenario;
 
 /// Each case holds the text to replace, its replacement, and the expected message.
 #[rustfmt::skip]
@@ -236,7 +236,7 @@ const CASES: &[(&str, &str, &str)] = &[
 ];
 
 fn lost_ack() -> &'static str {
-    embedded("exercises/lost-ack").map(|(_, text)| text).expect("the scenario is built in")
+    include_str!("../../data/scenarios/annotated.toml")
 }
 
 fn with_replacement(find: &str, replace: &str) -> String {

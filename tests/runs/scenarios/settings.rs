@@ -16,8 +16,7 @@ use tribunal::time::{Duration, Instant};
 use tribunal_tests::quick_or;
 
 fn lost_ack() -> Scenario {
-    Scenario::embedded("exercises/lost-ack")
-        .expect("the scenario is built in")
+    Scenario::read(include_str!("../../data/scenarios/annotated.toml"), "lost-ack.toml")
         .expect("the scenario is valid")
 }
 

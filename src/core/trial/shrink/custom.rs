@@ -38,6 +38,7 @@ pub type Test<'a> = dyn Fn(&Scenario) -> TestOutcome + Sync + 'a;
 /// use tribunal::{Duration, Scenario};
 ///
 /// let scenario = Scenario::builder("orders")
+///     .duration(Duration::from_secs(20))
 ///     .topic("orders", |topic| topic.replication_factor(3))
 ///     .producer("p1", "orders", |producer| producer.records_per_second(50))
 ///     .fault(|fault| {

@@ -48,7 +48,7 @@ use tribunal_scenario::internal::{Effect, read_fault, resolved};
 ///
 /// let mut outage = cluster.fork();
 /// let crash = outage.inject(|fault| fault.crash(&leader("orders", 0)));
-/// outage.advance(Duration::from_secs(2));
+/// outage.advance(Duration::from_secs(12));
 /// assert_ne!(outage.state().leader("orders", 0), cluster.state().leader("orders", 0));
 /// outage.heal(crash);
 /// outage.settle();

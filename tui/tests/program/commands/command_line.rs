@@ -209,7 +209,7 @@ fn saved_trace_is_accepted_by_check_diff_and_explain_commands() {
 
 #[test]
 fn explains_record_by_offset_or_key() {
-    let by_key = tribunal(&["explain", "06-lost-ack", "--follow", "key=E"]);
+    let by_key = tribunal(&["explain", "06-lost-ack", "--follow", "key=Bob"]);
     assert_eq!(status(&by_key), 0, "{}", combined_output(&by_key));
     assert!(
         combined_output(&by_key).contains("No replica has the record anymore"),
@@ -301,7 +301,7 @@ fn run_with_other_settings_has_a_verdict() {
 fn unrelated_setting_keeps_an_expected_loss() {
     for name in ["r1-truncate-hw", "06-lost-ack"] {
         let output =
-            tribunal(&["run", name, "--quiet", "--strict", "--set", "producer.p1.linger.ms=1"]);
+            tribunal(&["run", name, "--quiet", "--strict", "--set", "producer.shop.linger.ms=1"]);
         let text = combined_output(&output);
         assert_eq!(status(&output), 0, "{text}");
         assert!(text.contains("AS EXPECTED: 1 acknowledged record was lost"), "{text}");

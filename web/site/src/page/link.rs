@@ -1,7 +1,7 @@
 //! Encodes a run and one of its frames as a URL fragment, using the options of `tribunal watch`:
 //!
 //! ```text
-//! 06-lost-ack?seed=7&set=producer.p1.acks=all&fault=at=2s,crash=b1&at=431&view=messages
+//! 06-lost-ack?seed=7&set=producer.shop.acks=all&fault=at=2s,crash=b1&at=431&view=messages
 //! ```
 //!
 //! A link contains only characters that browsers and chat applications leave unchanged. `+` encodes
@@ -253,14 +253,14 @@ mod tests {
 
     #[test]
     fn link_preserves_command_options() {
-        let command = "tribunal watch 06-lost-ack --seed 0x7 --set producer.p1.acks=all --fault \
+        let command = "tribunal watch 06-lost-ack --seed 0x7 --set producer.shop.acks=all --fault \
                        'at = \"2s\", crash = \"b1\"' --choose 'loss b2->b3 fetch-response #17 = \
                        drop' --at 431 --view messages";
         let link = FrameLink::from_command(command);
         let text = link.to_string();
         assert_eq!(
             text,
-            "06-lost-ack?seed=0x7&set=producer.p1.acks=all&fault=at=2s,crash=b1&choose=loss+b2-%\
+            "06-lost-ack?seed=0x7&set=producer.shop.acks=all&fault=at=2s,crash=b1&choose=loss+b2-%\
              3Eb3+fetch-response+%2317+=+drop&at=431&view=messages"
         );
         assert_eq!(FrameLink::parse(&format!("#{text}")), Ok(link));

@@ -95,7 +95,7 @@ fn former_animation_link_opens_same_run() {
         "start?set=producer.shop.acks=all"
     );
     assert!(
-        captions(&page.walkthrough("picture?cut=p1,b3@1.1s"))
+        captions(&page.walkthrough("picture?cut=shop,b3@1.1s"))
             .contains(&"Bob’s order is safe on 3 brokers.")
     );
     if tribunal_tests::is_thorough() {

@@ -40,10 +40,10 @@ fn open_in_new_page(frame: &RenderedFrame) -> RenderedFrame {
 #[test]
 fn opening_shared_link_restores_same_screen() {
     let mut page = Page::default();
-    open(&mut page, "06-lost-ack?seed=3&set=producer.p1.acks=all");
+    open(&mut page, "06-lost-ack?seed=3&set=producer.shop.acks=all");
     let frame = press(&mut page, &["ArrowRight", "ArrowRight", "3"]);
     assert!(
-        frame.link.starts_with("06-lost-ack?seed=0x3&set=producer.p1.acks=all&at="),
+        frame.link.starts_with("06-lost-ack?seed=0x3&set=producer.shop.acks=all&at="),
         "{}",
         frame.link
     );
@@ -90,7 +90,7 @@ fn link_to_question_reopens_it_and_alt_text_lists_its_choices() {
 #[test]
 fn edited_scenario_runs_and_is_encoded_in_shared_link() {
     let mut page = Page::default();
-    open(&mut page, "06-lost-ack?set=producer.p1.acks=all");
+    open(&mut page, "06-lost-ack?set=producer.shop.acks=all");
     let source =
         send(&mut page, PageRequest::Text).text.expect("the reply has the scenario's source");
     let edited = source.replace("1.284s", "1.3s");
@@ -98,7 +98,7 @@ fn edited_scenario_runs_and_is_encoded_in_shared_link() {
     let frame =
         send(&mut page, PageRequest::Run { text: edited }).shown.expect("the scenario runs");
     assert!(
-        frame.command.starts_with("tribunal watch lost-ack.toml --set producer.p1.acks=all"),
+        frame.command.starts_with("tribunal watch lost-ack.toml --set producer.shop.acks=all"),
         "{}",
         frame.command
     );

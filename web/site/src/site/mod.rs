@@ -473,7 +473,7 @@ mod tests {
     #[test]
     fn example_command_gets_link_that_opens_same_run_in_browser() {
         let frame = " tribunal watch 06-lost-ack --at 872          1 [2 Logs] 3";
-        let run = "tribunal run 06-lost-ack --set producer.p1.acks=all --quiet";
+        let run = "tribunal run 06-lost-ack --set producer.shop.acks=all --quiet";
         let markdown = format!(
             "```text\n{frame}\n```\n\n```text\n{run}\n```\n\n```text\ntribunal run mine.toml\n\
              ```\n"
@@ -482,7 +482,7 @@ mod tests {
         let text = page("museum/r1-truncate-hw", &markdown, extras);
         let links: Vec<&str> = attributes(&text, "class=\"run\"><a href=\"").collect();
         let at = "../../index.html#06-lost-ack";
-        assert_eq!(links, [format!("{at}?at=872"), format!("{at}?set=producer.p1.acks=all")]);
+        assert_eq!(links, [format!("{at}?at=872"), format!("{at}?set=producer.shop.acks=all")]);
         assert!(
             !page("06-lost-ack", &markdown, SiteExtras::default()).contains("class=\"run\""),
             "a site without the web app has no run links"
