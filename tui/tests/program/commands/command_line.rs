@@ -47,6 +47,7 @@ kind = "story"
 story = "Nothing happens."
 seed = 1
 duration = "2s"
+profile = "fast"
 
 [cluster]
 brokers = 3
@@ -208,7 +209,7 @@ fn saved_trace_is_accepted_by_check_diff_and_explain_commands() {
 
 #[test]
 fn explains_record_by_offset_or_key() {
-    let by_key = tribunal(&["explain", "06-lost-ack", "--follow", "key=E"]);
+    let by_key = tribunal(&["explain", "06-lost-ack", "--follow", "key=Bob"]);
     assert_eq!(status(&by_key), 0, "{}", combined_output(&by_key));
     assert!(
         combined_output(&by_key).contains("No replica has the record anymore"),
@@ -300,7 +301,7 @@ fn run_with_other_settings_has_a_verdict() {
 fn unrelated_setting_keeps_an_expected_loss() {
     for name in ["r1-truncate-hw", "06-lost-ack"] {
         let output =
-            tribunal(&["run", name, "--quiet", "--strict", "--set", "producer.p1.linger.ms=1"]);
+            tribunal(&["run", name, "--quiet", "--strict", "--set", "producer.shop.linger.ms=1"]);
         let text = combined_output(&output);
         assert_eq!(status(&output), 0, "{text}");
         assert!(text.contains("AS EXPECTED: 1 acknowledged record was lost"), "{text}");
@@ -350,7 +351,7 @@ fn log_view_lists_consumers_or_shows_count_if_they_do_not_fit() {
     let frame = |size| {
         combined_output(&tribunal(&[
             "watch",
-            concat!(env!("CARGO_MANIFEST_DIR"), "/../src/scenario/former/13/12-late-reader.toml"),
+            concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/data/scenarios/12-late-reader.toml"),
             "--at",
             "25s",
             "--view",
@@ -473,7 +474,6 @@ fn dumps_disk_at_given_step() {
 const LATE_REORDERING: &str = r#"
 name = "late"
 duration = "2s"
-edition = 3
 randomness = "none"
 require = ["order-per-key"]
 cluster = { brokers = 3 }
