@@ -3,9 +3,10 @@
 //!
 //! Invariant: these warnings never affect a verdict or an exit status, even with `--strict`.
 
+use crate::fault::{Effect, Selector};
 use crate::model::releases::is_too_new;
 use crate::resolved::context::revision;
-use crate::{ConsumerSpec, FaultAction, Scenario};
+use crate::{ConsumerSpec, Scenario};
 use tribunal_model::config::{
     BrokerConfig, ExtraBrokerConfig, GroupProtocol, Profile, Release, Strategy,
 };
@@ -90,15 +91,15 @@ fn share_consumers(scenario: &Scenario) -> impl Iterator<Item = &ConsumerSpec> {
 
 /// Returns the releases that individual servers start with or are upgraded to.
 fn server_releases(scenario: &Scenario) -> impl Iterator<Item = Release> {
-    let upgrades = scenario.faults.iter().filter_map(|fault| match fault.action {
-        FaultAction::Upgrade { release, .. } => Some(release),
+    let upgrades = scenario.faults.iter().filter_map(|fault| match fault.action.effect {
+        Effect::RollingUpgrade { release, .. } => Some(release),
         _ => None,
     });
     upgrades.chain(scenario.releases.servers.iter().map(|(_, release)| *release))
 }
 
 fn has_clock_jump(scenario: &Scenario) -> bool {
-    scenario.faults.iter().any(|fault| matches!(fault.action, FaultAction::ClockJump { .. }))
+    scenario.faults.iter().any(|fault| matches!(fault.action.effect, Effect::ClockJump { .. }))
         || scenario
             .chaos
             .as_ref()
@@ -114,12 +115,10 @@ fn has_long_partition(scenario: &Scenario) -> bool {
             .filter(|setup| setup.config.enable_idempotence)
     };
     scenario.faults.iter().any(|fault| {
-        let FaultAction::Cut { from, to, .. } = &fault.action else { return false };
+        let Effect::Cut { flap: None, .. } = fault.action.effect else { return false };
         producers().any(|setup| {
-            let is_affected = from
-                .iter()
-                .chain(to)
-                .any(|target| *target == crate::Target::Process(setup.process));
+            let is_affected =
+                fault.action.selectors().any(|target| *target == Selector::Process(setup.process));
             is_affected && fault.lasts > Some(setup.config.delivery_timeout)
         })
     })
@@ -177,7 +176,7 @@ fn has_only_flush_scheduler(scenario: &Scenario) -> bool {
 
 fn has_idle_timeout(scenario: &Scenario) -> bool {
     scenario.faults.iter().any(|fault| {
-        let FaultAction::ForgetConnections { idle: Some(timeout), .. } = fault.action else {
+        let Effect::ForgetConnections { idle: Some(timeout) } = fault.action.effect else {
             return false;
         };
         extra_configs(scenario).any(|config| config.connection_idle_max <= timeout)

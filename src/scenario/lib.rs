@@ -9,7 +9,7 @@
 //! | module | content |
 //! |---|---|
 //! | `format` | Defines every key and the type of its value. The parser rejects other keys, and [`schema`] generates the JSON Schema. |
-//! | `fault` | Contains the typed fault, which is derived from the declarations of all kinds of fault. |
+//! | `fault` | Contains the fault, which is derived from the declarations of all kinds of fault. |
 //! | `fault_kinds` | Lists every kind of fault with its key, its targets and its ending. |
 //! | `parser` | Parses the tables in order, with one file per table. `scope` holds the names that the tables can refer to. |
 //! | `model` | Contains the parsed data types, and derives the guarantees that the checks enforce. |
@@ -75,8 +75,7 @@ pub use model::allowance::Allowance;
 pub use model::fault_model::FailureTimeouts;
 pub use model::fault_model::{FaultModel, FaultModelError};
 pub use model::faults::{
-    Chaos, ChaosKind, ClientAction, FaultAction, FaultSpec, FileKind, FileSpec, MessageSpec, Role,
-    Target, Trigger, When,
+    Chaos, ChaosKind, ClientAction, FileKind, FileSpec, MessageSpec, Role, Trigger, When,
 };
 pub use model::geography::{ClusterLink, Geography, Region};
 pub use model::guide_model::{ConsumerSelector, GuideStepSpec, Measure, QuestionSpec};
@@ -89,7 +88,7 @@ pub use model::releases::ReleaseInstaller;
 pub use model::response_fault_model::{ResponseFault, ResponseFaultEffect};
 #[doc(hidden)]
 pub use model::security_model::TokenSpec;
-pub use model::security_model::{Holder, Security, SecurityFault, UserSpec, Validity};
+pub use model::security_model::{Holder, Security, UserSpec, Validity};
 pub use model::strategy::{CriticalEvent, SearchStrategy, Tail};
 #[doc(hidden)]
 pub use model::trigger_match::{ActionCounter, RecordCounter};

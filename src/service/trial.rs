@@ -18,7 +18,8 @@ use crate::check::{ClientSummary, CustomCheck, CustomCheckSet};
 use crate::client::service::{SENDS_PER_CLIENT, ServiceSetup};
 use crate::event::{ClientFact, ConnectionNumber, Event, Fact, WorldFact};
 use crate::ids::{ProcessId, SendId};
-use crate::scenario::{Allowance, FaultAction, FaultSpec, Role, Scenario, ServiceSpec, Target};
+use crate::scenario::internal::{Effect, Fault, Selector};
+use crate::scenario::{Allowance, Role, Scenario, ServiceSpec};
 use crate::sim::host::RunOptions;
 use crate::time::{Duration, Instant};
 use crate::trace::Recorder;
@@ -529,17 +530,16 @@ fn collect_outcomes(seeds: Range<u64>, run_seed: &(dyn Fn(u64) -> ServiceOutcome
 }
 
 /// Returns whether a fault names a service.
-fn targets_service(fault: &FaultSpec, service: &ServiceSpec) -> bool {
-    let (targets, others) = fault.action.sides().unwrap_or((fault.action.victims(), &[]));
-    let is_service = |target: &Target| match target {
-        Target::Process(process) => *process == service.setup.process,
-        Target::Role(Role::Clients(processes)) => processes.contains(&service.setup.process),
-        Target::Role(_) => false,
+fn targets_service(fault: &Fault, service: &ServiceSpec) -> bool {
+    let is_service = |target: &Selector| match target {
+        Selector::Process(process) => *process == service.setup.process,
+        Selector::Role(Role::Clients(processes)) => processes.contains(&service.setup.process),
+        Selector::Role(_) | Selector::ExternalMembers(_) => false,
     };
-    targets.iter().chain(others).any(is_service)
+    fault.action.selectors().any(is_service)
         || matches!(
-            &fault.action,
-            FaultAction::Answer(response) if response.clients.contains(&service.setup.name)
+            &fault.action.effect,
+            Effect::Response { response } if response.clients.contains(&service.setup.name)
         )
 }
 

@@ -11,12 +11,7 @@ use crate::world::{Turn, World};
 use tribunal_kafka::internal::ConfigValidator;
 use tribunal_model::ids::ProcessId;
 use tribunal_model::internal::{ConfigRejection, Note, NoteContent, Recording, Rule};
-use tribunal_scenario::internal::{Action, Fault};
-
-/// Like [`World::inject`], but accepts every kind of fault.
-pub fn inject(world: &mut World, fault: Fault) {
-    world.inject_typed(fault);
-}
+use tribunal_scenario::internal::Action;
 
 /// Returns the notes that the processes have attached since the previous call, in order.
 pub fn take_notes(world: &mut World) -> Vec<Note> {

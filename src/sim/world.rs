@@ -56,8 +56,8 @@ use tribunal_model::ids::{BrokerId, ProcessId};
 use tribunal_model::internal::{KafkaError, Note, Recording, Rules};
 use tribunal_model::protocol::Response;
 use tribunal_model::time::{CausalContext, Duration, Instant};
-use tribunal_scenario::internal::{Fault, typed_faults};
-use tribunal_scenario::{FaultSpec, Scenario, When};
+use tribunal_scenario::internal::Fault;
+use tribunal_scenario::{Scenario, When};
 
 /// If disk latency blocks a process for at least this long, the process keeps sending heartbeats
 /// while it is blocked. A shorter disk wait simply delays the heartbeats.
@@ -227,8 +227,8 @@ impl World {
         for index in setup.indexes() {
             world.set_script_timer(index);
         }
-        for fault in typed_faults(scenario) {
-            world.faults.add(fault, &mut world.env);
+        for fault in &scenario.faults {
+            world.faults.add(fault.clone(), &mut world.env);
         }
         if let Some(chaos) = &setup.chaos {
             schedule_first_faults(chaos, &mut world.env);
@@ -256,7 +256,7 @@ impl World {
 
     /// Returns the random faults that were injected, in order.
     #[must_use]
-    pub fn random_faults(&self) -> Vec<FaultSpec> {
+    pub fn random_faults(&self) -> Vec<Fault> {
         self.faults.injected_random()
     }
 
@@ -532,12 +532,7 @@ impl World {
     /// Adds a fault to a run in progress, and returns the fault's index and start time. If the
     /// requested time has passed, the fault fires 1 µs from now. Appending the same fault to the
     /// scenario at the returned time reproduces the run from the start.
-    #[allow(clippy::needless_pass_by_value, reason = "the signature is public")]
-    pub fn inject(&mut self, fault: FaultSpec) -> (FaultIndex, Option<Instant>) {
-        self.inject_typed(Fault::from_spec(&fault))
-    }
-
-    pub(crate) fn inject_typed(&mut self, mut fault: Fault) -> (FaultIndex, Option<Instant>) {
+    pub fn inject(&mut self, mut fault: Fault) -> (FaultIndex, Option<Instant>) {
         // The fault cannot fire at `now`. Some processes may already have run at this instant,
         // whereas a scripted fault would have fired before them.
         if let When::At(at) | When::Bounded(at) = &mut fault.when {

@@ -11,7 +11,6 @@
 //! | `fields` | The typed values, each with its key. `fault/values.rs` lists the types. |
 //! | `targets` | The fields of `FaultKind`, which every front end reads. |
 //! | `reject`, `check` | A key with a condition that makes it invalid, or a validation function. |
-//! | `view` | The closest `FaultAction`. That public enum cannot gain a variant. |
 //! | `random` | The values of `{kind}`, if several kinds of random fault have this effect. |
 //! | `notation` | The patterns of the stored notation, each with its sentence. |
 //!
@@ -20,8 +19,7 @@
 //! **The notation is part of the trace hash, so an existing pattern must never change.** A fault is
 //! stored with the first `Scripted` or `Random` pattern whose condition holds and whose
 //! placeholders all have a value. A placeholder is `{targets}`, `{peers}` or a field. It keeps the
-//! spelling of the scenario file, unless it begins with `=`. The patterns of a new kind must show
-//! every field that its view omits.
+//! spelling of the scenario file, unless it begins with `=`.
 //!
 //! The decoder uses the matching pattern that has the most literal text. A `Special` pattern is
 //! never written, and gives some values of another pattern a better sentence.
@@ -71,7 +69,6 @@ Crash {
             "Kills these processes. Data already written to disk is not lost."),
     ];
     targets Value, allowed Any, client_ids Any, ending Restart, bounds Limited;
-    view |targets, _| FaultAction::Crash { targets, kind: CrashKind::Process };
     random ["crash", "client-crash", "producer-crash"];
     notation {
         Scripted "crash {targets}" | Random "{kind} {targets}" => "{targets} [crashes|crash]";
@@ -84,7 +81,6 @@ PowerOff {
             "Powers off these servers. Data that was not synced is lost."),
     ];
     targets Value, allowed Server, client_ids Never, ending Restart, bounds Limited;
-    view |targets, _| FaultAction::Crash { targets, kind: CrashKind::Power };
     notation {
         Scripted "power off {targets}" | Random "power-off {targets}"
             => "{targets} [loses|lose] power";
@@ -97,7 +93,6 @@ ReplaceDisk {
             "Powers off these servers and replaces their disks."),
     ];
     targets Value, allowed Server, client_ids Never, ending Restart, bounds Limited;
-    view |targets, _| FaultAction::Crash { targets, kind: CrashKind::DiskReplaced };
     notation {
         Scripted "replace the disk of {targets}" | Random "replace-disk {targets}"
             => "{targets} [loses its disk|lose their disks]";
@@ -110,7 +105,6 @@ ShutDown {
             "Starts a controlled shutdown of these servers, or closes these consumers."),
     ];
     targets Value, allowed Closable, client_ids Never, ending Restart, bounds Limited;
-    view |targets, _| FaultAction::ShutDown { targets };
     random ["shutdown", "client-close"];
     notation {
         Scripted "shut down {targets}" | Random "{kind} {targets}" => "{targets} [shuts|shut] down";
@@ -125,7 +119,6 @@ RollingRestart {
     ];
     fields { between: Duration = "pause-between" }
     targets None, allowed Server, client_ids Never, ending None, bounds Rejected;
-    view |targets, _| FaultAction::RollingRestart { targets, between };
     notation {
         Scripted "restart all servers in turn" if between == Duration::ZERO
             => "all servers restart one at a time";
@@ -137,14 +130,12 @@ RollingRestart {
 Restart {
     keys [optional("restart", Shape::Targets, "Restarts these processes if they are down.")];
     targets Value, allowed Down, client_ids Known, ending None, bounds Rejected;
-    view |targets, _| FaultAction::Restart { targets };
     notation { Scripted "restart {targets}" => "{targets} [restarts|restart]"; }
 }
 
 Pause {
     keys [optional("pause", Shape::Targets, "Pauses these processes.")];
     targets Value, allowed Any, client_ids Any, ending Resume, bounds Limited;
-    view |targets, _| FaultAction::Pause { targets };
     random ["pause", "client-pause"];
     notation {
         Scripted "pause {targets}" | Random "{kind} {targets}" => "{targets} [is|are] paused";
@@ -166,10 +157,6 @@ Cut {
     targets Pair, allowed Any, client_ids Any, ending Heal, bounds Ordered;
     reject "flap-every" if flap.is_some_and(|every| every < Duration::from_millis(1))
         => "`flap-every` must be at least 1ms";
-    view |from, to| match flap {
-        Some(every) => FaultAction::Flap { from, to, one_way, every },
-        None => FaultAction::Cut { from, to, one_way },
-    };
     random ["cut", "cut-one-way", "cut-brokers", "glitch", "isolate member"];
     notation {
         Scripted "cut {targets} -> {peers}, on and off every {flap}" if one_way
@@ -191,7 +178,6 @@ Loss {
     fields { rate: Rate = "percent", only: Option<MessageSpec> = "api" }
     targets FromTo, allowed Any, client_ids Any, ending Heal, bounds Ordered;
     reject "percent" if rate.ppm == 0 => "`percent` of `loss` must be greater than zero";
-    view |from, to| FaultAction::Loss { from, to, ppm: rate.ppm, only };
     notation {
         Scripted "lose {rate}%{only} of {targets} -> {peers}"
         | Random "loss {rate}% {targets} -> {peers}"
@@ -226,10 +212,6 @@ Delay {
     targets FromTo, allowed Any, client_ids Any, ending Heal, bounds Ordered;
     reject "up-to" if up_to.is_some_and(|max| max <= by) => "`up-to` must be longer than `by`";
     reject "delay" if up_to.is_none() && by == Duration::ZERO => "`by` must be greater than zero";
-    view |from, to| match up_to {
-        Some(most) => FaultAction::Jitter { from, to, least: by, most, only },
-        None => FaultAction::Delay { from, to, by, only },
-    };
     random ["delay", "delay-message", "late", "jitter", "slow"];
     notation {
         Scripted "delay{only} {targets} -> {peers} by {by} to {up_to}"
@@ -255,7 +237,6 @@ Duplicate {
     // each response only once.
     reject "duplicate" if only.is_some_and(|only| only.is_response)
         => "only requests can be duplicated";
-    view |from, to| FaultAction::Duplicate { from, to, ppm: rate.ppm, only };
     notation {
         Scripted "duplicate {rate}%{only} of {targets} -> {peers}"
         | Random "duplicate {rate}% {targets} -> {peers}"
@@ -267,7 +248,6 @@ Response {
     keys [optional("response", Shape::Text, RESPONSE_SYNTAX).formerly("answer")];
     fields { response: ResponseFault = "response" }
     targets None, allowed Any, client_ids Never, ending Heal, bounds Rejected;
-    view |_, _| FaultAction::Answer(response);
     notation { Scripted "answer {response}" => "{response:response}"; }
 }
 
@@ -285,7 +265,6 @@ ClockJump {
     ];
     fields { by: ClockOffset = "by" }
     targets Field("process"), allowed One, client_ids Never, ending Undo, bounds Ordered;
-    view |targets, _| FaultAction::ClockJump { target: single(targets), by_us: by.us };
     notation {
         Scripted "jump the clock of {targets} by {by}" | Random "clock-jump {targets} by {by}"
             => "the clock of {targets} is set forward by {by:time}";
@@ -308,7 +287,6 @@ ClockDrift {
     ];
     fields { ppm: i32 = "ppm" }
     targets Field("process"), allowed One, client_ids Never, ending Heal, bounds Ordered;
-    view |targets, _| FaultAction::ClockDrift { target: single(targets), ppm };
     notation {
         Scripted "drift the clocks of {targets} by {ppm} ppm"
         | Random "clock-drift {targets} by {ppm}ppm"
@@ -348,13 +326,6 @@ Disk {
     }
     targets Field("of"), allowed Server, client_ids Never, ending Heal, bounds Limited;
     check check_disk_fault;
-    view |targets, _| match capacity {
-        Some(Size { bytes }) => FaultAction::DiskCapacity { targets, bytes },
-        None => {
-            let stall = stall.unwrap_or(DEFAULT_STALL);
-            FaultAction::Disk { targets, fault: failure, file, times, stall }
-        }
-    };
     notation {
         Scripted "disk of {targets}: full at {=capacity} bytes"
             => "[the|each] disk of {targets} is limited to {capacity} bytes";
@@ -386,7 +357,6 @@ LoseFile {
     ];
     fields { file: FileSpec = "file" }
     targets Field("of"), allowed Named, client_ids Never, ending None, bounds Rejected;
-    view |targets, _| FaultAction::LoseFile { target: single(targets), file };
     notation {
         Scripted "lose {file} of {targets}" => "{file} is deleted from the disk of {targets}";
     }
@@ -400,7 +370,6 @@ Revoke {
     ];
     fields { acls: Vec<Acl> = "revoke" }
     targets None, allowed Any, client_ids Never, ending Heal, bounds Ordered;
-    view |_, _| FaultAction::Security(SecurityFault::Revoke(acls));
     notation {
         Scripted "revoke the right of {acls.user} to {acls.permission}"
         | Random "revoke {acls.user} {acls.permission}"
@@ -416,7 +385,6 @@ ChangePassword {
     ];
     fields { user: User = "change-password" }
     targets None, allowed Any, client_ids Never, ending Heal, bounds Rejected;
-    view |_, _| FaultAction::Security(SecurityFault::ChangePassword(user.name));
     notation {
         Scripted "change the password of {user}"
             => "the password of {user} changes, and its clients keep the old password";
@@ -431,7 +399,6 @@ RenewCertificates {
     ];
     fields { holders: Vec<Holder> = "renew-certificate" }
     targets None, allowed Any, client_ids Never, ending None, bounds Rejected;
-    view |_, _| FaultAction::Security(SecurityFault::RenewCertificates(holders));
     notation {
         Scripted "renew the certificate of {holders}"
             => "{holders} [receives a new certificate|receive new certificates]";
@@ -447,7 +414,6 @@ TokenOutage {
     fields { user: User = "token-outage" }
     targets None, allowed Any, client_ids Never, ending Heal, bounds Rejected;
     check check_token_outage;
-    view |_, _| FaultAction::Security(SecurityFault::TokenOutage(user.name));
     notation {
         Scripted "stop issuing tokens to {user}"
             => "the identity provider issues no tokens to {user}";
@@ -461,7 +427,6 @@ Admin {
     ];
     fields { command: Command = "admin" }
     targets None, allowed Any, client_ids Never, ending None, bounds Ordered;
-    view |_, _| FaultAction::Order(command);
     notation { Scripted "{command}" | Random "{command}" => "{command:command}"; }
 }
 
@@ -473,7 +438,6 @@ SwitchProtocol {
     ];
     targets Value, allowed Closable, client_ids Never, ending None, bounds Ordered;
     check check_protocol_switch;
-    view |targets, _| FaultAction::SwitchProtocol { targets };
     notation {
         Scripted "switch the group protocol of {targets}" | Random "switch-protocol {targets}"
             => "{targets} [is|are] configured with the other group.protocol";
@@ -496,7 +460,6 @@ RollingUpgrade {
     ];
     fields { release: Release = "to", between: Duration = "pause-between" }
     targets Field("of"), allowed Server, client_ids Never, ending None, bounds Rejected;
-    view |targets, _| FaultAction::Upgrade { targets, between, release };
     notation {
         Scripted "restart {targets} in turn with Kafka {release}" if between == Duration::ZERO
             => "{targets} [restarts|restart one at a time] with Kafka {release}";
@@ -521,7 +484,6 @@ ForgetConnections {
     ];
     fields { idle: Option<Duration> = "idle-timeout" }
     targets Pair, allowed Any, client_ids Any, ending None, bounds Rejected;
-    view |from, to| FaultAction::ForgetConnections { from, to, idle };
     notation {
         Scripted "forget the connections {targets} | {peers} after {idle} without traffic"
             => "the network forgets connections of {targets} to {peers} after {idle:time} without \
@@ -537,7 +499,6 @@ ResetConnections {
             "Resets the open connections between two sets of processes."),
     ];
     targets Pair, allowed Any, client_ids Any, ending None, bounds Ordered;
-    view |from, to| FaultAction::ResetConnections { from, to };
     notation {
         Scripted "reset the connections {targets} | {peers}"
         | Random "reset-connections {targets} | {peers}"

@@ -4,8 +4,9 @@ use serde::Serialize;
 use tribunal_core::event::FaultIndex;
 use tribunal_core::ids::ProcessId;
 use tribunal_core::live::Live;
+use tribunal_core::scenario::Document;
 use tribunal_core::scenario::fault_kinds::missing_duration_key;
-use tribunal_core::scenario::{Document, FaultAction};
+use tribunal_core::scenario::internal::Effect;
 use tribunal_core::time::Duration;
 
 use super::condition::is_in_service;
@@ -48,18 +49,18 @@ impl ClusterControl {
             .into_iter()
             .nth(id)
             .filter(|spec| spec.when.time().is_some())
-            .map(|spec| spec.action);
+            .map(|spec| spec.action.effect);
         let is_complete = match action {
-            Some(FaultAction::ShutDown { .. }) => live.wait_for_end(&affected, SERVER_TIMEOUT),
-            Some(FaultAction::Restart { .. }) => live.wait_until(SERVER_TIMEOUT, is_recovered),
+            Some(Effect::ShutDown) => live.wait_for_end(&affected, SERVER_TIMEOUT),
+            Some(Effect::Restart) => live.wait_until(SERVER_TIMEOUT, is_recovered),
             _ => true,
         };
         self.await_signals(live);
         match action {
-            Some(FaultAction::Crash { .. } | FaultAction::ShutDown { .. }) => {
+            Some(Effect::Crash | Effect::PowerOff | Effect::ReplaceDisk | Effect::ShutDown) => {
                 self.stopped.insert(id, affected.clone());
             }
-            Some(FaultAction::Restart { .. }) => self.record_restart(live, &affected),
+            Some(Effect::Restart) => self.record_restart(live, &affected),
             _ => {}
         }
         if !is_complete {

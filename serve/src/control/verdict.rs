@@ -2,7 +2,7 @@
 
 use tribunal_core::ids::TopicPartition;
 use tribunal_core::live::Live;
-use tribunal_core::scenario::FaultAction;
+use tribunal_core::scenario::internal::Effect;
 use tribunal_core::time::Duration;
 use tribunal_core::trial::verdict::{Allowance, FailureKind, FailureReason, Requirements, Verdict};
 
@@ -77,9 +77,7 @@ impl ClusterControl {
         );
         // A test may restart a broker only to inspect it afterward, so a restart need not affect
         // the application.
-        for (number, spec) in
-            injected().filter(|(_, spec)| matches!(spec.action, FaultAction::Restart { .. }))
-        {
+        for (number, spec) in injected().filter(|(_, spec)| spec.action.effect == Effect::Restart) {
             let restart = text(number, &spec.text);
             verdict.failures.retain(|failure| {
                 failure.kind != FailureKind::FaultNotFired || failure.subject != restart

@@ -5,7 +5,8 @@
 use tribunal_core::event::FaultIndex;
 use tribunal_core::live::Live;
 use tribunal_core::scenario::fault_kinds::missing_duration_key;
-use tribunal_core::scenario::{Document, FaultAction, Scenario};
+use tribunal_core::scenario::internal::Effect;
+use tribunal_core::scenario::{Document, Scenario};
 
 use crate::SetupError;
 
@@ -35,7 +36,7 @@ pub(super) fn inject(
 pub(super) fn from_scenario(scenario: Option<&Scenario>) -> Vec<InjectedResponseFault> {
     let faults = scenario.into_iter().flat_map(|scenario| scenario.faults.iter().enumerate());
     let response_faults =
-        faults.filter(|(_, fault)| matches!(fault.action, FaultAction::Answer(_)));
+        faults.filter(|(_, fault)| matches!(fault.action.effect, Effect::Response { .. }));
     response_faults
         .map(|(number, fault)| InjectedResponseFault {
             text: fault.text.clone(),

@@ -8,7 +8,8 @@ use tribunal_core::event::{
     ControllerFact, DenialFacts, Event, Fact, FaultFact, FaultIndex, NetworkFact, WorldFact,
 };
 use tribunal_core::ids::Step;
-use tribunal_core::scenario::{FaultAction, Scenario, SecurityFault};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::scenario::internal::Effect;
 use tribunal_core::security::Acl;
 
 /// The maximum number of distinct rejections to keep. A limit is needed because the rejection
@@ -112,8 +113,8 @@ impl Rejections {
     /// afterward. A token outage has no effect on a client that creates its own tokens.
     #[must_use]
     pub fn unexercised_faults(&self, scenario: Option<&Scenario>) -> Vec<FaultIndex> {
-        let is_exercised = |fault: &SecurityFault, fired_at: Step| match fault {
-            SecurityFault::Revoke(acls) => self.denials.iter().any(|(denial, last)| {
+        let is_exercised = |effect: &Effect, fired_at: Step| match effect {
+            Effect::Revoke { acls } => self.denials.iter().any(|(denial, last)| {
                 let matches_denial = |acl: &Acl| {
                     acl.matches_resource(denial.kind, &denial.name)
                         && acl.matches_client(&denial.identity)
@@ -121,24 +122,24 @@ impl Rejections {
                 };
                 *last > fired_at && acls.iter().any(matches_denial)
             }),
-            SecurityFault::ChangePassword(user) => self
+            Effect::ChangePassword { user } => self
                 .password_changes
-                .get(user)
+                .get(&user.name)
                 .into_iter()
                 .flatten()
                 .any(|(at, is_exercised)| *at > fired_at && *is_exercised),
-            SecurityFault::TokenOutage(user) => {
-                self.effective_outages.contains(&fired_at) && self.token_file_users.contains(user)
+            Effect::TokenOutage { user } => {
+                self.effective_outages.contains(&fired_at)
+                    && self.token_file_users.contains(&user.name)
             }
-            SecurityFault::RenewCertificates(_) => true,
+            _ => true,
         };
         let faults =
             (0..).map(FaultIndex).zip(scenario.into_iter().flat_map(|scenario| &scenario.faults));
-        let unexercised_faults =
-            faults.filter(|(index, fault)| match (&fault.action, self.fired_at.get(index)) {
-                (FaultAction::Security(fault), Some(fired_at)) => !is_exercised(fault, *fired_at),
-                _ => false,
-            });
+        let unexercised_faults = faults.filter(|(index, fault)| {
+            let fired_at = self.fired_at.get(index);
+            fired_at.is_some_and(|fired_at| !is_exercised(&fault.action.effect, *fired_at))
+        });
         unexercised_faults.map(|(index, _)| index).collect()
     }
 }

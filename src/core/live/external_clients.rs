@@ -17,7 +17,8 @@ use crate::broker::Broker;
 use crate::event::{ClientFact, Event, Fact, RunFacts, ShareFact};
 use crate::ids::{ProcessId, Step};
 use crate::scenario::fault_kinds::{ClientIds, FaultKind, rename_targets};
-use crate::scenario::{DURATION_MAX, Document, FaultSpec, ResponseFault, Scenario};
+use crate::scenario::internal::Fault;
+use crate::scenario::{DURATION_MAX, Document, ResponseFault, Scenario};
 use crate::sim::world::World;
 use crate::time::{Duration, Instant};
 use crate::trace::{Source, Trace, TraceError};
@@ -181,7 +182,7 @@ impl Live {
 
     /// Returns the session's scripted faults, in the order of [`Live::fault_effects`].
     #[must_use]
-    pub fn fault_specs(&self) -> Vec<FaultSpec> {
+    pub fn fault_specs(&self) -> Vec<Fault> {
         self.world.scripted_faults()
     }
 

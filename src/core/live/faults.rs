@@ -5,9 +5,8 @@ use super::{InjectionResult, Live, limits};
 use crate::config::nearest;
 use crate::event::{Fact, FaultFact};
 use crate::ids::ProcessId;
-use crate::scenario::{
-    DURATION_MAX, Document, FaultAction, FaultSpec, Role, ScenarioError, Target,
-};
+use crate::scenario::internal::{Action, Fault, Selector};
+use crate::scenario::{DURATION_MAX, Document, Role, ScenarioError};
 use crate::time::Duration;
 
 impl Live {
@@ -59,7 +58,7 @@ impl Live {
     /// is invalid in a way that the scenario reader cannot detect.
     pub(super) fn resolve_targets(
         &self,
-        faults: &[FaultSpec],
+        faults: &[Fault],
     ) -> Result<Option<Vec<Vec<ProcessId>>>, ScenarioError> {
         let actions =
             || faults.iter().filter(|fault| fault.when.time().is_some()).map(|fault| &fault.action);
@@ -84,11 +83,10 @@ impl Live {
     /// Returns an error if a fault targets the coordinator of a group that no client has used.
     /// Every group ID maps to some broker, so a misspelled ID would otherwise hit an unrelated
     /// broker.
-    fn check_groups(&self, action: &FaultAction) -> Result<(), ScenarioError> {
-        let (targets, others) = action.sides().unwrap_or((action.victims(), &[]));
+    fn check_groups(&self, action: &Action) -> Result<(), ScenarioError> {
         let groups = &self.observed.groups;
-        let unknown = targets.iter().chain(others).find_map(|target| match target {
-            Target::Role(Role::Coordinator(group)) if !groups.contains(group) => Some(group),
+        let unknown = action.selectors().find_map(|target| match target {
+            Selector::Role(Role::Coordinator(group)) if !groups.contains(group) => Some(group),
             _ => None,
         });
         let Some(group) = unknown else { return Ok(()) };

@@ -8,7 +8,7 @@ use crate::ids::ProcessId;
 use crate::scenario::fault_kinds::{ClientIds, FaultKind, change_sides};
 use crate::scenario::{Document, Role, Scenario, ScenarioError, Trigger, When};
 use crate::sorted::SortedSet;
-use tribunal_scenario::internal::{Effect, Fault, Selector, typed_faults};
+use tribunal_scenario::internal::{Effect, Fault, Selector};
 
 /// The name of the first instance that `tribunal test` starts.
 const FIRST_INSTANCE: &str = "app1";
@@ -37,7 +37,7 @@ pub(super) fn resolve(faults: &mut [Document], scenario: &Scenario) -> SortedSet
     }
     // These faults are accepted only for instances.
     let has_process_fault = |process: ProcessId| {
-        typed_faults(scenario).any(|fault| match fault.action.effect {
+        scenario.faults.iter().any(|fault| match fault.action.effect {
             Effect::ClockJump { .. }
             | Effect::ClockDrift { .. }
             | Effect::ShutDown
@@ -93,12 +93,14 @@ pub(super) fn check(
     scenario: &Scenario,
     is_instance: &dyn Fn(&str) -> bool,
 ) -> Result<(), ScenarioError> {
-    let Some(((problem, help), fault)) = typed_faults(scenario)
-        .find_map(|fault| Some((unsupported_reason(&fault, scenario, is_instance)?, fault)))
+    let Some(((problem, help), fault)) = scenario
+        .faults
+        .iter()
+        .find_map(|fault| Some((unsupported_reason(fault, scenario, is_instance)?, fault)))
     else {
         return Ok(());
     };
-    let message = format!("the fault on line {} ({}) {problem}", fault.line, fault.notation);
+    let message = format!("the fault on line {} ({}) {problem}", fault.line, fault.text);
     Err(ScenarioError {
         file: scenario.file.clone(),
         ..super::limits::session_error(message, Some(help.to_owned()))

@@ -5,7 +5,6 @@ use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::fault::Fault;
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::fault_tables::FAULT;
-use crate::model::faults::FaultSpec;
 use crate::model::types::Scenario;
 use crate::parser::faults::fault;
 use crate::parser::read::Reader;
@@ -25,8 +24,14 @@ impl Scenario {
 
     /// Parses the keys of one fault without adding the fault to the scenario.
     #[doc(hidden)]
-    pub fn read_fault(&self, keys: &Document) -> ParseResult<FaultSpec> {
-        Ok(read_fault(self, keys)?.to_spec())
+    pub fn read_fault(&self, keys: &Document) -> ParseResult<Fault> {
+        let mut keys = keys.clone();
+        keys.write();
+        let source = SourceText::new("fault", keys.text());
+        fault(
+            &ValidatedTable::open(source, keys.root(), 0..keys.text().len(), &FAULT)?,
+            &NamesInScope::from_scenario(self),
+        )
     }
 
     /// Returns a copy of the scenario with one more pinned choice, written in the syntax of
@@ -188,15 +193,4 @@ pub(crate) fn read_extended(
     reader
         .read(&document.into())
         .map_err(|error| if is_added(&error) { error.in_generated_text() } else { error })
-}
-
-/// Like [`Scenario::read_fault`], but returns the typed fault.
-pub fn read_fault(scenario: &Scenario, keys: &Document) -> ParseResult<Fault> {
-    let mut keys = keys.clone();
-    keys.write();
-    let source = SourceText::new("fault", keys.text());
-    fault(
-        &ValidatedTable::open(source, keys.root(), 0..keys.text().len(), &FAULT)?,
-        &NamesInScope::from_scenario(scenario),
-    )
 }

@@ -1,9 +1,8 @@
 //! Expands the declarations in `src/trace/fault_declarations.rs` into [`Effect`] and its tables.
 
+use super::Action;
 use super::notation::{Form, Style};
 use super::values::{ClockOffset, Field, Rate, Size, User};
-use super::view::single;
-use super::{Action, DEFAULT_STALL};
 use crate::error::ParseResult;
 use crate::fault_kinds::{AllowedTargets, Bounds, ClientIds, Ending, FaultKind, TargetSyntax};
 use crate::format::fault_tables::{DRIFT_MAX, TIMES_MAX};
@@ -13,10 +12,10 @@ use crate::parser::disk_faults::{DISK_FAULT_NAMES, FILE_SYNTAX, check_disk_fault
 use crate::parser::messages::MESSAGE_WORDS;
 use crate::parser::response_faults::SYNTAX as RESPONSE_SYNTAX;
 use crate::parser::security::check_token_outage;
-use crate::{FaultAction, FileSpec, Holder, MessageSpec, ResponseFault, SecurityFault, Target};
+use crate::{FileSpec, Holder, MessageSpec, ResponseFault};
 use tribunal_model::config::Release;
 use tribunal_model::context::Command;
-use tribunal_model::event::{CrashKind, DiskFault};
+use tribunal_model::event::DiskFault;
 use tribunal_model::security::Acl;
 use tribunal_model::time::Duration;
 
@@ -35,7 +34,6 @@ macro_rules! declare_effects {
             client_ids $client_ids:ident, ending $ending:ident, bounds $bounds:ident;
         $(reject $invalid_key:literal if $is_invalid:expr => $message:literal;)*
         $(check $check:ident;)?
-        view |$targets:pat_param, $peers:pat_param| $view:expr;
         $(random $random_kinds:tt;)?
         notation { $($($style:ident $pattern:literal)|+ $(if $guard:expr)? => $sentence:literal;)+ }
     })+) => {
@@ -96,12 +94,6 @@ macro_rules! declare_effects {
                         patterns: &[$((Style::$style, $pattern)),+],
                         applies: true $(&& $guard)?,
                     }),+],)+
-                }
-            }
-
-            pub(super) fn view(&self, targets: Vec<Target>, peers: Vec<Target>) -> FaultAction {
-                match (self.clone(), targets, peers) {
-                    $((Self::$variant $({ $($field),+ })?, $targets, $peers) => $view,)+
                 }
             }
         }

@@ -1,9 +1,9 @@
-//! The typed fault, which the parser and the generators create and the simulator runs.
+//! The fault, which the parser and the generators create and the simulator runs.
 //!
 //! A [`Fault`] applies an [`Effect`] to its targets for some time. Everything that depends on the
 //! kind of fault is declared in `src/trace/fault_declarations.rs`, and `effect` expands those
 //! declarations. `values` reads and writes the fields of an effect. A fault leaves the program as
-//! scenario keys (`keys`), as the notation in a trace (`notation`) or as a public type (`view`).
+//! scenario keys (`keys`) or as the notation in a trace (`notation`).
 //!
 //! Tests: `tests/runs/faults/declarations.rs`.
 
@@ -11,7 +11,6 @@ pub(crate) mod effect;
 pub(crate) mod keys;
 pub(crate) mod notation;
 mod values;
-pub(crate) mod view;
 
 pub use self::effect::Effect;
 pub use self::values::{ClockOffset, Rate, Size, User};
@@ -32,8 +31,9 @@ pub struct Fault {
     pub action: Action,
     /// The duration of the fault, or `None` if the fault never ends or is instantaneous.
     pub lasts: Option<Duration>,
-    /// The text that identifies the fault in a trace, and that is therefore part of the trace hash.
-    pub notation: String,
+    /// The notation of the fault, such as `1.284s crash leader(orders-0), restart after 1200ms`. It
+    /// identifies the fault in a trace, and is therefore part of the trace hash.
+    pub text: String,
     /// The line of the fault in the scenario file, or 0 for a generated fault.
     pub line: u32,
 }
@@ -42,7 +42,7 @@ impl Fault {
     /// Creates a fault for a run in progress. A trace has no notation for such a fault.
     #[must_use]
     pub fn new(at: Instant, action: Action, lasts: Option<Duration>) -> Self {
-        Self { when: When::At(at), action, lasts, notation: String::new(), line: 0 }
+        Self { when: When::At(at), action, lasts, text: String::new(), line: 0 }
     }
 }
 
@@ -62,6 +62,17 @@ impl Action {
     #[must_use]
     pub fn victims(&self) -> &[Selector] {
         if self.effect.kind().is_link() { &[] } else { &self.targets }
+    }
+
+    /// Returns the `from` and `to` targets of a link fault.
+    #[must_use]
+    pub fn sides(&self) -> Option<(&[Selector], &[Selector])> {
+        self.effect.kind().is_link().then_some((&self.targets, &self.peers))
+    }
+
+    /// Returns the targets, followed by the peers.
+    pub fn selectors(&self) -> impl Iterator<Item = &Selector> {
+        self.targets.iter().chain(&self.peers)
     }
 }
 
@@ -116,6 +127,18 @@ impl Effect {
             Self::Response { response } => response.times.is_some(),
             _ => false,
         }
+    }
+
+    /// Returns whether the effect concerns permissions, passwords, tokens or certificates.
+    #[must_use]
+    pub fn is_security_fault(&self) -> bool {
+        matches!(
+            self,
+            Self::Revoke { .. }
+                | Self::ChangePassword { .. }
+                | Self::RenewCertificates { .. }
+                | Self::TokenOutage { .. }
+        )
     }
 
     /// Returns what a process loses, if the effect kills it.

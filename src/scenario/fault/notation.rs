@@ -92,7 +92,7 @@ impl Fault {
             _ => (duration, format!(", for {duration}")),
         };
         let fault = Self::permanent(origin, action, name);
-        Self { notation: fault.notation + &ending, lasts: Some(duration), ..fault }
+        Self { text: fault.text + &ending, lasts: Some(duration), ..fault }
     }
 
     /// Like [`Fault::random`], for a fault that never ends.
@@ -103,7 +103,7 @@ impl Fault {
         let placeholders = Placeholders { kind, sides: sides.into(), spelling: &|_| None };
         let text = action.effect.notation(Style::Random, &placeholders);
         let reason = reason.map(|reason| format!("{reason}, ")).unwrap_or_default();
-        Self { notation: format!("{at} {reason}{text}"), ..Self::new(at, action, None) }
+        Self { text: format!("{at} {reason}{text}"), ..Self::new(at, action, None) }
     }
 
     /// Creates the record of a random fault for which no process was eligible. Its action is a
@@ -111,7 +111,7 @@ impl Fault {
     #[must_use]
     pub fn without_target(at: Instant, description: &str) -> Self {
         let action = Effect::PARTITION.between(Vec::new(), Vec::new());
-        let notation = format!("{at} {description}: no eligible target");
-        Self { notation, ..Self::new(at, action, None) }
+        let text = format!("{at} {description}: no eligible target");
+        Self { text, ..Self::new(at, action, None) }
     }
 }

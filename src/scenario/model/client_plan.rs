@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::error::SourceText;
 use crate::format::document::KeyItem;
-use crate::internal::{Effect, typed_faults};
+use crate::internal::Effect;
 use crate::parser::admin;
 use crate::{ADMIN_TIMEOUT, Cluster, ConsumerSpec, Literal, Scenario};
 use tribunal_checks::internal::{ClientPlan, CommandNotation, ReaderPlan};
@@ -136,9 +136,9 @@ fn add_admin(plan: &mut ClientPlan, scenario: &Scenario) {
     }
     plan.admin_commands.extend(scenario.admin_commands.iter().cloned());
     plan.admin_commands.stable_sort_by_key(|(at, _)| *at);
-    for (index, fault) in (0..).zip(typed_faults(scenario)) {
-        if let Effect::Admin { command } = fault.action.effect {
-            plan.fault_commands.insert(FaultIndex(index), command);
+    for (index, fault) in (0..).zip(&scenario.faults) {
+        if let Effect::Admin { command } = &fault.action.effect {
+            plan.fault_commands.insert(FaultIndex(index), command.clone());
         }
     }
     plan.notation = Some(Arc::new(AdminNotation(scenario.cluster.clone())));

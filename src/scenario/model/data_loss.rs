@@ -11,8 +11,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::{FaultAction, FileKind, FileSpec, Role, Scenario, Target, When};
-use tribunal_model::event::{CrashKind, DiskFault};
+use crate::fault::{Action, Effect, Selector};
+use crate::{FileKind, FileSpec, Role, Scenario, When};
+use tribunal_model::event::DiskFault;
 use tribunal_model::ids::ProcessId;
 
 pub(crate) fn servers_at_risk(scenario: &Scenario) -> BTreeSet<ProcessId> {
@@ -25,15 +26,14 @@ pub(crate) fn servers_at_risk(scenario: &Scenario) -> BTreeSet<ProcessId> {
 }
 
 /// Returns the targets that may lose synced data because of `action`.
-fn targets_at_risk(action: &FaultAction) -> &[Target] {
-    match action {
-        FaultAction::Crash { targets, kind: CrashKind::DiskReplaced } => targets,
-        FaultAction::Disk { targets, fault, .. } if can_lose_data(*fault) => targets,
-        FaultAction::LoseFile { target, file } if !is_rebuildable(file) => {
-            std::slice::from_ref(target)
-        }
-        _ => &[],
-    }
+fn targets_at_risk(action: &Action) -> &[Selector] {
+    let is_at_risk = match &action.effect {
+        Effect::ReplaceDisk => true,
+        Effect::Disk { failure, .. } => can_lose_data(*failure),
+        Effect::LoseFile { file } => !is_rebuildable(file),
+        _ => false,
+    };
+    if is_at_risk { &action.targets } else { &[] }
 }
 
 fn can_lose_data(fault: DiskFault) -> bool {
@@ -56,27 +56,29 @@ fn is_rebuildable(file: &FileSpec) -> bool {
 
 /// Returns the servers that `target` selects. If `target` is a role that selects a single server,
 /// an arbitrary server is used as a placeholder.
-fn resolve_servers(scenario: &Scenario, target: &Target) -> Vec<ProcessId> {
+fn resolve_servers(scenario: &Scenario, target: &Selector) -> Vec<ProcessId> {
     let cluster = &scenario.cluster;
     let brokers = || cluster.servers().filter(|server| matches!(server, ProcessId::Broker(_)));
     match target {
-        Target::Process(process) => vec![*process],
-        Target::Role(
+        Selector::Process(process) => vec![*process],
+        Selector::Role(
             Role::Leader(..)
             | Role::Follower(..)
             | Role::Coordinator(_)
             | Role::TransactionCoordinator(_),
         ) => brokers().take(1).collect(),
-        Target::Role(Role::Followers(..)) => brokers().collect(),
+        Selector::Role(Role::Followers(..)) => brokers().collect(),
         // Clients have no disks.
-        Target::Role(Role::Clients(_) | Role::Owner(..)) => Vec::new(),
-        Target::Role(Role::Controller) => cluster.voters().into_iter().take(1).collect(),
+        Selector::Role(Role::Clients(_) | Role::Owner(..)) | Selector::ExternalMembers(_) => {
+            Vec::new()
+        }
+        Selector::Role(Role::Controller) => cluster.voters().into_iter().take(1).collect(),
         // Standby controllers do not vote, so the quorum does not depend on their disks.
-        Target::Role(Role::Controllers | Role::VotersButLeader) => cluster.voters(),
-        Target::Role(Role::Region(members)) => {
+        Selector::Role(Role::Controllers | Role::VotersButLeader) => cluster.voters(),
+        Selector::Role(Role::Region(members)) => {
             cluster.servers().filter(|server| members.contains(server)).collect()
         }
-        Target::Role(Role::Rack(rack)) => {
+        Selector::Role(Role::Rack(rack)) => {
             cluster.servers().filter(|server| cluster.rack_of(*server) == Some(rack)).collect()
         }
     }

@@ -1,37 +1,19 @@
-//! The public data types for scripted faults, their targets and triggers, and random faults.
-//! [`FaultSpec`], [`FaultAction`] and [`Target`] are views of the types in `fault`.
+//! The triggers, roles and selections of scripted faults, and the configuration of random faults.
 
 use crate::Scenario;
-use crate::model::response_fault_model::ResponseFault;
-use crate::model::security_model::SecurityFault;
-use tribunal_model::config::Release;
-use tribunal_model::context::Command;
-use tribunal_model::event::{ApiKey, CrashKind, DiskFault, GroupState};
+use crate::fault::Fault;
+use tribunal_model::event::{ApiKey, GroupState};
 use tribunal_model::files::FileName;
 use tribunal_model::ids::{BrokerId, BrokerSet, LogDirectory, PartitionIndex, ProcessId};
 use tribunal_model::time::{Duration, Instant};
 use tribunal_trace::narration::fault::FaultSentence;
-
-/// A scripted fault.
-#[derive(Clone, Debug, PartialEq)]
-pub struct FaultSpec {
-    pub when: When,
-    pub action: FaultAction,
-    /// The duration of the fault, or `None` if the fault never ends or is instantaneous.
-    pub lasts: Option<Duration>,
-    /// A one-line description, such as `1.284s crash leader(orders-0), restart after 1200ms`. The
-    /// description is stored in the trace.
-    pub text: String,
-    /// The line number of the fault in the scenario file.
-    pub line: u32,
-}
 
 impl Scenario {
     /// Describes a scripted or random fault in a sentence, such as "At 1.284s, b3 crashes and
     /// restarts 1.2 s later."
     #[doc(hidden)]
     #[must_use]
-    pub fn describe_fault(&self, fault: &FaultSpec) -> String {
+    pub fn describe_fault(&self, fault: &Fault) -> String {
         FaultSentence::new(&fault.text, None).sentence()
     }
 }
@@ -106,159 +88,6 @@ pub enum ClientAction {
     Commit,
 }
 
-/// The action of a fault. This enum never gains a variant, so a newer kind of fault appears as the
-/// most similar action.
-#[derive(Clone, Debug, PartialEq)]
-pub enum FaultAction {
-    /// Kills processes. The processes restart when the fault ends.
-    Crash {
-        targets: Vec<Target>,
-        kind: CrashKind,
-    },
-    /// Starts a controlled shutdown of each target. The fault's duration is the time for which each
-    /// process stays down.
-    ShutDown {
-        targets: Vec<Target>,
-    },
-    /// Restarts servers one at a time, using controlled shutdowns.
-    RollingRestart {
-        /// The servers, in the order in which they restart.
-        targets: Vec<Target>,
-        /// The delay between restarting one server and shutting down the next server.
-        between: Duration,
-    },
-    /// Restarts processes that are down.
-    Restart {
-        targets: Vec<Target>,
-    },
-    Pause {
-        targets: Vec<Target>,
-    },
-    /// Injects disk failures.
-    Disk {
-        targets: Vec<Target>,
-        fault: DiskFault,
-        /// The affected files, or `None` for all files.
-        file: Option<FileSpec>,
-        /// The number of operations that fail, or `None` if every operation fails until the fault
-        /// ends.
-        times: Option<u32>,
-        /// The extra latency of a stalled operation.
-        stall: Duration,
-    },
-    /// Deletes files from the disk of a server that is down.
-    LoseFile {
-        target: Target,
-        file: FileSpec,
-    },
-    /// Sends a command to the admin client.
-    #[doc(hidden)]
-    Order(Command),
-    /// Drops all messages between two sets of processes.
-    Cut {
-        from: Vec<Target>,
-        to: Vec<Target>,
-        /// Whether to drop only the messages from the first set of processes to the second set.
-        one_way: bool,
-    },
-    /// Repeatedly breaks and restores the links between two sets of processes.
-    Flap {
-        from: Vec<Target>,
-        to: Vec<Target>,
-        /// Whether to drop only the messages from the first set of processes to the second set.
-        one_way: bool,
-        /// The duration of each outage, which is also the time between outages.
-        every: Duration,
-    },
-    Loss {
-        from: Vec<Target>,
-        to: Vec<Target>,
-        /// The fraction of messages to drop, in parts per million.
-        ppm: u32,
-        /// The kind of message to affect, or `None` for all messages.
-        only: Option<MessageSpec>,
-    },
-    Delay {
-        from: Vec<Target>,
-        to: Vec<Target>,
-        by: Duration,
-        /// The kind of message to affect, or `None` for all messages.
-        only: Option<MessageSpec>,
-    },
-    /// Delays each message by a random amount.
-    Jitter {
-        from: Vec<Target>,
-        to: Vec<Target>,
-        least: Duration,
-        most: Duration,
-        /// The kind of message to affect, or `None` for all messages.
-        only: Option<MessageSpec>,
-    },
-    /// Delivers requests twice.
-    Duplicate {
-        from: Vec<Target>,
-        to: Vec<Target>,
-        /// The fraction of requests to duplicate, in parts per million.
-        ppm: u32,
-        /// The kind of message to affect, or `None` for all messages.
-        only: Option<MessageSpec>,
-    },
-    /// Moves a process's wall clock forward or backward.
-    ClockJump {
-        target: Target,
-        by_us: i64,
-    },
-    /// Changes the rate of a process's clocks.
-    ClockDrift {
-        target: Target,
-        /// The drift in parts per million. A positive value makes the clocks run fast.
-        ppm: i32,
-    },
-    /// Injects a fault into the responses that clients receive.
-    Answer(ResponseFault),
-    /// Revokes a permission, changes a password or renews certificates.
-    Security(SecurityFault),
-    /// Changes the `group.protocol` of consumers to the other protocol. The change takes effect
-    /// when a consumer restarts.
-    SwitchProtocol {
-        targets: Vec<Target>,
-    },
-    /// Like [`FaultAction::RollingRestart`], but each server restarts with another Kafka release.
-    Upgrade {
-        targets: Vec<Target>,
-        between: Duration,
-        release: Release,
-    },
-    /// Silently drops all traffic of existing connections, as a NAT or a load balancer does after
-    /// it has lost their state. New connections work.
-    ForgetConnections {
-        from: Vec<Target>,
-        to: Vec<Target>,
-        /// The time without traffic after which a connection is forgotten, or `None` to forget
-        /// every open connection once.
-        idle: Option<Duration>,
-    },
-    /// Limits the total size of the files on each target's disk. A write that exceeds the limit
-    /// fails.
-    DiskCapacity {
-        targets: Vec<Target>,
-        bytes: u64,
-    },
-    /// Resets every open connection between two sets of processes. Requests that the server has not
-    /// read yet are lost.
-    ResetConnections {
-        from: Vec<Target>,
-        to: Vec<Target>,
-    },
-}
-
-impl FaultAction {
-    #[must_use]
-    pub fn is_security_fault(&self) -> bool {
-        matches!(self, Self::Security(_))
-    }
-}
-
 /// Selects the requests or the responses of one API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageSpec {
@@ -293,14 +122,6 @@ pub enum FileKind {
     Named(FileName),
 }
 
-/// The target of a fault.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Target {
-    Process(ProcessId),
-    /// The processes that have this role when the fault fires.
-    Role(Role),
-}
-
 /// A role, such as partition leader, which is resolved to processes using the latest committed
 /// metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -327,8 +148,6 @@ pub enum Role {
     /// used the ID.
     TransactionCoordinator(String),
     /// `owner(g1 orders-0)` selects the group member that was most recently assigned the partition.
-    /// With an empty topic name, the role selects every external application that has joined the
-    /// group.
     Owner(String, String, PartitionIndex),
     /// `members(g1)` selects the consumers of a group. If a table defines several consumers with
     /// `count`, the table's ID selects all of those consumers.
@@ -339,16 +158,6 @@ pub enum Role {
 }
 
 impl Role {
-    /// Returns the group whose external members this role selects.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn external_group(&self) -> Option<&String> {
-        match self {
-            Self::Owner(group, topic, _) if topic.is_empty() => Some(group),
-            _ => None,
-        }
-    }
-
     /// Returns whether the role selects servers rather than clients.
     #[must_use]
     pub fn selects_servers(&self) -> bool {
@@ -369,8 +178,8 @@ impl Role {
             | Self::Follower(..)
             | Self::Controller
             | Self::Coordinator(_)
-            | Self::TransactionCoordinator(_) => false,
-            Self::Owner(..) => self.external_group().is_some(),
+            | Self::TransactionCoordinator(_)
+            | Self::Owner(..) => false,
         }
     }
 }
@@ -395,6 +204,7 @@ pub struct Chaos {
 
 /// A kind of random fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
 pub enum ChaosKind {
     /// A broker or controller is killed, and restarts with its data.
     Crash,
@@ -468,53 +278,4 @@ pub enum ChaosKind {
     MessageDelay,
     /// A producer crashes and then restarts.
     ProducerCrash,
-}
-
-impl FaultAction {
-    /// Returns the `from` and `to` targets of a link fault.
-    #[doc(hidden)]
-    pub fn sides(&self) -> Option<(&[Target], &[Target])> {
-        match self {
-            Self::Cut { from, to, .. }
-            | Self::Loss { from, to, .. }
-            | Self::Delay { from, to, .. }
-            | Self::Flap { from, to, .. }
-            | Self::Jitter { from, to, .. }
-            | Self::ForgetConnections { from, to, .. }
-            | Self::ResetConnections { from, to }
-            | Self::Duplicate { from, to, .. } => Some((from, to)),
-            _ => None,
-        }
-    }
-
-    /// Returns the targets whose processes this action affects directly. The list is empty for a
-    /// link fault.
-    #[doc(hidden)]
-    pub fn victims(&self) -> &[Target] {
-        match self {
-            Self::Crash { targets, .. }
-            | Self::ShutDown { targets }
-            | Self::RollingRestart { targets, .. }
-            | Self::Restart { targets }
-            | Self::Pause { targets }
-            | Self::SwitchProtocol { targets }
-            | Self::Upgrade { targets, .. }
-            | Self::DiskCapacity { targets, .. }
-            | Self::Disk { targets, .. } => targets,
-            Self::LoseFile { target, .. }
-            | Self::ClockJump { target, .. }
-            | Self::ClockDrift { target, .. } => std::slice::from_ref(target),
-            Self::Cut { .. }
-            | Self::Flap { .. }
-            | Self::Loss { .. }
-            | Self::Delay { .. }
-            | Self::Jitter { .. }
-            | Self::ForgetConnections { .. }
-            | Self::ResetConnections { .. }
-            | Self::Duplicate { .. }
-            | Self::Order(_)
-            | Self::Security(_)
-            | Self::Answer(_) => &[],
-        }
-    }
 }

@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::fault::{Action, Effect};
 use crate::model::data_loss;
 use crate::model::expectation::nearest_expectation;
-use crate::{ConsumerSpec, Expectation, FaultAction, ProducerSpec, ResponseFault, Scenario, Tail};
+use crate::{ConsumerSpec, Expectation, ProducerSpec, ResponseFault, Scenario, Tail};
 use tribunal_checks::check::{CheckId, ClientStart, Guarantees};
 use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::config::{IsolationLevel, ProducerConfig, TopicConfig};
@@ -197,18 +198,15 @@ fn reads_committed(setup: &&ConsumerSetup) -> bool {
 
 /// Returns whether a permanent fault with this action would prevent the cluster from converging.
 /// The convergence check ignores processes that are down and does not depend on clocks.
-pub(super) fn prevents_convergence(action: &FaultAction) -> bool {
+pub(super) fn prevents_convergence(action: &Action) -> bool {
     matches!(
-        action,
-        FaultAction::Pause { .. }
-            | FaultAction::Disk { times: None, .. }
-            | FaultAction::DiskCapacity { .. }
-            | FaultAction::Cut { .. }
-            | FaultAction::Flap { .. }
-            | FaultAction::Loss { .. }
-            | FaultAction::Delay { .. }
-            | FaultAction::Jitter { .. }
-            | FaultAction::Duplicate { .. }
-            | FaultAction::Answer(ResponseFault { times: None, .. })
+        action.effect,
+        Effect::Pause
+            | Effect::Disk { times: None, .. }
+            | Effect::Cut { .. }
+            | Effect::Loss { .. }
+            | Effect::Delay { .. }
+            | Effect::Duplicate { .. }
+            | Effect::Response { response: ResponseFault { times: None, .. } }
     )
 }

@@ -3,7 +3,8 @@
 use super::guarantees::prevents_convergence;
 use super::tolerances::{consumer_recovery, default_heal_time, election, server_recovery};
 use crate::editions::rules;
-use crate::{ConsumerSpec, FaultAction, ProducerSpec, Scenario, Target};
+use crate::fault::{Action, Effect, Selector};
+use crate::{ConsumerSpec, ProducerSpec, Scenario};
 use tribunal_checks::internal::{
     ConsumerPlan, HARMLESS_DELAY_DIVISOR, ProducerPlan, RecoveryPlan, deadline_length,
 };
@@ -44,9 +45,9 @@ pub(super) fn plan(scenario: &Scenario) -> RecoveryPlan {
 /// Returns the clients that the permanent faults can block. Returns `None` if a fault can block a
 /// server, or if there is no permanent fault.
 fn impaired_clients(scenario: &Scenario) -> Option<Vec<ProcessId>> {
-    let clients = |targets: &[Target]| {
+    let clients = |targets: &[Selector]| {
         let all = targets.iter().map(|target| match target {
-            Target::Process(client @ ProcessId::Client(_)) => Some(*client),
+            Selector::Process(client @ ProcessId::Client(_)) => Some(*client),
             _ => None,
         });
         all.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())
@@ -56,17 +57,16 @@ fn impaired_clients(scenario: &Scenario) -> Option<Vec<ProcessId>> {
     permanent.peek()?;
     let mut impaired = Vec::new();
     for fault in permanent.filter(|fault| !is_harmless_delay(&fault.action, scenario)) {
-        let (from, to) = fault.action.sides().unwrap_or((fault.action.victims(), &[]));
-        impaired.extend(clients(from).or_else(|| clients(to))?);
+        impaired.extend(clients(&fault.action.targets).or_else(|| clients(&fault.action.peers))?);
     }
     Some(impaired)
 }
 
 /// Returns whether a delay is too short for any timeout. A longer `heal-time` changes no timeout.
-fn is_harmless_delay(action: &FaultAction, scenario: &Scenario) -> bool {
+fn is_harmless_delay(action: &Action, scenario: &Scenario) -> bool {
     let limit =
         scenario.heal_time.min(default_heal_time(scenario.profile)).0 / HARMLESS_DELAY_DIVISOR;
-    matches!(action, FaultAction::Delay { by, .. } | FaultAction::Jitter { most: by, .. } if by.0 <= limit)
+    matches!(action.effect, Effect::Delay { by, up_to, .. } if up_to.unwrap_or(by).0 <= limit)
 }
 
 fn producer_plan(ProducerSpec { setup, .. }: &ProducerSpec) -> ProducerPlan {

@@ -77,18 +77,3 @@ impl Validity {
     /// starts and expires one year after the run starts.
     pub const DEFAULT_US: i64 = 365 * 86_400 * 1_000_000;
 }
-
-/// A fault that affects permissions, passwords, tokens or certificates.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SecurityFault {
-    /// The operator deletes these ACLs and recreates them when the fault ends.
-    Revoke(Vec<Acl>),
-    /// The operator changes this user's password. The user's clients receive the new password when
-    /// the fault ends.
-    ChangePassword(String),
-    /// The listed servers and users receive new certificates, which are valid for one year from the
-    /// time of the fault.
-    RenewCertificates(Vec<Holder>),
-    /// The identity provider issues no tokens to this user until the fault ends.
-    TokenOutage(String),
-}

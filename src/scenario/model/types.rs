@@ -1,7 +1,8 @@
 //! A parsed scenario, with all defaults filled in.
 
+use crate::fault::Fault;
 use crate::model::allowance::Allowance;
-use crate::model::faults::{Chaos, FaultSpec};
+use crate::model::faults::Chaos;
 use crate::model::geography::Geography;
 use crate::model::guide_model::GuideStepSpec;
 use crate::model::releases::MixedReleases;
@@ -82,7 +83,7 @@ pub struct Scenario {
     /// The clocks that are skewed or drifting from the start of the run.
     pub clocks: Vec<ClockSpec>,
     /// The scripted faults, in file order.
-    pub faults: Vec<FaultSpec>,
+    pub faults: Vec<Fault>,
     /// The random faults.
     pub chaos: Option<Chaos>,
     /// Whether a disk that holds a topic's only replica is protected from random faults (`protect`

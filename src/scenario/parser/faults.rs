@@ -64,7 +64,7 @@ fn read_fault(table: &ValidatedTable<'_>, scope: &NamesInScope, line: u32) -> Pa
             .then_some(Duration::ZERO));
     table.assert_all_read();
     let notation = format!("{when_text} {}{end_text}", keys.notation(&action.effect)?);
-    Ok(Fault { when, action, lasts: duration, notation, line })
+    Ok(Fault { when, action, lasts: duration, text: notation, line })
 }
 
 fn when(table: &ValidatedTable<'_>, scope: &NamesInScope) -> ParseResult<(When, String)> {

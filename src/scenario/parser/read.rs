@@ -459,7 +459,7 @@ fn assemble(
     };
     let removed = settings.removed_faults();
     scenario.clocks.retain(|_| !removed.contains(&"clocks"));
-    scenario.set_faults(faults(root, &scope, &removed)?);
+    scenario.faults = faults(root, &scope, &removed)?;
     scenario.pins = choices(root, &scope)?;
     super::kafka_rules::apply(root, settings, &scope, &mut scenario)?;
     complete_chaos(root, &mut scenario)?;

@@ -22,7 +22,6 @@ use std::sync::{Arc, OnceLock};
 
 use self::context::RunContext;
 use self::definition::Definition;
-use crate::fault::view::ParsedActions;
 use crate::model::security_model::TokenSpec;
 use crate::model::types::Scenario;
 use crate::parser::aliases::Aliases;
@@ -36,7 +35,6 @@ use tribunal_model::internal::ServerConfig;
 pub struct Resolved {
     pub(crate) options: Options,
     pub(crate) aliases: Aliases,
-    pub(crate) actions: ParsedActions,
     /// The IDs of the `[[producers]]` tables that set `count`.
     pub(crate) counted_producers: BTreeSet<String>,
     pub(crate) context: RunContext,

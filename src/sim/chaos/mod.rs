@@ -261,7 +261,7 @@ impl RandomFaults {
                     self.follow_ups.push(Arc::new(follow_up));
                 }
                 self.overlapping += 1;
-                let text = spec.notation.clone().into();
+                let text = spec.text.clone().into();
                 let fault = faults.add_random(spec);
                 env.emit(
                     ProcessId::World,

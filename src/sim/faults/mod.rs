@@ -35,7 +35,7 @@ use tribunal_model::event::{ConnectionNumber, Event, FaultIndex};
 use tribunal_model::time::{Duration, Instant};
 use tribunal_scenario::fault_kinds::Ending;
 use tribunal_scenario::internal::{Effect, Fault};
-use tribunal_scenario::{FAULTS_MAX, FaultSpec, When};
+use tribunal_scenario::{FAULTS_MAX, When};
 
 /// A scheduled task for a fault or for a connection that a fault has affected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -228,8 +228,8 @@ impl Faults {
         active.any(|record| record.spec.lasts.is_some() || is_rolling(&record.spec.action.effect))
     }
 
-    pub(super) fn scripted(&self) -> Vec<FaultSpec> {
-        self.scripted_specs().map(Fault::to_spec).collect()
+    pub(super) fn scripted(&self) -> Vec<Fault> {
+        self.scripted_specs().cloned().collect()
     }
 
     pub(super) fn scripted_specs(&self) -> impl Iterator<Item = &Fault> {
@@ -265,11 +265,11 @@ impl Faults {
     }
 
     /// Returns the random faults that were injected, in order.
-    pub(super) fn injected_random(&self) -> Vec<FaultSpec> {
+    pub(super) fn injected_random(&self) -> Vec<Fault> {
         let random = self.records.range(FaultIndex::FIRST_RANDOM..).map(|(_, record)| record);
         random
             .filter(|record| record.injected_at.is_some())
-            .map(|record| record.spec.to_spec())
+            .map(|record| Fault::clone(&record.spec))
             .collect()
     }
 
@@ -302,7 +302,7 @@ impl Faults {
                     effect.stopped = effect.stopped.plus(span);
                 }
             }
-            FaultEffect { text: record.spec.notation.clone(), effect, is_random: is_random(fault) }
+            FaultEffect { text: record.spec.text.clone(), effect, is_random: is_random(fault) }
         });
         effects.collect()
     }

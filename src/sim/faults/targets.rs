@@ -10,8 +10,8 @@ use crate::setup::Setup;
 use tribunal_model::event::FaultIndex;
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::Duration;
+use tribunal_scenario::Role;
 use tribunal_scenario::internal::{Action, Effect, Selector};
-use tribunal_scenario::{FaultAction, Role};
 
 /// The simulation state needed to resolve fault targets at one instant.
 #[doc(hidden)]
@@ -23,8 +23,8 @@ pub struct TargetResolver<'w> {
 impl TargetResolver<'_> {
     /// Returns `true` if a fault's targets currently match no process.
     #[doc(hidden)]
-    pub fn has_no_target(&self, action: &FaultAction) -> bool {
-        !self.can_fire(&Action::from_view(action))
+    pub fn has_no_target(&self, action: &Action) -> bool {
+        !self.can_fire(action)
     }
 
     /// Returns whether each side of an action currently matches a process.
@@ -46,25 +46,23 @@ impl TargetResolver<'_> {
     /// Returns the processes that currently match each of a fault's targets, in file order. For a
     /// link fault, the `from` targets come before the `to` targets.
     #[doc(hidden)]
-    pub fn matched_by(&self, action: &FaultAction) -> Vec<Vec<ProcessId>> {
-        let action = Action::from_view(action);
+    pub fn matched_by(&self, action: &Action) -> Vec<Vec<ProcessId>> {
         let ids = |target| {
             self.resolve_all(std::slice::from_ref(target))
                 .into_iter()
                 .map(|index| self.setup.id(index))
                 .collect()
         };
-        action.targets.iter().chain(&action.peers).map(ids).collect()
+        action.selectors().map(ids).collect()
     }
 
     /// Returns a process that currently matches both ends of a link fault. A process can match both
     /// ends if one end is specified as a role.
     #[doc(hidden)]
-    pub fn on_both_sides(&self, action: &FaultAction) -> Option<ProcessId> {
+    pub fn on_both_sides(&self, action: &Action) -> Option<ProcessId> {
         // Servers send some kinds of message to each other, so a fault for one API can have the
         // same servers on both sides.
-        let action = Action::from_view(action);
-        self.link_fault(FaultIndex(0), &action).filter(|link| link.filter.is_none())?;
+        self.link_fault(FaultIndex(0), action).filter(|link| link.filter.is_none())?;
         let to = self.resolve_all(&action.peers);
         self.resolve_all(&action.targets)
             .into_iter()

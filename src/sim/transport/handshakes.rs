@@ -107,7 +107,7 @@ impl Handshakes {
             || cluster.servers.iter().any(|server| server.config.has_authorizer());
         if !has_authorizer
             && scenario.security.certificates.is_empty()
-            && !scenario.faults.iter().any(|fault| fault.action.is_security_fault())
+            && !scenario.faults.iter().any(|fault| fault.action.effect.is_security_fault())
         {
             return None;
         }

@@ -18,8 +18,8 @@ use tribunal_model::context::{Command, NewRecord};
 use tribunal_model::event::FaultIndex;
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::Instant;
-use tribunal_scenario::internal::typed_faults;
-use tribunal_scenario::{FaultSpec, Scenario, When, run_text};
+use tribunal_scenario::internal::Fault;
+use tribunal_scenario::{Scenario, When, run_text};
 
 impl World {
     /// Adds a scenario's new clients, along with its commands and faults from time `from` onward.
@@ -40,8 +40,8 @@ impl World {
         if let Some(chaos) = scenario.chaos.as_ref().filter(|_| !had_chaos) {
             schedule_first_faults(chaos, &mut self.env);
         }
-        for fault in typed_faults(scenario) {
-            self.faults.add(fault, &mut self.env);
+        for fault in &scenario.faults {
+            self.faults.add(fault.clone(), &mut self.env);
         }
     }
 
@@ -55,11 +55,11 @@ impl World {
         let scenario = &*scenario.for_seed(seed);
         self.add_processes(scenario, Script::adopt);
         let existing = self.faults.scripted();
-        for (number, fault) in typed_faults(scenario).enumerate() {
+        for (number, fault) in scenario.faults.iter().enumerate() {
             match (existing.get(number), &fault.when, fault.lasts) {
                 (None, ..) => _ = self.faults.add(fault.clone(), &mut self.env),
                 (
-                    Some(FaultSpec { lasts: None, .. }),
+                    Some(Fault { lasts: None, .. }),
                     When::At(at) | When::Bounded(at),
                     Some(duration),
                 ) => {

@@ -82,8 +82,7 @@ impl World {
         let kind = if action.peers.is_empty() { ChaosKind::Crash } else { ChaosKind::Cut };
         let origin = RandomOrigin { at: self.env.now, kind: kind.word(), reason: None };
         let spec = Fault::permanent(origin, action, &|process| self.env.setup.name(process));
-        let drawn =
-            FaultFact::FaultDrawn { fault: OUTAGE_FAULT, text: spec.notation.clone().into() };
+        let drawn = FaultFact::FaultDrawn { fault: OUTAGE_FAULT, text: spec.text.clone().into() };
         self.faults.insert(OUTAGE_FAULT, spec);
         self.env.emit(ProcessId::World, CausalContext::NONE, drawn);
         self.fire_fault(OUTAGE_FAULT);

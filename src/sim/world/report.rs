@@ -10,7 +10,8 @@ use tribunal_kafka::node::Node;
 use tribunal_model::choice::Pin;
 use tribunal_model::ids::{BrokerId, ProcessId, Step};
 use tribunal_model::time::Instant;
-use tribunal_scenario::{ChaosKind, FaultSpec};
+use tribunal_scenario::ChaosKind;
+use tribunal_scenario::internal::Fault;
 
 impl World {
     /// Returns the number of processes.
@@ -107,7 +108,7 @@ impl World {
 
     /// Returns the scripted faults, including those that were added during the run.
     #[doc(hidden)]
-    pub fn scripted_faults(&self) -> Vec<FaultSpec> {
+    pub fn scripted_faults(&self) -> Vec<Fault> {
         self.faults.scripted()
     }
 

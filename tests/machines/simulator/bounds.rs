@@ -2,7 +2,8 @@
 
 use super::{SimHarness, fault, scenario};
 use tribunal::ids::ProcessId;
-use tribunal::scenario::{ChaosKind, FaultAction, Target};
+use tribunal::scenario::ChaosKind;
+use tribunal_core::scenario::internal::{Effect, Selector};
 
 #[test]
 fn random_faults_leave_majority_of_voters_running_unless_there_is_only_one() {
@@ -11,9 +12,9 @@ fn random_faults_leave_majority_of_voters_running_unless_there_is_only_one() {
             let mut scenario = scenario();
             scenario.cluster.voters = voters;
             let paused = (1..=unavailable)
-                .map(|voter| Target::Process(ProcessId::Controller(voter)))
+                .map(|voter| Selector::Process(ProcessId::Controller(voter)))
                 .collect();
-            scenario.faults.push(fault(5_000, FaultAction::Pause { targets: paused }, None));
+            scenario.faults.push(fault(5_000, Effect::Pause.on(paused), None));
             let mut sim = SimHarness::new(&scenario);
             sim.run_until(10_000);
             let eligible_targets = (1..=voters).filter(|voter| {

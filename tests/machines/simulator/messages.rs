@@ -13,8 +13,8 @@ use tribunal::event::{
 };
 use tribunal::files::{FileName, FilePath};
 use tribunal::ids::{Offset, ProcessId};
-use tribunal::scenario::{FaultAction, FaultSpec, Target};
 use tribunal::time::Duration;
+use tribunal_core::scenario::internal::{Effect, Fault, Rate, Selector};
 
 #[test]
 fn connection_delivers_in_order_1us_apart() {
@@ -44,9 +44,10 @@ fn server_reads_next_request_after_responding() {
     assert_eq!(deliveries(&sim.run_until(30_000)).first().map(|(_, step)| *step), Some(sent[1]));
 }
 
-fn lose_all(from: ProcessId, to: ProcessId, duration_us: Option<u64>) -> FaultSpec {
-    let (from, to) = (vec![Target::Process(from)], vec![Target::Process(to)]);
-    fault(0, FaultAction::Loss { from, to, ppm: 1_000_000, only: None }, duration_us)
+fn lose_all(from: ProcessId, to: ProcessId, duration_us: Option<u64>) -> Fault {
+    let (from, to) = (vec![Selector::Process(from)], vec![Selector::Process(to)]);
+    let loss = Effect::Loss { rate: Rate::from_percent(100), only: None };
+    fault(0, loss.between(from, to), duration_us)
 }
 
 #[test]
@@ -121,11 +122,8 @@ fn message_is_retransmitted_after_partition_heals() {
 fn one_way_partition_stalls_both_directions() {
     let mut scenario = scenario();
     scenario.duration = Duration::from_secs(20);
-    let one_way = FaultAction::Cut {
-        from: vec![Target::Process(B1)],
-        to: vec![Target::Process(P1)],
-        one_way: true,
-    };
+    let one_way = Effect::Cut { one_way: true, flap: None }
+        .between(vec![Selector::Process(B1)], vec![Selector::Process(P1)]);
     scenario.faults = vec![fault(10_000, one_way, Some(1_000_000))];
     let mut sim = SimHarness::new(&scenario);
     sim.run_until(5_000);
@@ -275,12 +273,8 @@ fn drops_response_to_closed_connection_or_dead_client() {
 #[test]
 fn duplicated_request_uses_another_connection() {
     let mut scenario = scenario();
-    let duplicate = FaultAction::Duplicate {
-        from: vec![Target::Process(P1)],
-        to: vec![Target::Process(B1)],
-        ppm: 1_000_000,
-        only: None,
-    };
+    let duplicate = Effect::Duplicate { rate: Rate::from_percent(100), only: None }
+        .between(vec![Selector::Process(P1)], vec![Selector::Process(B1)]);
     scenario.faults = vec![fault(5_000, duplicate, None)];
     let mut sim = SimHarness::new(&scenario);
     sim.run_until(10_000);
@@ -298,12 +292,8 @@ fn duplicated_request_uses_another_connection() {
 #[test]
 fn delay_blocks_later_messages_on_connection() {
     let mut scenario = scenario();
-    let slow = FaultAction::Delay {
-        from: vec![Target::Process(P1)],
-        to: vec![Target::Process(B1)],
-        by: Duration(5_000),
-        only: None,
-    };
+    let slow = Effect::Delay { only: None, by: Duration(5_000), up_to: None }
+        .between(vec![Selector::Process(P1)], vec![Selector::Process(B1)]);
     scenario.faults = vec![fault(10_000, slow, Some(100))];
     let mut sim = SimHarness::new(&scenario);
     sim.run_until(10_000);
@@ -329,11 +319,8 @@ fn scenario_can_drop_specific_message_without_network_fault() {
 #[test]
 fn paused_process_receives_messages_on_resume() {
     let mut scenario = scenario();
-    scenario.faults = vec![fault(
-        10_500,
-        FaultAction::Pause { targets: vec![Target::Process(B1)] },
-        Some(10_000),
-    )];
+    scenario.faults =
+        vec![fault(10_500, Effect::Pause.on(vec![Selector::Process(B1)]), Some(10_000))];
     let mut sim = SimHarness::new(&scenario);
     sim.run_until(10_000);
     let sent = [sim.send_one_way(P1, B1), sim.send_one_way(P1, B1)];

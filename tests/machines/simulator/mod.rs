@@ -16,11 +16,10 @@ use tribunal::event::{
 };
 use tribunal::ids::{BrokerId, BrokerSet, CorrelationId, ProcessId, Step};
 use tribunal::protocol::{MetadataRequest, MetadataResponse, ProduceRequest, Request};
-use tribunal::scenario::{
-    DiskSpec, FaultAction, FaultSpec, NetworkSpec, ProducerSpec, Scenario, Target, When,
-};
+use tribunal::scenario::{DiskSpec, NetworkSpec, ProducerSpec, Scenario};
 use tribunal::sim::world::World;
 use tribunal::time::{Duration, Instant};
+use tribunal_core::scenario::internal::{Action, Effect as FaultEffect, Fault, Selector};
 
 const B1: ProcessId = ProcessId::Broker(BrokerId(1));
 const B2: ProcessId = ProcessId::Broker(BrokerId(2));
@@ -69,28 +68,27 @@ pub(super) fn scenario() -> Scenario {
 }
 
 /// Builds a scripted fault.
-pub(super) fn fault(at_us: u64, action: FaultAction, duration_us: Option<u64>) -> FaultSpec {
+pub(super) fn fault(at_us: u64, action: Action, duration_us: Option<u64>) -> Fault {
     let text = format!("{} {action:?}", Instant(at_us));
-    FaultSpec {
-        when: When::At(Instant(at_us)),
-        action,
-        lasts: duration_us.map(Duration),
-        text,
-        line: 1,
-    }
+    let mut fault = Fault::new(Instant(at_us), action, duration_us.map(Duration));
+    fault.text = text;
+    fault.line = 1;
+    fault
 }
 
-fn partition_link(at_us: u64, from: ProcessId, to: ProcessId, duration_us: u64) -> FaultSpec {
-    let action = FaultAction::Cut {
-        from: vec![Target::Process(from)],
-        to: vec![Target::Process(to)],
-        one_way: false,
-    };
+fn partition_link(at_us: u64, from: ProcessId, to: ProcessId, duration_us: u64) -> Fault {
+    let action =
+        FaultEffect::PARTITION.between(vec![Selector::Process(from)], vec![Selector::Process(to)]);
     fault(at_us, action, Some(duration_us))
 }
 
-fn crash(at_us: u64, kind: CrashKind, duration_us: u64) -> FaultSpec {
-    fault(at_us, FaultAction::Crash { targets: vec![Target::Process(B1)], kind }, Some(duration_us))
+fn crash(at_us: u64, kind: CrashKind, duration_us: u64) -> Fault {
+    let effect = match kind {
+        CrashKind::Process => FaultEffect::Crash,
+        CrashKind::Power => FaultEffect::PowerOff,
+        CrashKind::DiskReplaced => FaultEffect::ReplaceDisk,
+    };
+    fault(at_us, effect.on(vec![Selector::Process(B1)]), Some(duration_us))
 }
 
 /// A simulation whose state machines ignore their inputs.

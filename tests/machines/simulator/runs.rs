@@ -9,9 +9,10 @@ use tribunal::choice::Distribution;
 use tribunal::context::NewRecord;
 use tribunal::event::{CrashKind, Event, Fact, FaultFact, FaultIndex, WorldFact};
 use tribunal::ids::{ProcessId, Step};
-use tribunal::scenario::{Chaos, ChaosKind, ClockSpec, FaultAction, Load, Scenario, Target};
+use tribunal::scenario::{Chaos, ChaosKind, ClockSpec, Load, Scenario};
 use tribunal::sim::host::{HostKind, RunOptions, RunSummary, Session, run};
 use tribunal::time::{Duration, Instant};
+use tribunal_core::scenario::internal::{ClockOffset, Effect, Selector};
 
 fn hash_of(scenario: &Scenario, options: &RunOptions) -> (u64, RunSummary) {
     let (mut hash, mut bytes) = (Xxh64::new(0), Vec::new());
@@ -163,7 +164,8 @@ fn every_fault_emits_start_and_end_events() {
 fn clock_skew_emits_event_and_skewed_clock_reads_are_counted() {
     let mut scenario = scenario();
     scenario.clocks = vec![ClockSpec { process: B2, offset_us: 7_200_000_000, drift_ppm: 0 }];
-    let jump = FaultAction::ClockJump { target: Target::Process(B1), by_us: -500_000 };
+    let jump =
+        Effect::ClockJump { by: ClockOffset { us: -500_000 } }.on(vec![Selector::Process(B1)]);
     scenario.faults = vec![fault(10_000, jump, None)];
     let mut sim = SimHarness::new(&scenario);
     let events = sim.run_until(10_000);

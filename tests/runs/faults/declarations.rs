@@ -1,9 +1,8 @@
-//! Tests the notation, the keys and the public views that are derived from the fault declarations.
+//! Tests the notation and the keys that are derived from the fault declarations.
 
 use tribunal::event::FaultIndex;
-use tribunal::scenario::{FaultAction, Target};
-use tribunal::{Duration, Names, Scenario};
-use tribunal_core::scenario::internal::{Effect, Fault, Selector, read_fault, typed_faults};
+use tribunal::{Names, Scenario};
+use tribunal_core::scenario::internal::{Fault, Selector};
 
 const CLUSTER: &str = "\
 name = 'faults'
@@ -20,7 +19,7 @@ fn scenario(keys: &str) -> Scenario {
 }
 
 fn first_fault(scenario: &Scenario) -> Fault {
-    typed_faults(scenario).next().expect("the scenario has a fault")
+    scenario.faults.first().expect("the scenario has a fault").clone()
 }
 
 /// Returns a scenario for each recorded fault, with the fault's notation.
@@ -34,7 +33,7 @@ fn recorded() -> impl Iterator<Item = (Scenario, &'static str)> {
 #[test]
 fn stored_notation_never_changes() {
     for (scenario, notation) in recorded() {
-        assert_eq!(first_fault(&scenario).notation, notation);
+        assert_eq!(first_fault(&scenario).text, notation);
     }
 }
 
@@ -49,32 +48,13 @@ fn keys_round_trip() {
         let keys = fault.to_keys(&|process| names.process(process).into_owned()).expect(notation);
         let is_permanent = notation.contains(", never ");
         let keys = keys.with_some("heal", is_permanent.then_some("never"));
-        let read = read_fault(&scenario, &keys).expect(notation);
+        let read = scenario.read_fault(&keys).expect(notation);
         assert_eq!((read.when, read.action, read.lasts), (fault.when, fault.action, fault.lasts));
     }
 }
 
 #[test]
-fn public_views_round_trip() {
-    for (scenario, _) in recorded() {
-        let fault = first_fault(&scenario);
-        assert_eq!(Fault::from_spec(&fault.to_spec()), fault);
-    }
-}
-
-#[test]
-fn edits_of_a_public_view_take_effect() {
-    let mut scenario = scenario("crash = 'b1'");
-    let spec = scenario.faults.first_mut().expect("the scenario has a fault");
-    spec.action = FaultAction::Pause { targets: spec.action.victims().to_vec() };
-    spec.lasts = Some(Duration::from_secs(1));
-    let fault = first_fault(&scenario);
-    assert_eq!(fault.action.effect, Effect::Pause);
-    assert_eq!(fault.lasts, Some(Duration::from_secs(1)));
-}
-
-#[test]
-fn external_members_keep_their_public_view() {
+fn members_of_an_external_group_are_selected() {
     let text = "name = 'external'
         duration = '3s'
         cluster = { brokers = 1 }
@@ -82,10 +62,6 @@ fn external_members_keep_their_public_view() {
         faults = [{ at = '1s', crash = 'members(g)' }]";
     let fault = first_fault(&Scenario::read(text, "external.toml").expect("the text is valid"));
     assert_eq!(fault.action.targets, [Selector::ExternalMembers("g".to_owned())]);
-    let spec = fault.to_spec();
-    let [Target::Role(role)] = spec.action.victims() else { panic!("{spec:?}") };
-    assert_eq!(role.external_group().map(String::as_str), Some("g"));
-    assert_eq!(Fault::from_spec(&spec), fault);
 }
 
 #[test]

@@ -213,7 +213,7 @@ fn first_failure(name: &str, holds: bool, cases: u32) -> Option<(u32, TestFailur
         let scenario =
             strategy.new_tree(&mut runner).expect("the strategy has no filter").current();
         let faults = scenario.faults.iter().filter(|fault| {
-            !matches!(fault.action, tribunal::scenario::FaultAction::Restart { .. })
+            fault.action.effect != tribunal_core::scenario::internal::Effect::Restart
         });
         assert!((1..=2).contains(&faults.count()), "{scenario:?}");
         Some((case, check(&scenario).err()?))

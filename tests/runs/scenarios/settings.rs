@@ -9,10 +9,9 @@ use tribunal::choice::{ChoiceKind, Pin, Subject};
 use tribunal::config::Truncation;
 use tribunal::event::{Acks, CrashKind};
 use tribunal::ids::{BrokerId, PartitionIndex, ProcessId};
-use tribunal::scenario::{
-    FaultAction, Role, Scenario, ScenarioError, Target, When, builtin_scenarios,
-};
+use tribunal::scenario::{Role, Scenario, ScenarioError, When, builtin_scenarios};
 use tribunal::time::{Duration, Instant};
+use tribunal_core::scenario::internal::{Effect, Selector};
 use tribunal_tests::quick_or;
 
 fn lost_ack() -> Scenario {
@@ -50,8 +49,8 @@ fn parses_lost_ack_scenario() {
             (36, "1.284s crash leader(orders-0), restart after 1200ms"),
         ]
     );
-    let leader = Target::Role(Role::Leader("orders".to_owned(), PartitionIndex(0)));
-    let crash = FaultAction::Crash { targets: vec![leader], kind: CrashKind::Process };
+    let leader = Selector::Role(Role::Leader("orders".to_owned(), PartitionIndex(0)));
+    let crash = Effect::Crash.on(vec![leader]);
     assert_eq!(scenario.faults.last().map(|fault| &fault.action), Some(&crash));
     assert_eq!(
         scenario.faults.last().and_then(|fault| fault.lasts),
@@ -188,8 +187,8 @@ fn added_fault_survives_reparsing() {
     let added = scenario.faults.last().expect("the scenario has the added fault");
     assert_eq!(added.text, "1.5s power off b2, restart after 1s");
     assert_eq!(added.when, When::At(Instant(1_500_000)));
-    let b2 = Target::Process(ProcessId::Broker(BrokerId(2)));
-    assert_eq!(added.action, FaultAction::Crash { targets: vec![b2], kind: CrashKind::Power });
+    let b2 = Selector::Process(ProcessId::Broker(BrokerId(2)));
+    assert_eq!(added.action, Effect::PowerOff.on(vec![b2]));
     assert_eq!(scenario.settings, settings);
     let reparsed = Scenario::read(&scenario.text, "again.toml")
         .expect("the scenario's text is valid by itself")

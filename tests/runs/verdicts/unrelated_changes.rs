@@ -10,10 +10,11 @@ use std::collections::BTreeMap;
 use toml::{Table, Value};
 use tribunal::event::{ClientFact, Fact, LogFact, RaftFact};
 use tribunal::ids::ProcessId;
-use tribunal::scenario::{FOUND, MUSEUM, Target};
+use tribunal::scenario::{FOUND, MUSEUM};
 use tribunal::trace::narration::line::line;
 use tribunal::trial::Outcome;
 use tribunal::{Duration, Scenario, Trial};
+use tribunal_core::scenario::internal::Selector;
 use tribunal_sim::host::{RunOptions, Session};
 use tribunal_sim::internal::recover;
 use tribunal_tests::generated::bugs::{BUGS, Bug, Cause};
@@ -437,7 +438,7 @@ fn no_fault_or_setting_turns_the_same_damage_into_a_pass() {
             && recovery.status == tribunal::trial::verdict::RecoveryStatus::Stuck
             && changed.faults.last().is_some_and(|fault| {
                 let is_broker =
-                    |side: &[Target]| matches!(side, [Target::Process(ProcessId::Broker(_))]);
+                    |side: &[Selector]| matches!(side, [Selector::Process(ProcessId::Broker(_))]);
                 fault.lasts.is_none()
                     && fault
                         .action

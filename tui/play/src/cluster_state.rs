@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 use tribunal_core::config::Value as _;
 use tribunal_core::event::{FaultIndex, is_internal};
 use tribunal_core::ids::{BrokerId, ProcessId};
-use tribunal_core::scenario::{FaultAction, Target, When};
+use tribunal_core::scenario::When;
+use tribunal_core::scenario::internal::{Effect, Selector};
 use tribunal_core::sorted::StableSort;
 use tribunal_core::time::Instant;
 use tribunal_core::trace::View;
@@ -261,7 +262,6 @@ impl<'a> ClusterState<'a> {
     /// Returns the index and the start time of each active pause or cut that names a process and
     /// has no scheduled end.
     pub fn open_ended_faults(&self, process: ProcessId, is_pause: bool) -> Vec<(usize, Instant)> {
-        let names = |targets: &[Target]| targets.contains(&Target::Process(process));
         let open_ended = |index: &FaultIndex| {
             let fault = self
                 .plan?
@@ -269,9 +269,11 @@ impl<'a> ClusterState<'a> {
                 .faults
                 .get(usize::from(index.0))
                 .filter(|fault| fault.lasts.is_none())?;
-            let is_match = match &fault.action {
-                FaultAction::Pause { targets } => is_pause && names(targets),
-                FaultAction::Cut { from, to, .. } => !is_pause && (names(from) || names(to)),
+            let is_affected =
+                fault.action.selectors().any(|target| *target == Selector::Process(process));
+            let is_match = match fault.action.effect {
+                Effect::Pause => is_pause && is_affected,
+                Effect::Cut { flap: None, .. } => !is_pause && is_affected,
                 _ => false,
             };
             if let (When::At(at), true) = (&fault.when, is_match) {

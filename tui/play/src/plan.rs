@@ -11,8 +11,8 @@ use std::sync::Arc;
 use tribunal_core::config::{GroupProtocol, Value as _};
 use tribunal_core::event::Acks;
 use tribunal_core::ids::{BrokerSet, ProcessId};
-use tribunal_core::scenario::internal::with_rules_of;
-use tribunal_core::scenario::{Document, FaultAction, Literal, Load, Scenario, ScenarioError};
+use tribunal_core::scenario::internal::{Effect, with_rules_of};
+use tribunal_core::scenario::{Document, Literal, Load, Scenario, ScenarioError};
 use tribunal_core::time::{Duration, Instant};
 
 use crate::setting::{KIP_848, Setting};
@@ -114,8 +114,8 @@ impl Plan {
             || !scenario.geography.regions.is_empty()
             || scenario.faults.iter().any(|fault| {
                 matches!(
-                    fault.action,
-                    FaultAction::RollingRestart { .. } | FaultAction::Upgrade { .. }
+                    fault.action.effect,
+                    Effect::RollingRestart { .. } | Effect::RollingUpgrade { .. }
                 )
             });
         // With Kafka's timeouts, the default cluster needs four seconds to elect a controller and

@@ -3,7 +3,8 @@
 use tribunal_core::ids::ProcessId;
 use tribunal_core::live::external_clients::Gateway;
 use tribunal_core::live::{ClusterDefinition, Live};
-use tribunal_core::scenario::{Document, FaultAction, Role, Scenario, ScenarioError, Target};
+use tribunal_core::scenario::internal::{Effect, Selector};
+use tribunal_core::scenario::{Document, Role, Scenario, ScenarioError};
 use tribunal_core::time::{Duration, Timestamp};
 
 use super::{Purpose, Run, SupervisedTest};
@@ -194,14 +195,14 @@ fn changes_client_clock(scenario: &Scenario) -> bool {
     let is_client = |process: &ProcessId| {
         matches!(process, ProcessId::Client(_)) && *process != scenario.admin.process
     };
-    let has_fault = scenario.faults.iter().any(|fault| match &fault.action {
-        FaultAction::ClockJump { target, .. } | FaultAction::ClockDrift { target, .. } => {
-            match target {
-                Target::Process(process) => is_client(process),
-                Target::Role(role) => matches!(role, Role::Clients(_) | Role::Owner(..)),
-            }
-        }
-        _ => false,
+    let selects_client = |target: &Selector| match target {
+        Selector::Process(process) => is_client(process),
+        Selector::Role(role) => matches!(role, Role::Clients(_) | Role::Owner(..)),
+        Selector::ExternalMembers(_) => true,
+    };
+    let has_fault = scenario.faults.iter().any(|fault| {
+        matches!(fault.action.effect, Effect::ClockJump { .. } | Effect::ClockDrift { .. })
+            && fault.action.targets.iter().any(selects_client)
     });
     has_fault || scenario.clocks.iter().any(|clock| is_client(&clock.process))
 }

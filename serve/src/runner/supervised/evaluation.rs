@@ -7,7 +7,6 @@ use tribunal_core::event::counted;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::narration::fault::FaultSentence;
-use tribunal_core::trial::shrink::fault_document;
 use tribunal_core::trial::verdict::{FailureKind, FailureReason, VerdictStatus};
 
 use super::{ActiveRun, Ending, Run, RunError, RunResult, rules};
@@ -210,7 +209,7 @@ impl ActiveRun<'_> {
             .world()
             .random_faults()
             .iter()
-            .filter_map(|fault| fault_document(fault, &name))
+            .filter_map(|fault| fault.to_keys(&name))
             .collect();
         Ok(RunResult {
             result,

@@ -11,7 +11,7 @@ use crate::event::{
     ApiKey, ControllerFact, DiskFault, Event, Fact, FaultIndex, NetworkFact, WorldFact, event_at,
 };
 use crate::ids::ProcessId;
-use crate::scenario::FaultAction;
+use crate::scenario::internal::Effect;
 use crate::time::Duration;
 use crate::trial::claims::{Counted, Occurrence, Quantity, SettingOwner};
 use crate::trial::remedies::catalog;
@@ -267,8 +267,8 @@ pub(super) fn forgotten_connection(
 ) -> Mechanism {
     let text = "A network device drops the packets of a connection that it has forgotten. A client notices that only when its request times out.";
     let rule = Mechanism::general(CauseRule::ForgottenConnection, text);
-    match run.scenario.faults.get(usize::from(fault.0)).map(|fault| &fault.action) {
-        Some(FaultAction::ForgetConnections { idle: Some(idle), .. }) => {
+    match run.scenario.faults.get(usize::from(fault.0)).map(|fault| &fault.action.effect) {
+        Some(Effect::ForgetConnections { idle: Some(idle) }) => {
             rule.with_fix(run.for_client(client, catalog::IDLE_CONNECTIONS.to(fraction(*idle, 2))))
         }
         _ => rule,

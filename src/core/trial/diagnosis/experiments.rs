@@ -15,7 +15,8 @@ use crate::trial::claims::Claim;
 
 use super::{Diagnosis, Incident, Remedy, Search};
 use crate::event::{Event, Fact, FaultFact};
-use crate::scenario::{FaultAction, FaultSpec, Scenario};
+use crate::scenario::Scenario;
+use crate::scenario::internal::{Effect, Fault};
 use crate::sorted::{SortedMap, SortedSet, StableSort};
 use crate::time::Duration;
 use crate::trace::excerpt::Selection;
@@ -61,7 +62,7 @@ struct Comparison<'a> {
     baseline: Observation,
     /// The scenario for the other seeds, and the faults that they get.
     reduced: &'a Scenario,
-    trigger: &'a [FaultSpec],
+    trigger: &'a [Fault],
     search: Option<&'a SearchAgain<'a>>,
 }
 
@@ -212,9 +213,9 @@ impl Experiments {
             .and_then(|scripted| self.find_trigger(scripted, incident, original, &baseline));
         let reduced = scripted.as_ref().unwrap_or(whole);
         // The harm may not need a restart, but without it a remedy would face an endless outage.
-        let is_kept = |fault: &&FaultSpec| {
+        let is_kept = |fault: &&Fault| {
             trigger.as_ref().is_none_or(|needed| needed.contains(fault))
-                || matches!(fault.action, FaultAction::Restart { .. })
+                || fault.action.effect == Effect::Restart
         };
         let trigger = &Vec::from_iter(reduced.faults.iter().filter(is_kept).cloned());
         let comparison = Comparison { original, whole, baseline, reduced, trigger, search };
@@ -403,7 +404,7 @@ impl Experiments {
         incident: &mut Incident,
         original: &Original<'_>,
         baseline: &Observation,
-    ) -> Option<Vec<FaultSpec>> {
+    ) -> Option<Vec<Fault>> {
         if !scenario.faults.is_empty() && !self.affords(RESERVED_RUNS + 1) {
             return None;
         }
@@ -420,7 +421,7 @@ impl Experiments {
     }
 
     /// Adds the start of a fault to the steps of an incident, unless they already show that fault.
-    fn show_fault(&self, scenario: &Scenario, fault: &FaultSpec, incident: &mut Incident) {
+    fn show_fault(&self, scenario: &Scenario, fault: &Fault, incident: &mut Incident) {
         let Diagnosis { fault_events, names, .. } = &self.diagnosis;
         let index =
             scenario.faults.iter().position(|it| it.text == fault.text && it.when == fault.when);
@@ -449,7 +450,7 @@ impl Experiments {
     fn run(
         &mut self,
         scenario: &Scenario,
-        faults: &[FaultSpec],
+        faults: &[Fault],
         seed: u64,
         original: &Original<'_>,
     ) -> Option<Observation> {

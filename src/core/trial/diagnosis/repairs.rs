@@ -13,7 +13,8 @@ use crate::event::{
     ClientFact, ControllerFact, DiskFault, Event, Fact, LogFact, ReplicaFact, WorldFact, event_at,
 };
 use crate::ids::{Offset, ProcessId, Step, TopicPartition};
-use crate::scenario::{Document, FaultAction, Scenario};
+use crate::scenario::internal::Effect;
+use crate::scenario::{Document, Scenario};
 use crate::time::{Duration, Instant};
 use crate::trace::excerpt::Selection;
 use crate::trial::options::scripted_trial;
@@ -145,9 +146,7 @@ impl Repair {
         let recovery = Duration(scenario.cluster.config.broker_session_timeout.0 * 8);
         scenario.duration = scenario.duration.max(Duration(self.at.plus(last).plus(recovery).0));
         for fault in scenario.faults.iter_mut().filter(|_| self.frees_disks) {
-            if let FaultAction::DiskCapacity { .. }
-            | FaultAction::Disk { fault: DiskFault::Full, .. } = fault.action
-            {
+            if let Effect::Disk { failure: DiskFault::Full, .. } = fault.action.effect {
                 fault.lasts = Some(self.at.since(fault.when.time()?));
             }
         }

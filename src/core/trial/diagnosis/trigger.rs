@@ -9,7 +9,8 @@ use super::Trigger;
 use super::measure::Reading;
 use super::observation::{Observation, Original};
 use crate::choice::Randomness;
-use crate::scenario::{FaultSpec, Scenario};
+use crate::scenario::Scenario;
+use crate::scenario::internal::Fault;
 use crate::time::Instant;
 use crate::trial::shrink::reducer::{Criterion, Limits, Reducer, Tested};
 use tribunal_sim::internal::Forks;
@@ -20,7 +21,7 @@ pub(super) const FAULTS_MAX: usize = 4;
 /// Runs a scenario with only the given faults.
 pub(super) fn observe(
     scenario: &Scenario,
-    faults: &[FaultSpec],
+    faults: &[Fault],
     seed: u64,
     forks: Option<&Forks>,
     of: &Original<'_>,
@@ -44,9 +45,9 @@ pub(super) struct TriggerSearch<'a> {
 pub(super) struct FoundTrigger {
     pub trigger: Trigger,
     /// The faults of the trigger.
-    pub needed: Vec<FaultSpec>,
+    pub needed: Vec<Fault>,
     /// The fewest faults that are known to be enough for the harm.
-    pub sufficient: Vec<FaultSpec>,
+    pub sufficient: Vec<Fault>,
     pub events: u64,
     /// Whether the budget ended the search.
     pub is_stopped: bool,
@@ -67,7 +68,7 @@ impl Criterion for TriggerSearch<'_> {
 }
 
 impl TriggerSearch<'_> {
-    fn faults(&self, case: &[usize]) -> Vec<FaultSpec> {
+    fn faults(&self, case: &[usize]) -> Vec<Fault> {
         case.iter().filter_map(|index| self.scenario.faults.get(*index).cloned()).collect()
     }
 
@@ -76,7 +77,7 @@ impl TriggerSearch<'_> {
         observe(scenario, &self.faults(case), scenario.seed, Some(forks), original)
     }
 
-    fn without(&self, is_removed: &dyn Fn(usize, &FaultSpec) -> bool) -> Vec<usize> {
+    fn without(&self, is_removed: &dyn Fn(usize, &Fault) -> bool) -> Vec<usize> {
         let faults = self.scenario.faults.iter().enumerate();
         faults.filter(|(index, fault)| !is_removed(*index, fault)).map(|(index, _)| index).collect()
     }

@@ -4,7 +4,6 @@
 use crate::scenario::{ChaosKind, Document, NewTopic, ProcessingGuarantee as Guarantee, Scenario};
 use crate::sorted::SortedMap;
 use crate::time::Duration;
-use tribunal_scenario::internal::read_fault;
 use tribunal_scenario::internal::{Action, Effect, Selector};
 
 /// An action, and the second step that some actions need.
@@ -13,7 +12,7 @@ pub(super) type OperatorAction = (Action, Option<Action>);
 pub(super) fn actions(scenario: &Scenario, kind: ChaosKind) -> Vec<OperatorAction> {
     let parse = |command: String| {
         let keys = Document::from_entry("admin", command).with("at", Duration(1));
-        read_fault(scenario, &keys).ok().map(|fault| fault.action)
+        scenario.read_fault(&keys).ok().map(|fault| fault.action)
     };
     let consumers = scenario.consumers.iter().map(|consumer| &consumer.setup);
     let members = consumers.filter(|it| !it.subscribe.is_empty() || it.pattern.is_some());

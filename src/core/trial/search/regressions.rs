@@ -11,7 +11,6 @@ use crate::revisions::{at_revision, run_revision};
 use crate::scenario::{Document, FaultModel, Scenario};
 use crate::trial::shrink::{AddedFault, Schedule};
 use crate::trial::simulation::setup::RunSetup;
-use tribunal_scenario::internal::read_fault;
 
 /// The name of a test that runs on the main thread. Such a test shares its cases with all tests in
 /// its file.
@@ -107,7 +106,7 @@ impl Regressions {
                 Schedule { seed: case.seed, end: setup.planned_end(), ..Schedule::default() };
             for fault in faults.parse::<toml::Value>().ok()?.as_array()? {
                 let keys = Document::parse(&fault.as_table()?.to_string(), "fault").ok()?;
-                let spec = Arc::new(read_fault(&setup.scenario, &keys).ok()?);
+                let spec = Arc::new(setup.scenario.read_fault(&keys).ok()?);
                 schedule.faults.push(AddedFault {
                     lasts: spec.lasts,
                     spec,

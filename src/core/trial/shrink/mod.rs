@@ -44,8 +44,6 @@ pub use self::custom::{Test, TestOutcome, shrink_by};
 use self::example::{Example, FailingRun};
 use self::reducer::Limits;
 pub(super) use self::schedule::{AddedFault, AddedSend, Schedule, with_failed_property};
-#[doc(hidden)]
-pub use self::scripted::scripted as fault_document;
 use self::start::keys_for_seed;
 use super::batch::{COUNTS, Failure};
 use super::explore::Plan;

@@ -6,10 +6,9 @@
 
 use super::schedule::truncate_at;
 use crate::ids::ProcessId;
-use crate::scenario::{Document, FaultSpec, Scenario};
+use crate::scenario::{Document, Scenario};
 use crate::sim::host::{RunOptions, Session};
 use crate::sorted::SortedMap;
-use tribunal_scenario::internal::Fault;
 
 /// Replaces the `[chaos]` table of `keys` with the faults that it generates. `scenario` has been
 /// resolved from those keys.
@@ -26,17 +25,11 @@ pub(super) fn with_scripted_faults(keys: &Document, scenario: &Scenario) -> Opti
     session.run_to_end(&mut |_, _| {});
     let mut faults = Vec::new();
     for fault in session.world().random_faults() {
-        let table = scripted(&fault, &name)?
+        let table = fault
+            .to_keys(&name)?
             .with_some("bounded", scenario.strategy.overlap.is_none().then_some(true));
         faults.push(table);
     }
     keys.append("faults", faults);
     Some(keys)
-}
-
-/// Converts a fault to a scenario table. Returns `None` if the scenario format cannot express the
-/// fault.
-#[doc(hidden)]
-pub fn scripted(fault: &FaultSpec, name: &dyn Fn(ProcessId) -> String) -> Option<Document> {
-    Fault::from_spec(fault).to_keys(name)
 }

@@ -194,7 +194,7 @@ impl Driver {
 
     /// Adds a fault that starts in the future, and returns its index in the schedule.
     pub fn add_fault(&mut self, spec: Fault, keys: Option<Document>) -> usize {
-        tribunal_sim::internal::inject(self.session.world_mut(), spec.clone());
+        self.session.world_mut().inject(spec.clone());
         self.min_end =
             self.min_end.max(clock_effects_end(&self.setup.scenario, &spec).unwrap_or_default());
         self.note_end(

@@ -23,7 +23,7 @@ use crate::check::RunState;
 use crate::scenario::fault_kinds::missing_duration_key;
 use crate::scenario::{FaultBuilder, Scenario};
 use crate::time::{Duration, Instant};
-use tribunal_scenario::internal::{Effect, read_fault, resolved};
+use tribunal_scenario::internal::{Effect, resolved};
 
 /// A run that a test drives step by step: inject a fault, advance the time, fork the run and assert
 /// on its state.
@@ -156,7 +156,7 @@ impl<'a> Simulation<'a> {
             let keys = keys.with("at", driver.now().plus(TICK).since(Instant::ZERO));
             let complete =
                 keys.clone().with_some("heal", missing_duration_key(&keys).map(|_| "never"));
-            Ok((read_fault(&driver.setup.scenario, &complete)?, keys))
+            Ok((driver.setup.scenario.read_fault(&complete)?, keys))
         });
         let (spec, keys) = match parsed {
             Ok(parsed) => parsed,

@@ -3,7 +3,7 @@
 use super::driver::{Driver, PlannedFault};
 use crate::ids::ProcessId;
 use crate::time::Instant;
-use tribunal_scenario::internal::{Effect, Fault, Selector, typed_faults};
+use tribunal_scenario::internal::{Effect, Fault, Selector};
 
 /// A broker that can never start would otherwise keep the run going forever.
 const RESTARTS_MAX: usize = 16;
@@ -20,8 +20,7 @@ pub(super) fn restart(driver: &Driver, server: ProcessId, outage: Outage) -> Opt
     let Driver { setup, schedule, .. } = driver;
     let (now, brief, targets) =
         (driver.now(), setup.timeouts.brief(), vec![Selector::Process(server)]);
-    let scripted = Vec::from_iter(typed_faults(&setup.scenario));
-    let all = scripted.iter().chain(schedule.faults.iter().map(|fault| &*fault.spec));
+    let all = setup.scenario.faults.iter().chain(schedule.faults.iter().map(|fault| &*fault.spec));
     let own = all.filter(|fault| fault.action.victims() == targets);
     let own: Vec<(Instant, &Fault)> = own.filter_map(|it| Some((it.when.time()?, it))).collect();
     let healed = if outage == Outage::RegistrationTimedOut {

@@ -49,7 +49,7 @@ pub(in crate::trial) fn extended(scenario: &Scenario, seed: u64) -> (Cow<'_, Sce
     let longer = is_text.then(|| schedule.add_to(scenario)).flatten().unwrap_or_else(|| {
         let mut longer =
             Scenario { duration: schedule.end.since(Instant::ZERO), ..setup.scenario.clone() };
-        longer.faults.extend(schedule.faults.iter().map(|restart| restart.spec.to_spec()));
+        longer.faults.extend(schedule.faults.iter().map(|restart| (*restart.spec).clone()));
         longer
     });
     (Cow::Owned(longer), is_settled)

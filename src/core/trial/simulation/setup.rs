@@ -2,7 +2,7 @@
 
 use crate::check::Harm;
 use crate::ids::ProcessId;
-use crate::scenario::internal::{Effect, Fault, resolved, rules, typed_faults};
+use crate::scenario::internal::{Effect, Fault, resolved, rules};
 use crate::scenario::{DURATION_MAX, FailureTimeouts, ProducerSpec, Scenario};
 use crate::time::{Duration, Instant};
 use tribunal_model::internal::Rule;
@@ -115,7 +115,7 @@ fn last_scheduled(scenario: &Scenario) -> Instant {
             .iter()
             .filter_map(|fault| Some(fault.when.time()?.plus(fault.lasts.unwrap_or_default()))),
     );
-    times.extend(typed_faults(scenario).filter_map(|fault| clock_effects_end(scenario, &fault)));
+    times.extend(scenario.faults.iter().filter_map(|fault| clock_effects_end(scenario, fault)));
     times.extend(scenario.chaos.iter().map(|chaos| chaos.until));
     times.into_iter().max().unwrap_or_default()
 }

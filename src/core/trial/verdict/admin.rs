@@ -15,8 +15,8 @@ use crate::error::ErrorCode;
 use crate::event::ApiKey;
 use crate::ids::ProcessId;
 use crate::protocol::{ConfigResource, QuotaName, Request};
-use crate::scenario::internal::nearest_expectation;
-use crate::scenario::{FaultAction, FaultSpec, Scenario, When};
+use crate::scenario::internal::{Effect, Fault, nearest_expectation};
+use crate::scenario::{Scenario, When};
 use crate::security::ANONYMOUS;
 use crate::sim::setup_commands;
 use crate::sorted::StableSort;
@@ -73,7 +73,7 @@ impl Verdict {
     pub(super) fn add_admin_faults(
         &mut self,
         scenario: Option<&Scenario>,
-        faults: &[FaultSpec],
+        faults: &[Fault],
         activity: &Activity,
     ) {
         self.add_rejections(fault_submissions(faults, activity), scenario, faults, activity);
@@ -83,7 +83,7 @@ impl Verdict {
         &mut self,
         mut submissions: Vec<Submission<'_>>,
         scenario: Option<&Scenario>,
-        faults: &[FaultSpec],
+        faults: &[Fault],
         activity: &Activity,
     ) {
         let mut counts = scenario.iter().flat_map(|scenario| &nearest_expectation(scenario).counts);
@@ -136,11 +136,11 @@ impl Verdict {
 }
 
 /// Returns the commands of the `admin` faults that fired.
-fn fault_submissions<'a>(faults: &'a [FaultSpec], activity: &Activity) -> Vec<Submission<'a>> {
+fn fault_submissions<'a>(faults: &'a [Fault], activity: &Activity) -> Vec<Submission<'a>> {
     let mut submissions = Vec::new();
     for (index, fault) in faults::indexed(faults) {
-        if let (FaultAction::Order(command), Some((at, _))) =
-            (&fault.action, activity.fault_periods.get(&index))
+        if let (Effect::Admin { command }, Some((at, _))) =
+            (&fault.action.effect, activity.fault_periods.get(&index))
         {
             // A bounded fault stands for a random command, which may be rejected.
             let name = (!matches!(fault.when, When::Bounded(_)))
@@ -170,17 +170,12 @@ fn is_invalid_command(code: ErrorCode) -> bool {
 }
 
 /// Returns whether a fault may have affected a command that was pending between `from` and `until`.
-fn may_be_disturbed(
-    from: Instant,
-    until: Instant,
-    faults: &[FaultSpec],
-    activity: &Activity,
-) -> bool {
+fn may_be_disturbed(from: Instant, until: Instant, faults: &[Fault], activity: &Activity) -> bool {
     let mut earlier = activity.fault_periods.iter().filter(|(_, (start, _))| *start <= until);
     earlier.any(|(index, (_, end))| match faults.get(usize::from(index.0)) {
         // The scenario's author cannot know in which state random faults leave the cluster.
-        None | Some(FaultSpec { when: When::Bounded(_), .. }) => true,
-        Some(FaultSpec { action: FaultAction::Order(_), .. }) => false,
+        None | Some(Fault { when: When::Bounded(_), .. }) => true,
+        Some(fault) if matches!(fault.action.effect, Effect::Admin { .. }) => false,
         Some(_) => end.is_none_or(|end| end >= from),
     })
 }

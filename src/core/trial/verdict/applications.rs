@@ -9,8 +9,8 @@ use super::{Allowance, FailureKind, FailureReason, Requirements, Verdict, faults
 use crate::check::client_summary::applications::{Applications, Findings};
 use crate::check::{ClientSummary, Counts};
 use crate::event::{FaultIndex, counted};
-use crate::scenario::internal::nearest_expectation;
-use crate::scenario::{FaultAction, FaultSpec, Scenario, SecurityFault};
+use crate::scenario::Scenario;
+use crate::scenario::internal::{Effect, Fault, nearest_expectation};
 use crate::sim::report::FaultEffect;
 use crate::trace::Names;
 
@@ -23,7 +23,7 @@ pub struct ApplicationEvidence<'a> {
     /// The scenario that defines the cluster, if there is one.
     pub scenario: Option<&'a Scenario>,
     /// The scenario's faults, followed by the faults that were injected during the session.
-    pub faults: &'a [FaultSpec],
+    pub faults: &'a [Fault],
     /// The impact of each fault, in the same order.
     pub effects: &'a [FaultEffect],
     /// The ACL, password and token faults that affected no request and no authentication.
@@ -271,14 +271,10 @@ impl Verdict {
                 .get(usize::from(index.0))
                 .map(|fault| fault.effect)
                 .unwrap_or_default();
-            let reason = match fault.action {
-                FaultAction::Answer(_) => None,
+            let reason = match fault.action.effect {
+                Effect::Response { .. } => None,
                 _ if !is_in_time(&index) && !effect.was_missed => Some(NOT_FIRED),
-                FaultAction::Security(SecurityFault::TokenOutage(_))
-                    if evidence.untried.contains(&index) =>
-                {
-                    Some(NO_REFRESH)
-                }
+                Effect::TokenOutage { .. } if evidence.untried.contains(&index) => Some(NO_REFRESH),
                 _ if evidence.untried.contains(&index) => Some(NOT_EXERCISED),
                 _ if fault.action.sides().is_some() && effect.is_empty() => {
                     Some("affected no message")

@@ -7,17 +7,18 @@ use crate::check::client_summary::Activity;
 use crate::config::nearest;
 use crate::event::FaultIndex;
 use crate::ids::ProcessId;
-use crate::scenario::{FaultAction, FaultSpec, Role, Target, When};
+use crate::scenario::internal::{Effect, Fault, Selector};
+use crate::scenario::{Role, When};
 
 /// Pairs the scripted faults with their indexes.
-pub(super) fn indexed(faults: &[FaultSpec]) -> impl Iterator<Item = (FaultIndex, &FaultSpec)> {
+pub(super) fn indexed(faults: &[Fault]) -> impl Iterator<Item = (FaultIndex, &Fault)> {
     (0..).map(FaultIndex).zip(faults)
 }
 
 impl Verdict {
     /// Notes if every scripted fault fired after the last record. Such a run tests durability, but
     /// not the clients' error handling.
-    pub(super) fn add_late_faults(&mut self, faults: &[FaultSpec], client_summary: &ClientSummary) {
+    pub(super) fn add_late_faults(&mut self, faults: &[Fault], client_summary: &ClientSummary) {
         let activity = &client_summary.activity;
         if !faults.is_empty()
             && !activity.active.is_empty()
@@ -42,7 +43,7 @@ pub(super) fn unused_fault_failure(fault: &str, kind: FailureKind, reason: &str)
 /// used.
 pub(super) fn failure(
     index: FaultIndex,
-    fault: &FaultSpec,
+    fault: &Fault,
     activity: &Activity,
 ) -> Option<FailureReason> {
     let fail = |kind, reason: &str| Some(unused_fault_failure(&fault.text, kind, reason));
@@ -61,15 +62,15 @@ pub(super) fn failure(
     if !activity.fired.contains(&index) {
         return fail(FailureKind::FaultNotFired, "never fired");
     }
-    if matches!(fault.action, FaultAction::Answer(_))
+    if matches!(fault.action.effect, Effect::Response { .. })
         && !activity.affected_messages.contains(&index)
     {
         return fail(FailureKind::FaultNotFired, "matched no request");
     }
-    let is_absent = |target: &Target| {
+    let is_absent = |target: &Selector| {
         matches!(
             target,
-            Target::Process(client @ ProcessId::Client(_)) if !activity.connected.contains(client)
+            Selector::Process(client @ ProcessId::Client(_)) if !activity.connected.contains(client)
         )
     };
     let (from, to) = fault.action.sides()?;
@@ -80,13 +81,13 @@ pub(super) fn failure(
 
 /// Describes a consumer group that a fault names but that no client used. Such a group still has a
 /// coordinator, so the fault would hit an arbitrary broker.
-fn unknown_group(fault: &FaultSpec, activity: &Activity) -> Option<String> {
-    let (targets, others) = fault.action.sides().unwrap_or((fault.action.victims(), &[]));
-    let target_groups = targets.iter().chain(others).filter_map(|target| match target {
-        Target::Role(Role::Coordinator(group) | Role::Owner(group, ..)) => Some(group),
+fn unknown_group(fault: &Fault, activity: &Activity) -> Option<String> {
+    let target_groups = fault.action.selectors().filter_map(|target| match target {
+        Selector::Role(Role::Coordinator(group) | Role::Owner(group, ..))
+        | Selector::ExternalMembers(group) => Some(group),
         _ => None,
     });
-    let response_group = if let FaultAction::Answer(response) = &fault.action {
+    let response_group = if let Effect::Response { response } = &fault.action.effect {
         response.group.as_ref()
     } else {
         None

@@ -12,7 +12,8 @@ use super::{Allowance, RunEvidence, Verdict};
 use crate::check::{CheckId, CheckResult, Checks, Impact, ImpactKind, RecordAccount, Status};
 use crate::event::canonical::{Field, record_fields, tagged_enum};
 use crate::ids::ProcessId;
-use crate::scenario::{Expectation, Scenario, Target};
+use crate::scenario::internal::Selector;
+use crate::scenario::{Expectation, Scenario};
 use crate::sorted::StableSort;
 use crate::time::Duration;
 use crate::trace::Trace;
@@ -284,7 +285,7 @@ impl Verdict {
             let mut sides = permanent.filter_map(|fault| fault.action.sides());
             matches!(client, ProcessId::Client(_))
                 && !stated.counts.is_empty()
-                && sides.any(|(from, _)| from == [Target::Process(client)])
+                && sides.any(|(from, _)| from == [Selector::Process(client)])
         };
         let stall = evidence.open_questions.iter().find(|it| {
             !(stated.allowed_violations().contains(it.check)

@@ -21,7 +21,6 @@ macro_rules! declare_patterns {
             ending $ending:ident, bounds $bounds:ident;
         $(reject $key:literal if $is_invalid:expr => $message:literal;)*
         $(check $check:ident;)?
-        view $view:expr;
         $(random [$($kind:literal),+];)?
         notation { $($($style:ident $pattern:literal)|+ $(if $guard:expr)? => $sentence:literal;)+ }
     })+) => {

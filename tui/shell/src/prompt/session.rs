@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use tribunal_core::live::{Live, RecordingExtent};
-use tribunal_core::scenario::{FaultAction, Scenario};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::scenario::internal::Effect;
 
 use super::cluster::{PromptCluster, push_unique};
 use super::commands::{self, Completer, LineAction, ParsedLine, find_tool};
@@ -136,7 +137,7 @@ impl PromptSession {
                 let faults = self.cluster.live.fault_specs();
                 if faults
                     .get(injected.number)
-                    .is_some_and(|fault| matches!(fault.action, FaultAction::ShutDown { .. }))
+                    .is_some_and(|fault| fault.action.effect == Effect::ShutDown)
                 {
                     self.cluster.live.wait_for_end(&injected.matched.concat(), SERVER_TIME_MAX);
                 }

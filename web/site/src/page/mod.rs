@@ -40,7 +40,8 @@ use ratatui_core::layout::{Position, Size};
 use serde::{Deserialize, Serialize};
 use tribunal_console::catalog::{Choice, first_sentence, groups};
 use tribunal_core::Scenario;
-use tribunal_core::scenario::{FaultAction, FaultSpec, ScenarioError, embedded};
+use tribunal_core::scenario::internal::{Effect, Fault};
+use tribunal_core::scenario::{ScenarioError, embedded};
 use tribunal_core::sorted::SortedSet;
 use tribunal_core::time::Duration;
 use tribunal_play::Playground;
@@ -396,20 +397,16 @@ fn list_entry(choice: Choice) -> ListedScenario {
         ..ListedScenario::default()
     };
     let Some(Ok(scenario)) = Scenario::embedded(&list_entry.name) else { return list_entry };
-    let label = |fault: &FaultSpec| match fault.action {
-        FaultAction::Crash { .. } => Some("crash"),
-        FaultAction::ShutDown { .. }
-        | FaultAction::RollingRestart { .. }
-        | FaultAction::Upgrade { .. } => Some("restart"),
-        FaultAction::Pause { .. } => Some("pause"),
-        FaultAction::Disk { .. }
-        | FaultAction::DiskCapacity { .. }
-        | FaultAction::LoseFile { .. } => Some("disk"),
-        FaultAction::Cut { .. } | FaultAction::Flap { .. } | FaultAction::Loss { .. } => {
-            Some("cut")
+    let label = |fault: &Fault| match fault.action.effect {
+        Effect::Crash | Effect::PowerOff | Effect::ReplaceDisk => Some("crash"),
+        Effect::ShutDown | Effect::RollingRestart { .. } | Effect::RollingUpgrade { .. } => {
+            Some("restart")
         }
-        FaultAction::Delay { .. } | FaultAction::Jitter { .. } => Some("delay"),
-        FaultAction::ClockJump { .. } => Some("clock"),
+        Effect::Pause => Some("pause"),
+        Effect::Disk { .. } | Effect::LoseFile { .. } => Some("disk"),
+        Effect::Cut { .. } | Effect::Loss { .. } => Some("cut"),
+        Effect::Delay { .. } => Some("delay"),
+        Effect::ClockJump { .. } => Some("clock"),
         _ => None,
     };
     let others = [
