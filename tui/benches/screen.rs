@@ -201,7 +201,7 @@ fn measure(mut model: Model) {
         print(name, times, 1, "50000");
     }
     for (view_kind, times) in ViewKind::ALL.into_iter().zip(frames) {
-        print(&format!("200x60 frame: {}", view_kind.name()), times, 1, "2000");
+        print(&format!("200x60 frame: {}", view_kind.option()), times, 1, "2000");
     }
 }
 

@@ -10,23 +10,23 @@ pub use crate::flow::live::retention::{Coarseness, LiveHistory, RecordingLimits}
 pub use crate::flow::table::{Table, TableLayout, TableOptions, TablePiece, TableTarget};
 #[cfg(not(target_family = "wasm"))]
 pub use crate::launch::models::{compared_model, single_model};
+use crate::panes::ViewKind;
 pub use crate::panes::cluster::painter::draw_table;
 pub use crate::panes::help::pages::{FILTER_EXAMPLES, HelpPage};
-pub use crate::panes::picture::Picture;
 #[cfg(not(target_family = "wasm"))]
 pub use crate::screen::input::has_pending_input;
 pub use crate::screen::live::LiveDetail;
 pub use crate::screen::source::{RecordingSource, frame_options};
 
 /// Selects a picture, or without one the picture that fits the run.
-pub fn show(model: &mut Model, picture: Option<Picture>) {
+pub fn show(model: &mut Model, picture: Option<ViewKind>) {
     model.set_picture(picture.unwrap_or_else(|| model.fitting_picture()));
 }
 
 /// Returns the table at the cursor, if the model shows the table.
 #[must_use]
 pub fn shown_table(model: &Model) -> Option<Table<'_>> {
-    (model.picture() == Picture::Cluster).then(|| model.cluster_table())
+    (model.picture() == ViewKind::Cluster).then(|| model.cluster_table())
 }
 
 pub fn table_options(model: &mut Model) -> &mut TableOptions {

@@ -200,7 +200,7 @@ impl Export {
             .map(|text| source::resolve_step(&recorded.trace, text))
             .collect::<Result<Vec<_>, _>>()?;
         let picture = self.view.map(|view| view.0);
-        let mut model = match picture.map(tribunal_screen::internal::Picture::kind) {
+        let mut model = match picture {
             Some(ViewKind::Futures) => compared_model(recorded, &self.reference())?,
             _ => single_model(recorded, &self.reference()),
         };

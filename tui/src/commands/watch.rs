@@ -12,7 +12,7 @@ use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::source::{self, Changes, RandomnessArg, ScenarioOptions};
 use tribunal_course::learn::RunSpec;
 use tribunal_screen::export::Format;
-use tribunal_screen::internal::{Picture, compared_model, prefer_small_version, show};
+use tribunal_screen::internal::{compared_model, prefer_small_version, show};
 use tribunal_screen::launch::{self, choose_partition, detect_appearance, recording, size};
 use tribunal_screen::narrate::narrate;
 use tribunal_screen::screen::theme::Colors;
@@ -75,12 +75,12 @@ pub(crate) struct FrameOptions {
 
 /// A view of the terminal UI that is selected on the command line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ViewChoice(pub(crate) Picture);
+pub(crate) struct ViewChoice(pub(crate) ViewKind);
 
 impl ValueEnum for ViewChoice {
     fn value_variants<'a>() -> &'a [Self] {
         static VIEWS: LazyLock<Vec<ViewChoice>> =
-            LazyLock::new(|| Picture::ALL.iter().copied().map(ViewChoice).collect());
+            LazyLock::new(|| ViewKind::ALL.into_iter().map(ViewChoice).collect());
         &VIEWS
     }
 

@@ -6,7 +6,7 @@
 
 use tribunal_console::source::open_trace;
 use tribunal_screen::flow::diagram::ObjectId;
-use tribunal_screen::internal::{LiveDetail, Picture};
+use tribunal_screen::internal::LiveDetail;
 use tribunal_screen::launch::recording;
 use tribunal_screen::screen::{self, Model, Recording, ScreenMessage, ViewKind};
 
@@ -72,9 +72,9 @@ impl PlayScreen {
     fn try_open_recording(&mut self, message: &ScreenMessage) -> Result<(), String> {
         let mut model = Model::new(self.record()?.with_command("Playground".to_owned()).into());
         model.set_picture(if self.playground.picture.is_table {
-            Picture::Cluster
+            ViewKind::Cluster
         } else {
-            Picture::Flow
+            ViewKind::Flow
         });
         model.move_to(self.playground.cursor.step);
         screen::update(&mut model, message.clone());

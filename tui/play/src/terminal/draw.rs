@@ -21,9 +21,7 @@ use tribunal_core::event::keys::one_line;
 use tribunal_core::time::Duration;
 use tribunal_screen::flow::StepKind;
 use tribunal_screen::flow::diagram::ObjectId;
-use tribunal_screen::internal::{
-    FILTER_EXAMPLES, LiveDetail, LiveHistory as _, Picture, Table, draw_table,
-};
+use tribunal_screen::internal::{FILTER_EXAMPLES, LiveDetail, LiveHistory as _, Table, draw_table};
 use tribunal_screen::panes::canvas::{Pane, width, wrapped};
 use tribunal_screen::panes::stage::{LISTED_STEPS, Stage, StepList};
 use tribunal_screen::panes::targets::{ClickTarget, Targets};
@@ -71,11 +69,11 @@ fn rows(count: usize) -> i32 {
     i32::try_from(count).unwrap_or(i32::MAX / 2)
 }
 
-fn picture(screen: &PlayScreen) -> Picture {
+fn picture(screen: &PlayScreen) -> ViewKind {
     match &screen.detail {
         Some(detail) => detail.picture(),
-        None if screen.playground.picture.is_table => Picture::Cluster,
-        None => Picture::Flow,
+        None if screen.playground.picture.is_table => ViewKind::Cluster,
+        None => ViewKind::Flow,
     }
 }
 
@@ -129,7 +127,7 @@ impl Painter<'_> {
             );
             top += 1;
         }
-        if picture(self.screen) == Picture::Flow {
+        if picture(self.screen) == ViewKind::Flow {
             self.stage_frame(top);
         } else {
             self.table_frame(top);
@@ -453,13 +451,13 @@ impl Painter<'_> {
                 ]
             }
             () if !self.display.why.is_empty() => vec![("←→", "step"), ("Esc", "close")],
-            () if picture != Picture::Flow => {
-                let if_table = |label| if picture == Picture::Cluster { label } else { "" };
+            () if picture != ViewKind::Flow => {
+                let if_table = |label| if picture == ViewKind::Cluster { label } else { "" };
                 vec![
                     ("End", if is_past { "live" } else { "" }),
                     ("↑↓", "select"),
-                    ("Enter", if picture == Picture::Record { "" } else { "open" }),
-                    ("Esc", if picture == Picture::Cluster { "" } else { "back" }),
+                    ("Enter", if picture == ViewKind::Record { "" } else { "open" }),
+                    ("Esc", if picture == ViewKind::Cluster { "" } else { "back" }),
                     ("f", if has_actions { if_table("actions") } else { "" }),
                     ("Space", if is_past { "" } else { play }),
                     ("p t c b", if_simulated("menus")),
@@ -486,7 +484,7 @@ impl Painter<'_> {
             ],
         };
         let mut keys: Vec<_> = keys.into_iter().filter(|(_, label)| !label.is_empty()).collect();
-        while (keys.len() > 6 && picture == Picture::Flow)
+        while (keys.len() > 6 && picture == ViewKind::Flow)
             || keys.len() > 3
                 && keys.iter().map(|(key, label)| width(key) + width(label) + 3).sum::<i32>()
                     > self.pane.width()

@@ -271,7 +271,7 @@ fn show(screen: &mut PlayScreen, view: ViewKind) -> Option<Message> {
         }
         ViewKind::Groups => screen.open_detail(screen.playground.table(None).first_group()?),
         ViewKind::Messages | ViewKind::Story => screen.open_recording(&ScreenMessage::Show(view)),
-        ViewKind::Futures => {}
+        ViewKind::Futures | ViewKind::Record => {}
     }
     None
 }
@@ -308,7 +308,7 @@ pub(super) fn execute(screen: &mut PlayScreen, message: &ScreenMessage) -> Optio
         ScreenMessage::PreviousPane => run.rearrange(&options, &mut screen.selection),
         ScreenMessage::Show(view) => return show(screen, *view),
         ScreenMessage::NextView => {
-            let current = screen.detail.as_ref().map(|detail| detail.picture().kind());
+            let current = screen.detail.as_ref().map(|detail| detail.picture());
             return show(screen, current.unwrap_or_default().next());
         }
         ScreenMessage::Open

@@ -118,7 +118,7 @@ fn old_faults_can_be_revisited_and_show_what_watch_shows() {
     assert!(flow.coarseness().snapshots_until > Some(Instant(55_000_000)));
     assert!(served.notices.iter().any(|notice| notice.contains("reached its memory limit")));
 
-    served.recorded.set_picture(tribunal_screen::internal::Picture::Cluster);
+    served.recorded.set_picture(tribunal_screen::screen::ViewKind::Cluster);
     let mut visited = String::new();
     for _ in 0..20 {
         let frame = served.keys("{");

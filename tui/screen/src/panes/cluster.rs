@@ -4,9 +4,9 @@ use ratatui_core::style::{Modifier, Style};
 use tribunal_core::ids::ProcessId;
 use tribunal_core::trace::View;
 
+use super::ViewKind;
 use super::canvas::Pane;
 use super::diagram::{bar, style};
-use super::picture::Picture;
 use super::targets::ClickTarget;
 use super::view::{ScreenView, ViewText};
 use crate::flow::Tone;
@@ -40,7 +40,7 @@ impl ScreenView for TableView {
     }
 
     fn next_pane(&self, model: &mut Model, _: isize) {
-        model.show_base(Picture::Flow);
+        model.show_base(ViewKind::Flow);
     }
 
     fn select(&self, model: &mut Model, delta: isize) {

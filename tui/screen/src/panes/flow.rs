@@ -6,9 +6,9 @@ use ratatui_core::style::Style;
 use tribunal_console::text::wrapped;
 use tribunal_core::scenario::FigureKind;
 
+use super::ViewKind;
 use super::canvas::Pane;
 pub use super::diagram::draw;
-use super::picture::Picture;
 use super::stage::Stage;
 use super::view::{ScreenView, ViewText};
 use crate::flow::layout::SYMBOLS;
@@ -43,7 +43,7 @@ impl ScreenView for StageView {
 
     fn next_pane(&self, model: &mut Model, by: isize) {
         if by > 0 {
-            return model.show_base(Picture::Cluster);
+            return model.show_base(ViewKind::Cluster);
         }
         let next = FigureKind::ALL
             .into_iter()
@@ -198,10 +198,10 @@ fn text_rows(model: &Model, columns: i32, height: i32) -> i32 {
 pub fn reserve_rows(model: &Model, areas: &mut Areas, height: u16) {
     let body = areas.story.union(areas.logs);
     let width = body.width.min(COLUMNS_MAX.unsigned_abs().try_into().unwrap_or(0));
-    let is_stage = model.picture() == Picture::Flow;
+    let is_stage = model.picture() == ViewKind::Flow;
     let margin = if is_stage { height / 30 } else { 0 };
     // The table needs its rows more than the end of a long caption, unless a lesson depends on it.
-    let is_brief = model.picture() == Picture::Cluster && model.recording.guide.moments.is_empty();
+    let is_brief = model.picture() == ViewKind::Cluster && model.recording.guide.moments.is_empty();
     let longest = model.longest_captions().iter().map(|caption| rows(caption, width.into())).max();
     let longest = longest.filter(|_| !is_brief);
     // The sentence about an event is often longer than a step's caption.
@@ -234,7 +234,7 @@ pub fn draw_caption(model: &Model, caption: &str, pane: &mut Pane<'_>) {
 /// Draws the ending, or the lines of an answer for which the caption has no room.
 pub(super) fn draw_conclusion(model: &Model, height: i32, pane: &mut Pane<'_>) {
     pane.clear();
-    let is_stage = model.picture() == Picture::Flow;
+    let is_stage = model.picture() == ViewKind::Flow;
     let margin = if is_stage { (pane.width() - COLUMNS_MAX).max(0) / 2 } else { 0 };
     let pane = &mut pane.part(margin, 0, COLUMNS_MAX, pane.height());
     if super::guide::rows_below(model, pane.width()) > 0 {

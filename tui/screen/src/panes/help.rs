@@ -6,7 +6,6 @@ use tribunal_console::text::wrapped;
 use tribunal_core::trace::find::Kind;
 
 use super::canvas::{Pane, width};
-use super::picture::Picture;
 use super::targets::{ClickTarget, Targets};
 use crate::screen::command::{ClusterCommand, Command};
 use crate::screen::keys::{essential_rows, help_rows};
@@ -45,7 +44,7 @@ pub(crate) mod pages {
             self,
             area: Screen<'_>,
             buffer: &mut Buffer,
-            picture: Picture,
+            picture: ViewKind,
             is_available: impl Fn(&ScreenMessage) -> bool,
         ) {
             match self {
@@ -89,7 +88,7 @@ pub fn footer(model: &Model, pane: &mut Pane<'_>) {
             Some(("go to step, time or record: ", text, "412 · 1.284s · orders-0@1 · key=Bob"))
         }
         ScreenOverlay::Search(text) => Some(match model.picture() {
-            Picture::Cluster => ("filter: ", text, FILTER_EXAMPLES),
+            ViewKind::Cluster => ("filter: ", text, FILTER_EXAMPLES),
             _ => ("find: ", text, "event text, client name, record key or value"),
         }),
         _ => None,
@@ -275,7 +274,7 @@ pub fn keys_page(
 }
 
 pub fn symbols_page(area: Screen<'_>, buffer: &mut Buffer, view: ViewKind) {
-    pages::HelpPage::Symbols.draw(area, buffer, view.into(), |_| true);
+    pages::HelpPage::Symbols.draw(area, buffer, view, |_| true);
 }
 
 /// Draws a list of terms and descriptions, using two columns if the list is too long for one. A row

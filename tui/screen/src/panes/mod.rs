@@ -42,7 +42,6 @@ use crate::screen::layout::{self, Areas, BodyRows};
 use crate::screen::model::ScreenOverlay;
 use crate::screen::{Model, theme};
 use canvas::Pane;
-use picture::Picture;
 use targets::Targets;
 use view::ScreenView;
 
@@ -51,55 +50,22 @@ const SIDE_COLUMNS: u16 = 56;
 const WIDTH_FOR_SIDE: u16 = 160;
 
 macro_rules! views {
-    (
-        $($(#[$default:ident])? $kind:ident: $view:expr,)*
-        [$($added:ident as $nearest:ident: $added_view:expr,)*]
-    ) => {
+    ($($(#[$default:ident])? $kind:ident: $view:expr,)*) => {
         /// A view of the terminal UI.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
         pub enum ViewKind { $($(#[$default])? $kind),* }
 
         impl ViewKind {
-            /// All views, in the order of their number keys.
+            /// All views, in the order in which `--view` lists them.
             pub const ALL: [Self; [$(stringify!($kind)),*].len()] = [$(Self::$kind),*];
-        }
 
-        pub(crate) mod picture {
-            use super::*;
-
-            /// A view of the terminal UI. Unlike [`ViewKind`], this type can grow.
-            #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-            #[non_exhaustive]
-            pub enum Picture { $($(#[$default])? $kind,)* $($added,)* }
-
-            impl Picture {
-                pub const ALL: &[Self] = &[$(Self::$kind,)* $(Self::$added,)*];
-
-                /// Returns the kind as which programs see this view, and whose steps it has.
-                #[must_use]
-                pub fn kind(self) -> ViewKind {
-                    match self {
-                        $(Self::$kind => ViewKind::$kind,)*
-                        $(Self::$added => ViewKind::$nearest,)*
-                    }
-                }
-
-                pub(crate) fn view(self) -> &'static dyn ScreenView {
-                    match self { $(Self::$kind => &$view,)* $(Self::$added => &$added_view,)* }
-                }
-            }
-
-            impl From<ViewKind> for Picture {
-                fn from(kind: ViewKind) -> Self {
-                    match kind { $(ViewKind::$kind => Self::$kind),* }
-                }
+            pub(crate) fn view(self) -> &'static dyn ScreenView {
+                match self { $(Self::$kind => &$view,)* }
             }
         }
     };
 }
 
-// `ViewKind` is exhaustive and public, so a new view goes into the brackets.
-// The order determines the number in each name, which must match the key in `screen/keys.rs`.
 views! {
     #[default] Flow: flow::StageView,
     Cluster: cluster::TableView,
@@ -108,7 +74,7 @@ views! {
     Groups: groups::GroupsView,
     Story: text::StepsView,
     Futures: flow::OutcomesView,
-    [Record as Logs: record::RecordDetails,]
+    Record: record::RecordDetails,
 }
 
 /// Returns the areas of the panes, or `None` if the screen is too small.
@@ -125,7 +91,8 @@ pub fn areas(model: &Model, area: Rect) -> Option<Areas> {
     } else if lists_events(model) && areas.events.is_empty() {
         areas.take_rows(area.height / 3, guide::ROWS_ABOVE);
     }
-    if lists_events(model) && area.width >= WIDTH_FOR_SIDE && model.picture() != Picture::Messages {
+    if lists_events(model) && area.width >= WIDTH_FOR_SIDE && model.picture() != ViewKind::Messages
+    {
         areas.logs.width -= SIDE_COLUMNS;
         areas.side = Rect { x: areas.logs.right(), width: SIDE_COLUMNS, ..areas.logs };
     }
@@ -135,7 +102,7 @@ pub fn areas(model: &Model, area: Rect) -> Option<Areas> {
 /// Returns whether the user has asked for the events, processes and checks. The stage has a
 /// separate inspector.
 fn lists_events(model: &Model) -> bool {
-    model.with_internals && model.picture() != Picture::Flow
+    model.with_internals && model.picture() != ViewKind::Flow
 }
 
 /// Draws a frame. If `targets` is given, the panes add their click targets to it.
@@ -147,7 +114,7 @@ pub fn draw(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&Tar
         draw(&mut Pane::new(buffer, area).with_targets(targets));
     };
     pane(areas.title, &|pane| title::draw(model, pane));
-    let table = (model.picture() == Picture::Cluster).then(|| model.cluster_table());
+    let table = (model.picture() == ViewKind::Cluster).then(|| model.cluster_table());
     pane(areas.story, &|pane| {
         let caption = flow::frame_caption(model, table.as_ref(), (pane.width(), pane.height()));
         flow::draw_caption(model, &caption, pane);

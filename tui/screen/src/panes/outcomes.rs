@@ -3,8 +3,7 @@
 
 use super::canvas::{Pane, width};
 use super::cluster::painter::draw_table;
-use super::diagram;
-use super::picture::Picture;
+use super::{ViewKind, diagram};
 
 use crate::flow::FlowOptions;
 use crate::flow::plan::common_plan;
@@ -41,7 +40,7 @@ pub(super) fn draw(model: &Model, pane: &mut Pane<'_>) {
         half.put_within(1, 0, columns - 2, name, theme::leader());
         let x = (columns - 1 - width(result)).max(1);
         half.put_within(x, top - 1, columns - 1 - x, result, style);
-        if !plan.fits((columns, grid.rows)) || original.fitting_picture() != Picture::Flow {
+        if !plan.fits((columns, grid.rows)) || original.fitting_picture() != ViewKind::Flow {
             draw_table(&run.cluster_table(), &mut half.part(0, top, columns, grid.rows));
             continue;
         }

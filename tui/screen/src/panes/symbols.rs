@@ -1,20 +1,19 @@
 //! The symbols of each view, which are listed on the second page of the help.
 
-use super::picture::Picture;
 use crate::screen::model::ViewKind;
 
 /// Returns the symbols of a view with their meanings, most frequent first.
 #[must_use]
 pub fn for_view(view_kind: ViewKind) -> Vec<(&'static str, &'static str)> {
-    Picture::from(view_kind).symbols()
+    view_kind.symbols()
 }
 
 #[must_use]
 pub fn title(view_kind: ViewKind) -> String {
-    Picture::from(view_kind).symbols_title()
+    view_kind.symbols_title()
 }
 
-impl Picture {
+impl ViewKind {
     pub(super) fn symbols(self) -> Vec<(&'static str, &'static str)> {
         self.view().text().symbols.iter().chain(TIMELINE_SYMBOLS).copied().collect()
     }

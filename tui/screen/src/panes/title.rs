@@ -5,7 +5,6 @@ use tribunal_core::config::{BrokerConfig, ConsumerConfig, ProducerConfig, Profil
 use tribunal_core::event::keys::one_line;
 
 use super::canvas::{Pane, shortened, width};
-use super::picture::Picture;
 use super::targets::ClickTarget;
 use crate::screen::ScreenMessage;
 use crate::screen::{Model, ViewKind, theme};
@@ -30,11 +29,11 @@ impl Model {
     pub(crate) fn title_suffix(&self) -> String {
         let partition = || self.selected_partition().map(|recorded| recorded.name.clone());
         let detail = match self.picture() {
-            Picture::Logs => partition(),
-            Picture::Record => partition().map(|name| format!("{name} › record")),
-            Picture::Groups => Some("groups".to_owned()),
-            Picture::Messages => Some("messages".to_owned()),
-            Picture::Story => Some("steps".to_owned()),
+            ViewKind::Logs => partition(),
+            ViewKind::Record => partition().map(|name| format!("{name} › record")),
+            ViewKind::Groups => Some("groups".to_owned()),
+            ViewKind::Messages => Some("messages".to_owned()),
+            ViewKind::Story => Some("steps".to_owned()),
             _ => None,
         };
         detail.map(|detail| format!(" › {}", one_line(detail))).unwrap_or_default()
@@ -131,7 +130,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
         end = pane.put(end + 2, 0, &note, theme::client());
     }
     // The stage shows each record, and its totals would reveal a loss before the step that does.
-    if model.picture() != Picture::Flow {
+    if model.picture() != ViewKind::Flow {
         let totals = model.snapshot_at_cursor().totals_label();
         if let Some(text) = totals.texts.iter().find(|text| end + 3 + width(text) <= pane.width()) {
             pane.put_left_of(pane.width() - 1, 0, text, super::diagram::style(totals.tone));

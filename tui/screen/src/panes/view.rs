@@ -3,7 +3,6 @@
 
 use super::ViewKind;
 use super::canvas::Pane;
-use super::picture::Picture;
 use crate::screen::Model;
 
 /// The name and help text of a view.
@@ -58,7 +57,7 @@ pub(crate) trait ScreenView {
 
     /// Handles `Enter`, which opens the selection.
     fn open(&self, model: &mut Model) {
-        model.open_picture(Picture::Logs);
+        model.open_picture(ViewKind::Logs);
     }
 }
 
@@ -77,31 +76,7 @@ pub(super) fn move_wrapping(index: usize, delta: isize, count: usize) -> usize {
     (index + count).saturating_add_signed(delta) % count.max(1)
 }
 
-impl Picture {
-    /// Returns the view's name on the command line.
-    #[must_use]
-    pub fn option(self) -> &'static str {
-        self.view().text().option
-    }
-
-    /// Returns a description of the view, without a final period.
-    #[must_use]
-    pub fn about(self) -> &'static str {
-        self.view().text().about
-    }
-}
-
 impl ViewKind {
-    pub(crate) fn view(self) -> &'static dyn ScreenView {
-        Picture::from(self).view()
-    }
-
-    /// Returns the view's number key and name, such as `2 Logs`.
-    #[must_use]
-    pub fn name(self) -> String {
-        format!("{} {}", self.index().max(1), self.view().text().name)
-    }
-
     /// Returns the view's name on the command line.
     #[must_use]
     pub fn option(self) -> &'static str {
@@ -118,7 +93,7 @@ impl ViewKind {
     pub fn next(self) -> Self {
         match self {
             Self::Flow | Self::Cluster | Self::Story => Self::Logs,
-            Self::Logs => Self::Messages,
+            Self::Logs | Self::Record => Self::Messages,
             Self::Messages => Self::Groups,
             Self::Groups | Self::Futures => Self::Flow,
         }
@@ -131,9 +106,5 @@ impl ViewKind {
     #[must_use]
     pub fn is_flow(self) -> bool {
         matches!(self, Self::Flow | Self::Cluster | Self::Story | Self::Futures)
-    }
-
-    fn index(self) -> usize {
-        Self::ALL.into_iter().position(|view| view == self).unwrap_or(0)
     }
 }

@@ -35,7 +35,7 @@ fn apply(model: &mut Model, target: ClickTarget) -> bool {
             };
             let is_followed = model.followed.as_ref().is_some_and(|own| own.record == record);
             match is_followed {
-                true => model.open_picture(panes::picture::Picture::Record),
+                true => model.open_picture(ViewKind::Record),
                 false => model.follow(record),
             }
         }

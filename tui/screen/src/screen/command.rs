@@ -8,7 +8,7 @@ use tribunal_core::trial::what_if::{Argument, Change};
 use super::Model;
 use super::model::{Exit, ScreenEffect};
 use crate::flow::diagram::ObjectId;
-use crate::panes::picture::Picture;
+use crate::panes::ViewKind;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -89,7 +89,7 @@ impl Model {
         if std::mem::take(&mut self.with_internals) || self.close_picture() {
             return;
         }
-        if self.picture() == Picture::Cluster && !self.table.filter.is_empty() {
+        if self.picture() == ViewKind::Cluster && !self.table.filter.is_empty() {
             self.table.filter.clear();
         } else if self.selection.object.is_some() || self.chosen.is_some() {
             (self.selection.object, self.chosen, self.hand) = (None, None, None);
@@ -121,7 +121,7 @@ impl Model {
             (Some(change), _) => {
                 let result = self.fork_against(Arc::clone(&self.recording), &change);
                 if result.is_ok() && !self.is_paired() {
-                    self.show_base(Picture::Flow);
+                    self.show_base(ViewKind::Flow);
                     self.move_to_difference();
                 }
                 result.err().map(|reason| format!("not applied: {reason}"))

@@ -17,7 +17,7 @@ use super::update::step_duration;
 use super::{Model, Recording};
 use crate::flow::record::find_headers;
 use crate::flow::{CellSize, Flow, FlowInput, FlowOptions, SentRecord, Walkthrough};
-use crate::panes::picture::Picture;
+use crate::panes::ViewKind;
 
 /// The factor by which playback is slower in the Flow view, where every step has a caption to read.
 const SLOWDOWN: u64 = 4;
@@ -146,7 +146,7 @@ impl Model {
             .steps()
             .first()
             .is_some_and(|it| it.step == self.cursor() && it.kind == StepKind::Opening);
-        let shows_problem = self.picture() == Picture::Flow
+        let shows_problem = self.picture() == ViewKind::Flow
             && flow.has_walkthrough()
             && flow.followed().is_none()
             && ((is_opening && flow.opens_with_offset())
@@ -203,7 +203,7 @@ impl Model {
     /// Returns whether the picture is a stage with lanes, which a text can cover.
     pub(crate) fn has_fixed_cast(&self) -> bool {
         let (events, options) = (self.whole_recording().events(), self.flow_options((0, 0)));
-        self.picture() == Picture::Flow
+        self.picture() == ViewKind::Flow
             && self.flow().plan(events, &options, self.selection).is_some()
     }
 
@@ -270,7 +270,7 @@ impl Model {
             false => self.motion.map(|time| time.0 * ANIMATION_FRAMES / MOTION.0),
         };
         let frame = elapsed.filter(|it| {
-            *it < ANIMATION_FRAMES && self.picture() == Picture::Flow && self.has_motion
+            *it < ANIMATION_FRAMES && self.picture() == ViewKind::Flow && self.has_motion
         })?;
         i64::try_from(frame * 1_000 / (ANIMATION_FRAMES - 1)).ok()
     }
@@ -284,7 +284,7 @@ impl Model {
             diagram.links.iter().any(|link| !link.messages.is_empty())
         };
         self.motion = (self.has_motion
-            && self.picture() == Picture::Flow
+            && self.picture() == ViewKind::Flow
             && (self.is_paired() || has_message()))
         .then_some(Duration::ZERO);
     }

@@ -17,7 +17,7 @@ use super::compare::RunComparison;
 use super::guide::GuideState;
 use super::record::{self, TooLong};
 use super::{Model, Recording, settings};
-use crate::panes::picture::Picture;
+use crate::panes::ViewKind;
 
 /// A run with the user's changes, paired with the original run.
 #[derive(Clone, Debug)]
@@ -148,7 +148,7 @@ impl Model {
         };
         self.guide = GuideState::default();
         self.compare(original, undo, true);
-        if self.picture() == Picture::Flow {
+        if self.picture() == ViewKind::Flow {
             self.with_internals = false;
             self.move_to_difference();
         }

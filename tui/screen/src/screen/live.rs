@@ -12,8 +12,8 @@ use super::recording::{ConsumerSpace, RecordedPartition};
 use super::{Model, Recording, ScreenMessage, update};
 use crate::flow::LiveFlow;
 use crate::flow::diagram::ObjectId;
+use crate::panes::ViewKind;
 use crate::panes::canvas::Pane;
-use crate::panes::picture::Picture;
 use crate::panes::record::opened_record;
 
 /// The number of a log's last records whose values a frame can show in its cells.
@@ -33,12 +33,12 @@ impl LiveDetail {
     pub fn open(flow: &LiveFlow, view: &View, object: ObjectId) -> Option<Self> {
         let mut model =
             Model::new(Arc::new(Recording::new(Recorder::new(true).into_trace(), &[], Vec::new())));
-        model.show_base(Picture::Cluster);
+        model.show_base(ViewKind::Cluster);
         let mut detail = Self { model, partition: None };
         match object {
             ObjectId::Partition(id) => {
                 detail.partition = Some(id);
-                detail.model.open_picture(Picture::Logs);
+                detail.model.open_picture(ViewKind::Logs);
             }
             ObjectId::Group(index) => {
                 let group =
@@ -125,12 +125,12 @@ impl LiveDetail {
 
     /// Opens the record at an offset of the partition.
     pub fn open_record(&mut self, offset: Offset) {
-        self.model.open_picture(Picture::Record);
+        self.model.open_picture(ViewKind::Record);
         self.model.record.offset = Some(offset);
     }
 
     #[must_use]
-    pub fn picture(&self) -> Picture {
+    pub fn picture(&self) -> ViewKind {
         self.model.picture()
     }
 

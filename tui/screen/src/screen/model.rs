@@ -49,10 +49,8 @@ pub struct Model {
     pub before: View,
     pub story: EventExplanation,
     pub shows: ViewKind,
-    /// The view that was selected last. It applies while `shows` is its kind.
-    pub(crate) picture: crate::panes::picture::Picture,
     /// The pictures from which the current one was opened, with the latest last.
-    pub(crate) trail: Vec<crate::panes::picture::Picture>,
+    pub(crate) trail: Vec<ViewKind>,
     pub(crate) table: crate::flow::table::TableOptions,
     pub(crate) record: crate::panes::record::OpenRecord,
     /// Whether the open help lists all keys instead of the essential ones.
@@ -252,7 +250,6 @@ impl Model {
             before: View::new(),
             story: EventExplanation::default(),
             shows: ViewKind::Logs,
-            picture: ViewKind::Logs.into(),
             trail: Vec::new(),
             table: Default::default(),
             record: Default::default(),

@@ -9,7 +9,7 @@ use tribunal_core::trial::verdict::Standing;
 use super::{Model, Recording, ScreenMessage};
 use crate::flow::diagram::Label;
 use crate::flow::{FlowStep, StepKind, Tone, align};
-use crate::panes::picture::Picture;
+use crate::panes::ViewKind;
 
 /// The positions of the original run and of the changed run at one of their common steps.
 #[derive(Clone, Copy, Debug)]
@@ -180,7 +180,7 @@ impl Model {
     /// Shows the two compared runs together, or else the run and its fix. Returns the reason if
     /// there is no second run.
     pub fn show_outcomes(&mut self) -> Result<(), String> {
-        self.show_base(Picture::Flow);
+        self.show_base(ViewKind::Flow);
         match &mut self.fork {
             Some(fork) => _ = std::sync::Arc::make_mut(fork).pairs.get_or_insert_default(),
             None => self.fork(&self.fix_change().ok_or("no fix is known for this run")?)?,
@@ -195,7 +195,7 @@ impl Model {
     }
 
     pub(crate) fn paired_steps(&self) -> Option<&[PairedStep]> {
-        let is_shown = self.picture() == Picture::Flow
+        let is_shown = self.picture() == ViewKind::Flow
             && self.followed.is_none()
             && !self.with_internals
             && self.fork.as_ref().is_some_and(|it| it.names[0] != it.names[1]);

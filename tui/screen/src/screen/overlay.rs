@@ -9,8 +9,8 @@ use super::message::ScreenMessage;
 use super::model::{Model, ScreenOverlay, SettingPrompt};
 use super::settings;
 use super::what_if::MenuEntry;
+use crate::panes::ViewKind;
 use crate::panes::help::pages::HelpPage;
-use crate::panes::picture::Picture;
 
 /// The maximum length of a prompt's input, in characters.
 const PROMPT_CHARS: usize = 60;
@@ -152,7 +152,7 @@ fn accept(model: &mut Model) {
                     ScreenOverlay::Setting(SettingPrompt { refused: Some(reason), ..prompt });
             }
         }
-        ScreenOverlay::Search(text) if model.picture() == Picture::Cluster => {
+        ScreenOverlay::Search(text) if model.picture() == ViewKind::Cluster => {
             text.trim().clone_into(&mut model.table.filter);
         }
         ScreenOverlay::Search(text) if text.trim().is_empty() => {}

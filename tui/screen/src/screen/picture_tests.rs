@@ -8,7 +8,8 @@ use tribunal_core::Scenario;
 use super::keys::{self, KeyCode, PressedKey};
 use super::tests::{record, text};
 use super::{Model, Recording, ScreenMessage, click, update};
-use crate::internal::{Picture, show};
+use crate::internal::show;
+use crate::screen::ViewKind;
 
 const SIZE: (u16, u16) = (120, 32);
 
@@ -53,7 +54,7 @@ fn table_during_a_crash_matches_snapshots() {
 #[test]
 fn no_step_changes_the_picture() {
     let mut model = opened_at("1s");
-    for picture in [Picture::Cluster, Picture::Flow] {
+    for picture in [ViewKind::Cluster, ViewKind::Flow] {
         for _ in 0..model.flow().steps().len() {
             assert_eq!(model.picture(), picture);
             update(&mut model, ScreenMessage::BeatForward);
@@ -71,7 +72,7 @@ fn enter_opens_and_escape_returns() {
         type_keys(&mut model, key);
         model.picture()
     });
-    assert_eq!(pictures, [Picture::Logs, Picture::Record, Picture::Logs, Picture::Cluster]);
+    assert_eq!(pictures, [ViewKind::Logs, ViewKind::Record, ViewKind::Logs, ViewKind::Cluster]);
     assert_eq!(text(&model, SIZE), table);
 }
 
@@ -86,7 +87,7 @@ fn click_opens_a_group() {
     for _ in 0..2 {
         click(&mut model, Rect::new(0, 0, SIZE.0, SIZE.1), place.expect("the group is shown"));
     }
-    assert_eq!(model.picture(), Picture::Groups);
+    assert_eq!(model.picture(), ViewKind::Groups);
     assert!(text(&model, SIZE).contains("payments-0"));
 }
 
@@ -162,8 +163,8 @@ fn failing_seed_opens_on_its_small_example_and_has_its_full_run_in_the_table() {
     let mut model = (1..100).map(run).find(Model::is_failing_seed).expect("a seed fails");
     let full = model.recording.events().len();
     crate::internal::prefer_small_version(&mut model, &mut |_| {});
-    assert!(model.picture() == Picture::Flow && model.recording.events().len() < full);
+    assert!(model.picture() == ViewKind::Flow && model.recording.events().len() < full);
     assert_eq!(model.step_number().0, 1);
     type_keys(&mut model, "m");
-    assert_eq!((model.picture(), model.recording.events().len()), (Picture::Cluster, full));
+    assert_eq!((model.picture(), model.recording.events().len()), (ViewKind::Cluster, full));
 }

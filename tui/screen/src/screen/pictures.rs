@@ -9,13 +9,12 @@ use super::{Model, ViewKind};
 use crate::flow::FlowOptions;
 use crate::flow::diagram::ObjectId;
 use crate::flow::table::Table;
-use crate::panes::picture::Picture;
 use crate::panes::record::OpenRecord;
 
 /// The number of pictures through which `Esc` can return.
 const TRAIL_MAX: usize = 8;
 
-impl Picture {
+impl ViewKind {
     /// Returns whether this is the stage or the table, from which the other pictures are opened.
     pub(crate) fn is_base(self) -> bool {
         matches!(self, Self::Flow | Self::Cluster)
@@ -24,34 +23,32 @@ impl Picture {
 
 impl Model {
     /// Returns the current picture. A program can select another one by assigning [`Model::shows`].
-    pub(crate) fn picture(&self) -> Picture {
+    pub(crate) fn picture(&self) -> ViewKind {
         let selection = self.selection;
         let is_whole =
             selection.arrangement.is_some() || selection.figure == Some(FigureKind::Cluster);
         match self.shows {
-            ViewKind::Flow if is_whole => Picture::Cluster,
-            ViewKind::Futures => Picture::Flow,
-            kind if kind == self.picture.kind() => self.picture,
-            kind => kind.into(),
+            ViewKind::Flow if is_whole => ViewKind::Cluster,
+            ViewKind::Futures => ViewKind::Flow,
+            view => view,
         }
     }
 
     #[doc(hidden)]
-    pub fn set_picture(&mut self, picture: impl Into<Picture>) {
-        self.picture = picture.into();
-        if self.picture == Picture::Futures {
-            self.picture = Picture::Flow;
+    pub fn set_picture(&mut self, picture: ViewKind) {
+        self.shows = picture;
+        if picture == ViewKind::Futures {
+            self.shows = ViewKind::Flow;
             if let Some(fork) = self.fork.as_mut().filter(|fork| fork.pairs.is_none()) {
                 std::sync::Arc::make_mut(fork).pairs = Some(Default::default());
             }
         }
-        self.shows = self.picture.kind();
     }
 
     /// Returns the picture in which the run opens. The stage suits a small cluster, and a run that
     /// is about a few records: a lesson, an exhibit, a followed record or a violated check. A cast
     /// that is too large for a terminal of 80x24 opens in the table or the group view instead.
-    pub(crate) fn fitting_picture(&self) -> Picture {
+    pub(crate) fn fitting_picture(&self) -> ViewKind {
         let (recording, flow) = (self.whole_recording(), self.flow());
         let has_subject = flow.is_directed
             || flow.followed().is_some()
@@ -62,12 +59,12 @@ impl Model {
         let is_candidate = (has_subject || self.snapshot_at_cursor().is_small())
             && (self.followed.is_some() || !self.is_failing_seed());
         if !is_candidate {
-            return Picture::Cluster;
+            return ViewKind::Cluster;
         }
         match flow.outgrown_figure(recording.events()).filter(|_| self.followed.is_none()) {
-            None => Picture::Flow,
-            Some(FigureKind::Ownership) => Picture::Groups,
-            Some(_) => Picture::Cluster,
+            None => ViewKind::Flow,
+            Some(FigureKind::Ownership) => ViewKind::Groups,
+            Some(_) => ViewKind::Cluster,
         }
     }
 
@@ -75,7 +72,7 @@ impl Model {
     /// has those of the single events, unless the run opens in it.
     pub(crate) fn is_walkthrough(&self) -> bool {
         self.shows.is_flow()
-            || (self.picture() == Picture::Groups && self.fitting_picture() == Picture::Groups)
+            || (self.picture() == ViewKind::Groups && self.fitting_picture() == ViewKind::Groups)
     }
 
     pub(crate) fn cluster_table(&self) -> Table<'_> {
@@ -88,7 +85,7 @@ impl Model {
         Table::new(self.snapshot_at_cursor(), &self.table, selected, &FlowOptions::default())
     }
 
-    pub(crate) fn show_base(&mut self, picture: Picture) {
+    pub(crate) fn show_base(&mut self, picture: ViewKind) {
         self.selection.arrangement = None;
         self.selection.figure.take_if(|figure| *figure == FigureKind::Cluster);
         self.selection.object.take_if(|object| matches!(object, ObjectId::Group(_)));
@@ -97,8 +94,8 @@ impl Model {
     }
 
     /// Shows a picture from which `Esc` returns to the current one.
-    pub(crate) fn open_picture(&mut self, picture: Picture) {
-        if picture.is_base() || picture == Picture::Futures {
+    pub(crate) fn open_picture(&mut self, picture: ViewKind) {
+        if picture.is_base() || picture == ViewKind::Futures {
             return self.show_base(picture);
         }
         let current = self.picture();
@@ -109,7 +106,7 @@ impl Model {
         }
         self.record = OpenRecord::default();
         self.set_picture(picture);
-        if picture == Picture::Record {
+        if picture == ViewKind::Record {
             // New records must not replace the one that the user is reading.
             self.record.offset = crate::panes::record::opened(self).map(|(.., offset)| offset);
         }
@@ -123,7 +120,7 @@ impl Model {
                 self.open_group(id.as_ref().map_or("", |id| id.as_str()));
             }
             Some(ObjectId::Process(_)) => return false,
-            _ if self.chosen.is_some() => self.open_picture(Picture::Logs),
+            _ if self.chosen.is_some() => self.open_picture(ViewKind::Logs),
             _ => return false,
         }
         true
@@ -134,7 +131,7 @@ impl Model {
         // The share groups follow the consumer groups.
         let index = groups.iter().position(|group| group.group.as_str() == name);
         (self.chosen_group, self.row) = (Some(index.unwrap_or(groups.len())), 0);
-        self.open_picture(Picture::Groups);
+        self.open_picture(ViewKind::Groups);
     }
 
     /// Returns from a detail to the picture from which it was opened. Returns `false` if the picture

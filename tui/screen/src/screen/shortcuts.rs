@@ -3,7 +3,7 @@
 
 use super::Model;
 use super::keys::{self, BINDINGS, Binding, KeyContext};
-use crate::panes::picture::Picture;
+use crate::panes::ViewKind;
 
 /// A keyboard shortcut, or a pair of opposite shortcuts, with a label.
 #[derive(Clone, Debug)]
@@ -27,11 +27,13 @@ const FOOTER_RANK_MAX: u8 = 6;
 
 const SCREEN: &[ShortcutRow] = &[
     (&["↑ k", "↓ j"], "↑↓", "select", 1, is_table),
-    (&["↑ k", "↓ j"], "↑↓", "other records", 1, |model| model.picture() == Picture::Record),
-    (&["Enter"], "Enter", "open", 1, |model| {
-        matches!(model.picture(), Picture::Cluster | Picture::Groups)
+    (&["↑ k", "↓ j"], "↑↓", "other records", 1, |model| {
+        model.picture() == ViewKind::Record
     }),
-    (&["Enter"], "Enter", "open a record", 1, |model| model.picture() == Picture::Logs),
+    (&["Enter"], "Enter", "open", 1, |model| {
+        matches!(model.picture(), ViewKind::Cluster | ViewKind::Groups)
+    }),
+    (&["Enter"], "Enter", "open a record", 1, |model| model.picture() == ViewKind::Logs),
     (&["← h", "→ l"], "←→", "step", 0, |_| true),
     (&["x"], "x", "try the fix", 0, |model| {
         model.is_at_ending() && !model.is_paired() && model.fix().is_some()
@@ -46,7 +48,7 @@ const SCREEN: &[ShortcutRow] = &[
     (&["u"], "u", "undo", 1, |model| model.fork.is_some()),
     (&["[", "]"], "[ ]", "other matches", 1, |model| model.searched.is_some()),
     (&[",", "."], ", .", "other records", 1, |model| model.followed.is_some()),
-    (&["Tab"], "Tab", "table", 3, |model| model.picture() == Picture::Flow),
+    (&["Tab"], "Tab", "table", 3, |model| model.picture() == ViewKind::Flow),
     (&["Tab"], "Tab", "stage", 5, is_table),
     (&["/"], "/", "filter", 6, is_table),
     (&["z"], "z", "sort", 6, is_table),
@@ -63,7 +65,7 @@ const SCREEN: &[ShortcutRow] = &[
 ];
 
 fn is_table(model: &Model) -> bool {
-    model.picture() == Picture::Cluster
+    model.picture() == ViewKind::Cluster
 }
 
 fn can_go_back(model: &Model) -> bool {

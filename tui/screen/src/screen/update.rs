@@ -4,11 +4,9 @@ use tribunal_core::ids::Step;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::find::{self, Kind};
 
-use super::ViewKind;
 use super::message::ScreenMessage;
 use super::model::{ManualWindow, Model, ScreenEffect, ScreenOverlay};
-use super::overlay;
-use crate::panes::picture::Picture;
+use super::{ViewKind, overlay};
 
 /// The time for which playback shows each key event at speed x1.
 const KEY_EVENT_TIME: Duration = Duration::from_millis(700);
@@ -36,7 +34,7 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         model.overlay,
         ScreenOverlay::None | ScreenOverlay::Question | ScreenOverlay::Answer
     );
-    let is_following = model.followed.is_some() && model.picture() != Picture::Record;
+    let is_following = model.followed.is_some() && model.picture() != ViewKind::Record;
     match message {
         _ if model.step_both(&message) => {}
         ScreenMessage::BeatForward => match &model.followed {
@@ -160,7 +158,7 @@ fn bounds(model: &Model) -> (Step, Step) {
 }
 
 fn show(model: &mut Model, view: ViewKind) {
-    model.open_picture(view.into());
+    model.open_picture(view);
     view.view().enter(model);
 }
 

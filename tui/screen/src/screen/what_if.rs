@@ -76,7 +76,7 @@ impl Model {
         let selected =
             crate::panes::cluster::selected_server(self).filter(|_| self.shows.is_flow());
         let row = self.selected_partition().filter(|_| self.chosen.is_some() && selected.is_none());
-        let row = row.filter(|_| self.picture() == crate::panes::picture::Picture::Cluster);
+        let row = row.filter(|_| self.picture() == crate::panes::ViewKind::Cluster);
         if selected.is_some() || row.is_some() {
             targets.clear();
         }

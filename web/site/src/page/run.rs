@@ -14,9 +14,9 @@ use tribunal_core::scenario::{Scenario, embedded};
 use tribunal_core::trace::fingerprint::RunDigest;
 use tribunal_core::trace::internal::{InvalidOption, RunReference};
 use tribunal_core::trial::reporting::scenario_digest;
-use tribunal_screen::internal::{Picture, RecordingSource as _, TableOptions, table_options};
+use tribunal_screen::internal::{RecordingSource as _, TableOptions, table_options};
 use tribunal_screen::screen::record::{TooLong, record as record_run};
-use tribunal_screen::screen::{Model, Recording};
+use tribunal_screen::screen::{Model, Recording, ViewKind};
 
 use super::PageError;
 use super::link::{FrameLink, decompress};
@@ -141,10 +141,10 @@ pub(super) fn record(scenario: Scenario, seed: Option<u64>) -> Result<Recording,
 }
 
 /// Returns the picture that a link selects, if any.
-pub(super) fn link_picture(link: &FrameLink) -> Result<Option<Picture>, PageError> {
+pub(super) fn link_picture(link: &FrameLink) -> Result<Option<ViewKind>, PageError> {
     let Some(name) = link.get("view") else { return Ok(None) };
-    let view = Picture::ALL.iter().copied().find(|view| view.option() == name);
-    let names = || Vec::from_iter(Picture::ALL.iter().map(|view| view.option())).join(", ");
+    let view = ViewKind::ALL.into_iter().find(|view| view.option() == name);
+    let names = || Vec::from_iter(ViewKind::ALL.iter().map(|view| view.option())).join(", ");
     Ok(Some(
         view.ok_or_else(|| format!("there is no view `{name}`; expected one of: {}", names()))?,
     ))

@@ -18,7 +18,7 @@ use crate::flow::subject::words;
 use crate::flow::tests::{RUNS, model_of};
 use crate::flow::walkthrough::SHOWN_MAX;
 use crate::flow::{FlowOptions, RecordState, StepKind};
-use crate::panes::picture::Picture;
+use crate::panes::ViewKind;
 use crate::screen::Model;
 
 /// The grids of a wide page and of a phone.
@@ -302,7 +302,7 @@ fn staged_runs() -> impl Iterator<Item = (&'static str, &'static Model)> {
 #[test]
 fn every_lesson_and_exhibit_has_its_steps_its_title_and_its_picture() {
     let is_wrong = |(name, model): &(&str, &Model)| {
-        let picture = if TABLES.contains(name) { Picture::Cluster } else { Picture::Flow };
+        let picture = if TABLES.contains(name) { ViewKind::Cluster } else { ViewKind::Flow };
         !model.flow().is_directed
             || model.shown_steps().count() > SHOWN_MAX + 2
             || model.flow().title().is_empty()
@@ -431,7 +431,7 @@ fn failing_seeds_and_their_fixes_have_a_true_stage() {
             assert!(model.step_number().1 <= all_steps.max(SHOWN_MAX), "{name} --seed {seed}");
             count += 1;
             let fix = || problem_with_fix(&with_fix(&model).ok()?);
-            let is_staged = model.fitting_picture() == Picture::Flow;
+            let is_staged = model.fitting_picture() == ViewKind::Flow;
             tables.extend((!is_staged).then(|| format!("{name} --seed {seed}")));
             let problem = is_staged.then(|| problem_alone(&model).or_else(fix)).flatten();
             found.extend(problem.map(|problem| format!("{name} --seed {seed} {problem}")));

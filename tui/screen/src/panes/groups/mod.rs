@@ -90,7 +90,7 @@ impl ScreenView for GroupsView {
             .iter()
             .position(|recorded| recorded.id.is_some() && recorded.id == selected);
         (model.chosen, model.hand) = (Some(index.unwrap_or(model.partition())), None);
-        model.open_picture(ViewKind::Logs.into());
+        model.open_picture(ViewKind::Logs);
     }
 }
 

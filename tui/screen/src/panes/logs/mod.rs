@@ -67,7 +67,7 @@ impl ScreenView for LogsView {
     }
 
     fn open(&self, model: &mut Model) {
-        model.open_picture(super::picture::Picture::Record);
+        model.open_picture(super::ViewKind::Record);
     }
 }
 

@@ -8,8 +8,7 @@ use tribunal_core::scenario::FigureKind;
 use tribunal_core::trace::Trace;
 use tribunal_core::trace::record_history::{at_offset, with_key};
 use tribunal_screen::flow::SentRecord;
-use tribunal_screen::internal::Picture;
-use tribunal_screen::screen::{Model, Recording};
+use tribunal_screen::screen::{Model, Recording, ViewKind};
 
 use super::Walkthrough;
 use crate::page::PageError;
@@ -122,9 +121,9 @@ impl OpenRun {
             // The page draws the details of a partition or a group on the stage.
             let has_subject = link.get("partition").or(link.get("figure")).is_some();
             match run::link_picture(link)? {
-                Some(Picture::Cluster) => model.set_picture(Picture::Cluster),
+                Some(ViewKind::Cluster) => model.set_picture(ViewKind::Cluster),
                 None if !has_subject => {}
-                _ => model.set_picture(Picture::Flow),
+                _ => model.set_picture(ViewKind::Flow),
             }
             if let Some(name) = link.get("figure") {
                 let figure = FigureKind::ALL.into_iter().find(|it| it.name() == name);

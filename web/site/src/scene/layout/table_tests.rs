@@ -11,9 +11,9 @@ use tribunal_core::ids::{BrokerId, ProcessId, Step};
 use tribunal_core::trace::View;
 use tribunal_core::trace::view::{OwnershipView, PartitionView, Role};
 use tribunal_screen::export::Format;
-use tribunal_screen::internal::{Picture, shown_table, table_options};
+use tribunal_screen::internal::{shown_table, table_options};
 use tribunal_screen::screen::record::record;
-use tribunal_screen::screen::{self, Appearance, Model, ScreenMessage, update};
+use tribunal_screen::screen::{self, Appearance, Model, ScreenMessage, ViewKind, update};
 use tribunal_tests::generated::{Random, cases};
 
 use super::tests::text_problems;
@@ -212,7 +212,7 @@ fn table_model(scenario: Scenario) -> Model {
     let seed = scenario.seed;
     let mut model =
         Model::new(record(scenario, seed, u64::MAX).expect("the run has no limit").0.into());
-    model.set_picture(Picture::Cluster);
+    model.set_picture(ViewKind::Cluster);
     model
 }
 
