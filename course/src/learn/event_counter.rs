@@ -9,34 +9,12 @@ use tribunal_core::trace::Trace;
 use super::controls::milliseconds;
 use super::exercise::Goal;
 
-/// The key under which [`Goal::counts`] holds the tally `rebalances`. [`EventCounter`] cannot gain
-/// a variant, because programs match it exhaustively.
-pub(super) const REBALANCES: &str = "tallied-rebalances";
-
-/// Moves a goal's tally `rebalances` to its counts, and returns whether the goal has that tally.
-pub(super) fn move_rebalances(goal: &mut toml::Table) -> bool {
-    let tallies = goal.get_mut("tallies").and_then(toml::Value::as_table_mut);
-    let Some(condition) = tallies.and_then(|it| it.remove("rebalances")) else { return false };
-    if let toml::Value::Table(counts) = goal.entry("counts").or_insert(toml::Table::new().into()) {
-        counts.insert(REBALANCES.to_owned(), condition);
-    }
-    true
-}
-
-/// Returns the steps that completed a rebalance at or after the goal's `from`.
-pub(super) fn rebalances(goal: &Goal, events: &[Event]) -> Vec<Step> {
-    let from = goal.from.as_deref().and_then(milliseconds).unwrap_or(0);
-    let is_counted = |event: &&Event| {
-        event.at.0 / 1_000 >= from
-            && matches!(event.fact, Fact::Group(GroupFact::AssignmentDecided { .. }))
-    };
-    events.iter().filter(is_counted).map(|event| event.step).collect()
-}
-
 /// A kind of event that the grader counts in a run's trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EventCounter {
+    /// The rebalances that were completed at or after the goal's `from`.
+    Rebalances,
     /// The record batches that leaders appended, excluding those in internal topics.
     Batches,
     /// The segments that replicas closed, excluding those of internal topics.
@@ -52,6 +30,7 @@ impl EventCounter {
     /// Returns the name of the count in a report.
     pub(super) fn label(self) -> &'static str {
         match self {
+            Self::Rebalances => "rebalances",
             Self::Batches => "batches",
             Self::ClosedSegments => "closed segments",
             Self::Reauthentications => "reauthentications on one connection",
@@ -60,7 +39,7 @@ impl EventCounter {
     }
 
     /// Returns the steps of the counted events, in order.
-    pub(super) fn steps(self, trace: &Trace) -> Vec<Step> {
+    pub(super) fn steps(self, goal: &Goal, trace: &Trace) -> Vec<Step> {
         let names = trace.names();
         let is_internal = |partition| names.partition(partition).starts_with("__");
         let matching = |is_counted: &dyn Fn(&Fact) -> bool| {
@@ -72,6 +51,7 @@ impl EventCounter {
                 .collect()
         };
         match self {
+            Self::Rebalances => rebalances(goal, &trace.events),
             Self::Batches => matching(&|fact| {
                 matches!(
                     fact,
@@ -91,6 +71,16 @@ impl EventCounter {
             }),
         }
     }
+}
+
+/// Returns the steps that completed a rebalance at or after the goal's `from`.
+fn rebalances(goal: &Goal, events: &[Event]) -> Vec<Step> {
+    let from = goal.from.as_deref().and_then(milliseconds).unwrap_or(0);
+    let is_counted = |event: &&Event| {
+        event.at.0 / 1_000 >= from
+            && matches!(event.fact, Fact::Group(GroupFact::AssignmentDecided { .. }))
+    };
+    events.iter().filter(is_counted).map(|event| event.step).collect()
 }
 
 /// Returns every authentication except the first on the connection that authenticated most often.

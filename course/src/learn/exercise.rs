@@ -10,7 +10,7 @@ use tribunal_core::scenario::{Scenario, ScenarioError};
 
 use super::acls::AclBounds;
 use super::answer::AnswerSource;
-use super::event_counter::{self, EventCounter};
+use super::event_counter::EventCounter;
 use super::grade::Report;
 use super::lab::{LabFault, LabTask};
 use super::on_call::OnCallTask;
@@ -351,9 +351,7 @@ impl Exercise {
     pub fn read(id: &'static str, text: &str) -> Result<Self, toml::de::Error> {
         let mut file: toml::Table = text.parse()?;
         let goals = file.get_mut("goals").and_then(toml::Value::as_array_mut).into_iter().flatten();
-        let mut has_moved = false;
         let take_options = |goal: &mut toml::Table| {
-            has_moved |= event_counter::move_rebalances(goal);
             GoalOptions::KEYS.iter().filter_map(|key| goal.remove_entry(*key)).collect()
         };
         let options: Vec<toml::Table> =
@@ -361,7 +359,7 @@ impl Exercise {
         let chapter = file.get("chapter").map(ToString::to_string);
         // An error from the text has a line number, but the text is valid only if it has no
         // options.
-        let has_options = has_moved || options.iter().any(|options| !options.is_empty());
+        let has_options = options.iter().any(|options| !options.is_empty());
         let exercise: Self = file
             .try_into()
             .or_else(|error| if has_options { Err(error) } else { toml::from_str::<Self>(text) })?;

@@ -30,7 +30,6 @@ use tribunal_core::trial::explore::{Plan, explore};
 use tribunal_core::trial::verdict::{Allowance, FailureKind, FailureReason};
 
 use super::answer::{AnswerSource, StudentAnswer};
-use super::event_counter::REBALANCES;
 use super::exercise::{Exercise, ExpectedValue, Goal, built_in_scenario};
 use super::shop::Orders;
 use super::{condition, on_call, rust, steps};
@@ -412,7 +411,6 @@ fn needs_events(goal: &Goal) -> bool {
         || !goal.keys_in_order.is_empty()
         || !goal.orders.is_empty()
         || !goal.tallies.is_empty()
-        || goal.counts.contains_key(REBALANCES)
 }
 
 /// Evaluates a goal that needs no run, and describes how the answer fails it.

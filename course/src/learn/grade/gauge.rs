@@ -10,7 +10,6 @@ use tribunal_core::trial::Outcome;
 
 use super::runs::{Evidence, GradedRun};
 use super::{RunSpec, marker};
-use crate::learn::event_counter::{REBALANCES, rebalances};
 use crate::learn::exercise::{Exercise, Goal};
 use crate::learn::shop::Orders;
 use crate::learn::{StudentAnswer, condition};
@@ -147,14 +146,12 @@ pub(super) fn measure(goal: &Goal, scenario: &Scenario, outcome: &Outcome) -> Ve
         }
     }
     for (name, condition) in &goal.counts {
-        let tally = (name == REBALANCES).then(|| rebalances(goal, outcome.events()).len() as u64);
-        let subject = if tally.is_some() { "rebalances" } else { name };
-        add(&subject.replace('-', " "), tally.or(outcome.counts.by_name(name)), condition, "");
+        add(&name.replace('-', " "), outcome.counts.by_name(name), condition, "");
     }
     for (counter, condition) in &goal.tallies {
         add(
             counter.label(),
-            outcome.trace.as_ref().map(|it| counter.steps(it).len() as u64),
+            outcome.trace.as_ref().map(|it| counter.steps(goal, it).len() as u64),
             condition,
             "",
         );

@@ -7,22 +7,14 @@ use tribunal_core::trial::Outcome;
 
 use super::{EvidenceSource, GoalViolation, floor_to_ms};
 use crate::learn::condition;
-use crate::learn::event_counter::{REBALANCES, rebalances};
+use crate::learn::event_counter::EventCounter;
 use crate::learn::exercise::Goal;
 
 pub(super) fn check_counts<'a>(goal: &'a Goal, outcome: &Outcome) -> Option<GoalViolation<'a>> {
     goal.counts.iter().find_map(|(name, condition)| {
-        let (label, count, evidence) = if name == REBALANCES {
-            let steps = rebalances(goal, outcome.events());
-            let label = format!("rebalances after {}", goal.from.as_deref().unwrap_or("the start"));
-            (label, steps.len() as u64, EvidenceSource::Value(steps))
-        } else {
-            (
-                name.replace('-', " "),
-                outcome.counts.by_name(name)?,
-                EvidenceSource::Count(name, condition),
-            )
-        };
+        let count = outcome.counts.by_name(name)?;
+        let label = name.replace('-', " ");
+        let evidence = EvidenceSource::Count(name, condition);
         let text = format!("{label}: {count}, but the goal is {}", condition::describe(condition));
         let is_met = condition::is_met(condition, &count.to_string());
         (!is_met).then_some(GoalViolation { text, check_name: None, evidence })
@@ -31,13 +23,13 @@ pub(super) fn check_counts<'a>(goal: &'a Goal, outcome: &Outcome) -> Option<Goal
 
 pub(super) fn check_event_counts<'a>(goal: &Goal, trace: &Trace) -> Option<GoalViolation<'a>> {
     goal.tallies.iter().find_map(|(counter, condition)| {
-        let steps = counter.steps(trace);
-        let text = format!(
-            "{}: {}, but the goal is {}",
-            counter.label(),
-            steps.len(),
-            condition::describe(condition)
-        );
+        let steps = counter.steps(goal, trace);
+        let mut label = counter.label().to_owned();
+        if *counter == EventCounter::Rebalances {
+            label = format!("{label} after {}", goal.from.as_deref().unwrap_or("the start"));
+        }
+        let text =
+            format!("{label}: {}, but the goal is {}", steps.len(), condition::describe(condition));
         let is_met = condition::is_met(condition, &steps.len().to_string());
         (!is_met).then_some(GoalViolation {
             text,

@@ -8,7 +8,7 @@ use tribunal_core::check::{self, Counts};
 use tribunal_core::scenario::embedded;
 
 use super::{Pack, variables};
-use crate::learn::event_counter::REBALANCES;
+use crate::learn::event_counter::EventCounter;
 use crate::learn::exercise::{Exercise, Goal, GoalOptions, WrongAnswer};
 use crate::learn::shop::Orders;
 use crate::learn::submission::is_name;
@@ -130,16 +130,12 @@ fn validate_goal(exercise: &Exercise, goal: &Goal, options: &GoalOptions) -> Res
             "there is no check named `{name}`; `tribunal book checks` lists the checks"
         ));
     }
-    if goal.counts.contains_key(REBALANCES)
+    if goal.tallies.contains_key(&EventCounter::Rebalances)
         && goal.from.as_deref().is_some_and(|from| controls::milliseconds(from).is_none())
     {
         return Err("`from` must be a time such as 9.3s or 300ms".to_owned());
     }
-    if let Some(name) = goal
-        .counts
-        .keys()
-        .find(|name| *name != REBALANCES && Counts::default().by_name(name).is_none())
-    {
+    if let Some(name) = goal.counts.keys().find(|name| Counts::default().by_name(name).is_none()) {
         return Err(format!(
             "there is no counter named `{name}`; `tribunal book scenario-format` lists the \
              counters"
