@@ -5,7 +5,6 @@ pub use crate::config::server::{AddedBrokerConfig, ServerConfig};
 pub use crate::config::validation::{ConfigLevel, ConfigLimits, ConfigProposal, ConfigRejection};
 pub use crate::context::recording::Recording;
 pub use crate::context::rules::RuleSetup;
-pub use crate::error::table::KafkaError;
 pub use crate::event::fault_notation::{FaultNotation, mask_names};
 pub use crate::event::group_key::PatternKey;
 pub use crate::event::output_value::{input_location, named_input, output_value};

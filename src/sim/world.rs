@@ -51,9 +51,10 @@ use tribunal_model::context::{
     BatchCache, Command, Context, Effect, Input, Machine, Message, Outbox, Outgoing, Payload,
     SpareLists, StepInfo,
 };
+use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Event, FaultIndex, WorldFact};
 use tribunal_model::ids::{BrokerId, ProcessId};
-use tribunal_model::internal::{KafkaError, Note, Recording, Rules};
+use tribunal_model::internal::{Note, Recording, Rules};
 use tribunal_model::protocol::Response;
 use tribunal_model::time::{CausalContext, Duration, Instant};
 use tribunal_scenario::internal::Fault;
@@ -135,7 +136,7 @@ struct TurnState {
     /// The throttle time in the response that is being handled.
     throttle: Duration,
     /// The reason for the end of the connection that is being handled.
-    connection_error: Option<KafkaError>,
+    connection_error: Option<ErrorCode>,
     failed_assertion: Option<String>,
 }
 

@@ -139,6 +139,8 @@ impl Trace {
         let mut trace = Self::from_body(body, written_by)
             .map_err(|(event_index, reason)| damaged(format!("event {event_index}: {reason}")))?;
         attachments::verify(&trace).map_err(damaged)?;
+        attachments::error_list::apply(&mut trace)
+            .map_err(|error| damaged(format!("its list of errors cannot be read: {error}")))?;
         attachments::former::convert_final_read(&mut trace);
         if trace.is_complete() {
             Ok(trace)

@@ -106,9 +106,7 @@ impl Trace {
     /// Returns the names of the run's processes and topics.
     #[must_use]
     pub fn names(&self) -> Names {
-        let mut names = Names::from_events(&self.events);
-        read_notes(self, NoteKind::Error).iter().for_each(|note| names.observe_note(note));
-        names
+        Names::from_events(&self.events)
     }
 
     /// Returns whether the run was recorded to its end.

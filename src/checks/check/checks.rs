@@ -173,7 +173,6 @@ impl Checks {
     }
 
     pub(crate) fn observe_note(&mut self, note: &Note) {
-        self.state.names.observe_note(note);
         if let NoteContent::FinalRead(read) = &note.content {
             self.checks.final_read.observe_read(note, read, &self.state);
         }

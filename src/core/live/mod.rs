@@ -604,7 +604,6 @@ impl Live {
         for note in take_notes(&mut self.world) {
             self.timers.observe(&note);
             self.headers.observe(&note);
-            self.names.observe_note(&note);
             self.gateway.iter_mut().for_each(|gateway| gateway.observe_note(&note));
         }
         let mut events = std::mem::take(&mut self.events);

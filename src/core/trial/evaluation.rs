@@ -173,10 +173,7 @@ pub fn seal(trace: Trace, scenario: &Scenario, verdict: &Verdict) -> Trace {
 
 /// Returns the notes of a trace that the checks need, in the order of their steps.
 fn checked_notes(trace: &Trace) -> Vec<Note> {
-    [NoteKind::Error, NoteKind::FinalRead]
-        .into_iter()
-        .flat_map(|kind| read_notes(trace, kind))
-        .collect()
+    read_notes(trace, NoteKind::FinalRead)
 }
 
 /// Returns the reason why a trace's verdict or recovery result cannot be decoded. Without it, the

@@ -400,11 +400,10 @@ impl Producer {
     /// (`Metadata.fatalError`). Records in the buffer are retried until their delivery timeout.
     fn fail_unauthenticated(&mut self, cx: &mut Context<'_>) {
         // librdkafka only reports the error, and keeps the records.
-        let Some(error) = cx.connection_error().filter(|_| !self.is_for_service) else { return };
+        let Some(code) = cx.connection_error().filter(|_| !self.is_for_service) else { return };
         while let Some(first) = self.waiting.front()
             && self.sender.topic(first.topic).is_none()
         {
-            let code = cx.note_error(error);
             self.fail_send(first.send, code, cx);
             self.waiting.pop_front();
         }

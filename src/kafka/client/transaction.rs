@@ -312,6 +312,7 @@ impl TransactionManager {
                 | ErrorCode::InvalidTxnState
                 | ErrorCode::InvalidTransactionTimeout
                 | ErrorCode::InvalidRequest
+                | ErrorCode::SaslAuthenticationFailed
                 | ErrorCode::UnknownServerError
         ) || (code == ErrorCode::InvalidProducerIdMapping && self.is_version_2());
         if self.state == ProducerState::FatalError

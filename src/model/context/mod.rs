@@ -169,7 +169,7 @@ pub struct Context<'a> {
     rule_setup: rules::RuleSetup<'a>,
     client_id: &'a str,
     throttle_time: Duration,
-    connection_error: Option<crate::error::table::KafkaError>,
+    connection_error: Option<crate::error::ErrorCode>,
     clock_jumps: ClockJumps,
     batch_cache: Option<&'a mut BatchCache>,
     spare_lists: Option<&'a mut SpareLists>,

@@ -3,8 +3,6 @@
 use std::cell::RefCell;
 
 use super::Context;
-use crate::error::ErrorCode;
-use crate::error::table::KafkaError;
 use crate::notes::timer::{Timer, TimerChange};
 use crate::notes::{Note, NoteContent};
 use crate::time::Duration;
@@ -24,15 +22,6 @@ impl Context<'_> {
             let (at, process) = (self.step_info.at, self.step_info.process);
             self.notes.list.borrow_mut().push(Note { step: self.latest(), at, process, content });
         }
-    }
-
-    /// Returns the code with which to report an error, and notes the error if no code names it.
-    pub fn note_error(&self, error: KafkaError) -> ErrorCode {
-        let code = error.code();
-        if KafkaError::from(code) != error {
-            self.note(NoteContent::Error(error));
-        }
-        code
     }
 
     /// Notes that a timer has started or, without a timeout, that it has stopped. Every heartbeat

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{Context, Effect, Outgoing, Payload, ReplyTo};
-use crate::error::table::KafkaError;
+use crate::error::ErrorCode;
 use crate::event::{Fact, MessageFacts, NetworkFact};
 use crate::ids::Step;
 use crate::protocol::Response;
@@ -14,13 +14,13 @@ impl Context<'_> {
     /// [`Message::Unconnected`](super::Message::Unconnected), if the server has stated one.
     #[doc(hidden)]
     #[must_use]
-    pub fn connection_error(&self) -> Option<KafkaError> {
+    pub fn connection_error(&self) -> Option<ErrorCode> {
         self.connection_error
     }
 
     #[doc(hidden)]
     #[inline]
-    pub fn set_connection_error(&mut self, error: Option<KafkaError>) {
+    pub fn set_connection_error(&mut self, error: Option<ErrorCode>) {
         self.connection_error = error;
     }
 

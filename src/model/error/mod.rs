@@ -4,27 +4,15 @@
 
 use thiserror::Error;
 
-pub(crate) mod table;
+mod table;
 
 pub use table::ErrorCode;
 
 impl ErrorCode {
-    /// Returns Kafka's name for the error.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        table::KafkaError::from(self).name()
-    }
-
     /// Returns Kafka's numeric code for the error.
     #[must_use]
     pub fn number(self) -> i16 {
         self as i16
-    }
-
-    /// Returns whether a retry may succeed (Kafka's `RetriableException`).
-    #[must_use]
-    pub fn is_retriable(self) -> bool {
-        table::KafkaError::from(self).is_retriable()
     }
 
     /// Returns the error with the given numeric code, or `None` if the code is not modeled.

@@ -1,31 +1,32 @@
-//! The table of Kafka's errors, which generates the open [`KafkaError`] and the frozen
-//! [`ErrorCode`].
+//! The table of Kafka's errors, which generates [`ErrorCode`]. To add an error, add its row in
+//! numeric order.
 //!
-//! `ErrorCode` is exhaustive and public, so the rows above `added:` never change. An added error
-//! has the code `UNKNOWN_SERVER_ERROR` in events and responses, as it has for a Kafka client that
-//! predates the error (`Errors.forCode`). The process that reports it attaches a note with the
-//! exact error, through [`Context::note_error`](crate::context::Context::note_error).
+//! Invariant: saved traces contain the numbers, so a row is never removed.
 
 use thiserror::Error;
 
 macro_rules! error_codes {
     (@retriable) => { true };
     (@fatal) => { false };
-    (@open $($(#[doc = $doc:literal])+ $number:literal $code:ident = $name:literal $retriable:ident,)*) => {
-        /// An error of Kafka, with Kafka's name and number.
+    ($($(#[doc = $doc:literal])+ $number:literal $code:ident = $name:literal $retriable:ident,)*) => {
+        /// The Kafka error codes that the simulator returns or that applications must handle, with
+        /// Kafka's names and numbers. A later release may add codes.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Error)]
         #[repr(i16)]
         #[non_exhaustive]
-        pub enum KafkaError { $($(#[doc = $doc])+ #[error($name)] $code = $number),* }
+        pub enum ErrorCode { $($(#[doc = $doc])+ #[error($name)] $code = $number),* }
 
-        impl KafkaError {
+        impl ErrorCode {
+            /// All error codes, in numeric order.
             pub const ALL: &[Self] = &[$(Self::$code),*];
 
+            /// Returns Kafka's name for the error.
             #[must_use]
             pub fn name(self) -> &'static str {
                 match self { $(Self::$code => $name),* }
             }
 
+            /// Returns whether a retry may succeed (Kafka's `RetriableException`).
             #[inline]
             #[must_use]
             pub fn is_retriable(self) -> bool {
@@ -33,38 +34,6 @@ macro_rules! error_codes {
             }
         }
     };
-    (
-        $($(#[doc = $doc:literal])+ $number:literal $code:ident = $name:literal $retriable:ident,)*
-        added: $($added:tt)*
-    ) => {
-        error_codes!(@open $($(#[doc = $doc])+ $number $code = $name $retriable,)* $($added)*);
-
-        /// The Kafka error codes that the simulator returns or that applications must handle, with
-        /// Kafka's names and numbers.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Error)]
-        #[repr(i16)]
-        pub enum ErrorCode { $($(#[doc = $doc])+ #[error($name)] $code = $number),* }
-
-        impl ErrorCode {
-            /// All error codes, in numeric order.
-            pub const ALL: &[Self] = &[$(Self::$code),*];
-        }
-
-        impl From<ErrorCode> for KafkaError {
-            #[inline]
-            fn from(code: ErrorCode) -> Self {
-                match code { $(ErrorCode::$code => Self::$code),* }
-            }
-        }
-    };
-}
-
-impl KafkaError {
-    /// Returns the code that stands for this error in events and responses.
-    #[must_use]
-    pub fn code(self) -> ErrorCode {
-        ErrorCode::from_number(self as i16).unwrap_or(ErrorCode::UnknownServerError)
-    }
 }
 
 error_codes! {
@@ -166,6 +135,8 @@ error_codes! {
     55 OperationNotAttempted = "OPERATION_NOT_ATTEMPTED" fatal,
     /// The broker encountered a disk error.
     56 KafkaStorageError = "KAFKA_STORAGE_ERROR" retriable,
+    /// The broker rejected the client's credentials.
+    58 SaslAuthenticationFailed = "SASL_AUTHENTICATION_FAILED" fatal,
     /// A partition reassignment is already in progress.
     60 ReassignmentInProgress = "REASSIGNMENT_IN_PROGRESS" fatal,
     /// The group still has members.
@@ -263,8 +234,4 @@ error_codes! {
     128 InvalidRegularExpression = "INVALID_REGULAR_EXPRESSION" fatal,
     /// The broker already has `group.share.max.share.sessions` share sessions.
     133 ShareSessionLimitReached = "SHARE_SESSION_LIMIT_REACHED" retriable,
-
-    added:
-    /// The broker rejected the client's credentials.
-    58 SaslAuthenticationFailed = "SASL_AUTHENTICATION_FAILED" fatal,
 }

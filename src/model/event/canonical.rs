@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::error::table::KafkaError;
 use crate::error::{ErrorCode, StorageError};
 use crate::files::{DirectoryPath, FileName, FilePath, SegmentFile};
 use crate::ids::{
@@ -343,18 +342,6 @@ impl Field for ProcessId {
             3 => Ok(Self::Client(number)),
             _ => Err(unknown("process", tag)),
         }
-    }
-}
-
-impl Field for KafkaError {
-    fn put(&self, out: &mut Vec<u8>) {
-        (*self as i16).cast_unsigned().put(out);
-    }
-
-    fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
-        let number = u16::take(input)?.cast_signed();
-        let error = Self::ALL.iter().copied().find(|error| *error as i16 == number);
-        error.ok_or_else(|| unknown("error", number))
     }
 }
 

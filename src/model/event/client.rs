@@ -69,7 +69,7 @@ facts! {
         /// A producer rejected a record because the topic's metadata was not available within
         /// `max.block.ms`.
         [509] SendRefused { send: SendId, code: ErrorCode }
-            Refused "cannot queue a record: {code}" (code = ctx.names.error(event.process, *code))
+            Refused "cannot queue a record: {code}"
         /// A consumer detected log truncation: the new leader lacks records that the consumer had
         /// already read (KIP-320).
         [510] TruncationDetected { partition: TopicPartition, position: Offset, end: Offset }

@@ -9,8 +9,6 @@ use std::borrow::Cow;
 use super::fault_notation::FaultNotation;
 use super::keys::{KeyEncoding, one_line};
 use super::{ControllerFact, Event, Fact, FaultFact, FaultIndex, WorldFact};
-use crate::error::ErrorCode;
-use crate::error::table::KafkaError;
 use crate::ids::{BrokerSet, Offset, ProcessId, TopicId, TopicPartition};
 
 /// The display names of a run's processes, topics and faults.
@@ -19,8 +17,6 @@ pub struct Names {
     processes: SortedMap<ProcessId, String>,
     topics: SortedMap<TopicId, String>,
     faults: SortedMap<FaultIndex, String>,
-    /// The error for which a process uses a code that does not name it.
-    errors: SortedMap<(ProcessId, ErrorCode), KafkaError>,
 }
 
 impl Names {
@@ -49,17 +45,6 @@ impl Names {
             }
             _ => {}
         }
-    }
-
-    pub(crate) fn set_error(&mut self, process: ProcessId, error: KafkaError) {
-        self.errors.insert((process, error.code()), error);
-    }
-
-    /// Returns the error that a process has reported with `code`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn error(&self, process: ProcessId, code: ErrorCode) -> KafkaError {
-        self.errors.get(&(process, code)).copied().unwrap_or(code.into())
     }
 
     /// Names a process that was added after the start of the run, or renames a process.

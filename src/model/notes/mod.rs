@@ -14,8 +14,6 @@ pub(crate) mod waits;
 use std::sync::Arc;
 
 use crate::error::StorageError;
-use crate::error::table::KafkaError;
-use crate::event::Names;
 use crate::event::canonical::Field;
 use crate::ids::{ProcessId, Step};
 use crate::time::Instant;
@@ -67,7 +65,8 @@ macro_rules! notes {
     };
 }
 
-// The tags below 100 belong to the other attachments of a trace.
+// The tags below 100 belong to the other attachments of a trace. The tag 103 is taken by the list
+// of errors in older traces (`src/trace/attachments/error_list.rs`).
 notes! {
     /// The reasons for which work has waited in the whole run.
     [100] Waits(Arc<WaitLog>) "recorded waits",
@@ -75,8 +74,6 @@ notes! {
     [101] FinalRead(Arc<FinalRead>) "final read",
     /// A timer has started, restarted or stopped.
     [102] Timer(TimerChange) "list of timers",
-    /// The process reports an error for which `ErrorCode` has no variant.
-    [103] Error(KafkaError) "list of errors",
     /// The headers of the record that an external application sends at this step.
     [104] Headers(Arc<RecordHeaders>) "list of record headers",
 }
@@ -89,16 +86,6 @@ pub struct Note {
     pub at: Instant,
     pub process: ProcessId,
     pub content: NoteContent,
-}
-
-impl Names {
-    /// Adds any name that the note defines.
-    #[doc(hidden)]
-    pub fn observe_note(&mut self, note: &Note) {
-        if let NoteContent::Error(error) = note.content {
-            self.set_error(note.process, error);
-        }
-    }
 }
 
 impl Note {

@@ -26,11 +26,11 @@ use crate::faults::FaultTask;
 use crate::process::{ProcessIndex, Slots};
 use tribunal_kafka::controller::records::MetadataRecord;
 use tribunal_model::context::Command;
+use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
     CloseReason, ConnectionNumber, DropReason, FaultIndex, NetworkFact, WorldFact,
 };
 use tribunal_model::ids::{ProcessId, Step};
-use tribunal_model::internal::KafkaError;
 use tribunal_model::protocol::{
     AlterUserScramCredentialsRequest, CreateAclsRequest, CredentialChange, DeleteAclsRequest,
 };
@@ -74,7 +74,7 @@ struct AuthSession {
     expires_at: Option<Instant>,
     is_rejected: bool,
     /// The error in the response that has rejected the credentials. A TLS handshake has none.
-    error: Option<KafkaError>,
+    error: Option<ErrorCode>,
     /// Whether the session's connection had already been removed when sessions were last cleaned
     /// up. The session is kept until the next cleanup, because requests from the connection may
     /// still be in a server's inbox.
@@ -342,7 +342,7 @@ impl Transport {
 
     /// Returns the error with which the server has refused a connection, if the message ends it.
     #[inline]
-    pub fn connection_error(&self, message: &InFlightMessage) -> Option<KafkaError> {
+    pub fn connection_error(&self, message: &InFlightMessage) -> Option<ErrorCode> {
         let Body::Reset(CloseReason::Refused) = message.body else { return None };
         self.handshakes.as_ref()?.sessions.get(&message.connection)?.error
     }
@@ -353,7 +353,7 @@ impl Transport {
         &mut self,
         number: ConnectionNumber,
         cause: Step,
-        error: Option<KafkaError>,
+        error: Option<ErrorCode>,
         env: &mut SimEnv,
     ) {
         let rejected =

@@ -9,9 +9,9 @@ use crate::transport::{Admission, BoxedMessage, Inbound, Rejection};
 use tribunal_kafka::broker::REGISTRATION_TIMED_OUT;
 use tribunal_kafka::client::application::PROCESSING_FAILED;
 use tribunal_model::context::{Command, Effect, Input, StepInfo};
+use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{CloseReason, CrashKind, FaultIndex, Purpose, WorldFact};
 use tribunal_model::ids::Step;
-use tribunal_model::internal::KafkaError;
 use tribunal_model::time::{CausalContext, Duration};
 
 /// The time until a halted broker is restarted, which is the default of systemd's `RestartSec`.
@@ -175,7 +175,7 @@ impl World {
                     transport.close_by_server(to.connection, Step::NONE, CloseReason::Reset, env);
                 }
                 Effect::RefuseLogin { reply_to, cause } => {
-                    let error = KafkaError::SaslAuthenticationFailed;
+                    let error = ErrorCode::SaslAuthenticationFailed;
                     transport.reject_connection(reply_to.connection, cause, Some(error), env);
                 }
                 Effect::Mute { connection, time, has_response } => {

@@ -10,6 +10,7 @@
 //!
 //! Tests: `tests/machines/units/trace_attachments.rs`.
 
+pub(crate) mod error_list;
 pub(crate) mod former;
 
 use crate::trace::{Source, Trace};

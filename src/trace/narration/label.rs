@@ -277,7 +277,7 @@ fn client(process: ProcessId, fact: &ClientFact, ctx: LabelContext<'_>) -> Optio
             vec![format!("unknown: {}", code.name()), "unknown".to_owned()]
         }
         ClientFact::SendFailed { code, .. } | ClientFact::SendRefused { code, .. } => {
-            vec![format!("failed: {}", ctx.names.error(process, *code)), "failed".to_owned()]
+            vec![format!("failed: {code}"), "failed".to_owned()]
         }
         ClientFact::SendRetried { .. } => vec!["retries".to_owned()],
         ClientFact::PollReturned { poll } => match (poll.records.first(), poll.records.last()) {

@@ -142,7 +142,7 @@ impl ProducerWork {
         }
         let producer = self.0.get(&process);
         let error = producer.and_then(|it| it.last_error);
-        let error = error.map(|code| format!(" ({})", shared.names.error(process, code)));
+        let error = error.map(|code| format!(" ({code})"));
         let detail =
             format!("{} {problem}{}", shared.names.process(process), error.unwrap_or_default());
         let mut detection = Detection::new(ViolationKind(kind), None, detail).for_process(process);

@@ -20,7 +20,6 @@ use crate::trace::record_index::RecordIndex;
 use crate::trial::claims::{Counted, Filter, Occurrence, SettingOwner};
 use crate::trial::remedies::{Target, catalog};
 use crate::trial::verdict::Standing;
-use tribunal_model::internal::KafkaError;
 
 /// Lists the failed sends of the simulated producers. An external producer has an event for each
 /// attempt instead.
@@ -101,7 +100,6 @@ pub(super) fn failures(run: &Run<'_>) -> Vec<Incident> {
             .by([process])
             .with(Filter::Error(Some(code)));
         found.extend(cases.incidents(IncidentKind::FailedSends, &name, failed, |count| {
-            let code = run.verdict.names.error(process, code);
             statement!("{sends} of {name} ended with {code}", sends = count.of("send"), name, code)
         }));
     }
@@ -215,7 +213,7 @@ fn permanent_error(
         }
         Fact::Network(NetworkFact::LoginRefused { .. })
         | Fact::Network(NetworkFact::TokenRefused { .. }) => {
-            run.verdict.names.error(producer, code) == KafkaError::SaslAuthenticationFailed
+            code == ErrorCode::SaslAuthenticationFailed
         }
         _ => false,
     });

@@ -71,12 +71,6 @@ impl Slot for ErrorCode {
     }
 }
 
-impl Slot for tribunal_model::internal::KafkaError {
-    fn fill(&self, _: &mut Vec<Claim>) -> String {
-        self.name().to_owned()
-    }
-}
-
 impl<T: Slot> Slot for &T {
     fn fill(&self, claims: &mut Vec<Claim>) -> String {
         (*self).fill(claims)

@@ -42,7 +42,7 @@ const LOG_MARKERS: &str = "00:00:00|0000000000.0|ERROR|WARN|FATAL|[INFO|INFO [|I
     Error:|Error{|level=error|\"level\"|thrd:|Local: |Broker: |kafka: error|kafka server:|Kafka::|\
     (kafka.|(org.apache.|clientId=|panic:|Caused by:|Exception in thread|0/0 brokers";
 /// The errors that have an entry but no [`ErrorCode`], because the simulator never returns them.
-const UNSIMULATED_CODES: [(i16, &str); 14] = [
+const UNSIMULATED_CODES: [(i16, &str); 13] = [
     (8, "BROKER_NOT_AVAILABLE"),
     (9, "REPLICA_NOT_AVAILABLE"),
     (11, "STALE_CONTROLLER_EPOCH"),
@@ -50,7 +50,6 @@ const UNSIMULATED_CODES: [(i16, &str); 14] = [
     (33, "UNSUPPORTED_SASL_MECHANISM"),
     (34, "ILLEGAL_SASL_STATE"),
     (43, "UNSUPPORTED_FOR_MESSAGE_FORMAT"),
-    (58, "SASL_AUTHENTICATION_FAILED"),
     (59, "UNKNOWN_PRODUCER_ID"),
     (70, "FETCH_SESSION_ID_NOT_FOUND"),
     (71, "INVALID_FETCH_SESSION_EPOCH"),

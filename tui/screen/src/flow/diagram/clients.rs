@@ -98,7 +98,7 @@ impl Builder<'_> {
             .map(|problem| bad(*problem));
         let error =
             history.activity.errors.get(&process).and_then(|errors| *errors.at(self.step)?);
-        let name = error.map(|code| self.flow.names.error(process, code).name());
+        let name = error.map(|code| code.name());
         object.add(name.map(|name| bad(name).or(name.to_lowercase().replace('_', " "))));
     }
 

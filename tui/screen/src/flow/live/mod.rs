@@ -134,7 +134,6 @@ impl LiveFlow {
     #[doc(hidden)]
     pub fn add_notes(&mut self, notes: Vec<tribunal_core::internal::Note>) {
         for note in notes {
-            self.flow.names.observe_note(&note);
             self.recording.iter_mut().for_each(|recording| recording.headers.observe(&note));
             self.flow.history.activity.observe_note(note);
         }

@@ -141,8 +141,7 @@ impl Table<'_> {
                 waiting.push(name);
             } else if let Some(code) = error.filter(|_| state.failed > 0) {
                 let failed = format!("{} failed", counted(state.failed, "send"));
-                let error = flow.names.error(*process, code);
-                let label = Label::new(format!("{failed}: {}", error.name()), Tone::Bad).or(failed);
+                let label = Label::new(format!("{failed}: {code}"), Tone::Bad).or(failed);
                 notes.push(Note::new(name, label));
             } else {
                 working.push(name);
