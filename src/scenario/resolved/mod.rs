@@ -22,7 +22,6 @@ use std::sync::{Arc, OnceLock};
 
 use self::context::RunContext;
 use self::definition::Definition;
-use crate::fault::view::ParsedActions;
 use crate::model::security_model::TokenSpec;
 use crate::model::types::Scenario;
 use crate::parser::read::read_with;
@@ -34,7 +33,6 @@ use tribunal_model::internal::ServerConfig;
 #[derive(Clone, Debug, Default)]
 pub struct Resolved {
     pub(crate) options: Options,
-    pub(crate) actions: ParsedActions,
     /// The IDs of the `[[producers]]` tables that set `count`.
     pub(crate) counted_producers: BTreeSet<String>,
     pub(crate) context: RunContext,
