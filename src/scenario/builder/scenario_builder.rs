@@ -15,9 +15,9 @@ use crate::value::Document;
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Duration;
 
-/// Builds a [`Scenario`], which consists of a cluster, its clients and its faults. Call `edition(3)`
-/// in a new test. A scenario file must specify the number of brokers and the duration, but the
-/// builder defaults to three brokers and 10 s.
+/// Builds a [`Scenario`], which consists of a cluster, its clients and its faults. A scenario file
+/// must specify the number of brokers and the duration, but the builder
+/// defaults to three brokers and 10 s.
 ///
 /// Processes, roles and events use the same syntax as in a scenario file, such as `b1`,
 /// `leader(orders-0)` and `p1 ack 2`. All validation happens in [`build`](Self::build).

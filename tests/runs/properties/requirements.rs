@@ -242,9 +242,9 @@ fn saved_case_runs_first_and_variables_select_the_others() {
 
     let (unnamed, revision) = header.rsplit_once("+sim.").expect("the line has a revision");
     assert_eq!(revision, tribunal::trace::REVISION.to_string());
-    for (suffix, expected) in [("", "2.345s"), ("+sim.5", "2.345s"), ("+sim.9999", "upgrade")] {
+    for suffix in ["", "+sim.5", "+sim.9999"] {
         std::fs::write(&file, format!("{unnamed}{suffix} {outage}")).expect("the file exists");
-        assert!(run("1", "6").contains(expected), "{suffix}");
+        assert!(run("1", "6").contains("2.345s"), "{suffix}");
     }
 
     // Earlier releases saved only the seed and the test.

@@ -81,10 +81,10 @@ fn finds_trigger_among_faults_that_were_edited_in_code() {
 }
 
 #[test]
-fn revision_survives_every_change_and_is_in_no_text() -> TestResult {
+fn context_survives_every_change_and_is_in_no_text() -> TestResult {
     let plain = parse_valid(&format!("{LOSS}{CHAOS}swarm = true\n{VARY}"));
-    let scenario = internal::with_revision(&plain, 5);
-    assert_eq!(internal::revision(&plain), None);
+    let scenario = internal::following(&plain, Some("no-duplicates"));
+    assert_eq!(internal::followed_check(&plain), None);
     assert!(scenario == plain && scenario.matches_text());
     let changed = scenario
         .with_settings(&setting("producer.p1.retries", "3"))?
@@ -95,7 +95,7 @@ fn revision_survives_every_change_and_is_in_no_text() -> TestResult {
         .with_settings_in_text()?;
     let shrunk = shrink(&scenario, 1, &Goal::Lost, &mut |_| ControlFlow::Break(()))?.scenario;
     for derived in [&*changed.for_seed(2), &script_random_faults(&scenario, 2)?, &shrunk] {
-        assert_eq!(internal::revision(derived), Some(5));
+        assert_eq!(internal::followed_check(derived), Some("no-duplicates"));
     }
     Ok(())
 }

@@ -1,6 +1,5 @@
 //! Tests that a stored session is restored with its records, its challenges and its history.
 
-use tribunal_core::scenario::internal::with_revision;
 use tribunal_core::trace::REVISION;
 
 use super::*;
@@ -66,26 +65,14 @@ fn buttons_of_the_minimal_cluster_can_lose_a_record() {
 }
 
 #[test]
-fn journal_selects_the_rules_of_its_revision() {
-    let text = "name = 'old'\nduration = '1s'\ncluster = { brokers = 3 }\n\
-                topics = [{ name = 't' }]";
-    let scenario = Scenario::read(text, "old.toml").expect("the scenario is valid");
-    let start = || {
-        Playground::from_scenario(&with_revision(&scenario, 3), 1, None)
-            .expect("the playground can run the scenario")
-    };
-    let mut original = start();
+fn journal_of_another_revision_is_restored() {
+    let mut original = started_playground();
     original.perform(Action::Crash("b3".to_owned()));
     let mut journal = original.journal();
-    assert_eq!(journal.revision, Some(3));
-
-    for (stored, selected) in [(Some(5), 5), (None, REVISION)] {
+    for stored in [None, Some(5), Some(REVISION + 1)] {
         journal.revision = stored;
-        let mut restored = start();
+        let mut restored = Playground::default();
         restored.restore(&journal).expect("the journal is valid");
-        assert_eq!(restored.journal().revision, Some(selected));
-        assert_eq!(restored.now(), original.now());
+        assert_eq!(restored.journal(), original.journal());
     }
-    journal.revision = Some(REVISION + 1);
-    assert!(start().restore(&journal).is_err_and(|reason| reason.contains("upgrade Tribunal")));
 }

@@ -110,12 +110,3 @@ fn every_option_selects_the_same_run_on_every_route() {
         }
     }
 }
-
-#[test]
-fn old_fingerprint_looks_for_later_corrections_only_on_request() {
-    let directory = Directory::empty();
-    let line = "run groups --seed 1 --fingerprint bcb1-5-2602a8";
-    let (_, printed) = directory.run(&format!("{line} --quiet"));
-    assert!(printed.contains("revision 5") && printed.contains("tribunal run --long"), "{printed}");
-    assert!(!printed.contains("Changed run"), "{printed}");
-}

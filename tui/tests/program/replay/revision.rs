@@ -1,6 +1,7 @@
 //! Tests that the program reports its simulator revision and does not mix the results of different
 //! revisions.
 
+use serde_json::Value;
 use tribunal_core::live::replay::SessionFile;
 use tribunal_core::trace::{PROGRAM, REVISION, revision};
 
@@ -25,21 +26,21 @@ fn results_of_different_revisions_are_not_combined() {
     let (results, key) = (directory.read("current"), format!(",\"revision\":{REVISION}"));
     directory.write("other", results.replace(&key, ",\"revision\":0"));
     directory.write("newer", results.replace(&key, ",\"revision\":9999"));
-    directory.rejects("explore tiny.toml --seeds 0..2 --results newer", "upgrade Tribunal");
+    directory.rejects("explore tiny.toml --seeds 0..2 --results newer", "Upgrade Tribunal");
     directory.write("old", results.replace(&key, ""));
-    for line in ["merge current FILE", "explore tiny.toml --seeds 0..2 --results FILE"] {
-        directory.rejects(&line.replace("FILE", "other"), "simulator revision 0");
-        let (status, printed) = directory.run(&line.replace("FILE", "old"));
-        assert!(status == 0 && printed.contains("unknown simulator revision"), "{printed}");
+    for file in ["other", "old"] {
+        directory.rejects(&format!("explore tiny.toml --seeds 0..2 --results {file}"), "cannot resume");
     }
+    directory.rejects("merge current other", "simulator revision 0");
+    let (status, printed) = directory.run("merge current old");
+    assert!(status == 0 && printed.contains("unknown simulator revision"), "{printed}");
 }
 
 #[test]
-fn resumed_search_keeps_its_revision() {
-    let directory = Directory::new();
-    directory.run("explore tiny.toml --seeds 0..1 --results runs");
-    let key = format!(",\"revision\":{REVISION}");
-    directory.write("runs", directory.read("runs").replace(&key, ",\"revision\":5"));
-    let (status, printed) = directory.run("explore tiny.toml --seeds 0..2 --results runs --json");
-    assert!(status == 0 && printed.contains("\"revision\":5"), "{printed}");
+fn oldest_results_keep_their_coverage() {
+    let directory = Directory::empty();
+    directory.write("old", include_bytes!("../../data/storm-results-53c3ee21.jsonl"));
+    let (_, printed) = directory.run("merge old --json");
+    let json: Value = serde_json::from_str(&printed).expect("the output is JSON");
+    assert_eq!(json.pointer("/coverage/message-to-stopped-process/runs"), Some(&1.into()));
 }

@@ -129,21 +129,5 @@ fn saved_example_fails_in_the_same_way_in_later_releases() {
     directory.write("saved.toml", include_str!("../../data/example-revision-13.toml"));
     let (status, printed) = directory.run("run saved.toml");
     assert_eq!(status, 1, "{printed}");
-    assert!(command(&printed, "Watch").ends_with("-13-89696f"));
     assert!(printed.contains("✗ acknowledged-records-survive"), "{printed}");
-}
-
-#[test]
-fn scenario_follows_the_rules_of_its_revision() {
-    let directory = Directory::empty();
-    directory.run("shrink groups --seed 1 --script-only --output groups.toml");
-    let run = |first_line: &str| {
-        directory.write("test.toml", format!("{first_line}\n{}", directory.read("groups.toml")));
-        directory.run("run test.toml --quiet")
-    };
-    let events = |first_line: &str| run(first_line).1.split(" events").next().map(str::to_owned);
-    assert_eq!(events(&format!("revision = {REVISION}")), events(""));
-    assert_ne!(events("revision = 5"), events(""));
-    let (status, printed) = run(&format!("revision = {}", REVISION + 1));
-    assert!(status == 2 && printed.contains("upgrade Tribunal"), "{printed}");
 }

@@ -43,7 +43,7 @@ pub fn open(link: &FrameLink, sources: &mut ScenarioSources) -> Result<Model, Pa
     if let Some(baseline) = model.recording.run().baseline() {
         model = model.compared_with(Arc::new(replay(baseline, base)?));
     }
-    model.notice = replay_note(&model.recording).or(model.notice.take());
+    model.notice = replay_note(link, &model.recording).or(model.notice.take());
     show(&mut model, link)?;
     Ok(model)
 }
@@ -75,9 +75,13 @@ pub(super) fn replay(mut run: RunReference, named: Scenario) -> Result<Recording
     Ok(record(scenario, run.seed)?.with_run(run))
 }
 
-/// Returns a note if a run differs from its fingerprint.
-pub(super) fn replay_note(recording: &Recording) -> Option<String> {
-    let expected = recording.run().fingerprint?;
+/// Returns a note if a run differs from its fingerprint, or if another revision made its link.
+pub(super) fn replay_note(link: &FrameLink, recording: &Recording) -> Option<String> {
+    let Some(expected) = recording.run().fingerprint else {
+        let revision = link.get("revision")?.parse().ok().filter(|named| *named != REVISION)?;
+        let origin = describe_origin(Some(revision));
+        return Some(format!("This link may now show another run or step. {origin}"));
+    };
     if expected.run.matches(RunDigest::from_events(recording.events())) != Some(false) {
         return None;
     }

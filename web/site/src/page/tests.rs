@@ -157,14 +157,15 @@ fn error_reports_line_and_keeps_previous_run() {
 }
 
 #[test]
-fn link_to_a_seed_names_its_revision() {
-    let mut page = Page::default();
-    let current = format!("&revision={}", tribunal_core::trace::REVISION);
-    assert!(open(&mut page, "06-lost-ack?seed=3").link.contains(&current));
-    assert!(!open(&mut page, "06-lost-ack").link.contains("revision"));
-    // In revision 3, the lesson's producer had another name.
-    assert!(text(&open(&mut page, "06-lost-ack?revision=3")).contains("p1"));
-    assert!(!text(&open(&mut page, "06-lost-ack?revision=5")).contains("p1"));
+fn link_of_another_revision_has_a_notice() {
+    let notice = |link: &str| {
+        let link = FrameLink::parse(link).expect("the link is valid");
+        let model = run::open(&link, &mut run::ScenarioSources::new()).expect("the link opens");
+        model.notice.is_some_and(|notice| notice.contains("dc5075f9"))
+    };
+    assert!(notice("06-lost-ack?seed=3&revision=14"));
+    assert!(notice("06-lost-ack?fingerprint=3f9a-14-7c01be"));
+    assert!(!notice(&format!("06-lost-ack?seed=3&revision={}", tribunal_core::trace::REVISION)));
 }
 
 #[test]
@@ -194,8 +195,6 @@ fn reports_invalid_links() {
     assert!(error("06-lost-ack?moment=40").contains("the guide has no stop `40`"));
     assert!(error("06-lost-ack?fault=crash=b9,at=1s").contains("b9"));
     assert!(error("06-lost-ack?revision=x").contains("invalid revision"));
-    assert!(error("06-lost-ack?revision=999").contains("upgrade Tribunal"));
-    assert!(error("06-lost-ack?fingerprint=3f9a-999-7c01be").contains("upgrade Tribunal"));
     assert!(error("mine.toml").contains("drop the file"));
     assert!(error("mine.toml?toml=abc").contains("corrupt"));
     assert!(error("06-lost-ack?colour=red").contains("unknown option `colour`"));

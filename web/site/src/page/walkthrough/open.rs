@@ -172,7 +172,7 @@ impl OpenRun {
         if self.link.story == START {
             walkthrough.note = self.start_note().to_owned();
         }
-        if let Some(note) = run::replay_note(&self.model().recording) {
+        if let Some(note) = run::replay_note(&self.link, &self.model().recording) {
             walkthrough.note = note;
         }
         Ok(walkthrough)

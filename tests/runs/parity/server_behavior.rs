@@ -1,4 +1,4 @@
-//! Tests the behavior that edition 3 corrects, and the warnings of the earlier editions.
+//! Tests the behavior of Kafka that depends on rarely used settings.
 
 use tribunal::error::ErrorCode;
 use tribunal::event::{ApiKey, ClientFact, Fact, GroupFact, NetworkFact, ShareFact, WorldFact};
@@ -8,10 +8,6 @@ use tribunal_tests::{parse_valid, run_text};
 fn input(name: &str) -> String {
     std::fs::read_to_string(format!("{}/data/differences/{name}.toml", env!("CARGO_MANIFEST_DIR")))
         .expect(name)
-}
-
-fn edition_2(text: &str) -> String {
-    text.replace("edition = 3", "edition = 2")
 }
 
 fn run(text: &str, seed: u64) -> Outcome {
@@ -48,32 +44,6 @@ fn longest_write_pause(outcome: &Outcome) -> u64 {
         .map(|(earlier, later)| later - earlier)
         .max()
         .unwrap_or(0)
-}
-
-#[test]
-fn earlier_editions_warn_only_if_affected_and_pass_strict_mode() {
-    let warnings = |name| {
-        [edition_2(&input(name)), input(name)]
-            .map(|text| parse_valid(&text).edition_warnings().len())
-    };
-    for name in [
-        "broker-idle",
-        "flush-scheduler",
-        "rack-assignment",
-        "share-stuck",
-        "stall-after-heal",
-        "upgrade-timestamps",
-        "upgrade-too-far",
-    ] {
-        assert_eq!(warnings(name), [1, 0], "{name}");
-    }
-    assert_eq!(warnings("base"), [0, 0]);
-    let text = input("base").replace(
-        "brokers = 3",
-        "brokers = 3, config = { 'log.flush.scheduler.interval.ms' = 1000 }",
-    );
-    let outcome = run(&edition_2(&text), 1);
-    assert!(outcome.warnings.len() == 1 && outcome.verdict.strict().is_passed());
 }
 
 /// The Java client needed 308 s. TCP can take 16 s to repeat a connection attempt.
@@ -132,7 +102,7 @@ fn fetch_quota_throttles_share_consumer() {
     let is_throttled = |text: String| {
         !seconds!(run(&text, 1), Fact::Network(NetworkFact::ClientThrottled { .. })).is_empty()
     };
-    assert_eq!([edition_2(&text), text].map(is_throttled), [false, true]);
+    assert_eq!([share_group(""), text].map(is_throttled), [false, true]);
 }
 
 #[test]
@@ -191,7 +161,7 @@ fn uncontrolled_shutdown_pauses_writes_until_session_expires() {
         .replace("brokers = 3", "brokers = 3, config = { 'controlled.shutdown.enable' = false }")
         + "faults = [{ at = '3s', shutdown = 'leader(t-0)', restart-after = '1s' }]";
     assert_eq!(
-        [edition_2(&text), text].map(|text| longest_write_pause(&run(&text, 1)) > 6),
+        [text.replace("enable' = false", "enable' = true"), text].map(|text| longest_write_pause(&run(&text, 1)) > 6),
         [false, true]
     );
 }
@@ -221,7 +191,7 @@ fn long_quorum_fetch_timeout_does_not_extend_fetch_wait() {
             .iter()
             .any(|at| *at > 10)
     };
-    assert_eq!([edition_2(&text), text].map(reconnects), [true, false]);
+    assert!(!reconnects(text));
 }
 
 #[test]
@@ -240,7 +210,7 @@ fn loading_coordinator_accepts_heartbeats() {
     let is_rejected = |text: String| {
         errors(&run(&text, 2), ApiKey::Heartbeat, ErrorCode::CoordinatorLoadInProgress) > 0
     };
-    assert_eq!([edition_2(&text), text].map(is_rejected), [true, false]);
+    assert!(!is_rejected(text));
 }
 
 #[test]
@@ -249,7 +219,7 @@ fn controller_enforces_constraints_between_topic_keys() {
         + "admin = [{ at = '2s', do = 'set topic t min.compaction.lag.ms=6' }, { at = '3s', do = \
            'set topic t max.compaction.lag.ms=5' }]";
     assert_eq!(
-        [edition_2(&text), text].map(|text| run_text(&text, 1).verdict.failures.len()),
+        [text.replace("lag.ms=5", "lag.ms=7"), text].map(|text| run_text(&text, 1).verdict.failures.len()),
         [0, 1]
     );
 }
