@@ -19,7 +19,7 @@ fn main() {
         let mut runner =
             TestRunner::new(Config { cases: 50, failure_persistence: None, ..Config::default() });
         // In a test, you would write `proptest! { #[test] fn … }` instead.
-        let result = runner.run(&(1_000..4_000_u64, 0..1_000_u64), |(crash_ms, seed)| {
+        let result = runner.run(&(4_000..7_000_u64, 0..1_000_u64), |(crash_ms, seed)| {
             bills_once(commit, crash_ms, seed)
         });
         match result {
@@ -56,14 +56,16 @@ fn bills_once(commit: &str, crash_ms: u64, seed: u64) -> Result<(), TestCaseErro
 /// them. Returns an error if the scenario is invalid.
 fn billing(commit: &str, crash_ms: u64) -> Result<Scenario, ScenarioError> {
     Scenario::builder("billing")
-        .duration(Duration::from_secs(8))
+        .duration(Duration::from_secs(20))
         .topic("orders", |topic| topic.replication_factor(3))
         .producer("shop", "orders", |producer| producer.records_per_second(50))
         .consumer("service", |consumer| {
             let consumer = consumer
                 .group("billing")
                 .subscribe(["orders"])
-                .config("auto.offset.reset", "earliest");
+                .config("auto.offset.reset", "earliest")
+                // The restarted service gets its partition back only after its former session expires.
+                .config("session.timeout.ms", 6000);
             consumer
                 .toml(&format!("processing = {{ per-record = \"2ms\", commit = \"{commit}\" }}"))
         })

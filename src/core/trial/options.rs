@@ -285,7 +285,7 @@ impl<'a> Trial<'a> {
     /// }
     ///
     /// let scenario = Scenario::builder("orders")
-    ///     .duration(Duration::from_secs(5))
+    ///     .duration(Duration::from_secs(20))
     ///     .topic("orders", |topic| topic.replication_factor(3))
     ///     .producer("p1", "orders", |producer| producer.records_per_second(50))
     ///     .consumer("c1", |consumer| {
