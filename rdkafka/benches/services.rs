@@ -18,9 +18,11 @@ use tribunal::{Scenario, run_seeds};
 use tribunal_rdkafka::config::ClientConfig;
 use tribunal_rdkafka::producer::{FutureProducer, FutureRecord};
 
-const CLUSTER: &str = "name = \"speed\"\nduration = \"30s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 3\n[[topics]]\n\
-                       name = \"orders\"\nreplication-factor = 3\n";
-const SIMULATED_CLIENTS: &str = "[[producers]]\nid = \"shop\"\ntopic = \"orders\"\nconfig = { \"enable.idempotence\" = false }\nload = { rate = 20, keys = 64 }\n";
+const CLUSTER: &str = "name = \"speed\"\nduration = \"30s\"\nprofile = \"fast\"\n[cluster]\n\
+                       brokers = 3\n[[topics]]\nname = \"orders\"\nreplication-factor = 3\n";
+const SIMULATED_CLIENTS: &str = "[[producers]]\nid = \"shop\"\ntopic = \"orders\"\n\
+                                 config = { \"enable.idempotence\" = false }\n\
+                                 load = { rate = 20, keys = 64 }\n";
 
 async fn shop() {
     let producer: FutureProducer = ClientConfig::new()

@@ -405,8 +405,8 @@ impl ApplicationBug {
             format!("[[faults]]\n{}\n", self.fault)
         };
         let text = format!(
-            "name = \"{}\"\nduration = \"30s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 3\n{topics}[[services]]\n\
-             id = \"shop\"\n{fault}",
+            "name = \"{}\"\nduration = \"30s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 3\n\
+             {topics}[[services]]\nid = \"shop\"\n{fault}",
             self.name
         );
         Scenario::read(&text, "mistake.toml").unwrap_or_else(|error| panic!("{error}"))

@@ -9,8 +9,8 @@ use tribunal::service::{Env, service};
 use tribunal::{CustomCheck, Event, Fact, Failure, RunState, Scenario, WorldFact};
 
 fn healthy_scenario() -> Scenario {
-    let text = "name = \"calm\"\nduration = \"3s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 3\n[[topics]]\n\
-                name = \"orders\"\nreplication-factor = 3\n";
+    let text = "name = \"calm\"\nduration = \"3s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 3\n\
+                [[topics]]\nname = \"orders\"\nreplication-factor = 3\n";
     Scenario::read(text, "calm.toml").expect("the scenario is valid")
 }
 

@@ -73,8 +73,8 @@ fn failures_without_kind_are_grouped_by_check() {
 
 #[test]
 fn count_mismatches_are_grouped_by_counter() {
-    let text = "name = \"calm\"\nduration = \"1s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n[expect]\n\
-                counts = { crashes = \"> 0\", restarts = \"> 0\" }\n";
+    let text = "name = \"calm\"\nduration = \"1s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n\
+                [expect]\ncounts = { crashes = \"> 0\", restarts = \"> 0\" }\n";
     let batch = run_seeds(&Scenario::read(text, "calm.toml").expect("the scenario is valid"), 0..2);
     let kinds: Vec<_> = batch
         .failures_with_kinds()

@@ -8,8 +8,8 @@ use tribunal::scenario::ScenarioError;
 use tribunal::time::Duration;
 
 fn read(body: &str) -> Result<Scenario, ScenarioError> {
-    let head = "name = \"input\"\nduration = \"5s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n[[topics]]\n\
-                name = \"orders\"\n";
+    let head = "name = \"input\"\nduration = \"5s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n\
+                [[topics]]\nname = \"orders\"\n";
     Scenario::read(&format!("{head}{body}"), "input.toml")
 }
 

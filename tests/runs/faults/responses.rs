@@ -23,12 +23,13 @@ fn run(producer: &str, faults: &[&str]) -> Outcome {
     let faults: String =
         faults.iter().map(|fault| format!("[[faults]]\nat = \"1s\"\n{fault}\n")).collect();
     let text = format!(
-        "name = \"answers\"\nduration = \"6s\"\nprofile = \"fast\"\nrandomness = \"none\"\n[cluster]\nbrokers = 3\n\
-         [[topics]]\nname = \"orders\"\nassignment = [[1, 2, 3]]\n[[topics]]\nname = \"bills\"\n\
-         assignment = [[1, 2, 3]]\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
-         load = {{ from = \"1100ms\", until = \"2100ms\", rate = 10 }}\n{producer}\n\
-         [[producers]]\nid = \"p2\"\ntopic = \"bills\"\n\
-         load = {{ from = \"1150ms\", until = \"2100ms\", rate = 10 }}\n{NOT_IDEMPOTENT}\n{faults}"
+        "name = \"answers\"\nduration = \"6s\"\nprofile = \"fast\"\nrandomness = \"none\"\n\
+         [cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\nassignment = [[1, 2, 3]]\n\
+         [[topics]]\nname = \"bills\"\nassignment = [[1, 2, 3]]\n[[producers]]\nid = \"p1\"\n\
+         topic = \"orders\"\nload = {{ from = \"1100ms\", until = \"2100ms\", rate = 10 }}\n\
+         {producer}\n[[producers]]\nid = \"p2\"\ntopic = \"bills\"\n\
+         load = {{ from = \"1150ms\", until = \"2100ms\", rate = 10 }}\n{NOT_IDEMPOTENT}\n\
+         {faults}"
     );
     run_text(&text, 1)
 }

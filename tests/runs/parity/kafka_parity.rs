@@ -332,7 +332,8 @@ fn broker_with_stalled_disk_stays_registered() {
 /// Apache Kafka on a busy machine, this window lasted 341 ms.
 #[test]
 fn old_leader_keeps_leading_after_pause_until_it_reconnects_to_controller() {
-    let text = "name = \"thawed\"\nduration = \"30s\"\nprofile = \"kafka\"\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\nassignment = [[1, 2, 3]]\n\
+    let text = "name = \"thawed\"\nduration = \"30s\"\nprofile = \"kafka\"\n[cluster]\n\
+                brokers = 3\n[[topics]]\nname = \"orders\"\nassignment = [[1, 2, 3]]\n\
                 [[faults]]\nat = \"10s\"\npause = \"b1\"\nresume-after = \"15s\"\n";
     let scenario = Scenario::read(text, "thawed.toml").unwrap_or_else(|error| panic!("{error}"));
     for seed in SEEDS {

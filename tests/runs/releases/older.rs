@@ -14,8 +14,8 @@ const PRODUCER: &str = "[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
 /// `body`.
 fn run(kafka: &str, body: &str) -> Vec<Event> {
     let text = format!(
-        "name = \"older\"\nstory = \"An older release.\"\nduration = \"30s\"\nprofile = \"fast\"\n\n[cluster]\n\
-         brokers = 3\nkafka = \"{kafka}\"\n\n{body}"
+        "name = \"older\"\nstory = \"An older release.\"\nduration = \"30s\"\n\
+         profile = \"fast\"\n\n[cluster]\nbrokers = 3\nkafka = \"{kafka}\"\n\n{body}"
     );
     let outcome = run_text(&text, 1);
     outcome.trace.expect("the run kept its trace").events
@@ -125,9 +125,9 @@ fn voters_can_be_added_since_3_9() {
 #[test]
 fn keyless_records_switch_partition_per_batch_before_3_3() {
     let body = "[[topics]]\nname = \"orders\"\nassignment = [[1], [2], [3]]\n\n[[producers]]\n\
-                id = \"p1\"\ntopic = \"orders\"\nconfig = { \"linger.ms\" = 50, \"enable.idempotence\" = false }\n\
-                load = { from = \"3s\", until = \"28s\", rate = 100, keys = 0, value-bytes = 100 \
-                }\n";
+                id = \"p1\"\ntopic = \"orders\"\n\
+                config = { \"linger.ms\" = 50, \"enable.idempotence\" = false }\n\
+                load = { from = \"3s\", until = \"28s\", rate = 100, keys = 0, value-bytes = 100 }\n";
     let changes = |kafka| {
         let events = run(kafka, body);
         let sends = events.iter().filter_map(|event| match &event.fact {
@@ -169,7 +169,8 @@ fn too_large_batch_is_split_even_if_smaller_than_batch_size_since_4_2() {
     let body = format!(
         "[[topics]]\nname = \"orders\"\nassignment = [[1]]\n\
          config = {{ \"max.message.bytes\" = 2000 }}\n\n[[producers]]\nid = \"p1\"\n\
-         topic = \"orders\"\nconfig = {{ \"linger.ms\" = 50, \"enable.idempotence\" = false }}\nsend = [{send}]\n"
+         topic = \"orders\"\nconfig = {{ \"linger.ms\" = 50, \"enable.idempotence\" = false }}\n\
+         send = [{send}]\n"
     );
     let is_stored = |fact: &Fact| matches!(fact, Fact::Client(ClientFact::SendAcknowledged { .. }));
     assert_eq!(occurs_in_releases("4.1", "4.2", &body, is_stored), (false, true));

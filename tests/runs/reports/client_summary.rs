@@ -33,7 +33,8 @@ fn orders(brokers: u16, replicas: u16, extra_toml: &str) -> Scenario {
     parse_valid(&format!(
         "name = \"orders\"\nduration = \"20s\"\nprofile = \"kafka\"\n[cluster]\n\
          brokers = {brokers}\n[[topics]]\nname = \"orders\"\nreplication-factor = {replicas}\n\
-         [[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = {{ acks = \"all\", \"enable.idempotence\" = false }}\n\
+         [[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
+         config = {{ acks = \"all\", \"enable.idempotence\" = false }}\n\
          load = {{ from = \"3s\", until = \"5s\", rate = 50 }}\n{extra_toml}"
     ))
 }
@@ -239,8 +240,9 @@ fn reports_transaction_timeout_and_rejected_commit() {
 #[test]
 fn reports_hung_call_and_unsent_load() {
     let text = summary_text(&format!(
-        "name = \"one\"\nduration = \"5.5s\"\nprofile = \"fast\"\nexpect = {{ allow = [\"idle\"] }}\n\
-         {}config = {{ \"transactional.id\" = \"shop\" }}\nload = {{ rate = 100 }}\n",
+        "name = \"one\"\nduration = \"5.5s\"\nprofile = \"fast\"\n\
+         expect = {{ allow = [\"idle\"] }}\n{}config = {{ \"transactional.id\" = \"shop\" }}\n\
+         load = {{ rate = 100 }}\n",
         SHOP.replace("brokers = 3", "brokers = 1")
     ));
     assert!(

@@ -19,10 +19,11 @@ const K2: ProcessId = ProcessId::Controller(2);
 /// Runs a three-broker scenario that is extended with the TOML in `head` and `body`.
 fn run(head: &str, body: &str) -> Outcome {
     let text = format!(
-        "name = \"ability\"\nduration = \"8s\"\nprofile = \"fast\"\nrandomness = \"none\"\n[cluster]\nbrokers = 3\n{head}\n\
-         [[topics]]\nname = \"orders\"\nassignment = [[1, 2, 3]]\n\
-         config = {{ \"min.insync.replicas\" = 2 }}\n[[producers]]\nid = \"p1\"\n\
-         topic = \"orders\"\nload = {{ from = \"1s\", until = \"4s\", rate = 50 }}\n{body}"
+        "name = \"ability\"\nduration = \"8s\"\nprofile = \"fast\"\nrandomness = \"none\"\n\
+         [cluster]\nbrokers = 3\n{head}\n[[topics]]\nname = \"orders\"\n\
+         assignment = [[1, 2, 3]]\nconfig = {{ \"min.insync.replicas\" = 2 }}\n[[producers]]\n\
+         id = \"p1\"\ntopic = \"orders\"\nload = {{ from = \"1s\", until = \"4s\", rate = 50 }}\n\
+         {body}"
     );
     run_text(&text, 1)
 }
@@ -257,10 +258,10 @@ fn admin_commands_return_kafka_error_codes() {
 
 #[test]
 fn scenario_overrides_release_defaults() {
-    let text = "name = \"old\"\nduration = \"1s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\nkafka = \"3.2\"\n\
-                [variants]\nprevote = \"on\"\n[[topics]]\nname = \"orders\"\n[[producers]]\n\
-                id = \"p1\"\ntopic = \"orders\"\n[[producers]]\nid = \"p2\"\ntopic = \"orders\"\n\
-                config = { \"linger.ms\" = 3 }\n";
+    let text = "name = \"old\"\nduration = \"1s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n\
+                kafka = \"3.2\"\n[variants]\nprevote = \"on\"\n[[topics]]\nname = \"orders\"\n\
+                [[producers]]\nid = \"p1\"\ntopic = \"orders\"\n[[producers]]\nid = \"p2\"\n\
+                topic = \"orders\"\nconfig = { \"linger.ms\" = 3 }\n";
     let scenario = Scenario::read(text, "old.toml").expect("the scenario is valid");
     let variants = scenario.variants;
     assert_eq!(

@@ -17,9 +17,10 @@ use tribunal::trial::{Outcome, Trial};
 use tribunal_tests::parse_valid;
 
 /// The common prefix of every test scenario.
-const HEAD: &str = "name = \"group\"\nduration = \"8s\"\nprofile = \"fast\"\nrandomness = \"none\"\n[cluster]\nbrokers = 3\n\
-                    [[topics]]\nname = \"orders\"\npartitions = 2\nreplication-factor = 3\n\
-                    [[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
+const HEAD: &str = "name = \"group\"\nduration = \"8s\"\nprofile = \"fast\"\n\
+                    randomness = \"none\"\n[cluster]\nbrokers = 3\n[[topics]]\n\
+                    name = \"orders\"\npartitions = 2\nreplication-factor = 3\n[[producers]]\n\
+                    id = \"p1\"\ntopic = \"orders\"\n\
                     load = { from = \"1s\", until = \"4s\", rate = 50 }\n";
 
 fn read(body: &str) -> Scenario {

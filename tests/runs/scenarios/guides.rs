@@ -83,9 +83,10 @@ fn every_quiz_answer_is_computable_and_not_constant() {
 #[test]
 #[ignore = "slow"]
 fn detects_unreachable_quiz_questions_and_constant_answers() {
-    let head = "name = \"calm\"\nduration = \"3s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 3\n[[topics]]\n\
-                name = \"orders\"\nreplication-factor = 3\n[[producers]]\nid = \"p1\"\n\
-                topic = \"orders\"\nconfig = { \"enable.idempotence\" = false }\nsend = [{ at = \"1s\", value = \"1\" }]\n";
+    let head = "name = \"calm\"\nduration = \"3s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 3\n\
+                [[topics]]\nname = \"orders\"\nreplication-factor = 3\n[[producers]]\n\
+                id = \"p1\"\ntopic = \"orders\"\nconfig = { \"enable.idempotence\" = false }\n\
+                send = [{ at = \"1s\", value = \"1\" }]\n";
     let with_guide = |guide: &str| {
         let scenario =
             Scenario::read(&format!("{head}[[guide]]\ntext = \"A record.\"\n{guide}"), "calm.toml");

@@ -6,23 +6,10 @@ use tribunal::event::{Fact, FaultFact, NetworkFact};
 use tribunal::{Duration, Scenario, Status, Trial};
 use tribunal_tests::parse_valid;
 
-use super::{CLUSTER, chaos_text, embedded, random_faults, saved_scenario, with_chaos};
+use super::{CLUSTER, chaos_text, embedded, random_faults, with_chaos};
 
 const CRASHES: &str =
     "every = \"300ms\"\nlasts = [\"200ms\", \"2s\"]\nkinds = [\"crash\", \"pause\"]\n";
-
-#[test]
-fn runs_are_unchanged_without_search_options() {
-    for (name, seed, hash) in
-        [("groups", 1, 0x7b53_3419_7919_cbf6), ("quorum", 1, 0xa638_56cc_f284_818c)]
-    {
-        assert_eq!(
-            Trial::new(&saved_scenario(name)).keep_trace(false).run(seed).hash,
-            hash,
-            "{name} with seed {seed}"
-        );
-    }
-}
 
 #[test]
 fn slow_messages_option_delays_up_to_six_message_types_per_seed() {

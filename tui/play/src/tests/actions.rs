@@ -319,7 +319,8 @@ fn every_lesson_runs_and_accepts_actions() {
 fn rejects_scenario_over_limits() {
     let start = |more: &str| {
         let text = format!(
-            "name = \"big\"\nduration = \"10s\"\nprofile = \"fast\"\ncluster = {{ brokers = 3 }}\n{more}"
+            "name = \"big\"\nduration = \"10s\"\nprofile = \"fast\"\n\
+             cluster = {{ brokers = 3 }}\n{more}"
         );
         Playground::from_scenario(
             &Scenario::read(&text, "big.toml").expect("the scenario is valid"),

@@ -97,8 +97,8 @@ mod tests {
             .collect()
     }
 
-    const CLUSTER: &str = "name = \"trouble\"\nprofile = \"fast\"\nduration = \"8s\"\n[cluster]\nbrokers = 3\n[[topics]]\n\
-                           name = \"orders\"\nreplication-factor = 3\n";
+    const CLUSTER: &str = "name = \"trouble\"\nprofile = \"fast\"\nduration = \"8s\"\n[cluster]\n\
+                           brokers = 3\n[[topics]]\nname = \"orders\"\nreplication-factor = 3\n";
 
     #[test]
     fn each_data_loss_is_listed_as_separate_problem() {

@@ -546,7 +546,10 @@ fn with_two_clusters_each_request_names_its_cluster() {
     for name in ["west", "east"] {
         directory.write(
             &format!("{name}.toml"),
-            format!("name = \"{name}\"\nduration = \"1h\"\nprofile = \"fast\"\ncluster = {{ brokers = 1 }}"),
+            format!(
+                "name = \"{name}\"\nduration = \"1h\"\nprofile = \"fast\"\n\
+                     cluster = {{ brokers = 1 }}"
+            ),
         );
     }
     let mut process = PipedProcess::start(

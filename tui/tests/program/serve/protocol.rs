@@ -556,11 +556,11 @@ fn rust_test_starts_dedicated_cluster() {
 /// not run.
 #[test]
 fn warns_about_ignored_scenario_keys() {
-    let scenario = "name = \"keys\"\nduration = \"10s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n\
-                    config = { \"num.io.threads\" = 3, \"max.connections.per.ip\" = 9, \
-                    \"log.retention.ms\" = 60000 }\n[[topics]]\nname = \"orders\"\n\
-                    [[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
-                    config = { \"compression.type\" = \"gzip\" }\n";
+    let scenario = "name = \"keys\"\nduration = \"10s\"\nprofile = \"fast\"\n[cluster]\n\
+                    brokers = 1\n\
+                    config = { \"num.io.threads\" = 3, \"max.connections.per.ip\" = 9, \"log.retention.ms\" = 60000 }\n\
+                    [[topics]]\nname = \"orders\"\n[[producers]]\nid = \"p1\"\n\
+                    topic = \"orders\"\nconfig = { \"compression.type\" = \"gzip\" }\n";
     let directory = Directory::empty();
     directory.write("keys.toml", scenario);
     let mut command = program(["serve", "keys.toml", "--port", "0"]);

@@ -51,7 +51,8 @@ fn cluster_with_broker_0_is_served_saved_and_replayed() {
     let directory = Directory::empty();
     let [scenario, session, trace] = ["zero.toml", "a.session", "a.trace"]
         .map(|name| directory.path(name).display().to_string());
-    let text = "name = \"zero\"\nduration = \"1min\"\nprofile = \"fast\"\ncluster = { brokers = 3, first-broker-id = 0 }";
+    let text = "name = \"zero\"\nduration = \"1min\"\nprofile = \"fast\"\n\
+                cluster = { brokers = 3, first-broker-id = 0 }";
     std::fs::write(&scenario, text).expect("the directory is writable");
     let (mut served, control) = ServeProcess::with_control(&[&scenario, "--session", &session]);
     let mut client = served.connect(0);

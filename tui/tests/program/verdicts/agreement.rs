@@ -157,7 +157,8 @@ fn search_that_runs_out_of_time_has_no_verdict() {
 
 #[test]
 fn long_work_reports_progress_in_a_log() {
-    let load = "name = 'long'\nduration = '5h'\nprofile = 'fast'\ncluster = { brokers = 1 }\ntopics = [{ name = 't' }]\n\
+    let load = "name = 'long'\nduration = '5h'\nprofile = 'fast'\ncluster = { brokers = 1 }\n\
+                topics = [{ name = 't' }]\n\
                 producers = [{ id = 'p', topic = 't', load = { rate = 10 } }]";
     let directory = directory_with(load);
     for (command, unit) in [("run", "simulated seconds"), ("explore", "seeds")] {

@@ -204,9 +204,9 @@ fn reports_invalid_links() {
 #[test]
 #[ignore = "slow"]
 fn aborts_oversized_run() {
-    let text = "name = \"flood\"\nduration = \"10000s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n[[topics]]\n\
-                name = \"orders\"\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
-                load = { rate = 900, from = \"1s\", until = \"9000s\" }\n";
+    let text = "name = \"flood\"\nduration = \"10000s\"\nprofile = \"fast\"\n[cluster]\n\
+                brokers = 1\n[[topics]]\nname = \"orders\"\n[[producers]]\nid = \"p1\"\n\
+                topic = \"orders\"\nload = { rate = 900, from = \"1s\", until = \"9000s\" }\n";
     let problem = expect_error(&mut Page::default(), PageRequest::Run { text: text.to_owned() });
     assert!(problem.message.contains("more than 500000 events"), "{}", problem.message);
 }

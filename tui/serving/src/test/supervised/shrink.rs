@@ -93,9 +93,9 @@ mod tests {
 
     #[test]
     fn keeps_only_the_outages_and_faults_that_the_failure_needs() {
-        let text = "name = \"a\"\nduration = \"1min\"\nprofile = \"fast\"\ncluster = { brokers = 3 }\n\
-                    faults = [{ at = \"1s\", crash = \"b1\" }, { at = \"2s\", crash = \"b2\" }, \
-                    { at = \"3s\", crash = \"b3\" }]";
+        let text = "name = \"a\"\nduration = \"1min\"\nprofile = \"fast\"\n\
+                    cluster = { brokers = 3 }\n\
+                    faults = [{ at = \"1s\", crash = \"b1\" }, { at = \"2s\", crash = \"b2\" }, { at = \"3s\", crash = \"b3\" }]";
         let outages = ["leader-crash,from=1s", "lost-response,from=2s"]
             .map(|text| text.parse().expect("the outage is valid"));
         let case = Case { scenario: Scenario::read(text, "a").ok(), outages: outages.into() };
