@@ -154,9 +154,9 @@ fn only_uncommitted_metadata_may_be_truncated() {
 /// The leader of epoch 2 lacks a record of epoch 1, which k1 commits when it leads again.
 #[test]
 fn observer_may_truncate_for_a_superseded_leader() {
-    for (node, superseded, is_allowed) in
-        [(b(1), Some(3), true), (b(1), None, false), (k(2), Some(3), false)]
-    {
+    let cases = [(b(1), Some(3), true), (b(1), None, false), (k(2), Some(3), false)];
+    let cases = cases.into_iter().flat_map(|case| [(case, false), (case, true)]);
+    for ((node, superseded, is_allowed), has_caught_up) in cases {
         let mut cluster = Cluster::new();
         cluster.append_metadata(&[1, 2], 3);
         let copies = cluster.events.iter().filter(|event| event.process == k(1));
@@ -168,6 +168,10 @@ fn observer_may_truncate_for_a_superseded_leader() {
         cluster.lead_quorum(1, LeaderEpoch(3));
         cluster.push(k(1), RaftFact::MetadataCommitted { end: Offset(4), epoch: LeaderEpoch(3) });
         let (from, to, why) = (Offset(4), Offset(3), TruncationReason::DivergingEpoch);
+        if has_caught_up {
+            cluster.push(k(3), LogFact::LogTruncated { partition: METADATA, from: to, to, why });
+            cluster.append_metadata(&[3], 3);
+        }
         cluster.push(node, LogFact::LogTruncated { partition: METADATA, from, to, why });
         assert_eq!(cluster.violated().contains(&"committed-kept"), !is_allowed);
     }

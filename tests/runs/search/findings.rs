@@ -67,6 +67,14 @@ fn restart_after_data_loss_is_delayed_until_pending_heartbeat_is_processed() {
     assert_eq!(bounded.lost_records, 0);
 }
 
+/// With this seed, the controller unfences brokers across many elections, and an observer follows
+/// the delayed response of a superseded leader.
+#[test]
+fn restart_after_data_loss_is_delayed_until_unfence_record_is_committed() {
+    let bugs = known_bugs(&saved_scenario("operators"), 0x6a_d168);
+    assert!(!bugs.contains(&KnownKafkaBug::NoEligibleLeader), "{bugs:?}");
+}
+
 #[test]
 fn short_tail_reports_only_the_loss_that_its_recovery_confirms() {
     let outcome = Trial::new(&saved_scenario("quorum-short-tail"))

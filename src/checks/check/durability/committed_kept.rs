@@ -15,7 +15,7 @@
 //! * A `HighWatermarkAdvanced` or `MetadataCommitted` event commits a different record at an offset
 //!   that is already committed.
 //! * A node with an intact disk truncates committed metadata (`LogTruncated`), unless it is an
-//!   observer that follows a superseded leader which lacks the record.
+//!   observer that follows a superseded leader which lacked the record.
 //!
 //! `strong-isr` and `leader-completeness` often fail together with this check. Only `strong-isr`
 //! reports a high watermark that is ahead of the ISR.
@@ -30,10 +30,14 @@ use crate::check::shared::replica_log::ReplicaLog;
 use crate::check::violation::Detection;
 use crate::check::{CheckInfo, ViolationKind};
 use tribunal_model::event::{PartitionFacts, TruncationReason};
-use tribunal_model::ids::{BrokerSet, Offset, ProcessId, TopicPartition};
+use tribunal_model::ids::{BrokerSet, LeaderEpoch, Offset, ProcessId, TopicPartition};
+use tribunal_model::sorted::SortedSet;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct CommittedKept {
+    /// The offsets to which former quorum leaders have truncated their metadata logs, each with the
+    /// epoch of that leader.
+    diverged_leaders: SortedSet<(Offset, LeaderEpoch)>,
     finding: Finding,
 }
 
@@ -70,7 +74,7 @@ impl CommittedKept {
         // A node may truncate uncommitted records and records that diverge from the committed log.
         let required_end = replica.matched_end().min(ledger.committed_end());
         let is_voter = shared.liveness.voters().any(|voter| voter == ctx.event.process);
-        if to < required_end && (is_voter || !superseded_leader_diverges(ledger, to)) {
+        if to < required_end && (is_voter || !self.superseded_leader_diverged(ledger, to)) {
             let name = ctx.names.process(ctx.event.process);
             let location = ctx.names.location(ledger.partition, to);
             let detail = format!(
@@ -85,6 +89,20 @@ impl CommittedKept {
                 detail,
             );
         }
+        self.diverged_leaders.extend(replica.last_leadership.map(|(epoch, _)| (to, epoch)));
+    }
+
+    /// Returns whether the log of a quorum leader diverged at `offset`, which only a later epoch has
+    /// committed. An observer casts no vote, so it can follow such a leader. The leader's response
+    /// can arrive after that leader has resigned and truncated its own log.
+    fn superseded_leader_diverged(&self, ledger: &PartitionLedger, offset: Offset) -> bool {
+        let current = ledger
+            .replicas()
+            .iter()
+            .filter_map(|replica| Some((replica.matched_end(), replica.last_leadership?.0)));
+        current
+            .chain(self.diverged_leaders.iter().copied())
+            .any(|(end, epoch)| end == offset && ledger.committed_before(epoch.next()) <= offset)
     }
 
     /// Checks a `PartitionChanged` event. `before` holds the previous partition state.
@@ -190,17 +208,6 @@ impl CommittedKept {
         self.finding
             .report(ctx, detection.for_process(process).written_in(ledger.committed_epoch(offset)));
     }
-}
-
-/// Returns whether the log of a quorum leader diverges at `offset`, which only a later epoch has
-/// committed. An observer casts no vote, so it can follow such a leader until that leader resigns.
-fn superseded_leader_diverges(ledger: &PartitionLedger, offset: Offset) -> bool {
-    ledger.replicas().iter().any(|replica| {
-        replica.matched_end() == offset
-            && replica
-                .last_leadership
-                .is_some_and(|(epoch, _)| ledger.committed_before(epoch.next()) <= offset)
-    })
 }
 
 impl Check for CommittedKept {
