@@ -127,39 +127,38 @@ impl KnownKafkaBug {
         Self::SkippedMarker,
     ];
 
-    /// Returns the current name of the scenario that demonstrates the bug.
-    #[doc(hidden)]
+    /// Returns the bug that a results file names. Earlier releases stored the
+    /// former names of six scenarios.
     #[must_use]
-    pub fn example(self) -> &'static str {
+    pub fn from_stored_name(name: &str) -> Option<Self> {
+        match name {
+            "found/static-half-way" => Some(Self::HalfAssigned),
+            "found/made-again-two-owners" => Some(Self::TwoOwners),
+            "found/made-again-skipped" => Some(Self::SkippedAtFirst),
+            "found/sixth-first" => Some(Self::AnyFirstSequence),
+            "found/stored-twice" => Some(Self::StoredTwice),
+            "found/downgrade-loses-one" => Some(Self::LostDowngradeRebalance),
+            _ => Self::ALL.iter().copied().find(|bug| bug.scenario_name() == name),
+        }
+    }
+
+    /// Returns the name of the scenario that demonstrates the bug, in the form that `tribunal run`
+    /// accepts. The name also identifies the bug in JSON and in results files.
+    #[must_use]
+    pub fn scenario_name(self) -> &'static str {
         match self {
             Self::HalfAssigned => "found/static-member-crash",
             Self::TwoOwners => "found/recreated-topic-two-owners",
             Self::SkippedAtFirst => "found/recreated-topic-skipped",
             Self::AnyFirstSequence => "found/sixth-batch-first",
             Self::StoredTwice => "found/idempotent-duplicates",
-            Self::LostDowngradeRebalance => "found/group-downgrade",
-            _ => self.scenario_name(),
-        }
-    }
-
-    /// Returns the name of the scenario that demonstrates the bug, in the form that `tribunal run`
-    /// accepts. The name identifies the bug in JSON and in results files, so it does not change if
-    /// the scenario is renamed.
-    #[must_use]
-    pub fn scenario_name(self) -> &'static str {
-        match self {
-            Self::HalfAssigned => "found/static-half-way",
-            Self::TwoOwners => "found/made-again-two-owners",
-            Self::SkippedAtFirst => "found/made-again-skipped",
-            Self::AnyFirstSequence => "found/sixth-first",
-            Self::StoredTwice => "found/stored-twice",
             Self::UnansweredMarkers => "found/unanswered-markers",
             Self::NoEligibleLeader => "found/min-isr-lowered",
             Self::ReusedSequence => "found/reused-sequence",
             Self::LateJoin => "found/late-join",
             Self::CommitAfterHandover => "found/commit-after-handover",
             Self::FormerCoordinator => "found/former-coordinator",
-            Self::LostDowngradeRebalance => "found/downgrade-loses-one",
+            Self::LostDowngradeRebalance => "found/group-downgrade",
             Self::RemovedLeader => "found/removed-leader",
             Self::StaleShareWrite => "found/stale-share-write",
             Self::LateShareInitialization => "found/late-share-initialization",
@@ -287,7 +286,7 @@ impl Display for KnownKafkaBug {
             f,
             "known {noun} in Apache Kafka: {} (tribunal run {})",
             self.description(),
-            self.example()
+            self.scenario_name()
         )
     }
 }

@@ -177,7 +177,7 @@ impl fmt::Display for TestFailure {
             incident = format!("{}\n\nMost severe incident: {worst}\n", incident.trim_end());
         }
         if let Some(bug) = known_bug {
-            let name = bug.example().trim_start_matches("found/");
+            let name = bug.scenario_name().trim_start_matches("found/");
             incident +=
                 &format!("\nTo accept this known Kafka bug, call `accept_known_bug({name:?})`.\n");
         }

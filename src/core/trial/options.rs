@@ -197,10 +197,9 @@ impl<'a> Trial<'a> {
     /// Panics if no known bug has this name.
     #[track_caller]
     pub fn accept_known_bug(mut self, name: &str) -> Self {
-        let short = |bug: &KnownKafkaBug| bug.example().trim_start_matches("found/");
+        let short = |bug: &KnownKafkaBug| bug.scenario_name().trim_start_matches("found/");
         let wanted = format!("found/{}", name.trim_start_matches("found/"));
-        let is_named =
-            |bug: &&KnownKafkaBug| [bug.example(), bug.scenario_name()].contains(&&*wanted);
+        let is_named = |bug: &&KnownKafkaBug| bug.scenario_name() == wanted;
         let Some(bug) = KnownKafkaBug::ALL.iter().find(is_named) else {
             let names = Vec::from_iter(KnownKafkaBug::ALL.iter().map(short)).join(", ");
             panic!("`{name}` is not a known Kafka bug: expected one of {names}");

@@ -26,11 +26,12 @@ impl Scenario {
     /// Parses the keys of one fault without adding the fault to the scenario.
     #[doc(hidden)]
     pub fn read_fault(&self, keys: &Document) -> ParseResult<Fault> {
-// A saved regression can have the keys of an earlier release.
-    let mut table = keys.root().clone();
-    rename_fault_keys(&mut table);
-    let mut keys = if table == *keys.root() { keys.clone() } else { Document::from_entries(table.iter()) };
-    keys.write();
+        // A saved regression can have the keys of an earlier release.
+        let mut table = keys.root().clone();
+        rename_fault_keys(&mut table);
+        let mut keys =
+            if table == *keys.root() { keys.clone() } else { Document::from_entries(table.iter()) };
+        keys.write();
         let source = SourceText::new("fault", keys.text());
         fault(
             &ValidatedTable::open(source, keys.root(), 0..keys.text().len(), &FAULT)?,

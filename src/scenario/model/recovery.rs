@@ -2,8 +2,8 @@
 
 use super::guarantees::prevents_convergence;
 use super::tolerances::{consumer_recovery, default_heal_time, election, server_recovery};
-use crate::migration::recorded::Behavior;
 use crate::fault::{Action, Effect, Selector};
+use crate::migration::recorded::Behavior;
 use crate::{ConsumerSpec, ProducerSpec, Scenario};
 use tribunal_checks::internal::{
     ConsumerPlan, HARMLESS_DELAY_DIVISOR, ProducerPlan, RecoveryPlan, deadline_length,

@@ -161,7 +161,8 @@ fn uncontrolled_shutdown_pauses_writes_until_session_expires() {
         .replace("brokers = 3", "brokers = 3, config = { 'controlled.shutdown.enable' = false }")
         + "faults = [{ at = '3s', shutdown = 'leader(t-0)', restart-after = '1s' }]";
     assert_eq!(
-        [text.replace("enable' = false", "enable' = true"), text].map(|text| longest_write_pause(&run(&text, 1)) > 6),
+        [text.replace("enable' = false", "enable' = true"), text]
+            .map(|text| longest_write_pause(&run(&text, 1)) > 6),
         [false, true]
     );
 }
@@ -219,7 +220,8 @@ fn controller_enforces_constraints_between_topic_keys() {
         + "admin = [{ at = '2s', do = 'set topic t min.compaction.lag.ms=6' }, { at = '3s', do = \
            'set topic t max.compaction.lag.ms=5' }]";
     assert_eq!(
-        [text.replace("lag.ms=5", "lag.ms=7"), text].map(|text| run_text(&text, 1).verdict.failures.len()),
+        [text.replace("lag.ms=5", "lag.ms=7"), text]
+            .map(|text| run_text(&text, 1).verdict.failures.len()),
         [0, 1]
     );
 }

@@ -70,7 +70,7 @@ fn known_bug_is_accepted_only_by_its_name_and_for_its_records() {
         result(trial())
             .is_err_and(|text| text.contains("accept_known_bug(\"idempotent-duplicates\")"))
     );
-    for name in ["idempotent-duplicates", "stored-twice"] {
+    for name in ["idempotent-duplicates", "found/idempotent-duplicates"] {
         assert_eq!(result(trial().accept_known_bug(name)), Ok(()));
     }
     assert!(result(trial().accept_known_bug("sixth-batch-first")).is_err());

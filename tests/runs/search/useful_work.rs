@@ -1,10 +1,9 @@
 //! Tests that a search reports runs in which the clients achieved little.
 
 use tribunal::trial::batch::run_seeds;
-use tribunal_scenario::internal::former_versions;
 use tribunal_tests::parse_valid;
 
-use super::{CLUSTER, embedded};
+use super::{CLUSTER, embedded, saved_scenario};
 
 #[test]
 fn reports_rejected_sends_and_stuck_consumers() {
@@ -22,7 +21,7 @@ fn reports_rejected_sends_and_stuck_consumers() {
 #[test]
 fn late_batches_commits_unlike_its_former_version() {
     let current = embedded("late-batches");
-    let former = former_versions(&current).pop().expect("the former text is kept");
+    let former = saved_scenario("late-batches");
     let seeds = 8_100_000..8_100_003;
     assert!(run_seeds(&former, seeds.clone()).run_counts().little_work.transactions >= 2);
     let batch = run_seeds(&current, seeds);

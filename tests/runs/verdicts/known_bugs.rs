@@ -20,9 +20,9 @@ fn harmful_bug_is_named_and_fails_strict_run() {
         KnownKafkaBug::HalfAssigned,
         KnownKafkaBug::ReusedSequence,
     ] {
-        let verdict = run(&unexpecting(bug.example())).verdict;
+        let verdict = run(&unexpecting(bug.scenario_name())).verdict;
         assert_eq!(verdict.harmful_bugs(), [bug], "{verdict}");
-        assert!(verdict.conclusion().contains(bug.example()), "{verdict}");
+        assert!(verdict.conclusion().contains(bug.scenario_name()), "{verdict}");
         assert_eq!(verdict.strict().status(), VerdictStatus::Failed, "{bug:?}");
     }
 }
@@ -31,7 +31,7 @@ fn harmful_bug_is_named_and_fails_strict_run() {
 fn harmless_bug_is_not_named_and_passes_strict_run() {
     // Without the crash, the follower receives the record that its leader did not wait for.
     let bug = KnownKafkaBug::DiscardedIsrProposal;
-    let text = text_of(bug.example()).replace("\"17s\"", "\"12.4s\"");
+    let text = text_of(bug.scenario_name()).replace("\"17s\"", "\"12.4s\"");
     let lines = Vec::from_iter(text.lines().filter(|line| !line.contains("crash =")));
     let verdict = run(&parse_valid(&without_expectations(&lines.join("\n")).to_string())).verdict;
     assert!(has_occurred(&verdict, bug), "{verdict}");

@@ -74,7 +74,7 @@ impl Suspicion {
 
     fn seen_among(&self, failures: &[KafkaFailure]) -> Vec<KafkaFailure> {
         let is_seen = |failure: &&KafkaFailure| {
-            let mut pages = self.seen.iter().map(|bug| bug.example().strip_prefix("found/"));
+            let mut pages = self.seen.iter().map(|bug| bug.scenario_name().strip_prefix("found/"));
             failure.page.is_some() && pages.any(|page| page == failure.page)
         };
         failures.iter().filter(is_seen).copied().collect()

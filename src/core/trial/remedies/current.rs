@@ -85,7 +85,9 @@ pub(super) fn profile_note(scenario: &Scenario, change: &Change) -> Option<Strin
         return None;
     }
     let key = change.entry.key;
-    Some(format!("The scenario's `fast` profile sets {key} to {simulated}. Kafka's default is {real}."))
+    Some(format!(
+        "The scenario's `fast` profile sets {key} to {simulated}. Kafka's default is {real}."
+    ))
 }
 
 impl Change {

@@ -218,7 +218,8 @@ impl Remedy {
             .then_some("without idempotence, the earlier retries can duplicate or reorder records");
         let trade_off =
             changes.iter().find_map(|it| it.entry.risk).or(outage).or(retries).map(str::to_owned);
-        let profile_note = changes.iter().find_map(|change| current::profile_note(scenario, change));
+        let profile_note =
+            changes.iter().find_map(|change| current::profile_note(scenario, change));
         let changes = bounds::complete(scenario, changes);
         let settings = changes.iter().map(Change::setting);
         Some(Self {

@@ -383,8 +383,7 @@ pub(super) fn read_line_with_digests(text: &str) -> Result<(Batch, Vec<StoredDig
         .chain(batch.waits.iter_mut().map(|wait| &mut wait.detail));
     details.for_each(|detail| *detail = escape_line(detail).into_owned());
     let bug = |name: &str| {
-        let found = KnownKafkaBug::ALL.iter().find(|bug| bug.scenario_name() == name);
-        found.copied().ok_or_else(|| format!("unknown Kafka bug `{name}`"))
+        KnownKafkaBug::from_stored_name(name).ok_or_else(|| format!("unknown Kafka bug `{name}`"))
     };
     for (name, first, runs) in line.known {
         batch.known.insert(bug(&name)?, (first, runs));

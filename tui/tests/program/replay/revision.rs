@@ -29,7 +29,8 @@ fn results_of_different_revisions_are_not_combined() {
     directory.rejects("explore tiny.toml --seeds 0..2 --results newer", "Upgrade Tribunal");
     directory.write("old", results.replace(&key, ""));
     for file in ["other", "old"] {
-        directory.rejects(&format!("explore tiny.toml --seeds 0..2 --results {file}"), "cannot resume");
+        directory
+            .rejects(&format!("explore tiny.toml --seeds 0..2 --results {file}"), "cannot resume");
     }
     directory.rejects("merge current other", "simulator revision 0");
     let (status, printed) = directory.run("merge current old");
