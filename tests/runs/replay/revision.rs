@@ -129,7 +129,7 @@ fn released_scenario_files_keep_their_hashes() {
 #[test]
 fn digest_in_saved_fingerprints_never_changes() {
     let trace =
-        Trace::read(Path::new("compatibility/lost-ack.trace.gz")).expect("an old trace opens");
+        Trace::read(Path::new("data/released/ce751cb2/lost-ack.trace.gz")).expect("an old trace opens");
     assert_eq!(format!("{:06x}", RunDigest::from_events(&trace.events).value()), "63b100");
 }
 
@@ -172,7 +172,7 @@ fn trace_file_keeps_its_revision() {
         .trace
         .expect("the trace is kept");
     let old =
-        Trace::read(Path::new("compatibility/lost-ack.trace.gz")).expect("an old trace opens");
+        Trace::read(Path::new("data/released/ce751cb2/lost-ack.trace.gz")).expect("an old trace opens");
     for (trace, expected) in [(new, (PROGRAM, Some(REVISION))), (old, ("0.1.0", None))] {
         trace.write(&file).expect("the directory is writable");
         let saved = Trace::read(&file).expect("the trace opens");
