@@ -9,6 +9,7 @@ mod book;
 mod commands;
 mod course;
 mod import;
+mod released;
 mod replay;
 mod search;
 mod serve;

@@ -1,0 +1,50 @@
+//! Tests that stored scenarios and saved examples still show their failures.
+
+use tribunal_tests::sample;
+
+use super::facts::{FAILURE, assert_none, differences, observe};
+use super::stored::{StoredFile, stored_files};
+
+/// Runs a stored scenario without the experiments of the diagnosis, which change no verdict.
+fn command(file: &StoredFile) -> String {
+    format!("run {} --json --budget 0", file.name)
+}
+
+fn is_edition_1(file: &StoredFile) -> bool {
+    file.name.ends_with("-edition-1.toml")
+}
+
+#[test]
+fn saved_examples_show_the_same_failure() {
+    let examples = stored_files("dc5075f9/examples");
+    assert_eq!(examples.len(), 100);
+    let mut changed = Vec::new();
+    for example in sample(examples, 7) {
+        let actual = observe(&example.copy(), &command(&example));
+        changed.extend(differences(&example, &actual, FAILURE));
+    }
+    assert_none(&changed);
+}
+
+#[test]
+fn scenarios_keep_their_verdicts() {
+    let mut changed = Vec::new();
+    for file in stored_files("dc5075f9/scenarios") {
+        let directory = file.copy();
+        // A file of edition 1 has no `edition`. The upgrade step adds the key.
+        if is_edition_1(&file) {
+            directory.write(&file.name, format!("edition = 1\n{}", file.text()));
+        }
+        let actual = observe(&directory, &command(&file));
+        changed.extend(differences(&file, &actual, FAILURE));
+    }
+    assert_none(&changed);
+}
+
+#[test]
+fn scenarios_of_edition_1_run_without_the_upgrade_step() {
+    for file in stored_files("dc5075f9/scenarios").into_iter().filter(is_edition_1) {
+        let actual = observe(&file.copy(), &command(&file));
+        assert!(actual["events"].as_u64().is_some_and(|events| events > 0), "{}", file.name);
+    }
+}
