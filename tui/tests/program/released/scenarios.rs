@@ -5,7 +5,7 @@ use tribunal_tests::sample;
 use super::facts::{FAILURE, assert_none, differences, observe};
 use super::stored::{StoredFile, stored_files};
 
-/// Runs a stored scenario without the experiments of the diagnosis, which change no verdict.
+/// Runs a stored scenario without the experiments of the diagnosis, as its release did.
 fn command(file: &StoredFile) -> String {
     format!("run {} --json --budget 0", file.name)
 }
