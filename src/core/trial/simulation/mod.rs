@@ -166,7 +166,7 @@ impl<'a> Simulation<'a> {
         assert!(
             has_target,
             "the fault `{}` matches no process now; advance the run until its target exists",
-            spec.notation
+            spec.text
         );
         let index = driver.add_fault(spec, Some(keys));
         self.advance(TICK);
