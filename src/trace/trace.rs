@@ -6,11 +6,10 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::attachments::{Attachment, read_notes};
+use crate::attachments::Attachment;
 pub use tribunal_model::event::event_at;
 use tribunal_model::event::{Event, Fact, Names, RunFacts, WorldFact};
 use tribunal_model::ids::Step;
-use tribunal_model::internal::NoteKind;
 use tribunal_model::time::Instant;
 
 /// A location in the source code.

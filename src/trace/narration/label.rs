@@ -181,7 +181,7 @@ pub fn event(event: &Event, ctx: LabelContext<'_>) -> Vec<String> {
     let labels = match &event.fact {
         Fact::Log(fact) => log(fact),
         Fact::Replica(fact) => replica(fact),
-        Fact::Client(fact) => client(event.process, fact, ctx),
+        Fact::Client(fact) => client(fact, ctx),
         Fact::Controller(fact) => controller(fact),
         Fact::Group(fact) => group(fact),
         Fact::World(fact) => world(fact),
@@ -258,7 +258,7 @@ fn replica(fact: &ReplicaFact) -> Option<Vec<String>> {
     })
 }
 
-fn client(process: ProcessId, fact: &ClientFact, ctx: LabelContext<'_>) -> Option<Vec<String>> {
+fn client(fact: &ClientFact, ctx: LabelContext<'_>) -> Option<Vec<String>> {
     Some(match fact {
         ClientFact::SendInvoked { partition, record, .. } => {
             let key = record.key.as_ref().map_or_else(

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use tribunal::ids::Step;
+use tribunal::error::ErrorCode;
+use tribunal::event::canonical::Field as _;
+use tribunal::event::{ClientFact, Fact};
+use tribunal::ids::{ProcessId, SendId, Step};
 use tribunal::time::Instant;
 use tribunal::trace::{Source, Trace, TraceError};
 use tribunal_core::internal::verify_attachments;
@@ -40,6 +43,25 @@ fn unknown_attachment_is_skipped_and_kept() {
     let trace = with_source(tagged_source(60_000, &[0xff, 0, 7]));
     assert_eq!(reopen(&trace).as_ref(), Ok(&trace));
     assert_eq!(verify_attachments(&trace), Ok(()));
+}
+
+#[test]
+fn list_of_errors_gives_a_failed_send_its_error() {
+    let refusal = |code| Fact::Client(ClientFact::SendRefused { send: SendId(0), code });
+    let producer = ProcessId::Client(0);
+    let mut list = Vec::new();
+    Step(0).put(&mut list);
+    Instant(5).put(&mut list);
+    producer.put(&mut list);
+    58_u16.put(&mut list);
+    let mut trace = with_source(tagged_source(103, &list));
+    let event = trace.events.get_mut(1).expect("the trace has events");
+    event.process = producer;
+    event.fact = refusal(ErrorCode::UnknownServerError);
+
+    let saved = reopen(&trace).expect("the trace opens");
+    let fact = saved.event(Step(1)).map(|event| &event.fact);
+    assert_eq!(fact, Some(&refusal(ErrorCode::SaslAuthenticationFailed)));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Describes the producers, the consumers and their groups.
 
+use tribunal_core::error::ErrorCode;
 use tribunal_core::event::{Acks, GroupKind, GroupState, counted};
 use tribunal_core::ids::{ProcessId, TopicPartition};
 use tribunal_core::scenario::FigureKind;
@@ -98,7 +99,7 @@ impl Builder<'_> {
             .map(|problem| bad(*problem));
         let error =
             history.activity.errors.get(&process).and_then(|errors| *errors.at(self.step)?);
-        let name = error.map(|code| code.name());
+        let name = error.map(ErrorCode::name);
         object.add(name.map(|name| bad(name).or(name.to_lowercase().replace('_', " "))));
     }
 
