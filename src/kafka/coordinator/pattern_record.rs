@@ -1,8 +1,5 @@
 //! The record of `__consumer_offsets` that stores the topics of a pattern subscription.
 //!
-//! The record is not a variant of [`GroupRecord`](super::records::GroupRecord), because programs
-//! match that enum exhaustively.
-//!
 //! Source: Kafka's `ConsumerGroupRegularExpressionValue`.
 
 use bytes::Bytes;

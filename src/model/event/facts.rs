@@ -55,6 +55,8 @@ macro_rules! facts {
         }
     ) => {
         $(#[doc = $subject_doc])+
+        ///
+        /// A later release may add events, so a `match` needs a wildcard arm.
         #[derive(Clone, Debug, PartialEq)]
         #[allow(missing_docs, reason = "the event's doc comment describes its fields")]
         pub enum $type { $($(#[doc = $doc])+ $name { $($field: $field_type),* }),* }

@@ -139,7 +139,6 @@ impl GroupKey {
 }
 
 /// The key of the record that stores the topics of a pattern (`ConsumerGroupRegularExpression`).
-/// [`GroupKey`] cannot have a variant for it, because programs match that enum exhaustively.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PatternKey {
     pub group: GroupId,

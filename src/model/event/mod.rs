@@ -5,6 +5,9 @@
 //! Checks, views, explanations, exports and the trace hash observe the state machines only through
 //! these events and through notes.
 //!
+//! Invariant: saved traces contain events, so an existing event keeps its tag and its encoding. A
+//! new event takes an unused tag.
+//!
 //! Invariant: an [`Event`] occupies at most 96 bytes. Larger fields are stored in an `Arc`.
 
 #[doc(hidden)]
@@ -174,7 +177,8 @@ pub struct GlossaryEntry {
 
 macro_rules! categories {
     ($($(#[doc = $doc:literal])+ $subject:ident($type:ident)),* $(,)?) => {
-        /// The payload of an event, grouped by category.
+        /// The payload of an event, grouped by category. A later release may add categories and
+        /// events, so a `match` needs a wildcard arm.
         #[derive(Clone, Debug, PartialEq)]
         pub enum Fact { $($(#[doc = $doc])+ $subject($type)),* }
 

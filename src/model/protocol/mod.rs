@@ -1,9 +1,8 @@
 //! The requests and responses that processes exchange. Each API family has its own file, and fields
 //! use Kafka's names.
 //!
-//! `ApiKey`, `Request` and `Response` are exhaustive and public, and every message between two
-//! processes holds one of them, so no row can be added to `apis!`. `CONTRIBUTING.md` describes how
-//! to support a new API without one.
+//! A row of `apis!` gives an API its variants of [`ApiKey`], [`Request`] and [`Response`].
+//! `CONTRIBUTING.md` lists the other steps that add an API.
 //!
 //! Kafka differs: messages are structs rather than bytes, and only record batches use Kafka's
 //! binary format. Each API has a single version that contains all modeled fields.
@@ -135,7 +134,7 @@ macro_rules! apis {
     ($dollar:tt $($responder:ident {
         $($(#[doc = $doc:literal])* $number:literal $api:ident $word:literal $text:literal: $request:ty => $response:ident),* $(,)?
     })*) => {
-        /// The modeled Kafka APIs, numbered by Kafka's API keys.
+        /// The modeled Kafka APIs, numbered by Kafka's API keys. A later release may add APIs.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[repr(u8)]
         pub enum ApiKey { $($($(#[doc = $doc])* $api = $number),*),* }
@@ -148,12 +147,12 @@ macro_rules! apis {
         /// Maps each API name used in scenario files to its API key.
         pub const APIS_BY_WORD: &[(&str, ApiKey)] = &[$($(($word, ApiKey::$api)),*),*];
 
-        /// A request for any API.
+        /// A request for any API. A later release may add variants.
         #[derive(Clone, Debug, PartialEq)]
         #[allow(missing_docs, reason = "each variant is documented by its payload type")]
         pub enum Request { $($($api($request)),*),* }
 
-        /// A response for any API.
+        /// A response for any API. A later release may add variants.
         #[derive(Clone, Debug, PartialEq)]
         #[allow(missing_docs, reason = "each variant is documented by its payload type")]
         pub enum Response { $($($api($response)),*),* }
