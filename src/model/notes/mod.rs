@@ -1,7 +1,7 @@
 //! Notes, which are typed values that a process attaches to a step of the run.
 //!
-//! Unlike an [`Event`](crate::event::Event), a note takes no step, draws no randomness and enters no
-//! hash, so a run is the same with and without it.
+//! Unlike an [`Event`](crate::event::Event), a note takes no step, draws no randomness and enters
+//! no hash, so a run is the same with and without it.
 //!
 //! Invariant: saved traces contain notes, so a tag never changes its meaning or its encoding.
 

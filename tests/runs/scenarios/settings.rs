@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use proptest::prelude::*;
 use tribunal::choice::{ChoiceKind, Pin, Subject};
 use tribunal::config::Truncation;
-use tribunal::event::{Acks, CrashKind};
+use tribunal::event::Acks;
 use tribunal::ids::{BrokerId, PartitionIndex, ProcessId};
 use tribunal::scenario::{Role, Scenario, ScenarioError, When, builtin_scenarios};
 use tribunal::time::{Duration, Instant};
