@@ -1,10 +1,9 @@
 //! The items that this crate shares with Tribunal's other crates. They are not part of any API, and
 //! can change in any release.
 
-pub use crate::config::server::{AddedBrokerConfig, ServerConfig};
 pub use crate::config::validation::{ConfigLevel, ConfigLimits, ConfigProposal, ConfigRejection};
 pub use crate::context::recording::Recording;
-pub use crate::context::rules::RuleSetup;
+pub use crate::context::run_settings::RunSettings;
 pub use crate::error::table::KafkaError;
 pub use crate::event::fault_notation::{FaultNotation, mask_names};
 pub use crate::event::group_key::PatternKey;
@@ -19,7 +18,7 @@ pub use crate::notes::waits::{
     WaitReason, WaitSpan, Work,
 };
 pub use crate::notes::{Note, NoteContent, NoteKind};
-pub use crate::rules::{KafkaFailure, Rule, RuleInfo, Rules};
+pub use crate::repair::{KafkaFailure, Repair, Repairs};
 use crate::time::Duration;
 
 /// Returns the time between two of the controller's checks for expired broker sessions

@@ -18,7 +18,7 @@ mod notes;
 pub mod pattern;
 pub mod protocol;
 pub mod record;
-mod rules;
+mod repair;
 pub mod security;
 pub mod sorted;
 pub mod time;

@@ -253,9 +253,6 @@ fn settings_error(
     validate: impl FnOnce(&ConfigValidator<'_>) -> Result<(), ConfigRejection>,
 ) -> Option<ErrorCode> {
     let instance = ThreadContext::get()?.instance;
-    if !instance.shared.validates_settings {
-        return None;
-    }
     let result = instance.with_world(|world, _| validate_settings(world, validate));
     result.err().map(|rejection| rejection.code)
 }

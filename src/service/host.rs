@@ -30,7 +30,6 @@ use crate::sim::host::sender::EventSender;
 use crate::sim::host::{HostKind, Observer, RunOptions, RunSummary, summary};
 use crate::sim::world::{LocatedEvent, World};
 use crate::time::{Duration, Instant};
-use tribunal_core::internal::{Rule, revision};
 
 /// The time at which services start even if the scenario's topics do not exist yet. A fault can
 /// prevent topics from being created.
@@ -223,8 +222,6 @@ impl Host {
                 .iter()
                 .map(|slot| SharedService::new(&slot.service.name, slot.process))
                 .collect(),
-            validates_settings: revision(scenario)
-                .is_none_or(|saved| saved >= Rule::ValidateByDefinitions.info().revision),
             bootstrap_servers: scenario
                 .cluster
                 .initial_broker_ids()

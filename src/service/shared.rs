@@ -27,9 +27,6 @@ pub(super) struct Shared {
     pub(super) world: Mutex<World>,
     pub(super) services: Vec<SharedService>,
     pub(super) bootstrap_servers: String,
-    /// Whether Kafka's limits apply to the settings that a service sends. They apply in every
-    /// edition, except in a run that was saved before `Rule::ValidateByDefinitions`.
-    pub(super) validates_settings: bool,
     /// The distinct warnings for the verdict.
     pub(super) warnings: Mutex<Vec<String>>,
 }

@@ -46,7 +46,7 @@ pub enum WorldInput {
     LogIn { connection: ConnectionNumber, identity: Arc<Identity>, login: Option<Authentication> },
     /// A call to `set_client_id`.
     ClientId { connection: ConnectionNumber, id: String },
-    /// A call to `use_kafka_group_errors`.
+    /// An input without effect, which stored sessions can contain.
     KafkaGroupErrors,
     /// A call to `change_external`.
     External { client: ProcessId, change: ExternalChange },

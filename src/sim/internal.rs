@@ -10,7 +10,7 @@ pub use crate::world::waits::record_notes;
 use crate::world::{Turn, World};
 use tribunal_kafka::internal::ConfigValidator;
 use tribunal_model::ids::ProcessId;
-use tribunal_model::internal::{ConfigRejection, Note, NoteContent, Recording, Rule};
+use tribunal_model::internal::{ConfigRejection, Note, NoteContent, Recording};
 use tribunal_scenario::internal::{Action, Fault};
 
 /// Like [`World::inject`], but accepts every kind of fault.
@@ -48,11 +48,6 @@ pub fn end_now(session: &mut Session, observe: Observer<'_>) {
     world.drain(observe);
 }
 
-/// Turns off a rule of the servers from now on. A session does not record the call.
-pub fn omit_rule(world: &mut World, rule: Rule) {
-    world.omit_rule(rule);
-}
-
 /// Like [`World::step`], but returns what the state machine has recorded, followed by the responses
 /// that it has sent.
 pub fn step_recorded(world: &mut World, turn: &mut Turn) -> Recording {
@@ -67,6 +62,6 @@ pub fn validate_settings(
 ) -> Result<(), ConfigRejection> {
     let mut brokers = world.running_nodes().filter_map(|node| Some((node.setup(), node.broker()?)));
     let Some((setup, broker)) = brokers.next() else { return Ok(()) };
-    let server = world.extra_config(setup.process);
-    validate(&ConfigValidator::for_application(broker.image(), &setup.controller_setup(), server))
+    let setup = setup.controller_setup();
+    validate(&ConfigValidator::for_application(broker.image(), &setup, world.has_kafka_timing()))
 }

@@ -34,7 +34,6 @@ pub mod assertion;
 mod chaos;
 #[doc(hidden)]
 pub mod clock;
-mod corrections;
 #[doc(hidden)]
 pub mod disk;
 mod env;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use super::chaos::ChaosPlan;
 use super::clock::Clock;
-use super::corrections::CorrectionSetup;
 use super::latencies::Latencies;
 use super::process::{Process, ProcessIndex, ProcessSetup, Slot, Slots};
 use super::script::{Script, ScriptPlan};
@@ -13,18 +12,19 @@ use tribunal_kafka::controller::records::MetadataRecord;
 use tribunal_kafka::node::NodeSetup;
 use tribunal_model::choice::Pin;
 use tribunal_model::config::{
-    BrokerConfig, GroupProtocol, ProducerConfig, TopicConfig, TransactionRules,
+    BrokerConfig, GroupProtocol, ProducerConfig, Profile, Rack, Release, TopicConfig,
+    TransactionRules,
 };
 use tribunal_model::context::Command;
 use tribunal_model::event::{GroupId, Purpose, RunFacts, VoterSetFacts};
 use tribunal_model::ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::{Repairs, RunSettings};
 use tribunal_model::protocol::{
     ConfigChange, ConfigResource, CreateTopicsRequest, IncrementalAlterConfigsRequest,
 };
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::{Duration, Instant};
-use tribunal_scenario::internal::{OnFailure, Resolved, resolved};
+use tribunal_scenario::internal::{OnFailure, Resolved, repairs, resolved};
 use tribunal_scenario::{
     Chaos, ClockSpec, DiskSpec, Functions, ReleaseInstaller, Scenario, run_text,
 };
@@ -32,6 +32,9 @@ use tribunal_scenario::{
 /// The trace format version. The version changes whenever an older release would misread a new
 /// trace.
 pub const TRACE_FORMAT: u32 = 1;
+
+/// The first release whose assignors use racks (KIP-881).
+const RACK_AWARE_RELEASE: Release = Release { major: 3, minor: 5 };
 
 #[derive(Debug)]
 pub(super) struct Setup {
@@ -63,7 +66,13 @@ pub(super) struct Setup {
     functions: Functions,
     resolved: Arc<Resolved>,
     pub installer: ReleaseInstaller,
-    pub corrections: CorrectionSetup,
+    profile: Profile,
+    repairs: Repairs,
+    /// The racks that the assignors see.
+    broker_racks: Vec<(BrokerId, Rack)>,
+    /// Whether a server overrides `connections.max.idle.ms`.
+    pub has_server_idle_limits: bool,
+    default_server_idle_limit: Duration,
     /// Whether a client overrides `connections.max.idle.ms`.
     pub has_idle_limits: bool,
     default_idle_limit: Duration,
@@ -110,11 +119,17 @@ impl Setup {
         let limits = processes.iter().flat_map(|process| {
             [Purpose::Client, Purpose::Producer].map(|it| process.idle_limit(it))
         });
+        let default_server_idle_limit = BrokerConfig::of(scenario.profile).connection_idle_max;
+        let has_server_idle_limits = processes.iter().any(|process| matches!(&process.setup, ProcessSetup::Node(node) if node.config.connection_idle_max != default_server_idle_limit));
         Self {
             has_idle_limits: limits.flatten().any(|limit| limit != default_idle_limit),
             default_idle_limit,
             has_topics: !scenario.topics.is_empty(),
-            corrections: CorrectionSetup::new(scenario),
+            profile: scenario.profile,
+            repairs: repairs(scenario),
+            broker_racks: broker_racks(scenario),
+            has_server_idle_limits,
+            default_server_idle_limit,
             installer: ReleaseInstaller::new(scenario),
             latencies: Latencies::new(scenario, &racks),
             processes,
@@ -170,22 +185,19 @@ impl Setup {
     }
 
     /// Returns whether a jump of the wall clock moves a process's deadlines. Services use
-    /// librdkafka, whose timers are monotonic.
+    /// librdkafka, whose timers are monotonic. The Java clients and servers use `Timer.update`.
     pub(super) fn has_wall_clock_timers(&self, index: ProcessIndex) -> bool {
-        self.corrections.rules.follows(Rule::WallClockTimeouts)
-            && !matches!(self.process(index).setup, ProcessSetup::Service(_))
+        !matches!(self.process(index).setup, ProcessSetup::Service(_))
     }
 
     /// Returns whether a process reads its wall clock even if it has no deadline.
     pub(super) fn polls_its_clock(&self, index: ProcessIndex) -> bool {
-        self.corrections.rules.follows(Rule::PollNoticesClockJump)
-            && matches!(self.process(index).setup, ProcessSetup::Consumer(_))
+        matches!(self.process(index).setup, ProcessSetup::Consumer(_))
     }
 
     /// Returns whether a backward clock jump can stop a timer that a skip of idle time would move.
     pub(super) fn has_stoppable_timers(&self, index: ProcessIndex) -> bool {
-        !(self.corrections.rules.follows(Rule::SkipDespiteProducerClock)
-            && matches!(self.process(index).setup, ProcessSetup::Producer(_)))
+        !matches!(self.process(index).setup, ProcessSetup::Producer(_))
     }
 
     pub(super) fn ids(&self) -> Arc<[ProcessId]> {
@@ -353,6 +365,22 @@ impl Setup {
         }
     }
 
+    /// Returns the `connections.max.idle.ms` of a server (`Selector.maybeCloseOldestConnection`).
+    /// The default value is returned only with `or_default`.
+    pub(super) fn server_idle_limit(
+        &self,
+        server: ProcessIndex,
+        or_default: bool,
+    ) -> Option<Duration> {
+        Some(self.server_config(server)?.connection_idle_max)
+            .filter(|limit| or_default || *limit != self.default_server_idle_limit)
+    }
+
+    #[inline]
+    pub(super) fn run_settings(&self) -> RunSettings<'_> {
+        RunSettings { profile: self.profile, repairs: self.repairs, racks: &self.broker_racks }
+    }
+
     pub(super) fn slots(&self) -> Slots {
         let clock =
             |process: &ProcessSpec| Clock::new(process.clock.offset_us, process.clock.drift_ppm);
@@ -393,6 +421,20 @@ impl Setup {
     fn process(&self, index: ProcessIndex) -> &ProcessSpec {
         self.processes.get(index.as_usize()).expect("every process index is valid")
     }
+}
+
+fn broker_racks(scenario: &Scenario) -> Vec<(BrokerId, Rack)> {
+    if scenario.cluster_release() < RACK_AWARE_RELEASE {
+        return Vec::new();
+    }
+    let cluster = &scenario.cluster;
+    let with_rack = |broker| {
+        let process = ProcessId::Broker(broker);
+        let config = cluster.spec_of(process).map_or(&cluster.config, |spec| &spec.config);
+        let rack = cluster.rack_of(process).map(|rack| Arc::new(rack.to_owned()));
+        Some((broker, rack.or_else(|| config.broker_rack.clone())?))
+    };
+    cluster.broker_ids().filter_map(with_rack).collect()
 }
 
 fn broker_indexes(scenario: &Scenario) -> Vec<Option<usize>> {

@@ -53,7 +53,7 @@ use tribunal_model::context::{
 };
 use tribunal_model::event::{Event, FaultIndex, WorldFact};
 use tribunal_model::ids::{BrokerId, ProcessId};
-use tribunal_model::internal::{KafkaError, Note, Recording, Rules};
+use tribunal_model::internal::{KafkaError, Note, Recording};
 use tribunal_model::protocol::Response;
 use tribunal_model::time::{CausalContext, Duration, Instant};
 use tribunal_scenario::internal::{Fault, typed_faults};
@@ -81,8 +81,6 @@ pub struct World {
     startup: Startup,
     skip: Option<skipping::Skip>,
     owns_processes: bool,
-    /// The rules of the scenario, and the one that [`World::use_kafka_group_errors`] adds.
-    rules: Rules,
     process_changes: Vec<ProcessChange>,
     turns: u64,
     spare_turn: SpareTurn,
@@ -208,7 +206,6 @@ impl World {
             startup: Startup::new(scenario),
             skip: None,
             owns_processes,
-            rules: setup.corrections.rules,
             process_changes: Vec::new(),
             turns: 0,
             spare_turn: SpareTurn(None),
@@ -390,7 +387,7 @@ impl World {
             }
             _ => context.set_throttle_time(turn.throttle),
         }
-        context.set_rule_setup(self.env.setup.corrections.for_process(turn.index, self.rules));
+        context.set_run_settings(self.env.setup.run_settings());
         let outcome = catch_assertion(|| {
             let Some(input) = turn.input.take() else { return };
             process.step(input, &mut context);

@@ -24,7 +24,6 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC, offsets_partition};
 use tribunal_model::ids::{BrokerId, TopicId, TopicPartition};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{CoordinatorType, FindCoordinatorRequest, FindCoordinatorResponse};
 
 impl Handler<FindCoordinatorRequest> for Broker {
@@ -46,14 +45,14 @@ impl Broker {
         id: &str,
         cx: &mut Context<'_>,
     ) -> Result<BrokerId, ErrorCode> {
-        let (name, empty_id_error) = match key_type {
-            CoordinatorType::Group => (OFFSETS_TOPIC, ErrorCode::InvalidGroupId),
-            CoordinatorType::Transaction => (TRANSACTIONS_TOPIC, ErrorCode::InvalidRequest),
+        let name = match key_type {
+            CoordinatorType::Group => OFFSETS_TOPIC,
+            CoordinatorType::Transaction => TRANSACTIONS_TOPIC,
         };
         // Kafka differs: Kafka returns a coordinator even for an empty transactional ID, and that
         // coordinator rejects every request.
-        if id.is_empty() && !(key_type == CoordinatorType::Group && cx.follows(Rule::GroupErrors)) {
-            return Err(empty_id_error);
+        if id.is_empty() && key_type == CoordinatorType::Transaction {
+            return Err(ErrorCode::InvalidRequest);
         }
         if internal_topic(name, &self.core.image).is_none() {
             // The first FindCoordinator request triggers the creation of the internal topic. The

@@ -18,7 +18,6 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ApiKey, is_internal};
 use tribunal_model::ids::{Offset, TopicPartition};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{DeleteRecordsRequest, DeleteRecordsResponse, NamedPartition};
 
 impl Handler<DeleteRecordsRequest> for Broker {
@@ -90,9 +89,8 @@ pub(super) fn try_complete(
             .ok_or_else(|| missing_replica_error(image, item.partition));
         let outcome = replica.and_then(|replica| replica.low_watermark(members));
         // A follower deletes the records when it learns the leader's log start offset from its next
-        // fetch response (KIP-107).
-        let is_unknown = cx.follows(Rule::DeletionAwaitsFirstFetch)
-            && replica.is_ok_and(|replica| replica.has_unknown_log_start(members));
+        // fetch response (KIP-107; `Partition.lowWatermarkIfLeader`).
+        let is_unknown = replica.is_ok_and(|replica| replica.has_unknown_log_start(members));
         if is_unknown || outcome.is_ok_and(|low_watermark| low_watermark < item.until) {
             return true;
         }

@@ -27,7 +27,6 @@ use tribunal_model::context::{Context, IdleSkip};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerEpoch, CorrelationId, ProcessId};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest, Request, Response,
 };
@@ -187,11 +186,8 @@ impl Lifecycle {
             }
             LifecycleState::ShuttingDown => {}
             // The broker still closes its logs cleanly, but its partitions have no leader until its
-            // session expires.
-            LifecycleState::Running
-                if cx.follows(Rule::UncontrolledShutdown)
-                    && cx.rule_setup().server.is_some_and(|config| !config.controlled_shutdown) =>
-            {
+            // session expires (`BrokerServer.shutdown`).
+            LifecycleState::Running if !core.setup.config.controlled_shutdown => {
                 return LifecycleAction::ShutDown;
             }
             LifecycleState::Running => {

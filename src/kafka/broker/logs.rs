@@ -23,7 +23,7 @@
 //! list the offline replicas instead of directory IDs.
 
 use std::sync::Arc;
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::sorted::{SortedMap, StableSort};
 
 use bytes::Bytes;
@@ -249,7 +249,7 @@ impl BrokerCore {
             let why = Arc::new(reason.clone());
             cx.emit(LogFact::LogRefused { partition: location.partition, why });
             // Only an operator can decide which log is current (`LogManager.loadLog`).
-            if cx.follows(Rule::DuplicateLogIsFatal) {
+            if !cx.is_repaired(Repair::IgnoreSecondLog) {
                 cx.halt(reason);
             }
             return Ok(());
@@ -449,7 +449,7 @@ impl Broker {
         }
         // Remove a deleted log from the cleaner checkpoint (`LogManager.asyncDelete`).
         let is_deleted = |fact: &Fact| matches!(fact, Fact::Log(LogFact::LogDeleted { .. }));
-        if cx.follows(Rule::CheckpointDeletedLog) && cx.has_emitted(is_deleted) {
+        if cx.has_emitted(is_deleted) {
             self.core.write_checkpoint(CheckpointFile::Cleaner, cx);
         }
         if cx.has_disk_failures() {

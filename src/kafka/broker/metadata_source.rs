@@ -17,7 +17,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::StorageError;
 use tribunal_model::event::RaftFact;
 use tribunal_model::ids::{Offset, ProcessId};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::time::Instant;
 
 /// A source of committed metadata.
@@ -141,7 +141,7 @@ impl Broker {
         }
         self.reset_created_count();
         // An existing log learns its topic's new settings after the partition changes in the batch.
-        let defers_configs = cx.follows(Rule::ApplyPartitionsBeforeConfigs);
+        let defers_configs = !cx.is_repaired(Repair::ApplySettingsFirst);
         let is_late =
             |change: &&Change| defers_configs && matches!(change, Change::ConfigChanged(_));
         for change in changes.iter().filter(|it| !is_late(it)).chain(changes.iter().filter(is_late))

@@ -8,7 +8,7 @@
 //! `UnifiedLog.roll` (`flush-log`).
 
 use tribunal_model::config::BrokerConfig;
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::sorted::SortedSet;
 
 use super::Broker;
@@ -25,8 +25,6 @@ pub struct PeriodicTasks {
     timers: Timers<PeriodicTask>,
     /// The logs that have an unflushed closed segment.
     rolled: SortedSet<TopicPartition>,
-    /// The value of `producer.id.expiration.check.interval.ms`, if that check has its own timer.
-    producer_check_interval: Option<Duration>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,7 +51,7 @@ enum PeriodicTask {
 
 impl PeriodicTask {
     /// Returns the fixed interval between two runs, or `Duration::MAX` if the task has none.
-    fn period(self, config: &BrokerConfig, producer_check: Option<Duration>) -> Duration {
+    fn period(self, config: &BrokerConfig) -> Duration {
         match self {
             // Check twice per period, so that a lagging follower leaves the ISR within 1.5 times
             // `replica.lag.time.max.ms` (`ReplicaManager.startup`).
@@ -63,7 +61,7 @@ impl PeriodicTask {
             Self::LogStartCheckpoint => config.flush_start_offset_checkpoint_interval,
             Self::FlushOverdue => config.flush_scheduler_interval,
             Self::Retention => config.retention_check_interval,
-            Self::ProducerExpiry => producer_check.unwrap_or(Duration::MAX),
+            Self::ProducerExpiry => config.producer_expiration_check_interval,
             Self::FlushRolled | Self::Cleaner | Self::Removal => Duration::MAX,
         }
     }
@@ -77,9 +75,6 @@ impl PeriodicTasks {
     }
 
     pub(super) fn begin(&mut self, core: &BrokerCore, cx: &Context<'_>) {
-        let added = cx.rule_setup().added.filter(|_| cx.follows(Rule::ProducerExpiryTimer));
-        self.producer_check_interval =
-            added.map(|config| config.producer_expiration_check_interval);
         let tasks = [
             PeriodicTask::IsrCheck,
             PeriodicTask::HighWatermarkCheckpoint,
@@ -101,11 +96,12 @@ impl PeriodicTasks {
         // at the start.
         let BrokerConfig { initial_task_delay: delay, cleaner_backoff, .. } = core.setup.config;
         let flusher = PeriodicTask::FlushOverdue;
-        if cx.follows(Rule::FlushAfterInitialDelay) && self.timers.due(&flusher).is_some() {
+        if !cx.is_repaired(Repair::FlushFromStartup) && self.timers.due(&flusher).is_some() {
             self.timers.set(flusher, cx.mono().plus(delay), cx.causal_context());
         }
-        let is_early = cx.follows(Rule::CleanerIgnoresInitialDelay);
-        let cleaner_delay = if is_early { delay.min(cleaner_backoff) } else { delay };
+        // The cleaner does not wait for the initial delay
+        // (`LogManager.startupWithConfigOverrides`).
+        let cleaner_delay = delay.min(cleaner_backoff);
         for (task, delay) in
             [(PeriodicTask::Retention, delay), (PeriodicTask::Cleaner, cleaner_delay)]
         {
@@ -145,7 +141,7 @@ impl PeriodicTasks {
     }
 
     fn schedule(&mut self, task: PeriodicTask, core: &BrokerCore, cx: &Context<'_>) {
-        let period = task.period(&core.setup.config, self.producer_check_interval);
+        let period = task.period(&core.setup.config);
         if period == Duration::MAX {
             return;
         }
@@ -153,7 +149,7 @@ impl PeriodicTasks {
     }
 
     pub(crate) fn skip_idle(&mut self, config: &BrokerConfig, skip: &mut IdleSkip) {
-        let period = |task: &PeriodicTask| task.period(config, self.producer_check_interval);
+        let period = |task: &PeriodicTask| task.period(config);
         self.timers.update_all(|task, at, _| match task {
             PeriodicTask::FlushRolled | PeriodicTask::Removal => {}
             PeriodicTask::HighWatermarkCheckpoint => {
@@ -190,10 +186,8 @@ impl Broker {
                 PeriodicTask::Retention => {
                     core.delete_expired_segments(cx);
                     upkeep.schedule_removal(core, cx);
-                    if !cx.follows(Rule::ProducerExpiryTimer) {
-                        core.expire_producers(cx);
-                    }
                 }
+                // Source: `UnifiedLog.removeExpiredProducers`.
                 PeriodicTask::ProducerExpiry => core.expire_producers(cx),
                 PeriodicTask::Cleaner => {
                     let outcome = cleaner.clean(core, cx);

@@ -13,7 +13,6 @@ use crate::coordinator::producer_ids::ProducerIds;
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{CorrelationId, ProducerEpoch, ProducerIdentity};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, InitProducerIdResponse,
 };
@@ -85,11 +84,10 @@ impl Broker {
         if self.producer_ids.in_flight.take_if(|(sent, _)| *sent == correlation).is_none() {
             return;
         }
-        let validates = cx.follows(Rule::ValidateProducerIdBlocks);
         match response.result {
             // A block that overlaps an earlier block would give two producers the same ID
             // (`RPCProducerIdManager.sanityCheckResponse`).
-            Ok((first, count)) if !validates || first.0 >= self.producer_ids.block_end => {
+            Ok((first, count)) if first.0 >= self.producer_ids.block_end => {
                 assert!(
                     self.producer_ids.free.is_exhausted(),
                     "a broker must use up a block of producer IDs before the next one"
@@ -97,8 +95,7 @@ impl Broker {
                 self.producer_ids.free.refill(first, count);
                 self.producer_ids.block_end = first.0 + u64::from(count);
             }
-            _ if validates => self.producer_ids.retry_at = cx.mono().plus(RETRY_BACKOFF),
-            _ => {}
+            _ => self.producer_ids.retry_at = cx.mono().plus(RETRY_BACKOFF),
         }
     }
 

@@ -27,7 +27,6 @@ use crate::controller::image::MetadataImage;
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::event::{Acks, ApiKey, ConnectionNumber, NetworkFact};
 use tribunal_model::ids::ProcessId;
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{ConfigResource, QuotaEntity, QuotaName, Request, Response};
 use tribunal_model::security::ANONYMOUS;
 use tribunal_model::sorted::SortedMap;
@@ -114,7 +113,8 @@ impl Quotas {
         cx: &mut Context<'_>,
     ) {
         let api = match request.api() {
-            ApiKey::ShareFetch if cx.follows(Rule::ShareFetchQuota) => ApiKey::Fetch,
+            // Source: `KafkaApis.handleShareFetchRequest`.
+            ApiKey::ShareFetch => ApiKey::Fetch,
             api => api,
         };
         let is_metered = matches!(api, ApiKey::Produce | ApiKey::Fetch)

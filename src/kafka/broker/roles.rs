@@ -12,7 +12,6 @@
 
 use std::sync::Arc;
 use tribunal_model::config::IsrEligibility;
-use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedSet;
 
 use super::Broker;
@@ -232,10 +231,10 @@ impl Broker {
             change
         } else {
             let change = replica.become_follower(partition_state, cx);
+            // Source: `ReplicaManager.applyLocalFollowersDelta`.
             if self.lifecycle.is_shutting_down()
                 && !partition_state.isr.contains(broker_id)
                 && self.core.setup.variants.isr_eligibility != IsrEligibility::Any
-                && cx.follows(Rule::StopFetchingInShutdown)
             {
                 // Since KIP-841, this replica cannot rejoin the ISR, so it stops fetching.
                 self.replicator.remove_partition(partition, cx);
@@ -262,13 +261,9 @@ impl Broker {
         self.replicator.remove_partition(partition, cx);
         replica.resign(image.partition(partition).map(|partition_state| &**partition_state), cx);
         let waiting = std::mem::take(&mut replica.waiting);
-        // A failed operation takes its log directory offline at the end of the step.
-        if let Err(fault) = replica.delete_log(cx)
-            && !cx.follows(Rule::FailedDeletionIsNotFatal)
-        {
-            cx.halt(format!("a log could not be deleted: {fault}"));
-            return;
-        }
+        // A failed operation takes its log directory offline at the end of the step
+        // (`LogManager.asyncDelete`).
+        let _ = replica.delete_log(cx);
         self.complete_after_removal(partition, &waiting, cx.latest(), cx);
     }
 }

@@ -23,7 +23,7 @@
 //! `ReplicaManager.maybeSendPartitionsToTransactionCoordinator`, `VerificationStateEntry`.
 
 use std::collections::VecDeque;
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::sorted::SortedMap;
 
 use super::Broker;
@@ -134,10 +134,9 @@ impl Handler<TxnOffsetCommitRequest> for Broker {
             let NamedPartition { topic, partition } = &item.partition;
             self.groups.topics.topic(topic).is_none_or(|(_, count)| partition.0 >= count)
         };
-        // Such a request reaches neither coordinator, so it does not start a transaction.
-        if cx.follows(Rule::CheckTopicBeforeTransaction)
-            && request.partitions.iter().all(is_unknown)
-        {
+        // Such a request reaches neither coordinator, so it does not start a transaction
+        // (`KafkaApis.handleTxnOffsetCommitRequest`).
+        if request.partitions.iter().all(is_unknown) {
             let refusal = Request::from(request).refused(ErrorCode::UnknownTopicOrPartition);
             return cx.reply(reply_to, refusal);
         }
@@ -212,7 +211,8 @@ impl Broker {
             log.and_then(|log| log.epoch_of(transaction.producer.id))
                 > Some(transaction.producer.epoch)
         };
-        if cx.follows(Rule::FenceBeforeVerification) && partitions.iter().all(is_fenced) {
+        // Source: `UnifiedLog.maybeStartTransactionVerification`.
+        if partitions.iter().all(is_fenced) {
             let errors = partitions.iter().map(|it| (*it, ErrorCode::InvalidProducerEpoch));
             return Verification::Complete(errors.collect());
         }
@@ -252,9 +252,10 @@ impl Broker {
             if let Some(sequence) = first.first_sequence(partition) {
                 let new = LowestSequence { sequence, marker, created_at: cx.wall() };
                 let lowest = lowest_sequences.entry((partition, first.producer)).or_insert(new);
-                let has_ended = lowest.marker != marker
-                    && (marker.is_some() || !cx.follows(Rule::LowestSequenceOutlivesProducer));
-                if cx.follows(Rule::KeepLowestSequence)
+                // The lowest sequence number outlives the producer's state
+                // (`ProducerStateManager.removeExpiredProducers`).
+                let has_ended = lowest.marker != marker && marker.is_some();
+                if !cx.is_repaired(Repair::IgnoreLateDuplicate)
                     && (has_ended || lowest.created_at <= oldest)
                 {
                     *lowest = new;
@@ -335,11 +336,11 @@ impl Broker {
         let (producer, mut unverified) = (first.producer, Vec::new());
         let rules = transaction_rules(&first.request, self.core.setup.variants.transactions);
         let mut errors = results.unwrap_or_default().iter().filter_map(|(_, error)| *error);
+        // Source: `ReplicaManager.handleProduceAppend`.
         if errors.any(|code| code == ErrorCode::ConcurrentTransactions)
             && rules == TransactionRules::Version2
             && matches!(first.request, Request::Produce(_))
             && first.first_attempt.is_some_and(|at| cx.mono().since(at) < RETRY_TIMEOUT)
-            && cx.follows(Rule::RetryConcurrentTransactions)
         {
             let retry = (cx.mono().plus(RETRY_BACKOFF), waiting.connection);
             self.transactions.verifications.retries.push_back(retry);
@@ -426,7 +427,7 @@ impl Broker {
             self.transactions.verifications.lowest_sequences.get(&(partition, waiting.producer));
         let lowest = entry.map(|lowest| lowest.sequence);
         let log = self.core.partitions.get(partition).map(Partition::log);
-        if cx.follows(Rule::KeepLowestSequence)
+        if !cx.is_repaired(Repair::IgnoreLateDuplicate)
             && lowest.is_some_and(|lowest| sequence > lowest)
             && log.is_some_and(|log| {
                 log.open_transaction(waiting.producer).is_none()
@@ -465,7 +466,7 @@ impl Broker {
             let is_verified = unverified.iter().all(|(rejected, _)| *rejected != partition);
             let log = self.core.partitions.get(partition).map(Partition::log);
             let has_begun = log.is_some_and(|log| log.open_transaction(producer).is_some());
-            if is_verified && (has_begun || !cx.follows(Rule::KeepLowestSequence)) {
+            if is_verified && (has_begun || cx.is_repaired(Repair::IgnoreLateDuplicate)) {
                 self.transactions.verifications.lowest_sequences.remove(&(partition, producer));
             }
         }

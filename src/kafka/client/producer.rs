@@ -32,7 +32,6 @@ use tribunal_model::context::{
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, SentRecord};
 use tribunal_model::ids::{PartitionIndex, SendId, TopicPartition};
-use tribunal_model::internal::Rule;
 use tribunal_model::record::digest;
 use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
 
@@ -388,9 +387,7 @@ impl Producer {
             }
             Message::Unconnected { from, .. } => {
                 self.sender.handle_connect_failure(broker(from), cx);
-                if cx.follows(Rule::FailAuthentication) {
-                    self.fail_unauthenticated(cx);
-                }
+                self.fail_unauthenticated(cx);
             }
             Message::Request { from, .. } => unreachable!("{from} sent a request to a producer"),
         }
@@ -433,10 +430,8 @@ impl Producer {
 impl Machine for Producer {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
         let input = match input {
-            Input::Command(Command::Send(record))
-                if self.sender.is_call_awaited()
-                    && cx.follows(Rule::BlockedApplicationWakesNothing) =>
-            {
+            // Source: `KafkaProducer.commitTransaction`.
+            Input::Command(Command::Send(record)) if self.sender.is_call_awaited() => {
                 return self.queue_send(record, cx);
             }
             input => input,

@@ -26,7 +26,6 @@ mod waits;
 
 use super::timers;
 use std::sync::Arc;
-use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedSet;
 
 use super::accumulator::{Accumulator, BatchAppend, BufferExhausted, Readiness};
@@ -303,8 +302,8 @@ impl Sender {
                 self.update_readiness(queue, cx);
             }
         }
-        while let Some(broker) = self.next_broker(cx) {
-            if self.needs_handshake(broker, cx) {
+        while let Some(broker) = self.next_broker() {
+            if self.needs_handshake(broker) {
                 let request = MetadataRequest { topics: Vec::new(), all: false, may_create: false };
                 let tag = ProducerRequest::Handshake;
                 self.connections.send(broker, request.into(), tag, &mut self.timers, cx);
@@ -334,7 +333,7 @@ impl Sender {
     /// Kafka differs: a transactional producer, an application's output producer and every producer
     /// in the `fast` profile detect a timeout on time.
     fn sleeps_in_poll(&self, cx: &Context<'_>) -> bool {
-        cx.follows(Rule::SleepInPoll) && self.transactions.is_none() && !self.reports_completions()
+        cx.has_kafka_timing() && self.transactions.is_none() && !self.reports_completions()
     }
 
     /// Restores the request timers that `send_ready` postponed, so that overdue requests time out.
@@ -349,9 +348,9 @@ impl Sender {
         match timer {
             ClientTimer::Request(broker) => {
                 let (server, purpose) = (ProcessId::Broker(broker), self.connections.purpose());
-                // A request that is still waiting for its connection does not count as an attempt.
-                let is_unsent =
-                    cx.follows(Rule::ReleaseUnsentSequences) && cx.is_connecting(server, purpose);
+                // A request that is still waiting for its connection does not count as an attempt
+                // (`Sender.sendProducerData`).
+                let is_unsent = cx.is_connecting(server, purpose);
                 cx.close(server, purpose);
                 if is_unsent {
                     self.handle_connect_failure(broker, cx);
@@ -365,10 +364,7 @@ impl Sender {
             }
             ClientTimer::Delivery => {
                 // After a pause or a clock jump, a record can both time out and be stored.
-                if cx.follows(Rule::DrainBeforeExpiry)
-                    && !self.is_librdkafka
-                    && !self.ready.is_empty()
-                {
+                if !self.is_librdkafka && !self.ready.is_empty() {
                     self.send_ready(cx);
                 }
                 self.expire(cx);
@@ -444,9 +440,7 @@ impl Sender {
                     batch.attempts = batch.attempts.saturating_sub(1);
                     self.accumulator.reenqueue(key);
                 }
-                if let Some(sequences) =
-                    self.sequences.as_mut().filter(|_| cx.follows(Rule::ReleaseUnsentSequences))
-                {
+                if let Some(sequences) = &mut self.sequences {
                     sequences.release_unsent(queue, key, &mut self.accumulator);
                 }
                 self.update_readiness(queue, cx);
@@ -532,16 +526,16 @@ impl Sender {
 
     /// Returns whether a broker must respond before it receives a batch. Kafka's producer always
     /// waits for that response, but the wait matters only if a lost request can cost a record.
-    fn needs_handshake(&self, broker: BrokerId, cx: &Context<'_>) -> bool {
+    fn needs_handshake(&self, broker: BrokerId) -> bool {
         let config = &self.setup.config;
+        // Source: `NetworkClient.isReady`.
         (config.acks == Acks::None || config.retries < i32::MAX.cast_unsigned())
             && self.connections.has_failed(broker)
-            && cx.follows(Rule::HandshakeBeforeProduce)
     }
 
     /// Returns an available broker that leads a ready partition and is below its limit of in-flight
     /// requests.
-    fn next_broker(&mut self, cx: &Context<'_>) -> Option<BrokerId> {
+    fn next_broker(&mut self) -> Option<BrokerId> {
         let max_in_flight = usize::try_from(self.setup.config.max_in_flight).unwrap_or(usize::MAX);
         for queue in &self.ready {
             match self.metadata.leader(queue.topic(), queue.partition()) {
@@ -549,7 +543,7 @@ impl Sender {
                 None => self.metadata.request_update(),
                 Some(leader_and_epoch) => {
                     let broker = leader_and_epoch.leader;
-                    let limit = if self.needs_handshake(broker, cx) { 1 } else { max_in_flight };
+                    let limit = if self.needs_handshake(broker) { 1 } else { max_in_flight };
                     if self.connections.is_available(broker)
                         && self.connections.in_flight(broker) < limit
                     {

@@ -44,7 +44,6 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::ControllerFact;
 use tribunal_model::ids::{LeaderEpoch, Offset};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{Rejectable, Response};
 use tribunal_model::time::{CausalContext, Timers};
 
@@ -116,8 +115,8 @@ impl Controller {
         DecisionContext {
             image: &self.written,
             setup: &self.setup,
-            rules: self.rules,
-            server: None,
+            repairs: self.repairs,
+            has_kafka_timing: self.has_kafka_timing,
         }
     }
 
@@ -173,11 +172,14 @@ impl Controller {
             ControllerInput::Activation(Arc::clone(&self.setup), Arc::clone(&self.written))
         });
         for (broker, registration) in self.committed.brokers() {
-            if !(registration.fenced && cx.follows(Rule::SessionStartsWithHeartbeat)) {
+            // The session of a fenced broker starts with its next heartbeat
+            // (`ClusterControlManager.activate`).
+            if !registration.fenced {
                 self.sessions.begin(broker, cx);
             }
         }
-        if cx.follows(Rule::CheckSessionsPeriodically) {
+        // Source: `QuorumController.maybeFenceStaleBrokerPeriodNs`.
+        if cx.has_kafka_timing() {
             self.sessions.start_checks(cx.mono());
         }
         self.schedule_tasks(cx);
@@ -268,7 +270,7 @@ impl Controller {
                 self.catch_up(commit.end, cx);
                 // A controller that cannot read the records halts without emitting their events. It
                 // must not expose the commit, or its successor would not emit them either.
-                if self.applied < commit.end && cx.follows(Rule::HideUnappliedCommit) {
+                if self.applied < commit.end {
                     return;
                 }
                 // Wait until the records from all earlier leaders are applied, because a new

@@ -17,7 +17,7 @@ use super::context::DecisionContext;
 use super::elections::{LeaderElector, TargetState};
 use super::records::MetadataRecord;
 use tribunal_model::ids::{BrokerId, TopicPartition};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 
 /// Removes `broker` from every ISR and elects new leaders for the partitions that it leads.
 pub(super) fn decide_fenced_partitions(
@@ -25,7 +25,7 @@ pub(super) fn decide_fenced_partitions(
     broker: BrokerId,
 ) -> Vec<MetadataRecord> {
     let is_affected = |partition: &TopicPartition| {
-        !context.rules.follows(Rule::RemovedReplicaStaysEligible)
+        context.repairs.contains(Repair::PruneElr)
             || context.image.partition(*partition).is_some_and(|state| state.isr.contains(broker))
     };
     let partitions = context.image.partitions_with_member(broker).filter(is_affected);
@@ -40,7 +40,7 @@ pub(super) fn decide_unclean_shutdown(
 ) -> Vec<MetadataRecord> {
     // Kafka also visits the partitions whose cleared ELR had the broker. Such a visit can elect an
     // out-of-sync replica just before this broker returns, and a second one repeats the record.
-    let is_indexed = context.rules.follows(Rule::ClearedElrStaysIndexed);
+    let is_indexed = !context.repairs.contains(Repair::ForgetClearedElr);
     let former = context.image.partitions_with_cleared_elr(broker).filter(|_| is_indexed);
     let partitions = context.image.partitions_with_member(broker).chain(former);
     decide(

@@ -41,7 +41,7 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ControllerFact;
 use tribunal_model::ids::{BrokerEpoch, BrokerId, Offset, TopicPartition};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::protocol::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest,
     BrokerRegistrationResponse,
@@ -69,9 +69,9 @@ impl Handler<BrokerRegistrationRequest> for Controller {
                 cx.reply(reply_to, BrokerRegistrationResponse { result: Err(code) }.into());
             }
             Ok((records, epoch)) => {
-                if !cx.follows(Rule::SessionStartsWithHeartbeat) {
-                    self.sessions.begin(request.broker, cx);
-                } else if !records.is_empty() {
+                // The session of the new registration starts with its first heartbeat
+                // (`ClusterControlManager.activate`).
+                if !records.is_empty() {
                     self.sessions.end(request.broker);
                 }
                 let response = BrokerRegistrationResponse { result: Ok(epoch) };
@@ -105,9 +105,8 @@ impl Handler<BrokerHeartbeatRequest> for Controller {
                 let has_new_changes = !records.is_empty();
                 let is_fenced = response.is_fenced;
                 self.write(records, Some(DeferredReply::new(&request, reply_to, response)), cx);
-                if cx.follows(Rule::ShutdownFollowsSessions) {
-                    self.sessions.apply_state(request.broker, is_fenced, has_new_changes);
-                }
+                // Source: `BrokerHeartbeatManager.calculateNextBrokerState`.
+                self.sessions.apply_state(request.broker, is_fenced, has_new_changes);
                 if state == BrokerState::ControlledShutdown {
                     self.sessions.await_metadata(
                         request.broker,
@@ -152,15 +151,13 @@ fn decide_registration(
         if old.incarnation == incarnation {
             return Ok((Vec::new(), old.epoch));
         }
-        if incarnation < old.incarnation && !context.follows(Rule::AcceptLateRegistration) {
+        if incarnation < old.incarnation && context.is_repaired(Repair::RejectLateRegistration) {
             return Err(ErrorCode::DuplicateBrokerRegistration);
         }
         // Two running processes may be misconfigured with the same broker ID. Until the earlier
         // process's session expires, the controller cannot know whether that process has stopped.
-        // Kafka waits even after a controlled shutdown.
-        let has_left =
-            old.in_controlled_shutdown && !context.follows(Rule::SessionOutlivesShutdown);
-        if sessions.is_valid(broker, now) && !has_left {
+        // Kafka waits even after a controlled shutdown (`ClusterControlManager.registerBroker`).
+        if sessions.is_valid(broker, now) {
             return Err(ErrorCode::DuplicateBrokerRegistration);
         }
         // A broker stores its epoch only on a clean shutdown. If the epoch is missing, the broker
@@ -290,16 +287,9 @@ fn next_state(
     }
     // Kafka takes this state from the sessions, so a new controller does not wait for the other
     // brokers unless it has moved a leader itself.
-    let uses_sessions = context.follows(Rule::ShutdownFollowsSessions);
-    let is_stopping = |id: BrokerId| {
-        if uses_sessions {
-            sessions.is_shutting_down(id)
-        } else {
-            image.broker(id).is_some_and(|other| other.in_controlled_shutdown)
-        }
-    };
-    if is_stopping(request.broker) {
-        let others = image.alive().iter().filter(|other| !is_stopping(*other)).collect();
+    if sessions.is_shutting_down(request.broker) {
+        let others =
+            image.alive().iter().filter(|other| !sessions.is_shutting_down(*other)).collect();
         // Until the other brokers have applied the leader changes, they would keep directing
         // clients to this broker.
         let can_shut_down = !image.has_leaderships(request.broker)

@@ -2,9 +2,9 @@
 
 use super::image::MetadataImage;
 use super::setup::ControllerSetup;
-use tribunal_model::config::{ExtraBrokerConfig, TopicConfig, Variants};
+use tribunal_model::config::{TopicConfig, Variants};
 use tribunal_model::ids::BrokerId;
-use tribunal_model::internal::{Rule, Rules};
+use tribunal_model::internal::{Repair, Repairs};
 
 /// The state that a decision depends on, apart from the request itself.
 #[derive(Clone, Copy)]
@@ -12,14 +12,14 @@ pub(super) struct DecisionContext<'a> {
     /// The latest metadata, including uncommitted changes.
     pub(super) image: &'a MetadataImage,
     pub(super) setup: &'a ControllerSetup,
-    pub(super) rules: Rules,
-    /// The additional configuration, which only the validation of settings needs.
-    pub(super) server: Option<&'a ExtraBrokerConfig>,
+    pub(super) repairs: Repairs,
+    /// Whether Kafka's bounds on times apply, which only the validation of settings needs.
+    pub(super) has_kafka_timing: bool,
 }
 
 impl DecisionContext<'_> {
-    pub(super) fn follows(&self, rule: Rule) -> bool {
-        self.rules.follows(rule)
+    pub(super) fn is_repaired(&self, repair: Repair) -> bool {
+        self.repairs.contains(repair)
     }
 
     /// Returns the behavior variants in effect. Variants that are implemented as feature levels are
@@ -38,11 +38,9 @@ impl DecisionContext<'_> {
     /// (`ConfigurationControlManager.getTopicConfig`).
     pub(super) fn election_defaults(&self) -> TopicConfig {
         let mut defaults = self.topic_defaults();
-        if self.follows(Rule::NodeUncleanElection) {
-            let node = BrokerId::from_process(self.setup.me);
-            defaults.unclean_leader_election =
-                self.image.topic_defaults(&self.setup.topic_defaults, node).unclean_leader_election;
-        }
+        let node = BrokerId::from_process(self.setup.me);
+        defaults.unclean_leader_election =
+            self.image.topic_defaults(&self.setup.topic_defaults, node).unclean_leader_election;
         defaults
     }
 
@@ -51,7 +49,6 @@ impl DecisionContext<'_> {
     pub(super) fn is_configurable(&self, node: BrokerId) -> bool {
         let process = node.process();
         let is_controller = process == self.setup.me || self.setup.voters.contains(&process);
-        self.image.broker(node).is_some()
-            || (self.follows(Rule::ConfigureControllerNodes) && is_controller)
+        self.image.broker(node).is_some() || is_controller
     }
 }

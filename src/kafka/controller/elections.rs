@@ -23,7 +23,7 @@ use super::records::{NewLeader, PartitionChange};
 use tribunal_model::config::{IsrShrinkEpoch, ReassignmentEnd, TopicConfig, Variants};
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{BrokerId, BrokerSet, PartitionIndex, TopicId, TopicPartition};
-use tribunal_model::internal::{Rule, Rules};
+use tribunal_model::internal::{Repair, Repairs};
 
 /// The target state of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub(super) struct LeaderElector<'a> {
     image: &'a MetadataImage,
     topic_defaults: TopicConfig,
     has_elr: bool,
-    rules: Rules,
+    repairs: Repairs,
     variants: Variants,
     acceptable: BrokerSet,
     unclean_shutdown: Option<BrokerId>,
@@ -108,7 +108,7 @@ impl<'a> LeaderElector<'a> {
             image: context.image,
             topic_defaults: context.election_defaults(),
             has_elr: context.variants().elr.is_on(),
-            rules: context.rules,
+            repairs: context.repairs,
             variants: context.variants(),
             acceptable: context.image.active(),
             unclean_shutdown: None,
@@ -149,7 +149,7 @@ impl<'a> LeaderElector<'a> {
         // Complete any reassignment first, because only the remaining replicas can be elected.
         // A replica that is being both added and removed never counts as in sync.
         let is_blocked = target.adding.iter().any(|broker| target.removing.contains(broker));
-        if !(is_blocked && self.rules.follows(Rule::AwaitRemovedAddition)) {
+        if !is_blocked || self.repairs.contains(Repair::CompleteOverlappingReassignment) {
             target.complete_reassignment(self.variants.reassignment_end);
         }
         let replicas: BrokerSet = target.replicas.iter().copied().collect();
@@ -158,9 +158,9 @@ impl<'a> LeaderElector<'a> {
         let first = self.image.partition(first).map(|first| first.replicas.len());
         let rule = ElrInputs {
             is_enabled: self.has_elr,
-            rules: self.rules,
+            repairs: self.repairs,
             min_isr,
-            replication_factor: first.filter(|_| self.rules.follows(Rule::MinIsrOfFirstPartition)),
+            replication_factor: first,
             unclean_shutdown: self.unclean_shutdown,
         };
         let mut elr = elr::compute_elr(partition_state, target.isr, replicas, rule);
@@ -189,7 +189,7 @@ impl<'a> LeaderElector<'a> {
             Some(broker) => NewLeader::Broker(broker),
             None => NewLeader::NoLeader,
         };
-        let last_known_elr = elr::last_known(partition_state, leader, isr, replicas, rule);
+        let last_known_elr = elr::last_known(partition_state, leader, rule);
         let change = PartitionChange {
             partition,
             leader,

@@ -21,7 +21,7 @@ use super::image::MetadataImage;
 use super::records::{MetadataRecord, NewLeader, PartitionChange};
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{BrokerId, BrokerSet, TopicPartition};
-use tribunal_model::internal::{Rule, Rules};
+use tribunal_model::internal::{Repair, Repairs};
 use tribunal_model::protocol::ConfigResource;
 use tribunal_model::sorted::SortedSet;
 
@@ -30,7 +30,7 @@ use tribunal_model::sorted::SortedSet;
 pub(super) struct ElrInputs {
     /// Whether the ELR feature is enabled.
     pub(super) is_enabled: bool,
-    pub(super) rules: Rules,
+    pub(super) repairs: Repairs,
     /// The topic's `min.insync.replicas` setting.
     pub(super) min_isr: u32,
     /// The number of replicas of the topic's first partition, which Kafka takes for the replication
@@ -47,7 +47,7 @@ pub(super) fn compute_elr(
     replicas: BrokerSet,
     inputs: ElrInputs,
 ) -> BrokerSet {
-    let keeps_removed = inputs.rules.follows(Rule::RemovedReplicaStaysEligible);
+    let keeps_removed = !inputs.repairs.contains(Repair::PruneElr);
     // Cap `min.insync.replicas` at the replication factor, as the high watermark calculation does
     // (KAFKA-15583). Kafka counts the replicas before the change.
     let factor = if keeps_removed { partition_state.replicas.len() } else { replicas.len() };
@@ -65,12 +65,10 @@ pub(super) fn compute_elr(
     partition_state.elr.union(partition_state.isr).iter().filter(is_retained).collect()
 }
 
-/// Computes a partition's last known leader for the new `leader` and `isr`.
+/// Computes a partition's last known leader for the new `leader`.
 pub(super) fn last_known(
     partition_state: &PartitionFacts,
     leader: NewLeader,
-    isr: BrokerSet,
-    replicas: BrokerSet,
     inputs: ElrInputs,
 ) -> BrokerSet {
     let has_leader = match leader {
@@ -82,14 +80,10 @@ pub(super) fn last_known(
         return BrokerSet::EMPTY;
     }
     // When the partition becomes leaderless, keep its former leader as the last known leader until
-    // a new leader is elected.
-    let previous_leader = partition_state
+    // a new leader is elected, even if a reassignment removes it.
+    partition_state
         .leader
-        .filter(|_| isr.is_empty() || inputs.rules.follows(Rule::LastKnownLeaderInIsr))
-        .map(|leader| BrokerSet::EMPTY.with(leader));
-    let candidates = previous_leader.unwrap_or(partition_state.last_known_elr);
-    let keeps_removed = inputs.rules.follows(Rule::LastKnownLeaderMayBeRemoved);
-    candidates.iter().filter(|broker| keeps_removed || replicas.contains(*broker)).collect()
+        .map_or(partition_state.last_known_elr, |leader| BrokerSet::EMPTY.with(leader))
 }
 
 /// Returns the last known leader if both the ISR and the ELR are empty.

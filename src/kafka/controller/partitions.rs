@@ -21,7 +21,7 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ControllerFact, PartitionFacts};
 use tribunal_model::ids::{BrokerId, BrokerSet};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::protocol::{
     AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlteredPartition,
     AlteredState, IsrMember,
@@ -30,12 +30,12 @@ use tribunal_model::protocol::{
 impl Handler<AlterPartitionRequest> for Controller {
     fn handle(&mut self, request: AlterPartitionRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let leader = request.broker;
-        let decision = if !cx.follows(Rule::AcceptLateIsrChange) && self.is_late(&request, reply_to)
-        {
-            Err(ErrorCode::InvalidUpdateVersion)
-        } else {
-            decide_alter_partition(&self.decision_context(), &request)
-        };
+        let decision =
+            if cx.is_repaired(Repair::RejectLateIsrChange) && self.is_late(&request, reply_to) {
+                Err(ErrorCode::InvalidUpdateVersion)
+            } else {
+                decide_alter_partition(&self.decision_context(), &request)
+            };
         match decision {
             Err(code) => {
                 for item in &request.partitions {

@@ -27,7 +27,7 @@ use tribunal_model::dispatch;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerEpoch, BrokerId, CorrelationId, LeaderEpoch, Offset, ProcessId};
-use tribunal_model::internal::Rules;
+use tribunal_model::internal::Repairs;
 use tribunal_model::protocol::{Request, Responder};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Instant, Timers};
@@ -58,8 +58,10 @@ pub struct Controller {
     pub(super) tasks: Timers<ControllerTask>,
     pub(super) pending: VecDeque<PendingDecision>,
     pub(super) authorizer: Authorizer,
-    /// The rules of the run, for the decisions that are made without a `Context`.
-    pub(super) rules: Rules,
+    /// The repairs of the run, for the decisions that are made without a `Context`.
+    pub(super) repairs: Repairs,
+    /// The value of [`Context::has_kafka_timing`], for the same decisions.
+    pub(super) has_kafka_timing: bool,
     /// The records to write after the feature levels when bootstrapping a new cluster (compare
     /// `kafka-storage.sh format --add-scram`).
     pub(crate) bootstrap_records: Arc<Vec<MetadataRecord>>,
@@ -67,7 +69,8 @@ pub struct Controller {
 
 impl Machine for Controller {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
-        self.rules = cx.rule_setup().rules;
+        self.repairs = cx.repairs();
+        self.has_kafka_timing = cx.has_kafka_timing();
         match input {
             Input::Started => self.start(cx),
             Input::Message(Message::Request { from, reply_to, request }) => {
@@ -165,7 +168,8 @@ impl Controller {
             tasks: Timers::default(),
             pending: VecDeque::new(),
             authorizer: Authorizer::default(),
-            rules: Rules::default(),
+            repairs: Repairs::default(),
+            has_kafka_timing: false,
             bootstrap_records: Arc::default(),
         }
     }

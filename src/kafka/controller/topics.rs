@@ -50,7 +50,7 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 
 impl Handler<CreateTopicsRequest> for Controller {
     fn handle(&mut self, request: CreateTopicsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        let context = DecisionContext { server: cx.rule_setup().server, ..self.decision_context() };
+        let context = self.decision_context();
         let decision = decide_create_topics(&context, &request, &mut placement_choices(cx));
         let reject = |code| {
             request

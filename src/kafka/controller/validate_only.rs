@@ -16,7 +16,7 @@ use super::setup::ControllerSetup;
 use super::{configs, features, topics};
 use tribunal_model::choice::Distribution;
 use tribunal_model::error::ErrorCode;
-use tribunal_model::internal::Rules;
+use tribunal_model::internal::Repairs;
 use tribunal_model::protocol::{
     CreatePartitionsRequest, CreateTopicsRequest, CreatedTopic, IncrementalAlterConfigsRequest,
     ItemResults, UpdateFeaturesRequest,
@@ -30,8 +30,13 @@ pub struct Preview<'a> {
 
 impl Preview<'_> {
     fn context(&self) -> DecisionContext<'_> {
-        // A preview cannot change a run, so it always follows the latest rules.
-        DecisionContext { image: self.image, setup: self.setup, rules: Rules::ALL, server: None }
+        // No repair affects these requests, and the caller checks the bounds on times.
+        DecisionContext {
+            image: self.image,
+            setup: self.setup,
+            repairs: Repairs::default(),
+            has_kafka_timing: false,
+        }
     }
 
     #[must_use]

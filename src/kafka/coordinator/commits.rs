@@ -21,7 +21,6 @@ use tribunal_model::context::ReplyTo;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupId, MemberId};
 use tribunal_model::ids::{Step, TopicPartition};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     FetchedOffset, NamedPartition, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest,
     OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse, OffsetToCommit,
@@ -101,9 +100,8 @@ impl TryHandler<OffsetDeleteRequest> for GroupCoordinator {
     ) -> Result<(), ErrorCode> {
         let shard_id = self.shard_of(&request.group, ctx)?;
         let shard = self.shard_mut(shard_id);
-        let is_hidden = shard.hidden.contains_key(&request.group)
-            && ctx.follows(Rule::RejectedJoinWritesNothing);
-        if is_hidden
+        // Source: `GroupMetadataManager.classicGroupJoinToClassicGroup`.
+        if shard.hidden.contains_key(&request.group)
             || !shard.groups.contains_key(&request.group)
                 && !shard.offsets.contains_key(&request.group)
         {
@@ -111,7 +109,7 @@ impl TryHandler<OffsetDeleteRequest> for GroupCoordinator {
         }
         let group = shard.groups.get(&request.group);
         let with_offset = shard.partitions_with_offset(&request.group);
-        super::errors::validate_offset_deletion(group, ctx)?;
+        super::errors::validate_offset_deletion(group)?;
         let is_subscribed = |topic: &str| group.is_some_and(|group| group.is_subscribed_to(topic));
         let (mut deleted, mut results) = (Vec::new(), Vec::new());
         for named in &request.partitions {
@@ -163,8 +161,9 @@ impl GroupCoordinator {
     ) -> Result<(), ErrorCode> {
         let unknown = ErrorCode::UnknownTopicOrPartition;
         let is_unknown = |item| check_offset_to_commit(item, ctx) == Err(unknown);
-        // Such a request never reaches Kafka's coordinator, so it is no heartbeat either.
-        if ctx.follows(Rule::CheckTopicBeforeMember) && request.partitions.iter().all(is_unknown) {
+        // Such a request never reaches Kafka's coordinator, so it is no heartbeat either
+        // (`KafkaApis.handleOffsetCommitRequest`).
+        if request.partitions.iter().all(is_unknown) {
             let results = request.partitions.iter().map(|it| (it.partition.clone(), Some(unknown)));
             ctx.reply(reply_to, OffsetCommitResponse { partitions: results.collect() }.into());
             return Ok(());

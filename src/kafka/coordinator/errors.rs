@@ -4,8 +4,6 @@
 //! error from every broker. For compatibility with old clients, the empty group ID can commit and
 //! fetch offsets and can be described and deleted.
 //!
-//! A run with external clients follows [`Rule::GroupErrors`] in every edition.
-//!
 //! Source: Kafka's `GroupCoordinatorService`.
 
 use super::context::CoordinatorContext;
@@ -14,7 +12,6 @@ use super::group::consumer::{JOIN_GROUP_MEMBER_EPOCH, validate_heartbeat};
 use super::shard::Group;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::GroupId;
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{HeartbeatResponse, Request, Response};
 
 /// Performs the checks that precede the lookup of the group.
@@ -22,9 +19,6 @@ pub(super) fn validate(
     request: &Request,
     ctx: &CoordinatorContext<'_, '_>,
 ) -> Result<(), ErrorCode> {
-    if !ctx.follows(Rule::GroupErrors) {
-        return Ok(());
-    }
     match request {
         Request::JoinGroup(join) => require_id(&join.group)
             .and(ClassicGroup::check_session_timeout(join, ctx.classic_rules())),
@@ -53,11 +47,8 @@ pub(super) fn require_id(group: &GroupId) -> Result<(), ErrorCode> {
 }
 
 /// Checks that the coordinator can determine which offsets of a group are still in use.
-pub(super) fn validate_offset_deletion(
-    group: Option<&Group>,
-    ctx: &CoordinatorContext<'_, '_>,
-) -> Result<(), ErrorCode> {
-    match group.filter(|_| ctx.follows(Rule::GroupErrors)) {
+pub(super) fn validate_offset_deletion(group: Option<&Group>) -> Result<(), ErrorCode> {
+    match group {
         Some(Group::Share(_)) => Err(ErrorCode::GroupIdNotFound),
         // The protocol of a group that does not consist of consumers, such as a Connect cluster,
         // has its type as a prefix.
@@ -72,17 +63,11 @@ pub(super) fn validate_offset_deletion(
 }
 
 /// Returns the response to a request that has failed with `code`.
-pub(super) fn response(
-    request: &Request,
-    code: ErrorCode,
-    ctx: &CoordinatorContext<'_, '_>,
-) -> Response {
+pub(super) fn response(request: &Request, code: ErrorCode) -> Response {
     match (request, code) {
         // Classic clients do not expect this error in a heartbeat. The member's session restarts
         // when the group has been loaded.
-        (Request::Heartbeat(_), ErrorCode::CoordinatorLoadInProgress)
-            if ctx.follows(Rule::GroupErrors) =>
-        {
+        (Request::Heartbeat(_), ErrorCode::CoordinatorLoadInProgress) => {
             HeartbeatResponse { error: None }.into()
         }
         _ => request.refused(code),

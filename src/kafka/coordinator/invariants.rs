@@ -56,7 +56,7 @@ impl GroupCoordinator {
                 | (None, Some(_), GroupState::CompletingRebalance) => {}
                 (None, None, _) => assert!(
                     due(ClassicTimer::Session(id.clone())).map_or(group.has_failed_upgrade, |at| {
-                        at <= now.plus(group.idle_timeout(member))
+                        at <= now.plus(member.idle_timeout())
                     }),
                     "the session of a member must end within its session timeout"
                 ),

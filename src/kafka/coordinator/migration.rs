@@ -13,7 +13,7 @@ use super::shard::Group;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupId, GroupKind, MemberId};
 use tribunal_model::ids::TopicPartition;
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::protocol::NamedPartition;
 
 impl GroupCoordinator {
@@ -26,15 +26,15 @@ impl GroupCoordinator {
         code: ErrorCode,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> ErrorCode {
-        if code != ErrorCode::GroupMaxSizeReached || !ctx.follows(Rule::RejectedUpgradeEndsRequests)
-        {
+        // Source: `GroupMetadataManager.convertToConsumerGroup`.
+        if code != ErrorCode::GroupMaxSizeReached {
             return code;
         }
         let Some(Group::Classic(group)) = self.shard_mut(shard_id).groups.get_mut(id) else {
             return code;
         };
         let failure =
-            ctx.follows(Rule::UpgradeNeedsAssignor).then(|| group.fail_upgrade()).flatten();
+            if ctx.is_repaired(Repair::UpgradeWhileForming) { None } else { group.fail_upgrade() };
         let code = if failure.is_some() { ErrorCode::UnknownServerError } else { code };
         let out = failure.unwrap_or_else(|| group.reject_pending_requests());
         self.apply_classic_outcome(shard_id, id, out, ctx);
@@ -121,6 +121,6 @@ pub(super) fn classic_group_from(
         members: handover.members.iter().map(member).collect(),
     };
     let mut group = ClassicGroup::from_value(id.clone(), &value);
-    group.rules = ctx.rule_setup().rules;
+    group.repairs = ctx.repairs();
     group
 }

@@ -26,7 +26,7 @@ use tribunal_model::dispatch;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupId, GroupState, LeaveReason, MemberId};
 use tribunal_model::ids::{Offset, Step, TopicPartition};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::protocol::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, HeartbeatRequest,
     HeartbeatResponse, JoinGroupRequest, LeaveGroupRequest, LeaveGroupResponse, Request, Response,
@@ -87,7 +87,7 @@ impl GroupCoordinator {
             |()| dispatch!(GroupCoordinator: request => self.try_handle(request, reply_to, ctx)),
         );
         if let Err(code) = result {
-            let response = errors::response(request, code, ctx);
+            let response = errors::response(request, code);
             ctx.reply(reply_to, response);
         }
     }
@@ -225,8 +225,9 @@ impl GroupCoordinator {
         let records = Vec::from_iter(tombstones.into_iter().map(record));
         // A request with a member ID is going to be rejected, but Kafka has removed the group from
         // its memory by then.
-        let hides = !request.member.is_empty() && ctx.follows(Rule::RejectedJoinHidesOffsets);
-        let unwritten = if hides && ctx.follows(Rule::RejectedJoinWritesNothing) {
+        let hides = !request.member.is_empty() && !ctx.is_repaired(Repair::KeepOffsetsVisible);
+        // Source: `GroupMetadataManager.classicGroupJoinToClassicGroup`.
+        let unwritten = if hides {
             records
         } else {
             self.append(shard_id, &records, ctx)?;
@@ -257,11 +258,9 @@ impl GroupCoordinator {
         }
         match self.shard_mut(shard_id).groups.get_mut(&id).ok_or(ErrorCode::UnknownMemberId)? {
             Group::Classic(group) => {
-                // Only dynamic members are pending, so Kafka fails with an internal error.
-                if ctx.follows(Rule::RejectPendingStaticMember)
-                    && request.instance.is_some()
-                    && group.pending_members().contains(&request.member)
-                {
+                // Only dynamic members are pending, so Kafka fails with an internal error
+                // (`GroupMetadataManager.classicGroupJoinExistingMember`).
+                if request.instance.is_some() && group.pending_members().contains(&request.member) {
                     return Err(ErrorCode::UnknownServerError);
                 }
                 let mut out = ClassicOutcome::default();
@@ -295,7 +294,7 @@ impl GroupCoordinator {
             return Err(ErrorCode::UnknownMemberId);
         }
         let mut group = ClassicGroup::new(request.group.clone(), ctx.wall());
-        group.rules = ctx.rule_setup().rules;
+        group.repairs = ctx.repairs();
         // As in Kafka, persist the empty group, so that the next coordinator loads it and can
         // delete it if it stays empty. A group that a commit has recreated is not new to Kafka.
         if !self.shard_mut(shard_id).unwritten.contains_key(&request.group) {
@@ -353,9 +352,8 @@ impl GroupCoordinator {
     ) -> Result<(), ErrorCode> {
         let id = &request.group;
         let shard_id = self.shard_of(id, ctx)?;
-        self.resolve_patterns(shard_id, id, ctx);
-        let resolves = ctx.follows(Rule::ResolvePatternsAfterHeartbeat)
-            && request.epoch >= JOIN_GROUP_MEMBER_EPOCH
+        // Source: `GroupMetadataManager.maybeUpdateRegularExpressions`.
+        let resolves = request.epoch >= JOIN_GROUP_MEMBER_EPOCH
             && match self.shard_mut(shard_id).groups.get_mut(id) {
                 Some(Group::Consumer(group)) => {
                     group.is_resolution_due(request, ctx.topics, ctx.config, ctx.mono())
@@ -363,7 +361,7 @@ impl GroupCoordinator {
                 _ => request.pattern.as_ref().is_some_and(|pattern| !pattern.is_empty()),
             };
         let decision = self.decide_heartbeat(shard_id, request, ctx)?;
-        if ctx.follows(Rule::UpgradeNeedsAssignor)
+        if !ctx.is_repaired(Repair::UpgradeWhileForming)
             && let Some(Group::Classic(group)) = self.shard_mut(shard_id).groups.get_mut(id)
             && let Some(out) = group.fail_upgrade()
         {
@@ -380,8 +378,6 @@ impl GroupCoordinator {
         {
             group.set_reported_partitions(&request.member, owned);
         }
-        // The group's first pattern has just been resolved against all topics.
-        self.resolve_patterns(shard_id, id, ctx);
         if resolves {
             self.resolve_after_heartbeat(shard_id, id, ctx);
         }
@@ -398,12 +394,10 @@ impl GroupCoordinator {
         let id = &request.group;
         let environment = ctx.environment(id);
         let is_joining = request.epoch == JOIN_GROUP_MEMBER_EPOCH;
-        let rules = ctx.rule_setup().rules;
+        let repairs = ctx.repairs();
         let new_group = || {
             let mut group = ConsumerGroup::new(id.clone());
-            if rules.follows(Rule::ResolvePatternsAfterHeartbeat) {
-                group.rules = rules;
-            }
+            group.repairs = repairs;
             group
         };
         match self.shard_mut(shard_id).groups.get(id) {
@@ -416,10 +410,10 @@ impl GroupCoordinator {
             }
             Some(Group::Classic(group)) if is_joining => {
                 let classic = snapshot_classic_group(group, ctx);
-                ConsumerGroup::upgrade_with(id, &classic, request, environment, rules)
+                ConsumerGroup::upgrade_with(id, &classic, request, environment, repairs)
                     .map_err(|code| self.reject_upgrade(shard_id, id, code, ctx))
             }
-            None | Some(Group::Classic(_)) if !rules.follows(Rule::RejectMemberOfDeletedGroup) => {
+            None | Some(Group::Classic(_)) if repairs.contains(Repair::RejoinDeletedGroup) => {
                 Err(ErrorCode::UnknownMemberId)
             }
             None | Some(Group::Classic(_) | Group::Share(_)) => Err(ErrorCode::GroupIdNotFound),
@@ -436,35 +430,17 @@ impl GroupCoordinator {
         let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get_mut(id) else {
             return;
         };
-        let client = ctx.peer().filter(|_| ctx.follows(Rule::PatternNeedsDescribe));
+        let client = ctx.peer();
         let permissions =
             client.map(|peer| Permissions::new(&peer.identity, ctx.config, ctx.image.acls()));
         let (decision, patterns) =
             group.refresh_matches(ctx.topics, permissions, ctx.mono(), ctx.wall());
         // The resolution is a background task, so the heartbeat's response does not await it.
         let heartbeat = ctx.causal_context();
-        if ctx.follows(Rule::PersistResolvedPatterns) {
-            ctx.resume(CausalContext { origin: Step::NONE, ..heartbeat });
-        }
+        ctx.resume(CausalContext { origin: Step::NONE, ..heartbeat });
         // If this write fails, a later heartbeat repeats the work.
         let _ = self.apply_decision_with_patterns(shard_id, id, decision, patterns, ctx);
-        if ctx.follows(Rule::PersistResolvedPatterns) {
-            ctx.resume(heartbeat);
-        }
-    }
-
-    fn resolve_patterns(
-        &mut self,
-        shard_id: TopicPartition,
-        id: &GroupId,
-        ctx: &CoordinatorContext<'_, '_>,
-    ) {
-        if ctx.follows(Rule::ThrottlePatternResolution)
-            && !ctx.follows(Rule::ResolvePatternsAfterHeartbeat)
-            && let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get_mut(id)
-        {
-            group.resolve_patterns(ctx.topics, ctx.mono());
-        }
+        ctx.resume(heartbeat);
     }
 
     /// Applies a `Decision` to a consumer-protocol group and responds once its records are
@@ -514,7 +490,7 @@ impl GroupCoordinator {
         if let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get_mut(id) {
             group.note_topic_changes(ctx.topics);
             patterns.extend(group.pattern_tombstones(&decision.records));
-        } else if ctx.follows(Rule::RefreshOnlySubscribedTopics) {
+        } else {
             // Kafka rebuilds a new group from its records, so the next heartbeat refreshes it again.
             decision.metadata_seen = None;
         }
@@ -557,8 +533,7 @@ impl GroupCoordinator {
             }
             let is_computed =
                 decision.facts.iter().any(|it| matches!(it, GroupFact::AssignmentDecided { .. }));
-            if is_computed || decision.has_new_target() && !ctx.follows(Rule::PersistAssignmentTime)
-            {
+            if is_computed {
                 group.set_assigned_at(ctx.mono());
             }
         }

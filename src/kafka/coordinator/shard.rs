@@ -5,7 +5,7 @@
 //!
 //! Source: Kafka's `GroupCoordinatorShard`.
 
-use tribunal_model::internal::{Rule, Rules};
+use tribunal_model::internal::Repairs;
 use tribunal_model::sorted::{SortedMap, StableSort};
 use tribunal_model::time::Timestamp;
 
@@ -42,7 +42,7 @@ pub(super) struct CoordinatorShard {
     pub unwritten: SortedMap<GroupId, Vec<GroupRecord>>,
     /// The time of the last target assignment of each group, while the log is being loaded.
     pub assignment_times: SortedMap<GroupId, Timestamp>,
-    pub rules: Rules,
+    pub repairs: Repairs,
 }
 
 /// A group of any type. All types share one namespace of group IDs.
@@ -96,12 +96,8 @@ impl Group {
     /// Returns whether the group may expire. A pending member then has to request another ID.
     pub(super) fn is_abandoned(&self) -> bool {
         match self {
-            Self::Classic(group) => {
-                self.is_empty()
-                    && (group.rules.follows(Rule::ExpireDespitePendingMember)
-                        || group.pending_members().is_empty())
-            }
-            Self::Consumer(_) => self.is_empty(),
+            // Source: `GroupMetadataManager.maybeDeleteGroup`.
+            Self::Classic(_) | Self::Consumer(_) => self.is_empty(),
             // A share group never expires, because it has no committed offsets that would show
             // whether it is still in use.
             Self::Share(_) => false,
@@ -196,7 +192,7 @@ impl CoordinatorShard {
         match record {
             GroupRecord::Offset(..) => self.apply_offset(record),
             GroupRecord::Classic(id, Some(value)) => {
-                let group = ClassicGroup::load(id.clone(), value, self.rules);
+                let group = ClassicGroup::load(id.clone(), value, self.repairs);
                 self.groups.insert(id.clone(), Group::Classic(Box::new(group)));
             }
             GroupRecord::Classic(id, None) => {
@@ -259,7 +255,7 @@ impl CoordinatorShard {
             *group = Group::Consumer(Box::new(ConsumerGroup::new(id.clone())));
         }
         if let Group::Consumer(group) = group {
-            group.rules = self.rules;
+            group.repairs = self.repairs;
             group.apply(consumer_record);
         }
         if is_deletion {
@@ -274,7 +270,7 @@ impl CoordinatorShard {
         let id = &record.key.group;
         if record.value.is_some() && !self.groups.contains_key(id) {
             let mut group = ConsumerGroup::new(id.clone());
-            group.rules = self.rules;
+            group.repairs = self.repairs;
             self.groups.insert(id.clone(), Group::Consumer(Box::new(group)));
         }
         if let Some(Group::Consumer(group)) = self.groups.get_mut(id) {

@@ -19,7 +19,7 @@ use tribunal_model::context::ReplyTo;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupId, LeaveReason, MemberFacts, MemberId, ShareFact};
 use tribunal_model::ids::TopicPartition;
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::protocol::{
     SHARE_FINAL_EPOCH, SHARE_INITIAL_EPOCH, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
@@ -153,7 +153,7 @@ impl GroupCoordinator {
         // After an error or a lost response, the member sends its subscription again and receives
         // its assignment again.
         let is_needed = request.topics.is_some()
-            || (request.epoch != member.epoch && !ctx.follows(Rule::SendShareAssignmentOnce))
+            || (request.epoch != member.epoch && ctx.is_repaired(Repair::RepeatShareAssignment))
             || before.is_none_or(|before| before.assigned != member.assigned);
         Ok(ShareGroupHeartbeatResponse {
             error: None,

@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 use tribunal_model::config::{BrokerConfig, OffsetExpiry};
 use tribunal_model::context::{ClockJump, IdleSkip};
-use tribunal_model::internal::{Rule, Timer};
+use tribunal_model::internal::Timer;
 use tribunal_model::sorted::SortedSet;
 use tribunal_model::time::Instant;
 
@@ -250,9 +250,7 @@ impl GroupCoordinator {
             match group {
                 Group::Classic(group) => classic.push((id.clone(), group.timers_after_load())),
                 Group::Consumer(group) => {
-                    if ctx.follows(Rule::PersistAssignmentTime)
-                        && let Some(assigned) = assignment_times.get(id)
-                    {
+                    if let Some(assigned) = assignment_times.get(id) {
                         // The previous coordinator's clock may have been ahead of this one.
                         let shift = assigned.0.saturating_sub(ctx.wall().0).saturating_mul(1_000);
                         group.assigned_at = ctx.mono().0.checked_add_signed(shift).map(Instant);

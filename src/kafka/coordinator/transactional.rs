@@ -8,7 +8,6 @@
 //! Source: Kafka's `OffsetMetadataManager.commitTransactionalOffset` and `completeTransaction`.
 
 use super::shard::CoordinatorShard;
-use tribunal_model::internal::Rule;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::GroupCoordinator;
@@ -51,7 +50,7 @@ impl CoordinatorShard {
         end: Offset,
     ) {
         let id = record.group();
-        if self.rules.follows(Rule::PendingOffsetsBelongToGroup) && !self.groups.contains_key(id) {
+        if !self.groups.contains_key(id) {
             self.offsets.entry(id.clone()).or_default();
         }
         let pending = PendingOffset { record, committer, end, is_overridden: false };
@@ -62,9 +61,7 @@ impl CoordinatorShard {
     /// retains only the later record, so every coordinator must prefer that one.
     pub(super) fn override_pending(&mut self, record: &GroupRecord, end: Offset) {
         let GroupRecord::Offset(group, partition, value) = record else { return };
-        if !self.rules.follows(Rule::NewestCommitWins) {
-            return;
-        }
+        // Source: `OffsetMetadataManager.replayEndTransactionMarker`.
         for offsets in self.pending_offsets.values_mut() {
             offsets.retain_mut(|pending| {
                 let is_earlier =
@@ -93,9 +90,7 @@ impl CoordinatorShard {
 
     /// Returns the partitions of a group whose pending offsets a deletion or an expiry considers.
     pub(super) fn pending_partitions(&self, group: &GroupId) -> SortedSet<&NamedPartition> {
-        if !self.rules.follows(Rule::PendingOffsetsBelongToGroup) {
-            return SortedSet::new();
-        }
+        // Source: `OffsetMetadataManager.deleteAllOffsets`.
         self.pending_offsets.values().flatten().filter_map(|it| it.partition_in(group)).collect()
     }
 
@@ -144,9 +139,9 @@ impl GroupCoordinator {
                 }
                 code => code,
             };
-            let is_heartbeat = !ctx.follows(Rule::TransactionalCommitIsNoHeartbeat);
+            // Unlike a plain commit, this one does not extend the member's session.
             match self
-                .check_committer(shard_id, &as_plain_commit(request), is_heartbeat, ctx)
+                .check_committer(shard_id, &as_plain_commit(request), false, ctx)
                 .map_err(to_producer_error)
             {
                 // An unfinished rebalance does not block a transactional commit

@@ -22,7 +22,6 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupId, MemberId};
 use tribunal_model::ids::{LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicPartition};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{JoinGroupResponse, Response};
 use tribunal_model::record::BatchBuilder;
 use tribunal_model::time::Instant;
@@ -106,7 +105,7 @@ impl GroupCoordinator {
         // Reload even if this broker was the leader in an earlier epoch, because another leader may
         // have written to the log in between.
         self.resign(partition, ctx);
-        let shard = CoordinatorShard { rules: ctx.rule_setup().rules, ..Default::default() };
+        let shard = CoordinatorShard { repairs: ctx.repairs(), ..Default::default() };
         if !self.runtime.begin_load(partition, epoch, shard, ctx) {
             return;
         }
@@ -143,17 +142,12 @@ impl GroupCoordinator {
     /// serves it.
     ///
     /// Fails with NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS if this broker cannot serve the
-    /// partition. Unless the rules in `errors` apply, an empty group ID and a missing
-    /// `__consumer_offsets` topic have separate errors.
+    /// partition.
     pub(super) fn shard_of(
         &self,
         group: &GroupId,
         ctx: &CoordinatorContext<'_, '_>,
     ) -> Result<TopicPartition, ErrorCode> {
-        if !ctx.follows(Rule::GroupErrors) {
-            super::errors::require_id(group)?;
-            ctx.offsets_topic.ok_or(ErrorCode::CoordinatorNotAvailable)?;
-        }
         let (topic, partitions) = ctx.offsets_topic.ok_or(ErrorCode::NotCoordinator)?;
         let partition = Self::partition_for(group, partitions);
         self.runtime.ensure_active(partition).map(|()| TopicPartition::new(topic, partition))
@@ -199,14 +193,11 @@ impl GroupCoordinator {
         for record in records {
             let CoordinatorShard { hidden, unwritten, .. } = self.shard_mut(shard_id);
             match record {
-                GroupRecord::Offset(id, _, Some(_))
-                    if ctx.follows(Rule::CommitKeepsDeletedGroup) =>
-                {
+                // Source: `OffsetMetadataManager.commitOffset`.
+                GroupRecord::Offset(id, _, Some(_)) => {
                     unwritten.extend(hidden.remove(id).map(|records| (id.clone(), records)));
                 }
-                GroupRecord::Offset(id, _, Some(_))
-                | GroupRecord::Classic(id, _)
-                | GroupRecord::Consumer(id, _) => {
+                GroupRecord::Classic(id, _) | GroupRecord::Consumer(id, _) => {
                     tombstones.extend(unwritten.remove(id).unwrap_or_default());
                     tombstones.extend(hidden.remove(id).unwrap_or_default());
                 }

@@ -14,7 +14,6 @@
 //! Source: `UnifiedLog`, `LocalLog`.
 
 use std::sync::Arc;
-use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedSet;
 
 use bytes::Bytes;
@@ -222,7 +221,8 @@ impl PartitionLog {
         let validated = validate(batch, &self.config, origin, cx)?;
         let producer_batch = BatchMetadata::from_batch(&validated.header, batch);
         let checked = producer_batch.map_or(Ok(None), |it| self.producers.check_sequence(&it));
-        if !matches!(checked, Ok(None)) && cx.follows(Rule::RollBeforeSequenceCheck) {
+        // Source: `UnifiedLog.append`.
+        if !matches!(checked, Ok(None)) {
             let header = BatchHeader {
                 base_offset: self.end_offset(),
                 max_timestamp: validated.max_timestamp,
@@ -400,7 +400,7 @@ impl PartitionLog {
         &mut self,
         header: &BatchHeader,
         bytes: Bytes,
-        (fact, mut transaction): (LogFact, Option<LogFact>),
+        (fact, transaction): (LogFact, Option<LogFact>),
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         let epoch = header
@@ -431,18 +431,13 @@ impl PartitionLog {
         )?;
         // Emit the event first, because the batch is in the log even if writing the indexes fails.
         cx.emit(fact);
-        if let Some(fact) = transaction.take_if(|_| cx.follows(Rule::TransactionEventWithBatch)) {
+        if let Some(fact) = transaction {
             cx.emit(fact);
         }
         if let Some(producer_batch) = producer_batch {
             Arc::make_mut(&mut self.producers).update(producer_batch);
         }
-        self.active.append_entries(entries, cx)?;
-        // Without the rule above, a failed index write omits this event.
-        if let Some(fact) = transaction {
-            cx.emit(fact);
-        }
-        Ok(())
+        self.active.append_entries(entries, cx)
     }
 
     /// Rolls the segment for a batch that is not appended, because Kafka decides that first.

@@ -25,7 +25,7 @@ use tribunal_model::context::{Context, Disk};
 use tribunal_model::error::StorageError;
 use tribunal_model::files::FileName;
 use tribunal_model::ids::{Offset, ProducerEpoch, ProducerId, Sequence};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Timestamp;
 
@@ -65,7 +65,8 @@ impl PartitionLog {
     ) -> Result<(), StorageError> {
         let end = self.end_offset();
         let is_empty = self.start == end;
-        let discards = cx.follows(Rule::DiscardSnapshotAtLogStart) && (is_empty || !was_clean);
+        let discards =
+            !cx.is_repaired(Repair::RememberDeletedProducers) && (is_empty || !was_clean);
         let (discarded, kept) =
             snapshots.split_at(snapshots.partition_point(|at| discards && *at <= self.start));
         for offset in discarded {

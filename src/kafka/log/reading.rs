@@ -25,7 +25,7 @@ use super::segment::{Segment, StoredBatch};
 use tribunal_model::context::{Context, DiskView};
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::ids::{LeaderEpoch, Offset};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::record::{BatchHeader, Record, RecordBatch};
 use tribunal_model::time::Timestamp;
 
@@ -151,7 +151,7 @@ impl PartitionLog {
         };
         // A segment keeps its largest timestamp after that record has been deleted. Kafka then finds
         // no offset, although a later segment may have one.
-        let count = if cx.follows(Rule::SearchOneSegment) { 1 } else { usize::MAX };
+        let count = if !cx.is_repaired(Repair::SearchAllSegments) { 1 } else { usize::MAX };
         for segment in self.segments().filter(may_contain).take(count) {
             let is_match =
                 |batch: &&StoredBatch| batch.max_timestamp >= timestamp && batch.last() >= start;

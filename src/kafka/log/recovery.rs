@@ -26,7 +26,7 @@ use tribunal_model::error::StorageError;
 use tribunal_model::event::{BatchFacts, LogFact, RecoveryFacts};
 use tribunal_model::files::FileName;
 use tribunal_model::ids::Offset;
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 
 impl PartitionLog {
     /// Loads the log at `location`, or creates it if it does not exist. Verifies every batch unless
@@ -123,7 +123,7 @@ impl PartitionLog {
         }
         log.recover_epochs(&batches, cx)?;
         log.load_producers(&scan.producer_snapshots, load_state.was_clean, cx)?;
-        if cx.follows(Rule::SnapshotKeepsOneBatch) {
+        if !cx.is_repaired(Repair::RememberFiveBatches) {
             let end = log.end_offset();
             Arc::make_mut(&mut log.producers).limit_to_snapshot(end);
         }

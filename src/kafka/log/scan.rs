@@ -40,7 +40,7 @@ use tribunal_model::error::StorageError;
 use tribunal_model::event::{BatchFacts, LogFact, RecordFacts};
 use tribunal_model::files::FileName;
 use tribunal_model::ids::{Digest, Offset, TopicPartition};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::record::{BatchHeader, HEADER_BYTES, facts_of, verify_body, with_records};
 
 /// An offset beyond the end of any log.
@@ -166,7 +166,7 @@ impl Scan {
     /// Returns whether offsets are missing before a segment, and the log continues there anyway.
     /// The `sparse` marker keeps such a gap acceptable after the segments have been flushed.
     fn accepts_gap(&self, base: Offset, cx: &Context<'_>) -> bool {
-        cx.follows(Rule::KeepGapBetweenSegments)
+        !cx.is_repaired(Repair::TruncateAtGap)
             && self.location.partition != TopicPartition::METADATA
             && self.end().is_some_and(|end| end < base)
             && (base > self.recovery_point || self.is_sparse)

@@ -32,7 +32,6 @@ use tribunal_model::event::LogFact;
 use tribunal_model::ids::{
     LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerIdentity, Sequence,
 };
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::DescribedProducer;
 use tribunal_model::record::control::ControlRecord;
 use tribunal_model::record::{BatchHeader, Stamp, facts_of, stamp};
@@ -157,9 +156,8 @@ impl PartitionLog {
             first.is_none_or(|first| self.producers.is_aborted(id, first) != is_committed),
             "a transaction must have the result of its marker"
         );
-        if cx.follows(Rule::FlushAfterMarker) {
-            self.flush_if_due(cx).map_err(storage_error)?;
-        }
+        // Source: `UnifiedLog.append`.
+        self.flush_if_due(cx).map_err(storage_error)?;
         Ok(Appended { base, last: base, log_append_time: None, is_repeated: false })
     }
 

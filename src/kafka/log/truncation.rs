@@ -24,7 +24,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::StorageError;
 use tribunal_model::event::{LogFact, TruncationReason};
 use tribunal_model::ids::Offset;
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 
 impl PartitionLog {
     /// Removes every batch that contains an offset at or above `to`, and every epoch that starts at
@@ -76,7 +76,8 @@ impl PartitionLog {
     fn reload_producers(&mut self, end: Offset, cx: &Context<'_>) {
         let before = Arc::clone(&self.producers);
         self.rebuild_producers(&before);
-        if cx.follows(Rule::SnapshotKeepsOneBatch) && cx.follows(Rule::TruncationReloadsSnapshot) {
+        // Source: `ProducerStateManager.truncateAndReload`.
+        if !cx.is_repaired(Repair::RememberFiveBatches) {
             let loaded = Some(before.loaded_at).filter(|offset| *offset <= end);
             let snapshot = self.active.base().max(loaded.unwrap_or_default());
             Arc::make_mut(&mut self.producers).limit_to_snapshot(snapshot);
@@ -122,10 +123,7 @@ impl PartitionLog {
         assert!(end <= to, "a truncation must remove every record from its offset on");
         assert!(self.first_dirty <= Some(end), "truncated offsets must not count as cleaned");
         self.assert_producer_state();
-        if cx.follows(Rule::TruncateProducerSnapshots) {
-            self.truncate_producer_snapshots(cx)?;
-        }
-        Ok(())
+        self.truncate_producer_snapshots(cx)
     }
 
     /// Updates the compaction state after a truncation, because new records that reuse the

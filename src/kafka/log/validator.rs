@@ -13,7 +13,6 @@ use bytes::Bytes;
 use tribunal_model::config::{TimestampType, TopicConfig};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
-use tribunal_model::internal::Rule;
 use tribunal_model::record::{BatchHeader, decompress_batch, each_record, verify_body};
 use tribunal_model::time::{Duration, Timestamp};
 
@@ -114,14 +113,11 @@ fn check_records(
     });
     match read {
         // One invalid timestamp determines the batch's error (`LogValidator.processRecordErrors`).
-        Ok(()) if !has_valid_timestamps && cx.follows(Rule::InvalidTimestampFirst) => {
-            Err(ErrorCode::InvalidTimestamp)
-        }
+        Ok(()) if !has_valid_timestamps => Err(ErrorCode::InvalidTimestamp),
         // If every record was read, the batch has no offset gaps: its offsets are increasing, and
         // it has one record per offset.
         Ok(()) if !has_keys => Err(ErrorCode::InvalidRecord),
-        Ok(()) if has_valid_timestamps => Ok(max_timestamp),
-        Ok(()) => Err(ErrorCode::InvalidTimestamp),
+        Ok(()) => Ok(max_timestamp),
         Err(_) => Err(ErrorCode::InvalidRecord),
     }
 }

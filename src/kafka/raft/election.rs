@@ -24,7 +24,6 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::RaftFact;
 use tribunal_model::ids::{LeaderEpoch, ProcessId, VoterKey};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     BeginQuorumEpochRequest, BeginQuorumEpochResponse, EndQuorumEpochRequest,
     EndQuorumEpochResponse, QuorumEpochResponse, Request, VoteRequest, VoteResponse,
@@ -157,8 +156,7 @@ impl QuorumMember {
         // A stored vote without a directory ID matches every directory ID of that node
         // (`unattachedOrProspectiveCanGrantVote`).
         let node_only = VoterKey { directory: None, ..candidate };
-        let is_repeat =
-            cx.follows(Rule::RepeatVoteWithoutDirectory) && self.state.voted_for == Some(node_only);
+        let is_repeat = self.state.voted_for == Some(node_only);
         let candidate = if is_repeat { node_only } else { candidate };
         let granted = error.is_none() && self.can_grant_vote(candidate, is_up_to_date, pre_vote);
         if granted && !pre_vote {

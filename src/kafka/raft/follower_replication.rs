@@ -24,7 +24,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::StorageError;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{ProcessId, TopicPartition};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::protocol::{
     FetchResponse, FetchSnapshotResponse, FetchedPartition, ReplicaState, Request,
 };
@@ -87,7 +87,7 @@ impl QuorumMember {
         let is_voter = self.is_voter();
         let RoleState::Follower(follower) = &mut self.role else { return Ok(()) };
         if !is_voter {
-            follower.has_fetched &= cx.follows(Rule::ObserverKeepsLeader);
+            follower.has_fetched &= !cx.is_repaired(Repair::ObserverGrantsPreVotes);
             return Ok(());
         }
         // Close the connection. Otherwise, if the leader comes back, a new request would be stuck

@@ -12,7 +12,6 @@
 //!
 //! See KIP-595 and KIP-630.
 
-use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedSet;
 
 use bytes::Bytes;
@@ -360,22 +359,20 @@ impl QuorumMember {
         }
         // A replica with an empty log catches up faster from a snapshot than from the records
         // (`KafkaRaftClient.tryCompleteFetchRequest`).
-        if cx.follows(Rule::SnapshotForEmptyLog)
-            && item.fetch_offset == Offset::ZERO
+        if item.fetch_offset == Offset::ZERO
             && let Some(id) = self.log.newest_snapshot().filter(|id| id.end > Offset::ZERO)
         {
-            return Some(FetchedPartition { snapshot: Some(id), ..self.empty_response(cx) });
+            return Some(FetchedPartition { snapshot: Some(id), ..self.empty_response() });
         }
         match self.log.validate(item.fetch_offset, item.last_fetched_epoch) {
             OffsetValidation::Valid => None,
             // Divergence is not an error. The follower truncates its log to the given offset and
             // fetches again (KIP-595).
-            OffsetValidation::Diverging(diverging) => Some(FetchedPartition {
-                diverging_epoch: Some(diverging),
-                ..self.empty_response(cx)
-            }),
+            OffsetValidation::Diverging(diverging) => {
+                Some(FetchedPartition { diverging_epoch: Some(diverging), ..self.empty_response() })
+            }
             OffsetValidation::Snapshot(id) => {
-                Some(FetchedPartition { snapshot: Some(id), ..self.empty_response(cx) })
+                Some(FetchedPartition { snapshot: Some(id), ..self.empty_response() })
             }
         }
     }
@@ -405,11 +402,11 @@ impl QuorumMember {
             leader.sent_high_watermarks.insert(replica, (connection, leader.high_watermark));
         }
         let mut partitions = cx.fetch_response_list();
-        partitions.push(FetchedPartition { batches, ..self.empty_response(cx) });
+        partitions.push(FetchedPartition { batches, ..self.empty_response() });
         Ok(FetchResponse { error: None, partitions })
     }
 
-    fn empty_response(&self, cx: &Context<'_>) -> FetchedPartition {
+    fn empty_response(&self) -> FetchedPartition {
         let high_watermark = match &self.role {
             RoleState::Leader(leader) => leader.high_watermark.unwrap_or_default(),
             RoleState::Unattached(_)
@@ -424,7 +421,8 @@ impl QuorumMember {
             high_watermark,
             log_start_offset: self.log.start(),
             diverging_epoch: None,
-            current_leader: self.leader_hint().filter(|_| cx.follows(Rule::LeaderInFetchResponse)),
+            // Source: `KafkaRaftClient.buildFetchResponse`.
+            current_leader: self.leader_hint(),
             snapshot: None,
             preferred_read_replica: None,
             batches: Vec::new(),

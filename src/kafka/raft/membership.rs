@@ -39,7 +39,6 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::{RaftFact, ResignReason};
 use tribunal_model::ids::{Offset, Step, VoterKey};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     AddRaftVoterRequest, AddRaftVoterResponse, RemoveRaftVoterRequest, RemoveRaftVoterResponse,
     Response, UpdateRaftVoterRequest, UpdateRaftVoterResponse, VoterChangeResponse,
@@ -171,15 +170,14 @@ impl QuorumMember {
     ) -> Result<(), StorageError> {
         let voters = &self.log.voters().voters;
         let existing = voters.get(request.voter.voter).filter(|key| refers_to(request.voter, *key));
-        let is_invalid =
-            cx.follows(Rule::RequireVoterDirectory) && request.voter.directory.is_none();
+        // Source: `KafkaRaftClient.handleUpdateVoterRequest`.
+        let is_invalid = request.voter.directory.is_none();
         let rejection = self
             .check_leadership(Some(request.current_leader_epoch))
             .or(is_invalid.then_some(ErrorCode::InvalidRequest))
             .or_else(|| self.check_voter_change());
         let error = rejection.or(existing.is_none().then_some(ErrorCode::VoterNotFound));
-        let is_unknown_directory = existing
-            .is_some_and(|key| key.directory.is_none() && request.voter.directory.is_some());
+        let is_unknown_directory = existing.is_some_and(|key| key.directory.is_none());
         // No record is needed if the voter's directory ID is already known.
         if error.is_some() || !is_unknown_directory {
             cx.reply(reply_to, voter_change_response(ChangeKind::Update, error));

@@ -32,7 +32,6 @@ use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::{LogFact, RaftFact, TruncationReason};
 use tribunal_model::files::DirectoryPath;
 use tribunal_model::ids::{LeaderEpoch, LogDirectory, Offset, ProcessId, TopicPartition};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     DivergingEpoch, FetchPartition, FetchRequest, ReplicaState, Request, SnapshotId,
 };
@@ -217,8 +216,9 @@ impl MetadataLog {
             log_start_offset: self.start,
             partition_max_bytes: max_bytes,
         });
-        // Kafka's wait is fixed (`KafkaRaftClient.MAX_FETCH_WAIT_MS`).
-        let max_wait = if cx.follows(Rule::FixedQuorumFetchWait) {
+        // Kafka's wait is fixed (`KafkaRaftClient.MAX_FETCH_WAIT_MS`), which is too long for the
+        // timeouts of the `fast` profile.
+        let max_wait = if cx.has_kafka_timing() {
             Duration::from_millis(500)
         } else {
             Duration(config.quorum_fetch_timeout.0 / 4)

@@ -39,7 +39,6 @@ use tribunal_model::files::DirectoryPath;
 use tribunal_model::ids::{
     BrokerId, CorrelationId, LeaderEpoch, LogDirectory, Offset, ProcessId, TopicPartition,
 };
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     FetchResponse, FetchSnapshotResponse, FetchedPartition, ReplicaState, Request, Response,
 };
@@ -284,9 +283,7 @@ impl Observer {
     ) -> Result<(QuorumState, MetadataLog), StorageError> {
         let quorum = match QuorumState::read(cx) {
             // An observer has cast no vote, so it can safely forget this file.
-            Err(StorageError::Corrupt { .. } | StorageError::Truncated(_))
-                if cx.follows(Rule::DiscardUnreadableQuorumState) =>
-            {
+            Err(StorageError::Corrupt { .. } | StorageError::Truncated(_)) => {
                 QuorumState::default()
             }
             stored => stored?,

@@ -24,7 +24,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Acks, PartitionFacts, ReplicaFact};
 use tribunal_model::ids::{BrokerEpoch, BrokerId, BrokerSet, Offset, Step};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::protocol::{FetchPartition, ReplicaState};
 use tribunal_model::time::{Duration, Instant, Timestamp};
 
@@ -268,10 +268,11 @@ impl Partition {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         let moved = follower.end != Some(end);
-        let is_first_report = follower.end.is_none() && cx.follows(Rule::DeletionAwaitsFirstFetch);
+        // Source: `Partition.lowWatermarkIfLeader`.
+        let is_first_report = follower.end.is_none();
         follower.record_fetch(end, leader_end, from.epoch, cx.mono());
         follower.matches_any_epoch =
-            from.epoch.is_none() && cx.follows(Rule::FetchWithoutEpochIsEligible);
+            from.epoch.is_none() && !cx.is_repaired(Repair::RequireBrokerEpoch);
         let log_start_moved = is_first_report || item.log_start_offset > follower.log_start;
         follower.log_start = item.log_start_offset;
         if moved {

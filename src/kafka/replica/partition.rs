@@ -30,7 +30,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::{PartitionFacts, ReplicaFact, TruncationReason};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, PartitionEpoch, Step, TopicPartition};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 
 /// One broker's replica of a partition.
 #[derive(Clone, Debug)]
@@ -124,7 +124,7 @@ impl Partition {
         self.log.assert_producer_state();
         // If epochs were skipped, other brokers may have led in between, and the followers may have
         // truncated their logs to match those leaders. Kafka still keeps the followers' progress.
-        let led_before = cx.follows(Rule::KeepFollowerProgress)
+        let led_before = !cx.is_repaired(Repair::ResetFollowerProgress)
             || self.epoch.is_some_and(|before| before.next() == state.epoch);
         let before = match &self.role {
             Role::Leader(leader) => Some(leader).filter(|_| led_before),
@@ -381,11 +381,9 @@ impl Partition {
         // anyway, which discards a newer proposal that the controller can still accept.
         let is_known = state.partition_epoch == self.partition_epoch;
         let proposed = self.leader_state(None).ok().and_then(|leader| leader.isr.proposed);
-        if is_known && (proposed.is_none() || !cx.follows(Rule::MetadataDiscardsProposal)) {
+        if is_known && (proposed.is_none() || cx.is_repaired(Repair::KeepIsrProposal)) {
             // This metadata can have fenced a follower for which the high watermark was waiting.
-            let recomputes = cx.follows(Rule::KnownMetadataAdvancesHighWatermark);
-            let high_watermark =
-                if recomputes { self.advance_high_watermark(members, cx) } else { None };
+            let high_watermark = self.advance_high_watermark(members, cx);
             return RoleChange { high_watermark, ..RoleChange::default() };
         }
         self.apply_state(state);

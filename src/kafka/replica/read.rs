@@ -21,7 +21,6 @@ use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ReplicaFact;
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, ProducerId};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{DivergingEpoch, FetchPartition, OffsetSpec};
 use tribunal_model::record::BatchHeader;
 use tribunal_model::time::Timestamp;
@@ -271,9 +270,10 @@ impl Partition {
             }
             OffsetSpec::LastStable => {
                 let mut stable = self.last_stable_offset();
-                // If a deletion ends inside a batch of an open transaction, Kafka reports the start of
-                // that batch, although it is out of range.
-                if cx.follows(Rule::StableOffsetAtBatchStart) && stable < self.high_watermark {
+                // If a deletion ends inside a batch of an open transaction, Kafka reports the start
+                // of that batch, although it is out of range
+                // (`UnifiedLog.maybeIncrementFirstUnstableOffset`).
+                if stable < self.high_watermark {
                     stable = self.log.batch_start(stable);
                 }
                 Ok(OffsetLookup { offset: Some(stable), timestamp: None, epoch: self.epoch })
@@ -295,8 +295,8 @@ impl Partition {
                 };
                 let is_stable = matches!(spec, OffsetSpec::StableTimestamp(_));
                 let end = if is_stable { self.last_stable_offset() } else { self.high_watermark };
-                let includes_deleted =
-                    spec == OffsetSpec::MaxTimestamp && cx.follows(Rule::MaxTimestampBelowLogStart);
+                // Source: `UnifiedLog.fetchOffsetByTimestamp`.
+                let includes_deleted = spec == OffsetSpec::MaxTimestamp;
                 let start = if includes_deleted { Offset::ZERO } else { self.log.start_offset() };
                 let found = self
                     .log

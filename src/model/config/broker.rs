@@ -251,6 +251,25 @@ config! {
         "connections.max.reauth.ms" max_reauth: Duration = "0" | "0" in 0..=LONG,
         /// The delay before a broker reports an authentication failure to the client (KIP-306).
         "connection.failed.authentication.delay.ms" failed_authentication_delay: Duration = "100" | "100" in 0..=INT,
+        /// The time without traffic after which a server closes a connection. A value of -1 keeps
+        /// idle connections open.
+        "connections.max.idle.ms" connection_idle_max: Duration = "600000" | "60000" in -1..=LONG,
+        /// Whether a broker transfers the leadership of its partitions before it shuts down.
+        "controlled.shutdown.enable" controlled_shutdown: bool = "true" | "true",
+        /// The lowest session timeout of a group that uses the consumer protocol.
+        "group.consumer.min.session.timeout.ms" session_timeout_min: Duration = "45000" | "4500" in 1..=INT,
+        /// The highest session timeout of a group that uses the consumer protocol.
+        "group.consumer.max.session.timeout.ms" session_timeout_max: Duration = "60000" | "6000" in 1..=INT,
+        /// The lowest heartbeat interval of a group that uses the consumer protocol.
+        "group.consumer.min.heartbeat.interval.ms" heartbeat_interval_min: Duration = "5000" | "500" in 1..=INT,
+        /// The highest heartbeat interval of a group that uses the consumer protocol.
+        "group.consumer.max.heartbeat.interval.ms" heartbeat_interval_max: Duration = "15000" | "1500" in 1..=INT,
+        /// The lowest assignment interval of a group that uses the consumer protocol.
+        "group.consumer.min.assignment.interval.ms" assignment_interval_min: Duration = "0" | "0" in 0..=INT,
+        /// The highest assignment interval of a group that uses the consumer protocol.
+        "group.consumer.max.assignment.interval.ms" assignment_interval_max: Duration = "15000" | "1500" in 0..=INT,
+        /// The interval at which a broker removes the state of expired producers.
+        "producer.id.expiration.check.interval.ms" producer_expiration_check_interval: Duration = "600000" | "60000" in 1..=INT,
     }
     simulated {
         /// The epoch of a new producer ID. Kafka always starts at 0, and a higher value lets a

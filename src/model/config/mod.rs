@@ -4,10 +4,8 @@
 //! Kafka defines it but it has no effect in the simulator (see [`known`]). Any other key is unknown
 //! and produces an error that suggests the closest valid key.
 //!
-//! To model a server key, add an entry to `server.rs`, and read it through `cx.rule_setup().added`.
-//! Do not add a field to the stable configuration structs, because programs construct them field by
-//! field. Scenarios could already set the key, so its effect needs a rule in
-//! `src/model/rules/table.rs`. Vary the key in `scenarios/chaos/configurations.toml`, or list it in
+//! To model a server key, add an entry to `broker.rs` . Vary the key in
+//! `scenarios/chaos/configurations.toml`, or list it in
 //! the test's `NOT_VARIED`. A timeout or a setting of a background task also needs an obligation or
 //! a reason in `src/checks/check/obligations/table.rs`. Then regenerate the book's tables.
 //!
@@ -15,10 +13,10 @@
 //! together in a single list entry.
 
 mod broker;
+mod constraints;
 mod consumer;
 mod declare;
 mod definition;
-mod extra;
 mod group;
 #[doc(hidden)]
 pub mod known;
@@ -29,7 +27,6 @@ mod producer;
 mod profile;
 mod range;
 mod release;
-pub(crate) mod server;
 mod share;
 mod spelling;
 mod topic;
@@ -40,8 +37,6 @@ mod variants;
 pub use broker::BrokerConfig;
 pub use consumer::ConsumerConfig;
 pub use declare::{ConfigError, Key};
-#[doc(hidden)]
-pub use extra::ExtraBrokerConfig;
 pub use group::GroupTimings;
 pub use lookup::{Hint, Lookup, Owner, SYNONYMS, Synonym};
 pub use nearest::nearest;

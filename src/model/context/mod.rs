@@ -17,7 +17,7 @@ mod outbox;
 mod peer;
 mod quota;
 pub(crate) mod recording;
-pub(crate) mod rules;
+pub(crate) mod run_settings;
 mod service;
 mod spare_lists;
 
@@ -166,7 +166,7 @@ pub struct Context<'a> {
     choices: &'a mut Choices,
     out: &'a mut Outbox,
     disk_failures: Vec<(LogDirectory, StorageError)>,
-    rule_setup: rules::RuleSetup<'a>,
+    run_settings: run_settings::RunSettings<'a>,
     client_id: &'a str,
     throttle_time: Duration,
     connection_error: Option<crate::error::table::KafkaError>,
@@ -193,7 +193,7 @@ impl<'a> Context<'a> {
             choices,
             out,
             disk_failures: Vec::new(),
-            rule_setup: rules::RuleSetup::default(),
+            run_settings: run_settings::RunSettings::default(),
             client_id: "",
             throttle_time: Duration::ZERO,
             connection_error: None,

@@ -96,8 +96,7 @@ impl Probe<'_> {
         let mut out = Outbox { last_effect: Some(0), ..Outbox::default() };
         let mut choices = Choices::new(0, Randomness::None, &[]);
         let mut context = Context::new(info, disk, &mut choices, &mut out);
-        let corrections = &self.setup.corrections;
-        context.set_rule_setup(corrections.for_process(*index, corrections.rules));
+        context.set_run_settings(self.setup.run_settings());
         context.set_clock_jumps(*clock_jumps);
         let outcome = catch_assertion(|| copy.step(Input::Deadline, &mut context));
         disk.take_calls();

@@ -23,7 +23,6 @@ use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::context::Effect;
 use tribunal_model::event::{CloseReason, ConnectionNumber, DropReason, NetworkFact, Purpose};
 use tribunal_model::ids::ProcessId;
-use tribunal_model::internal::Rule;
 use tribunal_model::time::{CausalContext, Duration, Instant};
 
 /// The times at which the operating system sends a SYN, relative to the first attempt. The last
@@ -168,7 +167,7 @@ impl Transport {
             matches!(effect, Effect::Close { server: peer, purpose: closed }
                 if *peer == slots[server].id && *closed == purpose)
         });
-        if is_closing && env.setup.corrections.rules.follows(Rule::AbandonHandshakeOnClose) {
+        if is_closing {
             self.attempts.insert(number, attempt);
             return None;
         }

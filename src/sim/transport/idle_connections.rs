@@ -101,7 +101,7 @@ impl Transport {
         else {
             return false;
         };
-        let limit = env.setup.corrections.idle_limit(connection.server, self.may_drop_connections);
+        let limit = env.setup.server_idle_limit(connection.server, self.may_drop_connections);
         limit.zip(connection.last_used).is_some_and(|(limit, at)| {
             env.now.since(at) > limit
                 && self.links.expiring_fault(connection.client, connection.server, limit).is_none()
@@ -114,7 +114,7 @@ impl Transport {
     pub(super) fn close_if_idle(&mut self, number: ConnectionNumber, env: &mut SimEnv) -> bool {
         if !self.may_drop_connections
             && !env.setup.has_idle_limits
-            && !env.setup.corrections.has_idle_limits
+            && !env.setup.has_server_idle_limits
         {
             return false;
         }

@@ -42,7 +42,7 @@ use tribunal_model::event::{
     CloseReason, ConnectionNumber, DropReason, FaultFact, FaultIndex, GroupId, MemberId, Purpose,
 };
 use tribunal_model::ids::{ProcessId, Step};
-use tribunal_model::internal::{Rule, Rules};
+use tribunal_model::internal::Repairs;
 use tribunal_model::security::Peer;
 use tribunal_model::time::{CausalContext, Duration, Instant};
 use tribunal_scenario::Scenario;
@@ -113,12 +113,10 @@ pub(super) struct Rejection {
 
 impl Transport {
     /// Returns whether every heartbeat and fetch would succeed for as long as nothing else changes.
-    pub(super) fn is_idle(&self, rules: Rules) -> bool {
+    pub(super) fn is_idle(&self) -> bool {
         // A connection that both ends have closed retransmits nothing.
-        let ignores_closed = rules.follows(Rule::SkipAfterClosedConnection);
-        let is_over = |(number, _): &(ConnectionNumber, Direction)| {
-            ignores_closed && self.network.get(*number).is_none()
-        };
+        let is_over =
+            |(number, _): &(ConnectionNumber, Direction)| self.network.get(*number).is_none();
         self.links.is_empty()
             && self.retransmissions.keys().all(is_over)
             && self.attempts.is_empty()

@@ -22,7 +22,6 @@
 //! unless all earlier messages in the same direction of its connection have been delivered.
 
 use std::collections::VecDeque;
-use tribunal_model::internal::Rule;
 
 use super::network::{Body, BoxedMessage, Connection, InFlightMessage};
 use super::{BlockReason, Inbound, Transport};
@@ -250,9 +249,7 @@ impl Transport {
             let is_forgotten = direction == Direction::Requests
                 && recovery.blocked.is_empty()
                 && slots[to].incarnation != connection.server_incarnation;
-            if is_forgotten
-                && env.setup.corrections.rules.follows(Rule::ResetAfterLostAcknowledgment)
-            {
+            if is_forgotten {
                 self.reset(number, Step::NONE, CloseReason::Reset, env);
             }
             self.release(recovery, env);

@@ -7,9 +7,10 @@ use super::World;
 use crate::clock::Clock;
 use crate::external_clients::{Arrival, ExternalChange, Reachable};
 use crate::inputs::{InputLog, WorldInput};
+use tribunal_model::config::Profile;
 use tribunal_model::event::{ClientFact, ConnectionNumber, CrashKind, RunFacts, WorldFact};
 use tribunal_model::ids::{CorrelationId, ProcessId, Step};
-use tribunal_model::internal::{Note, NoteContent, Rule};
+use tribunal_model::internal::{Note, NoteContent};
 use tribunal_model::protocol::Request;
 use tribunal_model::security::{Authentication, Identity, Peer, Secret};
 use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
@@ -60,28 +61,11 @@ impl World {
         self.slots[self.env.index_of(process)].clock
     }
 
-    /// Makes the group coordinators return Kafka's errors in editions 1 and 2 as well, because real
-    /// clients depend on these errors. The call is recorded, so a session that was saved without it
-    /// keeps its events.
+    /// Returns whether Kafka's bounds on times apply, which they do not in the `fast` profile.
     #[doc(hidden)]
-    pub fn use_kafka_group_errors(&mut self) {
-        if !self.rules.follows(Rule::GroupErrors) {
-            self.rules = self.rules.with(Rule::GroupErrors, true);
-            self.inputs.record(|| WorldInput::KafkaGroupErrors);
-        }
-    }
-
-    pub(crate) fn omit_rule(&mut self, rule: Rule) {
-        self.rules = self.rules.with(rule, false);
-    }
-
-    /// Returns the additional configuration of a server, or `None` before edition 3.
-    #[doc(hidden)]
-    pub fn extra_config(
-        &self,
-        server: ProcessId,
-    ) -> Option<&tribunal_model::config::ExtraBrokerConfig> {
-        self.env.setup.corrections.server(self.env.index_of(server))
+    #[must_use]
+    pub fn has_kafka_timing(&self) -> bool {
+        self.env.setup.run_settings().profile == Profile::Kafka
     }
 
     /// Sends a request on an external client's connection. The request is lost if the connection

@@ -20,7 +20,6 @@ use crate::transport::Inbound;
 use tribunal_model::context::{self, Command};
 use tribunal_model::event::{ConnectionNumber, CrashKind, FaultFact, FaultIndex, WorldFact};
 use tribunal_model::ids::ProcessId;
-use tribunal_model::internal::Rule;
 use tribunal_model::time::{CausalContext, Duration, Instant};
 use tribunal_scenario::internal::Effect;
 
@@ -91,7 +90,7 @@ impl World {
         let (setup, now) = (&self.env.setup, self.env.now);
         self.chaos.is_setup_done = self.chaos.is_setup_done || self.env.roles.has_user_topic();
         let is_blocked = !self.chaos.is_setup_done && setup.has_topics && now >= SETUP_LIMIT;
-        if is_blocked && setup.corrections.rules.follows(Rule::UnblockSetup) {
+        if is_blocked {
             let end = now.plus(Duration(1));
             self.faults.shorten_random(end);
             self.env.queue.reschedule_faults(|task, at| match task {

@@ -250,7 +250,7 @@ impl FinalReader<'_> {
     /// Passes a request to the copy of a broker. Returns an error unless the broker responds
     /// immediately and successfully.
     fn call(&mut self, id: BrokerId, request: Request) -> Result<Response, ErrorCode> {
-        let World { env, slots, rules, .. } = self.world;
+        let World { env, slots, .. } = self.world;
         let slot = &slots[env.index_of(ProcessId::Broker(id))];
         let running = match slot.process.as_deref() {
             Some(Process::Node(node)) if slot.is_up && slot.pauses == 0 => node.broker(),
@@ -276,7 +276,7 @@ impl FinalReader<'_> {
         };
         let mut out = Outbox::starting_at(env.events.next_step());
         let mut context = Context::new(info, disk, &mut self.choices, &mut out);
-        context.set_rule_setup(env.setup.corrections.for_process(slot.index, *rules));
+        context.set_run_settings(env.setup.run_settings());
         context.set_clock_jumps(slot.clock_jumps);
         let input = Input::Message(Message::Request { from: ProcessId::World, reply_to, request });
         let outcome = catch_assertion(|| broker.step(input, &mut context));

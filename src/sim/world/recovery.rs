@@ -10,7 +10,6 @@ use tribunal_checks::internal::OUTAGE_FAULT;
 use tribunal_model::context::{Command, NewRecord};
 use tribunal_model::event::{CrashKind, FaultFact, OFFSETS_TOPIC};
 use tribunal_model::ids::ProcessId;
-use tribunal_model::internal::Rule;
 use tribunal_model::time::{CausalContext, Duration};
 use tribunal_scenario::ChaosKind;
 use tribunal_scenario::internal::{Action, Fault, RandomOrigin};
@@ -51,9 +50,7 @@ impl World {
             _ if task.ends_fault() => Some(at.min(now.plus(Duration(1)))),
             _ => Some(at),
         });
-        if self.env.setup.corrections.rules.follows(Rule::RestoreAclsAgain) {
-            self.restore_acls();
-        }
+        self.restore_acls();
         self.faults.skip_absent_targets(&self.slots, &mut self.env);
         let offsets = self.env.roles.partitions_of(OFFSETS_TOPIC).first().map(|it| it.topic);
         self.env.events.activity.get_or_insert_with(|| Activity::starting_at(now, offsets));

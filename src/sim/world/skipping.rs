@@ -76,7 +76,7 @@ impl World {
         let is_idle = |slot: &Slot| {
             slot.is_ready() && slot.pending_crash.is_none() && !slot.disk.has_faults()
         };
-        if self.transport.is_idle(self.env.setup.corrections.rules)
+        if self.transport.is_idle()
             && !self.faults.awaits_commit()
             && self.slots.iter().filter(|slot| slot.is_up).all(is_idle)
             && self.env.queue.in_flight().all(|(_, message)| message.sent > activity.traffic.1)

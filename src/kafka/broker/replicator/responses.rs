@@ -12,7 +12,7 @@ use crate::replica::Partition;
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::{CorrelationId, ProcessId, Step, TopicPartition};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::protocol::{
     DivergingEpoch, EndOffset, FetchResponse, FetchedPartition, ListOffsetsResponse, ListedOffset,
     OffsetForLeaderEpochResponse, Response,
@@ -238,7 +238,7 @@ fn apply_fetched(
     // only to a log that matches the leader's log (`AbstractFetcherThread.processFetchRequest`).
     if let Some(diverging) = partition_data.diverging_epoch {
         replica.truncate_to_divergence(diverging, cx);
-        let is_cached = cx.follows(Rule::SessionOmitsUnchangedOffsets);
+        let is_cached = !cx.is_repaired(Repair::RepeatLeaderOffsets);
         return ApplyResult::new(NextAction::Truncated(
             is_cached.then(|| leader_offsets(partition_data)),
         ));

@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::owners::owners;
-use super::{Assignment, AssignorContext, AssignorMember, sticky};
+use super::{Assignment, AssignorMember, ReplicaRacks, sticky};
 use tribunal_model::event::MemberId;
 use tribunal_model::protocol::NamedPartition;
 
@@ -20,9 +20,9 @@ use tribunal_model::protocol::NamedPartition;
 pub(super) fn assign(
     members: &[AssignorMember],
     topics: &BTreeMap<String, u32>,
-    context: AssignorContext<'_>,
+    racks: Option<&ReplicaRacks>,
 ) -> Assignment {
-    let mut assignment = sticky::assign(members, topics, context);
+    let mut assignment = sticky::assign(members, topics, racks);
     let owners = owners(members);
     let claimed: BTreeSet<&NamedPartition> =
         members.iter().flat_map(|member| &member.subscription.owned).collect();

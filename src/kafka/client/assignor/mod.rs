@@ -24,7 +24,6 @@ mod racks;
 mod range;
 mod round_robin;
 mod sticky;
-mod sticky_general;
 mod sticky_greedy;
 
 use std::collections::BTreeMap;
@@ -33,7 +32,6 @@ pub(super) use racks::ReplicaRacks;
 use tribunal_model::config::Strategy;
 use tribunal_model::event::{InstanceId, MemberId};
 use tribunal_model::ids::PartitionIndex;
-use tribunal_model::internal::{Rule, Rules};
 use tribunal_model::protocol::{NamedPartition, Subscription};
 
 /// The group leader's view of a member.
@@ -97,45 +95,25 @@ pub fn assign(
     members: &[AssignorMember],
     topics: &BTreeMap<String, u32>,
 ) -> Assignment {
-    assign_with(strategy, members, topics, AssignorContext { racks: None, is_greedy: false })
+    assign_with(strategy, members, topics, None)
 }
 
-/// What an assignor considers apart from the members and the topics.
-#[derive(Clone, Copy)]
-pub(super) struct AssignorContext<'a> {
-    pub(super) racks: Option<&'a ReplicaRacks>,
-    /// Whether the sticky assignors follow `Rule::StickyMovesOnePartition`.
-    pub(super) is_greedy: bool,
-}
-
+/// Like [`assign`], but prefers the replicas in the racks of the members.
 pub(super) fn assign_with(
     strategy: Strategy,
     members: &[AssignorMember],
     topics: &BTreeMap<String, u32>,
-    context: AssignorContext<'_>,
+    racks: Option<&ReplicaRacks>,
 ) -> Assignment {
-    let racks = context.racks.filter(|racks| racks.matter_to_group(members, topics));
-    let context = AssignorContext { racks, ..context };
+    let racks = racks.filter(|racks| racks.matter_to_group(members, topics));
     match strategy {
         Strategy::Range => racks
             .and_then(|racks| racks.assign_ranges(members, topics))
             .unwrap_or_else(|| range::assign(members, topics)),
         Strategy::RoundRobin => round_robin::assign(members, topics),
-        Strategy::Sticky => sticky::assign(members, topics, context),
-        Strategy::CooperativeSticky => cooperative::assign(members, topics, context),
+        Strategy::Sticky => sticky::assign(members, topics, racks),
+        Strategy::CooperativeSticky => cooperative::assign(members, topics, racks),
     }
-}
-
-/// Like [`assign`], but follows the rules of a run.
-#[must_use]
-pub(crate) fn assign_by_rules(
-    strategy: Strategy,
-    members: &[AssignorMember],
-    topics: &BTreeMap<String, u32>,
-    rules: Rules,
-) -> Assignment {
-    let is_greedy = rules.follows(Rule::StickyMovesOnePartition);
-    assign_with(strategy, members, topics, AssignorContext { racks: None, is_greedy })
 }
 
 /// Returns whether the strategy lets members keep their partitions while they rejoin (KIP-429).

@@ -2,7 +2,7 @@
 //! number of partitions that move.
 //!
 //! Invariant: if members have the same subscription, their partition counts differ by at most one.
-//! No partition moves unnecessarily.
+//! No partition of such a group moves unnecessarily.
 //!
 //! Source: Kafka's `AbstractStickyAssignor`; KIP-54, KIP-792 (the highest generation wins when
 //! ownership claims conflict).
@@ -11,17 +11,14 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::owners::{Owners, owners};
-use super::{
-    Assignment, AssignorContext, AssignorMember, sticky_general, sticky_greedy,
-    subscribed_partitions,
-};
+use super::{Assignment, AssignorMember, ReplicaRacks, sticky_greedy, subscribed_partitions};
 use tribunal_model::protocol::NamedPartition;
 use tribunal_model::sorted::StableSort;
 
 pub(super) fn assign(
     members: &[AssignorMember],
     topics: &BTreeMap<String, u32>,
-    context: AssignorContext<'_>,
+    racks: Option<&ReplicaRacks>,
 ) -> Assignment {
     // The members are almost always sorted already, so copy them and their partition lists only if
     // they need sorting.
@@ -33,13 +30,10 @@ pub(super) fn assign(
     let owners = valid_owners(&members, &all_partitions);
     // In most groups all members have the same subscription, so a much cheaper algorithm based on
     // per-member quotas is sufficient (KAFKA-9987).
-    let racks = context.racks;
     let assigned = if racks.is_none() && have_equal_subscriptions(&members) {
         assign_evenly(members.len(), all_partitions, &owners)
-    } else if context.is_greedy {
-        sticky_greedy::assignment(&members, all_partitions, &owners, racks)
     } else {
-        sticky_general::assignment(&members, all_partitions, &owners, racks)
+        sticky_greedy::assignment(&members, all_partitions, &owners, racks)
     };
     let sorted = |mut partitions: Vec<NamedPartition>| {
         partitions.stable_sort();

@@ -10,13 +10,12 @@
 //! KIP-429.
 
 use crate::client::consumer::commits::CommitId;
-use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedMap;
 
 use super::KafkaConsumer;
 use super::commits::CommitWaiter;
 use super::rebalance::RemovalReason;
-use crate::client::assignor::{self, Assignment, AssignorContext};
+use crate::client::assignor::{self, Assignment};
 use crate::client::backoff::RetryKind;
 use crate::client::connection::{ClientTimer, GroupTimer};
 use crate::client::membership::classic::{ClassicMembership, JoinState, RecoveryAction};
@@ -216,9 +215,7 @@ impl KafkaConsumer {
                 if custom != assignor::assign(strategy, members, topics) {
                     return custom;
                 }
-                let is_greedy = cx.follows(Rule::StickyMovesOnePartition);
-                let context = AssignorContext { racks: Some(&racks), is_greedy };
-                assignor::assign_with(strategy, members, topics, context)
+                assignor::assign_with(strategy, members, topics, Some(&racks))
             });
         self.sync(assignment, cx);
     }
@@ -226,10 +223,7 @@ impl KafkaConsumer {
     /// Stores the racks of the replicas. As in Kafka, only a group leader with a `client.rack`
     /// rebalances when they change.
     pub(super) fn update_replica_racks(&mut self, response: &MetadataResponse, cx: &Context<'_>) {
-        if !cx.follows(Rule::RackAwareAssignment) {
-            return;
-        }
-        let changed = self.replica_racks.update(response, cx.rule_setup().racks);
+        let changed = self.replica_racks.update(response, cx.run_settings().racks);
         if self.setup.config.client_rack.is_some()
             && let Some(member) = self.classic()
         {

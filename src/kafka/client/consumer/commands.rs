@@ -8,7 +8,6 @@
 
 use std::sync::Arc;
 
-use super::commits::CommitWaiter;
 use super::{KafkaConsumer, StartFrom};
 use crate::client::connection::{ClientTimer, GroupTimer};
 use crate::client::membership::classic::JoinState;
@@ -16,7 +15,6 @@ use tribunal_model::context::{ConsumerCommand, Context, SeekTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ClientFact;
 use tribunal_model::ids::{Offset, TopicPartition};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::NamedPartition;
 use tribunal_model::time::Duration;
 
@@ -50,11 +48,9 @@ impl KafkaConsumer {
     fn assign(&mut self, partitions: &[NamedPartition], cx: &mut Context<'_>) {
         if self.is_subscribed() {
             self.unsubscribe(cx);
-        } else if cx.follows(Rule::AssignCommitsWhenDue) {
+        } else {
             // Unless a commit is due, the positions of the removed partitions are never committed.
             self.auto_commit(cx);
-        } else if self.is_auto_commit_enabled() {
-            self.commit_positions(CommitWaiter::AutoCommit, cx);
         }
         let is_removed = |named_partition: Option<NamedPartition>| {
             named_partition.is_none_or(|named_partition| !partitions.contains(&named_partition))
@@ -151,7 +147,7 @@ impl KafkaConsumer {
         if self.unsubscribe(cx) {
             return;
         }
-        if is_joining && cx.follows(Rule::CloseAwaitsJoin) {
+        if is_joining {
             let deadline = cx.mono().plus(self.setup.config.request_timeout.min(CLOSE_TIMEOUT));
             self.timers.set(ClientTimer::Group(GroupTimer::Close), deadline, cx.causal_context());
         } else {

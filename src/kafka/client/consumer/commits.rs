@@ -14,7 +14,7 @@
 //! `CommitRequestManager`; KIP-211, KIP-320, KIP-848.
 
 use std::sync::Arc;
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::sorted::SortedMap;
 
 use super::{ConsumerNotification, KafkaConsumer};
@@ -394,9 +394,7 @@ impl KafkaConsumer {
             partitions,
             waiter,
             deadline,
-            is_blocking: waiter == CommitWaiter::Application
-                && self.notifications.is_none()
-                && cx.follows(Rule::CommitTimesOutInFlight),
+            is_blocking: waiter == CommitWaiter::Application && self.notifications.is_none(),
             is_in_flight: false,
             is_backing_off: false,
             failures: 0,
@@ -600,7 +598,7 @@ impl KafkaConsumer {
         if commit.waiter == CommitWaiter::Member
             && uses_consumer_protocol
             && self.notifications.is_none()
-            && cx.follows(Rule::RetryWithLatestPositions)
+            && !cx.is_repaired(Repair::RetrySamePositions)
         {
             commit.take_latest_positions(&self.assigned, code, cx);
         }

@@ -21,7 +21,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ClientFact;
 use tribunal_model::ids::{BrokerId, TopicPartition};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::protocol::{ConsumerGroupHeartbeatResponse, NamedPartition};
 
 impl KafkaConsumer {
@@ -59,7 +59,7 @@ impl KafkaConsumer {
             // If the heartbeat in flight omits the new partitions, the coordinator may take them as
             // revoked and give them to another member. Kafka's consumer does not wait to find out.
             MembershipState::Reconciling
-                if member.awaits_target && !cx.follows(Rule::ReconcileDuringHeartbeat) => {}
+                if member.awaits_target && cx.is_repaired(Repair::AwaitHeartbeatResponse) => {}
             MembershipState::Reconciling => self.reconcile(cx),
             MembershipState::Unsubscribed
             | MembershipState::Joining
@@ -118,9 +118,8 @@ impl KafkaConsumer {
         self.schedule_auto_commit(cx);
         if let Some(member) = self.consumer_member() {
             member.state = MembershipState::Acknowledging;
-            if cx.follows(Rule::AcknowledgeEveryTarget) {
-                member.report_owned_again();
-            }
+            // Source: `ConsumerHeartbeatRequestManager.HeartbeatState`.
+            member.report_owned_again();
         }
     }
 
@@ -208,7 +207,7 @@ impl KafkaConsumer {
             Some(target) => {
                 let was_reconciling = member.state == MembershipState::Reconciling;
                 let is_changed = member.set_target(target, &owned);
-                if was_reconciling && !is_changed && cx.follows(Rule::AcknowledgeRestoredTarget) {
+                if was_reconciling && !is_changed {
                     member.acknowledge_again();
                 }
             }
@@ -254,9 +253,8 @@ impl KafkaConsumer {
             ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => {
                 self.handle_not_coordinator(from, cx);
             }
-            ErrorCode::UnknownServerError
-                if self.notifications.is_none() && cx.follows(Rule::UnknownErrorIsFatal) =>
-            {
+            // Source: `AbstractHeartbeatRequestManager.onErrorResponse`.
+            ErrorCode::UnknownServerError if self.notifications.is_none() => {
                 self.fail_membership(code, cx);
             }
             code if code.is_retriable() || code == ErrorCode::UnknownServerError => {

@@ -17,7 +17,6 @@ use crate::client::membership::{Coordinator, GroupRequest, ProtocolMember};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::{BrokerId, ProcessId};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     CoordinatorType, FindCoordinatorRequest, FindCoordinatorResponse, Request,
 };
@@ -120,10 +119,8 @@ impl KafkaConsumer {
         // Back off before the lookup, because other brokers may still report the old coordinator.
         let mut delay = self.backoff.delay_after(1, RetryKind::FindCoordinator, cx);
         // With the consumer protocol, the backoff counts from the last response, which lies in the
-        // future if the clock has been set back.
-        if matches!(group.member, ProtocolMember::Consumer(_))
-            && cx.follows(Rule::LookupBackoffOnWallClock)
-        {
+        // future if the clock has been set back (`RequestState.canSendRequest`).
+        if matches!(group.member, ProtocolMember::Consumer(_)) {
             delay = delay.plus(group.found_at.since(cx.mono()));
         }
         self.timers.set(

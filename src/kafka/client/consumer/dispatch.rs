@@ -10,7 +10,6 @@ use tribunal_model::choice::{ChoiceKind, Distribution, Subject};
 use tribunal_model::context::{ClockJump, Context, IdleSkip, Message};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::{BrokerId, CorrelationId, ProcessId};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::Response;
 
 /// The stream of random choices for the order of two threads, which no `RetryKind` uses.
@@ -267,9 +266,8 @@ impl KafkaConsumer {
     fn is_application_first(&self, cx: &mut Context<'_>) -> bool {
         let subject = Subject::for_process(cx.process()).with_detail(THREAD_ORDER);
         let distribution = Distribution::Range { low: 0, high: 1, quiet: 0 };
-        self.notifications.is_none()
-            && cx.follows(Rule::ConsumerThreadsRace)
-            && cx.choose(ChoiceKind::Backoff, subject, distribution) == 1
+        // Source: `AsyncKafkaConsumer.poll`.
+        self.notifications.is_none() && cx.choose(ChoiceKind::Backoff, subject, distribution) == 1
     }
 
     pub(crate) fn skip_idle(&mut self, skip: &mut IdleSkip) {

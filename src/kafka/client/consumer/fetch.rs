@@ -17,7 +17,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::PositionReason;
 use tribunal_model::ids::BrokerId;
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::protocol::OffsetSpec;
 use tribunal_model::protocol::{
     EndOffset, FetchResponse, FetchedPartition, LeaderIdAndEpoch, ListedOffset,
@@ -48,8 +48,9 @@ impl KafkaConsumer {
                 should_validate,
             );
         }
-        // A member owns its partitions by name, but an event can name one only by its topic's ID.
-        if !resolved.is_empty() && self.is_subscribed() && cx.follows(Rule::ReportLateAssignment) {
+        // A member owns its partitions by name, but an event can name one only by its topic's ID
+        // (`SubscriptionState.assignFromSubscribed`).
+        if !resolved.is_empty() && self.is_subscribed() {
             self.report_assigned(resolved, cx);
         }
         self.refresh_subscription(cx);
@@ -186,9 +187,7 @@ impl KafkaConsumer {
             if let Some(code) = response.error {
                 // Kafka's consumer only starts a new fetch session if a whole response fails
                 // (`FetchSessionHandler.handleResponse`).
-                let is_hidden = !code.is_retriable()
-                    && code != ErrorCode::TopicAuthorizationFailed
-                    && cx.follows(Rule::FetchErrorIsNotFinal);
+                let is_hidden = !code.is_retriable() && code != ErrorCode::TopicAuthorizationFailed;
                 let code = if is_hidden { ErrorCode::UnknownServerError } else { code };
                 self.handle_partition_error(requested.number, code, None, cx);
                 continue;
@@ -298,7 +297,7 @@ impl KafkaConsumer {
         if let (None, OffsetSpec::Timestamp(time)) = (listed.offset, spec)
             && matches!(reason, PositionReason::Reset | PositionReason::NoCommit)
             && assigned.state == (FetchState::Resetting { spec, reason })
-            && cx.follows(Rule::AwaitRecentRecord)
+            && !cx.is_repaired(Repair::ResetToLogEnd)
         {
             let wait = self.setup.config.request_timeout;
             let retry_at = cx.mono().plus(wait);
@@ -363,16 +362,10 @@ impl KafkaConsumer {
         // read the topic. The position does not change, so consumption resumes once the permission
         // is granted. The same applies to any error that the consumer does not expect.
         let is_unexpected = !code.is_retriable() && code != ErrorCode::UnknownServerError;
-        if code == ErrorCode::TopicAuthorizationFailed
-            || is_unexpected && cx.follows(Rule::FetchErrorIsNotFinal)
+        // Source: `FetchCollector.handleInitializeErrors`.
+        if (code == ErrorCode::TopicAuthorizationFailed || is_unexpected) && assigned.failures == 0
         {
-            if assigned.failures == 0 {
-                assigned.report(code, cx);
-            }
-        } else if is_unexpected {
-            let offset = assigned.offset();
-            assigned.stop_with_error(offset, code, cx);
-            return;
+            assigned.report(code, cx);
         }
         // The position stays before the corrupt batch, so the application keeps receiving the error
         // until it seeks past the batch.

@@ -123,7 +123,7 @@ impl KafkaConsumer {
                 .is_some_and(|notifications| notifications.withholds_partitions);
             added.extend(assigned.partition);
         }
-        self.suspend_unsubscribed(cx);
+        self.suspend_unsubscribed();
         self.notify(|| ConsumerNotification::Partitions(PartitionChange::Assigned, new));
         // The rebalance listener is called after every rebalance, even if no partitions were added
         // (KIP-429).

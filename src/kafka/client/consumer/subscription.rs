@@ -17,7 +17,7 @@ use crate::client::membership::{GroupRequest, ProtocolMember};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, GroupId, MemberId, is_internal};
-use tribunal_model::internal::{Rule, Timer};
+use tribunal_model::internal::Timer;
 use tribunal_model::pattern::Pattern;
 use tribunal_model::protocol::Request;
 use tribunal_model::sorted::StableSort;
@@ -125,8 +125,9 @@ impl KafkaConsumer {
 
     /// Stops reading the topics that a subscription by name omits, although the group has yet to
     /// revoke their partitions. A service's consumer follows librdkafka instead.
-    pub(super) fn suspend_unsubscribed(&mut self, cx: &Context<'_>) {
-        if self.notifications.is_some() || !cx.follows(Rule::StopUnsubscribedTopics) {
+    pub(super) fn suspend_unsubscribed(&mut self) {
+        // Source: `SubscriptionState.isFetchableAndSubscribed`.
+        if self.notifications.is_some() {
             return;
         }
         for assigned in self.assigned.values_mut() {
@@ -153,7 +154,7 @@ impl KafkaConsumer {
             self.remove(&local_ids);
         }
         self.subscription = subscription;
-        self.suspend_unsubscribed(cx);
+        self.suspend_unsubscribed();
         cx.emit(ClientFact::Subscribed { group: id, topics: Arc::new(names) });
         match self.group.as_mut().map(|group| &mut group.member) {
             // If the previous join failed, try again, because the coordinator may accept the new
@@ -275,7 +276,7 @@ impl KafkaConsumer {
     /// partitions are lost. A static member of a classic group stops sending heartbeats instead of
     /// leaving.
     pub(super) fn handle_poll_timeout(&mut self, cx: &mut Context<'_>) {
-        if self.defer_poll_timeout(cx) {
+        if self.defer_poll_timeout() {
             return;
         }
         let Some(group) = self.group.as_ref().filter(|_| self.is_subscribed()) else { return };
@@ -309,9 +310,9 @@ impl KafkaConsumer {
 
     /// Returns whether the poll timeout must wait, because the heartbeat thread of a classic consumer
     /// checks it only while the coordinator is known.
-    fn defer_poll_timeout(&mut self, cx: &Context<'_>) -> bool {
+    fn defer_poll_timeout(&mut self) -> bool {
+        // Source: `AbstractCoordinator.HeartbeatThread`.
         let applies = self.notifications.is_none()
-            && cx.follows(Rule::PollTimeoutNeedsCoordinator)
             && self.classic().is_some_and(|member| member.should_heartbeat());
         let Some(group) = self.group.as_mut().filter(|_| applies) else { return false };
         group.is_poll_overdue = !matches!(group.coordinator, Coordinator::Known(_));

@@ -15,7 +15,6 @@ use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::ClientFact;
 use tribunal_model::ids::{BrokerId, Offset};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{ProduceResponse, ProducedPartition};
 use tribunal_model::time::Timestamp;
 
@@ -118,9 +117,8 @@ impl Sender {
         if !should_retry {
             // This error shows a gap in the sequence numbers even if the batch has no retries
             // left, and only a new epoch closes the gap (`TransactionManager.handleFailedBatch`).
-            let has_gap = code == ErrorCode::OutOfOrderSequenceNumber
-                && self.transactions.is_none()
-                && cx.follows(Rule::BumpEpochAfterLastRetry);
+            let has_gap =
+                code == ErrorCode::OutOfOrderSequenceNumber && self.transactions.is_none();
             let reason = if has_retries || has_gap {
                 BatchFailure::Rejected
             } else {

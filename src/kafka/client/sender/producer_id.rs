@@ -12,7 +12,7 @@ use super::outcome::BatchFailure;
 use super::{ProducerRequest, Sender, SentBatch};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::protocol::{InitProducerIdRequest, InitProducerIdResponse};
 
 /// The state of the InitProducerId request.
@@ -51,7 +51,7 @@ impl Sender {
                 let is_java = self.connections.purpose().service_client().is_none();
                 transactions
                     .manager
-                    .on_sequence_gap(is_java && cx.follows(Rule::GapDuringAbortIsFatal));
+                    .on_sequence_gap(is_java && !cx.is_repaired(Repair::BumpEpochDuringAbort));
                 self.fail_transaction(ErrorCode::OutOfOrderSequenceNumber, true, cx);
             }
             return;

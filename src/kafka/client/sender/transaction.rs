@@ -17,7 +17,6 @@ use tribunal_model::context::{ConsumedOffsets, Context};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, ProducerState, TransactionCall};
 use tribunal_model::ids::{BrokerId, ProcessId, TopicPartition};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, CoordinatorType, EndTxnRequest,
     FindCoordinatorRequest, FindCoordinatorResponse, InitProducerIdRequest, Request, Response,
@@ -178,8 +177,8 @@ impl Sender {
         if unsendable.is_empty() {
             return;
         }
-        let is_wrapped =
-            code.is_retriable() && !self.is_librdkafka && cx.follows(Rule::WrapRetriableError);
+        // Source: `TransactionManager.maybeTransitionToErrorState`.
+        let is_wrapped = code.is_retriable() && !self.is_librdkafka;
         let code = if is_wrapped { ErrorCode::TransactionAbortable } else { code };
         for key in unsendable {
             self.fail_batch(key, code, BatchFailure::Exhausted, cx);
@@ -449,7 +448,7 @@ impl Sender {
         for broker in self.connections.in_use() {
             cx.close(ProcessId::Broker(broker), purpose);
         }
-        if self.metadata.is_in_flight() && cx.follows(Rule::RefreshAfterReplacement) {
+        if self.metadata.is_in_flight() {
             self.metadata.handle_lost_request(cx);
         }
         let fresh = Self::new(std::sync::Arc::clone(&self.setup));

@@ -11,7 +11,6 @@ use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, MemberId, ShareFact};
 use tribunal_model::ids::{BrokerId, TopicPartition};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     CoordinatorType, FindCoordinatorRequest, FindCoordinatorResponse, SHARE_FINAL_EPOCH,
     SHARE_INITIAL_EPOCH, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
@@ -69,7 +68,8 @@ impl ShareConsumer {
     /// busy one needs the timer.
     pub(super) fn restart_poll_timer(&mut self, cx: &Context<'_>) {
         self.membership.is_poll_overdue = false;
-        if self.application.is_busy() && cx.follows(Rule::SharePollInterval) {
+        // Source: `AbstractHeartbeatRequestManager.poll`.
+        if self.application.is_busy() {
             self.timers.set(
                 POLL_TIMER,
                 cx.timer_start().plus(self.setup.config.max_poll_interval),

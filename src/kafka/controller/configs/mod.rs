@@ -18,10 +18,8 @@
 //! Tests: `tests/machines/golden/controller/configuration_changes.script`; the subject `admin` in
 //! `tests/differential`.
 
-mod former;
 pub(crate) mod validation;
 
-use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedMap;
 
 use super::admin::ItemDecision;
@@ -41,14 +39,11 @@ use validation::{ConfigValidator, MIN_ISR, stored_value};
 impl Handler<IncrementalAlterConfigsRequest> for Controller {
     fn handle(
         &mut self,
-        mut request: IncrementalAlterConfigsRequest,
+        request: IncrementalAlterConfigsRequest,
         reply_to: ReplyTo,
         cx: &mut Context<'_>,
     ) {
-        if cx.follows(Rule::NormalizeConfigValues) && !cx.follows(Rule::ValidateByDefinitions) {
-            request.changes.iter_mut().for_each(former::use_standard_spelling);
-        }
-        let context = DecisionContext { server: cx.rule_setup().server, ..self.decision_context() };
+        let context = self.decision_context();
         let items = decide_changes(&context, &request);
         // Kafka writes no record if a topic already has the value, so the topic keeps its eligible
         // leader replicas.
@@ -59,7 +54,7 @@ impl Handler<IncrementalAlterConfigsRequest> for Controller {
                 .find(|(key, _)| *key == change.key)
                 .map(|(_, value)| value);
             matches!(change.resource, ConfigResource::Topic(_))
-                && current == new_value(&context, change).as_deref()
+                && current == new_value(change).as_deref()
         };
         let changed = request.changes.iter().zip(&items);
         let changed = changed.filter(|(change, item)| {
@@ -96,7 +91,7 @@ pub(super) fn decide_changes(
             validate_changes(context, resource, &changes.collect::<Vec<_>>())
         });
         let result = result.map(|()| {
-            let value = new_value(context, change);
+            let value = new_value(change);
             let record = ConfigRecord { resource: resource.clone(), key: key.clone(), value };
             vec![MetadataRecord::Config(record)]
         });
@@ -105,10 +100,7 @@ pub(super) fn decide_changes(
     items
 }
 
-fn new_value(context: &DecisionContext<'_>, change: &ConfigChange) -> Option<String> {
-    if !context.follows(Rule::ValidateByDefinitions) {
-        return change.value.clone();
-    }
+fn new_value(change: &ConfigChange) -> Option<String> {
     Some(stored_value(&change.resource, &change.key, change.value.as_deref()?))
 }
 
@@ -117,9 +109,6 @@ fn validate_changes(
     resource: &ConfigResource,
     changes: &[&ConfigChange],
 ) -> Result<(), ErrorCode> {
-    if !context.follows(Rule::ValidateByDefinitions) {
-        return former::validate_changes(context, resource, changes);
-    }
     let values: Vec<_> = changes.iter().map(|it| (it.key.as_str(), it.value.as_deref())).collect();
     let validator = ConfigValidator::for_controller(context);
     validator.validate_forwarded(resource, &values).map_err(|rejection| rejection.code)?;
@@ -149,10 +138,6 @@ pub(super) fn decide_topic_config(
     context: &DecisionContext<'_>,
     topic: &NewTopic,
 ) -> Result<Vec<(String, String)>, ErrorCode> {
-    if !context.follows(Rule::ValidateByDefinitions) {
-        former::validate_topic_config(&context.topic_defaults(), &topic.config)?;
-        return Ok(topic.config.clone());
-    }
     let validator = ConfigValidator::for_controller(context);
     validator.validate_new_topic(topic).map_err(|rejection| rejection.code)?;
     let resource = ConfigResource::Topic(topic.name.clone());

@@ -11,7 +11,7 @@ use crate::controller::context::DecisionContext;
 use crate::controller::image::MetadataImage;
 use crate::controller::setup::ControllerSetup;
 use crate::controller::topics::is_legal_topic_name;
-use tribunal_model::config::{ExtraBrokerConfig, Lookup, Owner};
+use tribunal_model::config::{Lookup, Owner};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::BrokerId;
 use tribunal_model::internal::{ConfigLevel, ConfigLimits, ConfigProposal, ConfigRejection};
@@ -31,8 +31,8 @@ type Changes<'a> = &'a [(&'a str, Option<&'a str>)];
 pub struct ConfigValidator<'a> {
     image: &'a MetadataImage,
     setup: &'a ControllerSetup,
-    /// The bounds of the consumer protocol, unless the cluster's times are scaled down.
-    server: Option<&'a ExtraBrokerConfig>,
+    /// Whether Kafka's bounds on times apply, which they do not if the times are scaled down.
+    has_kafka_timing: bool,
     limits: ConfigLimits,
     /// The validating broker, whose own values override the cluster-wide ones.
     node: Option<BrokerId>,
@@ -44,18 +44,19 @@ impl<'a> ConfigValidator<'a> {
     pub fn for_application(
         image: &'a MetadataImage,
         setup: &'a ControllerSetup,
-        server: Option<&'a ExtraBrokerConfig>,
+        has_kafka_timing: bool,
     ) -> Self {
-        let server = server.filter(|server| server.has_kafka_timing);
         let node = BrokerId::from_process(setup.me);
-        Self { image, setup, server, limits: ConfigLimits::Kafka, node }
+        Self { image, setup, has_kafka_timing, limits: ConfigLimits::Kafka, node }
     }
 
     pub(super) fn for_controller(context: &DecisionContext<'a>) -> Self {
-        let validator = Self::for_application(context.image, context.setup, context.server);
-        let limits = match validator.server {
-            Some(_) => ConfigLimits::ScaledSizes,
-            None => ConfigLimits::ScaledSizesAndTimes,
+        let validator =
+            Self::for_application(context.image, context.setup, context.has_kafka_timing);
+        let limits = if context.has_kafka_timing {
+            ConfigLimits::ScaledSizes
+        } else {
+            ConfigLimits::ScaledSizesAndTimes
         };
         Self { limits, ..validator }
     }
@@ -187,9 +188,9 @@ impl<'a> ConfigValidator<'a> {
                 Some("-1".to_owned())
             }
             // Scaled times would conflict with the values that are valid on a real cluster.
-            _ if key.starts_with("group.consumer.") && self.server.is_none() => None,
+            _ if key.starts_with("group.consumer.") && !self.has_kafka_timing => None,
             Lookup::TopicDefault(synonym) => topic_defaults.get(synonym.topic),
-            _ => config.get(key).or_else(|| self.server?.get(key)),
+            _ => config.get(key),
         }
     }
 }

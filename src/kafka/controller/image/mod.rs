@@ -46,7 +46,6 @@ use tribunal_model::protocol::ConfigResource;
 use tribunal_model::security::{Acls, Credential, ScramMechanism};
 
 pub use apply::Change;
-pub(super) use configs::set_topic_default;
 use index::{ClearedElr, Index};
 
 /// The cluster metadata that results from applying all records below offset `end`.

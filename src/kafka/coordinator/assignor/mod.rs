@@ -17,7 +17,6 @@
 //! Tests: the golden script `tests/machines/golden/consumer_group/range_and_uniform.script`;
 //! property tests in `tests/machines/properties/assignor.rs`.
 
-mod balance;
 pub(super) mod heterogeneous;
 mod range;
 pub(super) mod simple;
@@ -81,7 +80,8 @@ impl Assignor {
     #[must_use]
     pub fn assign(self, spec: &AssignmentSpec) -> Vec<Vec<TopicPartition>> {
         match self {
-            Self::Uniform => uniform::assign(spec),
+            Self::Uniform if spec.is_homogeneous() => uniform::assign(spec),
+            Self::Uniform => heterogeneous::assign(spec),
             Self::Range => range::assign(spec),
         }
     }

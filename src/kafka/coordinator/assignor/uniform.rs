@@ -2,33 +2,25 @@
 //! partitions of all topics together while moving as few partitions as possible.
 //!
 //! Invariant: if all members subscribe to the same topics, their partition counts differ by at most
-//! one, and no equally balanced assignment moves fewer partitions. With different subscriptions, no
-//! single move or chain of moves can improve the balance, unless the group is large enough to reach
-//! the search limit in `balance`.
+//! one, and no equally balanced assignment moves fewer partitions.
 //!
 //! Source: Kafka's `UniformAssignor`; KIP-848.
 //!
 //! Kafka differs: Kafka hands out new partitions before revoked ones, whereas this assignor hands out
 //! both in sorted order. A member can thus receive other partitions, but as many.
 //!
-//! With `Rule::BalanceBySingleMoves`, the coordinator uses `heterogeneous` for different
-//! subscriptions.
+//! `heterogeneous` handles members with different subscriptions.
 
 use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
 
-use super::{AssignmentSpec, balance};
+use super::AssignmentSpec;
 use tribunal_model::ids::{PartitionIndex, TopicId, TopicPartition};
 
-/// Implements [`super::Assignor::assign`] for the `uniform` assignor.
+/// Implements [`super::Assignor::assign`] for members with the same subscription.
 pub(super) fn assign(spec: &AssignmentSpec) -> Vec<Vec<TopicPartition>> {
     let mut unassigned = UnassignedPartitions::from_spec(spec);
     let owned = retained(spec, &mut unassigned);
-    let mut assignment = if spec.is_homogeneous() {
-        assign_equally(owned, unassigned)
-    } else {
-        let counts = balance::counts(spec, &owned);
-        assign_by_counts(owned, &counts, unassigned)
-    };
+    let mut assignment = assign_equally(owned, unassigned);
     for member_partitions in &mut assignment {
         member_partitions.stable_sort();
     }
@@ -115,43 +107,4 @@ fn assign_equally(
     }
     assert!(rest.next().is_none(), "every partition of a subscribed topic is assigned");
     owned
-}
-
-/// Assigns specific partitions, given the number that each member should receive from each topic. A
-/// member keeps as many of its existing partitions as that number allows, and receives unassigned
-/// partitions if it needs more.
-fn assign_by_counts(
-    owned: Vec<Vec<TopicPartition>>,
-    counts: &[SortedMap<TopicId, u32>],
-    mut unassigned: UnassignedPartitions,
-) -> Vec<Vec<TopicPartition>> {
-    let mut assignment = Vec::with_capacity(owned.len());
-    for (member_partitions, counts) in owned.into_iter().zip(counts) {
-        let mut missing = counts.clone();
-        let (kept, revoked): (Vec<_>, Vec<_>) =
-            member_partitions.into_iter().partition(|partition| {
-                match missing.get_mut(&partition.topic) {
-                    Some(left @ 1..) => {
-                        *left -= 1;
-                        true
-                    }
-                    Some(0) | None => false,
-                }
-            });
-        revoked.into_iter().for_each(|partition| unassigned.put_back(partition));
-        assignment.push((kept, missing));
-    }
-    let taken = assignment.into_iter().map(|(mut member_partitions, missing)| {
-        for (topic, missing) in missing {
-            let unassigned = unassigned.0.entry(topic).or_default();
-            for _ in 0..missing {
-                let next = unassigned
-                    .pop_first()
-                    .expect("the counts for a topic add up to its partition count");
-                member_partitions.push(TopicPartition::new(topic, next));
-            }
-        }
-        member_partitions
-    });
-    taken.collect()
 }

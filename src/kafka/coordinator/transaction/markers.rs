@@ -8,7 +8,7 @@
 //! Source: Kafka's `TransactionMarkerChannelManager` and
 //! `TransactionMarkerRequestCompletionHandler`.
 
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::writes::TransactionTimer;
@@ -74,9 +74,6 @@ impl TransactionCoordinator {
         id: &TransactionalId,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) {
-        if !ctx.follows(Rule::RetryOnlyFinalWrite) {
-            return self.begin_markers(shard, id, ctx);
-        }
         let Some(epoch) = self.runtime.shards.get(&shard.partition).map(|shard| shard.epoch) else {
             return;
         };
@@ -103,7 +100,7 @@ impl TransactionCoordinator {
                 Some(partition_state) => match partition_state.leader {
                     Some(leader) => by_leader.entry(leader).or_default().push(partition),
                     // Kafka treats a partition without a leader as a deleted one (KAFKA-20734).
-                    None if ctx.follows(Rule::SkipLeaderlessMarker) => {
+                    None if !ctx.is_repaired(Repair::AwaitMarkerLeader) => {
                         pending_markers.missing.remove(&partition);
                         let (api, code) = (ApiKey::WriteTxnMarkers, ErrorCode::LeaderNotAvailable);
                         ctx.emit(ReplicaFact::RequestRefused { api, partition, code });
@@ -180,9 +177,7 @@ impl TransactionCoordinator {
                 }
                 // Kafka's handler throws an exception. The transaction stays prepared until
                 // another broker becomes its coordinator.
-                Some(code)
-                    if !is_retried(*code) && ctx.follows(Rule::UnexpectedMarkerErrorIsFatal) =>
-                {
+                Some(code) if !is_retried(*code) && !ctx.is_repaired(Repair::RetryEveryMarker) => {
                     pending_markers.unsent.clear();
                     return;
                 }

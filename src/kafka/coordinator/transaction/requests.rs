@@ -14,7 +14,6 @@ use tribunal_model::context::ReplyTo;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{TransactionFact, TransactionState, TransactionalId};
 use tribunal_model::ids::{ProducerEpoch, TopicPartition};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{
     AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, AddPartitionsToTxnRequest,
     AddPartitionsToTxnResponse, DescribeTransactionsResponse, EndTxnRequest, EndTxnResponse,
@@ -268,8 +267,7 @@ impl TransactionCoordinator {
             EndDecision::Prepare(mut next) => {
                 // An empty transaction starts when it is aborted
                 // (`TransactionMetadata.prepareAbortOrCommit`).
-                let is_empty = txn.facts.state != TransactionState::Ongoing;
-                if is_empty && ctx.follows(Rule::EmptyTransactionStartTime) {
+                if txn.facts.state != TransactionState::Ongoing {
                     next.facts.started = Some(now);
                 }
                 self.state_for_update(shard, id)?;

@@ -13,7 +13,7 @@
 //! Source: Kafka's `TransactionStateManager`.
 
 use std::sync::Arc;
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::sorted::SortedMap;
 
 use super::TransactionCoordinator;
@@ -83,7 +83,7 @@ impl ShardState for TransactionShard {
 
     /// Kafka's transaction coordinator acts on records that the next leader may truncate.
     fn awaits_commit(ctx: &CoordinatorContext<'_, '_>) -> bool {
-        !ctx.cx.follows(Rule::LoadUncommittedTransactions)
+        ctx.cx.is_repaired(Repair::AwaitTransactionLog)
     }
 
     fn replay(&mut self, batch: &RecordBatch) -> Result<(), StorageError> {
@@ -308,7 +308,7 @@ impl TransactionCoordinator {
         let Some(shard) = self.runtime.shards.get_mut(&shard_id.partition) else { return };
         // Kafka's record lacks the previous epoch. A producer that missed the response to its epoch bump
         // is therefore fenced when it retries after a failover.
-        if ctx.follows(Rule::ForgetPreviousEpoch) {
+        if !ctx.is_repaired(Repair::StorePreviousEpoch) {
             for current in
                 shard.transactions.values_mut().filter_map(|entry| entry.current.as_mut())
             {

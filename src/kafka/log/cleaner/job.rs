@@ -23,7 +23,6 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use tribunal_model::internal::Rule;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::CleanerRules;
@@ -169,7 +168,7 @@ impl Cleaning {
                     matches!(&self.phase, CleaningPhase::Mapping(bases) if bases.is_empty());
                 if is_full || is_finished {
                     let (segment_groups, producers) =
-                        (self.segment_groups(log), log.last_offsets_by_producer(cx));
+                        (self.segment_groups(log), log.last_offsets_by_producer());
                     self.phase = CleaningPhase::Rewriting {
                         segment_groups,
                         producers,
@@ -307,19 +306,13 @@ impl Cleaning {
 
 impl PartitionLog {
     /// Returns the last offset of the batch that holds each active producer's state. That is its
-    /// last data batch, or its last marker if it has written no data in its current epoch.
-    fn last_offsets_by_producer(&self, cx: &Context<'_>) -> SortedMap<ProducerId, Offset> {
-        if cx.follows(Rule::RetainLastDataBatch) {
-            let states = self.producers.states().iter();
-            return states
-                .filter_map(|(id, state)| {
-                    Some((*id, state.batches.back().map(|batch| batch.last).or(state.last_marker)?))
-                })
-                .collect();
-        }
-        self.segments()
-            .flat_map(|segment| {
-                segment.producer_batches().iter().map(|batch| (batch.id, batch.last))
+    /// last data batch, or its last marker if it has written no data in its current epoch
+    /// (`Cleaner.cleanInto`).
+    fn last_offsets_by_producer(&self) -> SortedMap<ProducerId, Offset> {
+        let states = self.producers.states().iter();
+        states
+            .filter_map(|(id, state)| {
+                Some((*id, state.batches.back().map(|batch| batch.last).or(state.last_marker)?))
             })
             .collect()
     }

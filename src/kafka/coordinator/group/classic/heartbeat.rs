@@ -6,13 +6,10 @@
 //! Source: Kafka's `classicGroupHeartbeat`, `classicGroupLeave` and
 //! `expireClassicGroupMemberHeartbeat`.
 
-use super::join::NEW_MEMBER_JOIN_TIMEOUT;
 use super::{ClassicGroup, ClassicMember, ClassicOutcome, ClassicRules, ClassicTimer};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupState, InstanceId, LeaveReason, MemberId};
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{HeartbeatRequest, LeaveGroupRequest, LeaveGroupResponse};
-use tribunal_model::time::Duration;
 
 impl ClassicGroup {
     /// Handles a Heartbeat request and restarts the member's session timer. The caller sends the
@@ -171,38 +168,22 @@ impl ClassicGroup {
     pub(crate) fn reject_pending_requests(&mut self) -> ClassicOutcome {
         let mut out = ClassicOutcome::default();
         let mut members = std::mem::take(&mut self.members);
-        let rejects_syncs = self.rules.follows(Rule::RejectedUpgradeEndsRequests);
+        // Source: `GroupMetadataManager.convertToConsumerGroup`.
         for (id, member) in &mut members {
-            if member.awaiting_join.is_none() && !(rejects_syncs && member.awaiting_sync.is_some())
-            {
+            if member.awaiting_join.is_none() && member.awaiting_sync.is_none() {
                 continue;
             }
             self.reject_waiting(id, member, ErrorCode::RebalanceInProgress, &mut out);
-            if self.rules.follows(Rule::FailedUpgradeKeepsSessions) && !member.is_new {
-                self.has_failed_upgrade = true;
-            } else {
-                let timeout = Some(self.idle_timeout(member));
+            // Source: `ClassicGroup.completeAllJoinFutures`.
+            if member.is_new {
+                let timeout = Some(member.idle_timeout());
                 out.timers.push((ClassicTimer::Session(id.clone()), timeout));
+            } else {
+                self.has_failed_upgrade = true;
             }
         }
         self.members = members;
         out
-    }
-
-    /// Suspends a member's session while its request is pending. Kafka leaves the timer running, and
-    /// ignores it if it fires in the meantime.
-    pub(super) fn suspend_session(&self, id: &MemberId, out: &mut ClassicOutcome) {
-        if !self.rules.follows(Rule::FailedUpgradeKeepsSessions) {
-            out.timers.push((ClassicTimer::Session(id.clone()), None));
-        }
-    }
-
-    /// Returns the time after which a member without a pending request expires.
-    pub(crate) fn idle_timeout(&self, member: &ClassicMember) -> Duration {
-        if member.is_new && self.rules.follows(Rule::FailedUpgradeKeepsNewMember) {
-            return NEW_MEMBER_JOIN_TIMEOUT.max(member.session_timeout);
-        }
-        member.session_timeout
     }
 
     /// Starts a rebalance after a member was removed. If a rebalance is already in progress, checks
@@ -224,10 +205,9 @@ impl ClassicGroup {
     /// Removes a member from the group, rejects its pending requests and emits a MemberLeft event.
     pub(super) fn remove(&mut self, id: &MemberId, reason: LeaveReason, out: &mut ClassicOutcome) {
         let Some(mut member) = self.members.remove(id) else { return };
-        // Kafka completes only a pending JoinGroup request, so a SyncGroup request times out.
-        if self.rules.follows(Rule::DropSyncOfLeavingMember)
-            && matches!(reason, LeaveReason::Left | LeaveReason::Removed)
-        {
+        // Kafka completes only a pending JoinGroup request, so a SyncGroup request times out
+        // (`GroupMetadataManager.removeCurrentMemberFromClassicGroup`).
+        if matches!(reason, LeaveReason::Left | LeaveReason::Removed) {
             member.awaiting_sync = None;
         }
         self.reject_waiting(id, &mut member, ErrorCode::UnknownMemberId, out);
@@ -239,8 +219,8 @@ impl ClassicGroup {
         }
         // The successor remains the leader if it rejoins before the join phase ends.
         if self.leader.as_ref() == Some(id) {
-            let successor = self.members.keys().next().cloned();
-            self.leader = successor.filter(|_| self.rules.follows(Rule::ReplaceLeaderAtOnce));
+            // Source: `ClassicGroup.remove`.
+            self.leader = self.members.keys().next().cloned();
         }
         out.timers.push((ClassicTimer::Session(id.clone()), None));
         out.facts.push(GroupFact::MemberLeft {

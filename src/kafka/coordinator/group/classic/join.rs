@@ -17,7 +17,7 @@ use super::{ClassicGroup, ClassicOutcome, ClassicRules, ClassicTimer};
 use tribunal_model::context::ReplyTo;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupState, LeaveReason, MemberFacts, MemberId};
-use tribunal_model::internal::{Rule, hash_map_order};
+use tribunal_model::internal::{Repair, hash_map_order};
 use tribunal_model::protocol::{JoinGroupRequest, JoinGroupResponse};
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Duration;
@@ -232,7 +232,8 @@ impl ClassicGroup {
         // An earlier pending JoinGroup request from this member came from an abandoned connection,
         // so only the newest request gets a response.
         member.awaiting_join = Some(join.reply_to);
-        self.suspend_session(join.id, out);
+        // The session timer keeps running, and is ignored if it fires while a request is pending
+        // (`ClassicGroup.completeAllJoinFutures`).
         self.maybe_complete_join(rules, out);
     }
 
@@ -240,8 +241,9 @@ impl ClassicGroup {
     /// treat the successor as a new member, and keeps waiting for the SyncGroup request of the old
     /// member ID until the rebalance timeout expires.
     fn release_barriers(&mut self, member: &mut ClassicMember) {
-        member.is_new &= !self.rules.follows(Rule::ReplacementIsNotNew);
-        if self.rules.follows(Rule::AwaitSyncOfReplacedMember) {
+        // Source: `ClassicGroup.replaceStaticMember`.
+        member.is_new = false;
+        if !self.repairs.contains(Repair::InheritPendingSync) {
             self.awaits_replaced_member |= !std::mem::replace(&mut member.has_synced, true);
         }
     }
@@ -277,9 +279,7 @@ impl ClassicGroup {
         member.update(request);
         self.insert_successor(old, id, member, out);
         if self.state == GroupState::Stable && self.select_protocol() == self.protocol {
-            if self.rules.follows(Rule::RestoreUnstoredMemberId) {
-                self.replaced_members.insert(id.clone(), (old.clone(), replaced));
-            }
+            self.replaced_members.insert(id.clone(), (old.clone(), replaced));
             self.respond_to_join(reply_to, id, out);
             out.writes = true;
             return;
@@ -385,8 +385,8 @@ impl ClassicGroup {
         self.is_in_initial_delay = self.state == GroupState::Empty && delay > Duration::ZERO;
         let wait = if self.is_in_initial_delay { delay } else { timeout };
         self.remaining_delay = Duration(timeout.0.saturating_sub(wait.0));
-        // Kafka resets this flag only when it extends the delay.
-        self.has_new_member &= self.rules.follows(Rule::NewMemberExtendsNextDelay);
+        // `has_new_member` keeps its value, because Kafka resets it only when it extends the delay
+        // (`GroupMetadataManager.tryCompleteInitialRebalanceElseSchedule`).
         out.timers.push((ClassicTimer::Join, Some(wait)));
         self.transition_to(GroupState::PreparingRebalance, rules, out);
     }
@@ -520,9 +520,8 @@ impl ClassicGroup {
                 None => votes.push((name, 1)),
             }
         }
-        if self.rules.follows(Rule::HashOrderBreaksTiedVote) {
-            votes.stable_sort_by_key(|(name, _)| hash_map_order(name));
-        }
+        // Hash order breaks a tie (`ClassicGroup.selectProtocol`).
+        votes.stable_sort_by_key(|(name, _)| hash_map_order(name));
         let max_votes = votes.iter().map(|(_, count)| *count).max()?;
         votes.into_iter().find(|(_, count)| *count == max_votes).map(|(name, _)| name.clone())
     }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::join::NEW_MEMBER_JOIN_TIMEOUT;
 use tribunal_model::context::ReplyTo;
 use tribunal_model::event::canonical::record_fields;
 use tribunal_model::event::{InstanceId, MemberId};
@@ -65,6 +66,17 @@ record_fields!(GroupMetadataMember {
 });
 
 impl ClassicMember {
+    /// Returns the time after which a member without a pending request expires. A new member keeps
+    /// its join timeout if a failed upgrade rejects its request
+    /// (`GroupMetadataManager.convertToConsumerGroup`).
+    pub(crate) fn idle_timeout(&self) -> Duration {
+        if self.is_new {
+            NEW_MEMBER_JOIN_TIMEOUT.max(self.session_timeout)
+        } else {
+            self.session_timeout
+        }
+    }
+
     /// Creates a member from its first JoinGroup request.
     pub(super) fn new(request: &JoinGroupRequest) -> Self {
         Self {

@@ -40,7 +40,7 @@ mod join;
 mod member;
 mod sync;
 
-use tribunal_model::internal::{Rule, Rules};
+use tribunal_model::internal::{Repair, Repairs};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use crate::coordinator::offsets::ExpirationBase;
@@ -92,8 +92,8 @@ pub struct ClassicGroup {
     pub(super) remaining_delay: Duration,
     /// The time at which the group entered its current state.
     pub(super) changed_at: Timestamp,
-    /// The rules of the run, which are not persisted.
-    pub(crate) rules: Rules,
+    /// The repairs of the run, which are not persisted.
+    pub(crate) repairs: Repairs,
     /// The topics to which the members subscribed when the generation began or was loaded.
     generation_topics: SortedSet<String>,
     /// Whether the group expects a SyncGroup request from a member ID that has been replaced.
@@ -171,7 +171,7 @@ impl ClassicGroup {
             has_uncommitted_assignment: false,
             remaining_delay: Duration::ZERO,
             changed_at: at,
-            rules: Rules::default(),
+            repairs: Repairs::default(),
             generation_topics: SortedSet::new(),
             awaits_replaced_member: false,
             has_failed_upgrade: false,
@@ -205,11 +205,11 @@ impl ClassicGroup {
     }
 
     /// Like [`Self::from_value`], for a new coordinator that reads the group from the log.
-    pub(crate) fn load(id: GroupId, value: &GroupMetadataValue, rules: Rules) -> Self {
-        let mut group = Self { rules, ..Self::from_value(id, value) };
+    pub(crate) fn load(id: GroupId, value: &GroupMetadataValue, repairs: Repairs) -> Self {
+        let mut group = Self { repairs, ..Self::from_value(id, value) };
         // Kafka's record has only the selected assignor. Until the members rejoin, the group rejects
         // a consumer that supports only another one of their assignors.
-        if rules.follows(Rule::LoadOnlySelectedAssignor) {
+        if !repairs.contains(Repair::StoreAllAssignors) {
             group.members.values_mut().for_each(|member| member.protocols.truncate(1));
         }
         group
@@ -284,12 +284,10 @@ impl ClassicGroup {
     /// expire.
     #[must_use]
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
-        if self.rules.follows(Rule::SubscriptionOfGeneration) {
-            // Before its first generation, Kafka assumes that a group needs every topic.
-            return self.generation == 0 && self.state != GroupState::Empty
-                || self.generation_topics.iter().any(|name| name == topic);
-        }
-        self.members.values().any(|member| member.is_subscribed_to(topic))
+        // Before its first generation, Kafka assumes that a group needs every topic
+        // (`ClassicGroup.isSubscribedToTopic`).
+        self.generation == 0 && self.state != GroupState::Empty
+            || self.generation_topics.iter().any(|name| name == topic)
     }
 
     /// Returns the timers to start after the group has been loaded from the log.

@@ -4,7 +4,7 @@
 //!
 //! Source: Kafka's `classicGroupSync`; KAFKA-12890 (the sync phase timeout).
 
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::sorted::SortedMap;
 
 use super::join::join_error_response;
@@ -68,7 +68,6 @@ impl ClassicGroup {
         if let Some(member) = self.members.get_mut(&request.member) {
             member.awaiting_sync = Some(reply_to);
             member.has_synced = true;
-            self.suspend_session(&request.member, out);
         }
         if self.leader.as_ref() != Some(&request.member) {
             return;
@@ -82,7 +81,7 @@ impl ClassicGroup {
                 || self.members.iter().any(|(id, member)| {
                     assignment.get(id).map_or(&[][..], Vec::as_slice) != member.assignment
                 });
-            if differs && self.rules.follows(Rule::StoreEveryAssignment) {
+            if differs && !self.repairs.contains(Repair::StoreFirstAssignment) {
                 self.second_assignment = Some(assignment);
                 out.writes = true;
             }

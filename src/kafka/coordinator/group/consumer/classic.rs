@@ -12,7 +12,7 @@
 //!
 //! Source: Kafka's `classicGroupJoinToConsumerGroup` and related methods; KIP-848.
 
-use tribunal_model::internal::{Rule, Rules, hash_map_order};
+use tribunal_model::internal::{Repair, hash_map_order};
 use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
 
 use super::Environment;
@@ -63,11 +63,9 @@ impl ConsumerGroup {
             Some(instance) => self.static_classic_member(&request.member, instance)?,
             None => (self.members.get(id).cloned().unwrap_or_default(), None),
         };
-        let owned = owned_partitions(&before, subscription, environment, self.rules);
+        let owned = owned_partitions(subscription, environment);
         let mut metadata = member_metadata(request, subscription);
-        if self.rules.follows(Rule::ClassicMemberInheritsAssignor) {
-            metadata.assignor.clone_from(&before.metadata.assignor);
-        }
+        metadata.assignor.clone_from(&before.metadata.assignor);
         let is_new =
             replaces.is_some() || !self.members.contains_key(id) || metadata != *before.metadata;
         let replaces_member = replaces.is_some();
@@ -82,13 +80,13 @@ impl ConsumerGroup {
         };
         let mut decision = update_member(self, update, environment)?;
         decision.timers.push(TimerUpdate::CancelJoin(id.clone()));
-        if !(is_downgrade && self.rules.follows(Rule::DowngradeStartsNoTimers)) {
+        if !is_downgrade {
             decision.timers.push(TimerUpdate::Session(id.clone(), request.session_timeout));
             decision.timers.push(TimerUpdate::Sync(id.clone(), request.rebalance_timeout));
         }
         if replaces_member {
             maybe_downgrade(self, &mut decision, DowngradeCause::MemberReplaced, environment);
-            self.order_after_downgrade(&mut decision, id);
+            order_after_downgrade(&mut decision, id);
         }
         let generation = decision.answer.epoch;
         Ok(decision.with_response(join_response(id, generation, Some(protocol.clone()), None)))
@@ -97,20 +95,9 @@ impl ConsumerGroup {
     /// Returns whether the group becomes a classic group once a classic member has replaced `old`.
     /// The coordinator then computes no target, because the classic leader assigns the partitions.
     fn downgrades(&self, old: &MemberId, environment: Environment<'_>) -> bool {
-        self.rules.follows(Rule::DowngradeWithoutAssigning)
-            && allows_downgrade(environment)
+        allows_downgrade(environment)
             && self.members.len() <= environment.config.group_max_size as usize
             && self.members.iter().all(|(id, member)| id == old || member.is_classic())
-    }
-
-    /// Moves the member that has just joined to the end, because the first member of the classic
-    /// group becomes its leader.
-    fn order_after_downgrade<T>(&self, decision: &mut Decision<T>, joined: &MemberId) {
-        if let Some(classic) = &mut decision.downgrade
-            && self.rules.follows(Rule::ReplacementJoinsLast)
-        {
-            classic.members.stable_sort_by_key(|member| member.member == *joined);
-        }
     }
 
     fn check_join(
@@ -244,13 +231,13 @@ impl ConsumerGroup {
     /// If all members are classic, only a rejoin can trigger the next assignment. The partitions of
     /// a member that has left then stay unassigned, as in Kafka.
     fn rejoin_epoch(&self) -> i32 {
-        if self.rules.follows(Rule::RejoinAtTargetEpoch)
-            && (self.rules.follows(Rule::WaitForTargetEpoch)
-                || !self.members.values().all(Member::is_classic))
+        // Source: `GroupMetadataManager.classicGroupHeartbeatToConsumerGroup`.
+        if self.repairs.contains(Repair::RejoinAtGroupEpoch)
+            && self.members.values().all(Member::is_classic)
         {
-            self.target_epoch
-        } else {
             self.epoch()
+        } else {
+            self.target_epoch
         }
     }
 
@@ -347,11 +334,18 @@ impl ConsumerGroup {
                 *votes.entry(name).or_default() += 1;
             }
         }
-        let is_hashed = self.rules.follows(Rule::HashOrderBreaksTiedVote);
-        let winner = votes.iter().min_by_key(|(name, votes)| {
-            (std::cmp::Reverse(**votes), is_hashed.then(|| hash_map_order(name)))
-        });
+        let winner = votes
+            .iter()
+            .min_by_key(|(name, votes)| (std::cmp::Reverse(**votes), hash_map_order(name)));
         winner.map(|(name, _)| (*name).to_owned())
+    }
+}
+
+/// Moves the member that has just joined to the end, because the first member of the classic group
+/// becomes its leader (`ClassicGroup.fromConsumerGroup`).
+fn order_after_downgrade<T>(decision: &mut Decision<T>, joined: &MemberId) {
+    if let Some(classic) = &mut decision.downgrade {
+        classic.members.stable_sort_by_key(|member| member.member == *joined);
     }
 }
 
@@ -374,23 +368,16 @@ fn member_metadata(request: &JoinGroupRequest, subscription: &Subscription) -> M
     }
 }
 
-/// Returns the partitions that a classic member owns, in sorted order. Without
-/// `Rule::TrustOwnedPartitions`, the member's list counts only if it is from the current generation
-/// or contains only partitions that the member holds.
+/// Returns the partitions that a classic member owns, in sorted order. Kafka trusts the member's
+/// list even if it is from an older generation.
 fn owned_partitions(
-    before: &Member,
     subscription: &Subscription,
     environment: Environment<'_>,
-    rules: Rules,
 ) -> Vec<TopicPartition> {
     let partitions = subscription.owned.iter();
     let supported =
         partitions.filter_map(|owned| environment.topics.partition(&owned.topic, owned.partition));
     let mut owned: Vec<TopicPartition> = supported.collect();
     owned.stable_sort();
-    let is_current = subscription.generation == before.current.epoch;
-    let is_assigned =
-        owned.iter().all(|partition| before.current.held().any(|held| held == *partition));
-    let is_trusted = rules.follows(Rule::TrustOwnedPartitions) || is_current || is_assigned;
-    if is_trusted { owned } else { Vec::new() }
+    owned
 }

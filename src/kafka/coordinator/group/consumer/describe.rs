@@ -6,7 +6,6 @@ use super::state::ConsumerGroup;
 use crate::coordinator::assignor::Assignor;
 use tribunal_model::event::GroupKind;
 use tribunal_model::ids::TopicPartition;
-use tribunal_model::internal::Rule;
 use tribunal_model::protocol::{DescribedGroup, DescribedMember, NamedPartition};
 use tribunal_model::sorted::StableSort;
 
@@ -20,10 +19,9 @@ impl ConsumerGroup {
         };
         let current = |member: &Member| {
             let mut partitions = member.current.assigned.clone();
-            if self.rules.follows(Rule::DescribeUnrevokedPartitions) {
-                partitions.extend(&member.current.revoking);
-                partitions.stable_sort();
-            }
+            // Source: `ConsumerGroupMember.asConsumerGroupDescribeMember`.
+            partitions.extend(&member.current.revoking);
+            partitions.stable_sort();
             to_named(&partitions)
         };
         let members = self.members.iter().map(|(id, member)| DescribedMember {

@@ -25,7 +25,7 @@ use crate::coordinator::assignor::Assignor;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{InstanceId, MemberId};
 use tribunal_model::ids::TopicPartition;
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_model::protocol::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use tribunal_model::sorted::StableSort;
 
@@ -66,7 +66,7 @@ impl ConsumerGroup {
         let current = Arc::clone(&decision.answer);
         // Kafka sends a new assignment only once. If that response goes to a late heartbeat on an
         // abandoned connection, nothing consumes the new partitions although the group is stable.
-        let must_repeat = !self.rules.follows(Rule::SendAssignmentOnce)
+        let must_repeat = self.repairs.contains(Repair::RepeatAssignment)
             && !self.is_assignment_reported(request, &current);
         Ok(decision.with_response(build_response(
             request,
@@ -105,10 +105,9 @@ impl ConsumerGroup {
     ) -> Result<(), ErrorCode> {
         let is_full = u32::try_from(self.members.len())
             .is_ok_and(|size| size >= environment.config.group_consumer_max_size);
-        // Existing members stay in the group even if the size limit is lowered.
-        let is_new = !self.members.contains_key(&request.member)
-            && (request.epoch == JOIN_GROUP_MEMBER_EPOCH
-                || self.rules.follows(Rule::CheckGroupSizeFirst));
+        // Existing members stay in the group even if the size limit is lowered
+        // (`GroupMetadataManager.throwIfConsumerGroupIsFull`).
+        let is_new = !self.members.contains_key(&request.member);
         if is_full && is_new { Err(ErrorCode::GroupMaxSizeReached) } else { Ok(()) }
     }
 
@@ -179,7 +178,7 @@ impl ConsumerGroup {
         }
         // Kafka does not recognize a member that rejoins because it missed its join response or was
         // fenced. That member gets the fatal error below.
-        if !self.rules.follows(Rule::RejectStaticRejoin)
+        if self.repairs.contains(Repair::AcceptStaticRejoin)
             && *id == request.member
             && !member.has_left_temporarily()
         {

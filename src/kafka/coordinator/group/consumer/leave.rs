@@ -7,7 +7,6 @@
 //! from any member triggers a new target assignment.
 
 use std::sync::Arc;
-use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedSet;
 
 use super::member::{CurrentAssignment, LEAVE_GROUP_STATIC_MEMBER_EPOCH, MemberState};
@@ -56,10 +55,9 @@ impl ConsumerGroup {
             ..(*member.current).clone()
         }
         .with_assignment_epochs(&member.current);
-        // The successor joins with the epoch 0, and may commit these partitions at once.
-        if self.rules.follows(Rule::ResetAssignmentEpochs) {
-            current.since.iter_mut().for_each(|(_, epoch)| *epoch = 0);
-        }
+        // The successor joins with the epoch 0, and may commit these partitions at once
+        // (`ConsumerGroupMember.resetAssignedPartitionsEpochsToZero`).
+        current.since.iter_mut().for_each(|(_, epoch)| *epoch = 0);
         let mut decision = Decision::from_response(());
         decision.facts.extend(facts::member_reconciled(self, id, &current));
         decision.records.push(ConsumerRecord::Current(id.clone(), Some(Arc::new(current))));
@@ -74,13 +72,9 @@ impl ConsumerGroup {
         let mut updates = Vec::new();
         for (id, member) in &self.members {
             let timeout = member.metadata.rebalance_timeout;
-            match &member.metadata.classic {
-                Some(classic) if !self.rules.follows(Rule::LoadWithGroupSessionTimeout) => {
-                    updates.push(TimerUpdate::Session(id.clone(), classic.session_timeout));
-                }
-                _ => updates
-                    .push(TimerUpdate::Session(id.clone(), environment.timings.session_timeout)),
-            }
+            // A classic member also gets the group's session timeout
+            // (`GroupMetadataManager.onLoaded`).
+            updates.push(TimerUpdate::Session(id.clone(), environment.timings.session_timeout));
             // A classic member's join timer starts only when a heartbeat response asks the member
             // to rejoin.
             if member.current.state == MemberState::Unrevoked && !member.is_classic() {

@@ -27,7 +27,7 @@ use tribunal_model::config::MigrationPolicy;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{GroupFact, GroupId, GroupKind};
 use tribunal_model::ids::TopicPartition;
-use tribunal_model::internal::{Rule, Rules};
+use tribunal_model::internal::Repairs;
 use tribunal_model::protocol::ConsumerGroupHeartbeatRequest;
 use tribunal_model::sorted::StableSort;
 
@@ -53,16 +53,16 @@ impl ConsumerGroup {
         request: &ConsumerGroupHeartbeatRequest,
         environment: Environment<'_>,
     ) -> Result<HeartbeatDecision, ErrorCode> {
-        Self::upgrade_with(id, classic, request, environment, Rules::default())
+        Self::upgrade_with(id, classic, request, environment, Repairs::default())
     }
 
-    /// Like [`Self::upgrade`], for a group that follows `rules`.
+    /// Like [`Self::upgrade`], for a group in a run with `repairs`.
     pub(crate) fn upgrade_with(
         id: &GroupId,
         classic: &ClassicHandover,
         request: &ConsumerGroupHeartbeatRequest,
         environment: Environment<'_>,
-        rules: Rules,
+        repairs: Repairs,
     ) -> Result<HeartbeatDecision, ErrorCode> {
         let is_allowed = match environment.config.group_consumer_migration {
             MigrationPolicy::Upgrade | MigrationPolicy::Bidirectional => true,
@@ -75,7 +75,7 @@ impl ConsumerGroup {
             return Err(ErrorCode::GroupIdNotFound);
         }
         let mut group = Self::new(id.clone());
-        group.rules = rules;
+        group.repairs = repairs;
         // Build the group by applying its records, so that a coordinator that replays the log
         // arrives at the same state.
         let mut records = upgrade_records(classic);
@@ -220,13 +220,10 @@ pub(super) fn maybe_downgrade<A>(
         .facts
         .push(GroupFact::GroupProtocolChanged { group: group.id.clone(), to: GroupKind::Classic });
     let mut classic = handover(&left, cause);
-    if group.rules.follows(Rule::DowngradeWithoutAssigning) {
-        classic.generation = group.epoch();
-    }
+    classic.generation = group.epoch();
     // The members' assignments are outdated if the group epoch is ahead of the target that existed
     // before this request (`classicGroupJoinToConsumerGroup`).
-    classic.rebalances |=
-        group.rules.follows(Rule::RebalanceAfterDowngrade) && left.epoch() > group.target_epoch;
+    classic.rebalances |= left.epoch() > group.target_epoch;
     decision.downgrade = Some(classic);
 }
 

@@ -9,7 +9,7 @@
 //! At most one member holds each partition.
 
 use std::sync::Arc;
-use tribunal_model::internal::{Rule, Rules};
+use tribunal_model::internal::Repairs;
 use tribunal_model::sorted::{SortedMap, StableSort};
 
 use super::Environment;
@@ -17,7 +17,6 @@ use super::member::{CurrentAssignment, Member, MemberMetadata};
 use super::member_counts::MemberCounts;
 use super::patterns::Matches;
 use super::record::{ConsumerRecord, GroupEpoch};
-use super::subscribed_topics::PatternResolution;
 use crate::coordinator::topics::TopicsView;
 use tribunal_model::event::{GroupId, GroupState, InstanceId, MemberId};
 use tribunal_model::ids::TopicPartition;
@@ -41,8 +40,6 @@ pub struct ConsumerGroup {
     pub(super) patterns: SortedMap<String, Pattern>,
     /// The metadata version that was last used to resolve the subscribed topics.
     pub(super) metadata_version: Option<u64>,
-    /// The topics that the patterns can match in revision 9. With `None`, they can match all.
-    pub(super) resolution: Option<PatternResolution>,
     /// The topics of each pattern. With `None`, the patterns have not been resolved since the load.
     pub(super) matches: Option<Matches>,
     /// Whether the latest change of a member has removed a pattern. Kafka then still counts that
@@ -54,8 +51,8 @@ pub struct ConsumerGroup {
     pub(in crate::coordinator) assigned_at: Option<Instant>,
     /// The partitions that each member most recently reported to this coordinator, in sorted order.
     reported: SortedMap<MemberId, Vec<TopicPartition>>,
-    /// The rules of the run, which are not persisted.
-    pub(crate) rules: Rules,
+    /// The repairs of the run, which are not persisted.
+    pub(crate) repairs: Repairs,
 }
 
 impl ConsumerGroup {
@@ -73,13 +70,12 @@ impl ConsumerGroup {
             partition_owners: SortedMap::new(),
             patterns: SortedMap::new(),
             metadata_version: None,
-            resolution: None,
             matches: None,
             has_dropped_pattern: false,
             is_homogeneous: true,
             assigned_at: None,
             reported: SortedMap::new(),
-            rules: Rules::default(),
+            repairs: Repairs::default(),
         }
     }
 
@@ -116,16 +112,15 @@ impl ConsumerGroup {
         if let Some(after) = changed.and_then(|id| self.members.get(id)) {
             self.counts.add(after);
         }
-        if self.rules.follows(Rule::PersistResolvedPatterns) && !self.patterns.is_empty() {
+        if !self.patterns.is_empty() {
             self.matches.get_or_insert_default();
         }
-        if self.rules.follows(Rule::StoreSubscriptionType) {
-            match record {
-                // The tombstone of a dropped pattern follows this record, so its topics still count.
-                ConsumerRecord::Member(..) => self.update_subscription_type(true),
-                ConsumerRecord::Current(..) if has_patterns => self.update_subscription_type(false),
-                _ => {}
-            }
+        // Source: `ConsumerGroup.maybeUpdateGroupSubscriptionType`.
+        match record {
+            // The tombstone of a dropped pattern follows this record, so its topics still count.
+            ConsumerRecord::Member(..) => self.update_subscription_type(true),
+            ConsumerRecord::Current(..) if has_patterns => self.update_subscription_type(false),
+            _ => {}
         }
     }
 
@@ -198,16 +193,14 @@ impl ConsumerGroup {
     /// Returns whether a subscribed topic may have changed since the topics were last resolved.
     pub(super) fn has_stale_metadata(&self, topics: &TopicsView) -> bool {
         let Some(version) = self.metadata_version else { return true };
+        // Source: `GroupMetadataManager.onMetadataUpdate`.
         version != topics.version()
-            && (!self.rules.follows(Rule::RefreshOnlySubscribedTopics)
-                || topics.changed_since(version).any(|name| self.is_subscribed_to(name)))
+            && topics.changed_since(version).any(|name| self.is_subscribed_to(name))
     }
 
     /// Evaluates the changes of topics so far, which must happen before a subscription changes.
     pub(in crate::coordinator) fn note_topic_changes(&mut self, topics: &TopicsView) {
-        if self.rules.follows(Rule::RefreshOnlySubscribedTopics) {
-            self.metadata_version = (!self.has_stale_metadata(topics)).then_some(topics.version());
-        }
+        self.metadata_version = (!self.has_stale_metadata(topics)).then_some(topics.version());
     }
 
     /// Stores the time at which a target assignment was computed.
@@ -221,8 +214,9 @@ impl ConsumerGroup {
     /// time share one assignment (KIP-1263).
     pub(super) fn may_assign(&self, environment: Environment<'_>) -> bool {
         let interval = environment.timings.assignment_interval;
+        // Source: `GroupMetadataManager.canComputeNextTargetAssignment`.
         self.target_epoch == 0
-            || interval == Duration::ZERO && self.rules.follows(Rule::PersistAssignmentTime)
+            || interval == Duration::ZERO
             || self.assigned_at.is_none_or(|at| environment.now >= at.plus(interval))
     }
 

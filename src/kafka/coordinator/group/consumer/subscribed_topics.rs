@@ -6,82 +6,32 @@
 //!
 //! Kafka differs: the simulator's hash does not include racks.
 
-use std::sync::Arc;
-
 use tribunal_model::sorted::{SortedMap, SortedSet};
-use tribunal_model::time::Instant;
 
 use super::member::MemberMetadata;
-use super::patterns::{Matches, RESOLUTION_INTERVAL};
 use super::state::ConsumerGroup;
 use crate::coordinator::topics::TopicsView;
 use tribunal_model::event::MemberId;
 use tribunal_model::ids::TopicId;
-use tribunal_model::pattern::Pattern;
-
-/// The topics that existed when a group's patterns were last resolved, in runs without
-/// `Rule::ResolvePatternsAfterHeartbeat`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct PatternResolution {
-    at: Instant,
-    names: Arc<SortedSet<String>>,
-    /// The version of the topics in which no name was missing from `names`.
-    version: u64,
-}
-
-impl ConsumerGroup {
-    /// Lets the patterns match the topics that are new since the last resolution, if that
-    /// resolution is old enough. A coordinator calls this method for each heartbeat.
-    pub(in crate::coordinator) fn resolve_patterns(&mut self, topics: &TopicsView, now: Instant) {
-        if self.patterns.is_empty() {
-            self.resolution = None;
-            return;
-        }
-        if let Some(last) = &mut self.resolution {
-            if last.version == topics.version() || now.since(last.at) <= RESOLUTION_INTERVAL {
-                return;
-            }
-            last.version = topics.version();
-            if topics.all().all(|(name, ..)| last.names.contains(&name.to_owned())) {
-                return;
-            }
-        }
-        let names = Arc::new(topics.all().map(|(name, ..)| name.to_owned()).collect());
-        self.resolution = Some(PatternResolution { at: now, names, version: topics.version() });
-        self.metadata_version = None;
-    }
-}
 
 /// A view of the cluster's topics, together with the topics that match each subscribed pattern.
 pub(super) struct SubscribedTopics<'a> {
     topics: &'a TopicsView,
-    resolution: Option<&'a PatternResolution>,
-    matches: Option<&'a Matches>,
     by_pattern: SortedMap<&'a str, Vec<TopicId>>,
 }
 
 impl<'a> SubscribedTopics<'a> {
-    /// Resolves all of the group's patterns against the given topics.
+    /// Looks up the topics that matched each of the group's patterns at their last resolution and
+    /// still exist.
     pub(super) fn new(group: &'a ConsumerGroup, topics: &'a TopicsView) -> Self {
-        let (resolution, matches) = (group.resolution.as_ref(), group.matches.as_ref());
-        let mut subscribed = Self { topics, resolution, matches, by_pattern: SortedMap::new() };
-        group.patterns.iter().for_each(|(text, pattern)| subscribed.resolve(text, pattern));
-        subscribed
-    }
-
-    /// Resolves one pattern, such as the pattern of a member that is about to be added.
-    pub(super) fn resolve(&mut self, text: &'a str, pattern: &Pattern) {
-        if let Some(matches) = self.matches {
-            let names = matches.names.get(&text.to_owned()).into_iter().flat_map(|it| it.iter());
-            let existing = names.filter_map(|name| Some(self.topics.topic(name)?.0));
-            self.by_pattern.insert(text, existing.collect());
-            return;
+        let mut by_pattern = SortedMap::new();
+        for text in group.patterns.keys() {
+            let matched = group.matches.as_ref().and_then(|matches| matches.names.get(text));
+            let names = matched.into_iter().flat_map(|names| names.iter());
+            let existing = names.filter_map(|name| Some(topics.topic(name)?.0));
+            by_pattern.insert(text.as_str(), existing.collect());
         }
-        let is_known =
-            |name: &str| self.resolution.is_none_or(|last| last.names.contains(&name.to_owned()));
-        let matching =
-            self.topics.all().filter(|(name, ..)| pattern.matches(name) && is_known(name));
-        self.by_pattern.insert(text, matching.map(|(_, topic, _)| topic).collect());
+        Self { topics, by_pattern }
     }
 
     /// Returns the existing topics that a member subscribes to, sorted and without duplicates.

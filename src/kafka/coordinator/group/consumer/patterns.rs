@@ -14,13 +14,11 @@
 //!
 //! Kafka differs: Kafka repeats the resolution without an authorizer too, where it changes nothing.
 
-mod former;
-
 use std::sync::Arc;
 
 use tribunal_model::config::BrokerConfig;
 use tribunal_model::ids::TopicId;
-use tribunal_model::internal::{PatternKey, Rule, Rules};
+use tribunal_model::internal::PatternKey;
 use tribunal_model::pattern::Pattern;
 use tribunal_model::protocol::ConsumerGroupHeartbeatRequest;
 use tribunal_model::security::{Operation, Permissions, ResourceKind};
@@ -34,7 +32,7 @@ use crate::coordinator::pattern_record::{PatternRecord, ResolvedPattern};
 use crate::coordinator::topics::TopicsView;
 
 /// The least time between two resolutions of a group's patterns. Kafka also hard-codes this value.
-pub(super) const RESOLUTION_INTERVAL: Duration = Duration::from_secs(10);
+const RESOLUTION_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The default of Kafka's internal setting `group.consumer.regex.refresh.interval.ms`.
 pub const PATTERN_REFRESH_INTERVAL: Duration = Duration::from_secs(600);
@@ -46,6 +44,8 @@ pub(super) struct Matches {
     at: Option<Instant>,
     /// The time in the records of an earlier coordinator, while the log is being loaded.
     stored_at: Option<Timestamp>,
+    /// The last topic that had been created, even if it has been deleted again
+    /// (`GroupMetadataManager.onMetadataUpdate`).
     newest_topic: Option<TopicId>,
     /// The names that each resolved pattern matches.
     pub(super) names: SortedMap<String, Arc<SortedSet<String>>>,
@@ -67,15 +67,8 @@ impl Matches {
             Arc::new(names.filter(may_describe).map(str::to_owned).collect())
         };
         let names = group.patterns.iter().map(|(text, it)| (text.clone(), matching(it))).collect();
-        Self { at, stored_at: None, newest_topic: newest_topic(topics, group.rules), names }
+        Self { at, stored_at: None, newest_topic: topics.last_created, names }
     }
-}
-
-fn newest_topic(topics: &TopicsView, rules: Rules) -> Option<TopicId> {
-    if rules.follows(Rule::ResolveAfterDeletedTopic) {
-        return topics.last_created;
-    }
-    topics.all().map(|(_, id, _)| id).max()
 }
 
 impl ConsumerGroup {
@@ -102,23 +95,16 @@ impl ConsumerGroup {
         let Some(last) = self.matches.as_ref().filter(|it| !it.names.is_empty()) else {
             return true;
         };
-        let is_dropped =
-            self.rules.follows(Rule::ResolveAfterDroppedPattern) && self.drops_pattern(request);
+        let is_dropped = self.drops_pattern(request);
         let remaining = self.patterns.len() - usize::from(is_dropped);
         // The persisted time is in whole milliseconds.
-        let is_due = |age: Duration| {
-            if self.rules.follows(Rule::PersistResolvedPatterns) {
-                age.as_millis() > RESOLUTION_INTERVAL.as_millis()
-            } else {
-                age > RESOLUTION_INTERVAL
-            }
-        };
+        let is_due = |age: Duration| age.as_millis() > RESOLUTION_INTERVAL.as_millis();
         last.at.is_none_or(|at| is_due(now.since(at)))
             && (has_new_pattern
                 || remaining > 0
                     && (last.names.len() != remaining
                         || self.next_pattern_refresh(config).is_some_and(|at| now > at)
-                        || last.newest_topic < newest_topic(topics, self.rules)))
+                        || last.newest_topic < topics.last_created))
     }
 
     /// Returns the time after which a heartbeat resolves the patterns even if no topic is new.
@@ -126,9 +112,8 @@ impl ConsumerGroup {
         &self,
         config: &BrokerConfig,
     ) -> Option<Instant> {
-        let depends_on_acls = config.has_authorizer()
-            && self.rules.follows(Rule::PatternNeedsDescribe)
-            && !self.patterns.is_empty();
+        // Source: `TopicRegexResolver.filterTopicDescribeAuthorizedTopics`.
+        let depends_on_acls = config.has_authorizer() && !self.patterns.is_empty();
         let resolved_at = self.matches.as_ref()?.at.filter(|_| depends_on_acls)?;
         Some(resolved_at.plus(PATTERN_REFRESH_INTERVAL))
     }
@@ -153,13 +138,10 @@ impl ConsumerGroup {
         wall: Timestamp,
     ) -> (Decision<()>, Vec<PatternRecord>) {
         let matches = Matches::new(self, topics, Some(now), permissions);
-        if !self.rules.follows_all(&former::RULES) {
-            return self.former_refresh_matches(matches, topics, wall);
-        }
         // The group learns the result only from these records, so that the next coordinator has
         // the same subscriptions after a failover.
         let stored = self.pattern_records(&matches, wall);
-        (self.decide_epoch(matches, topics).0, stored)
+        (self.decide_epoch(matches, topics), stored)
     }
 
     fn pattern_records(&self, matches: &Matches, wall: Timestamp) -> Vec<PatternRecord> {
@@ -171,11 +153,7 @@ impl ConsumerGroup {
     }
 
     /// Decides whether new matches need a new group epoch, and returns them. The group is unchanged.
-    fn decide_epoch(
-        &mut self,
-        matches: Matches,
-        topics: &TopicsView,
-    ) -> (Decision<()>, Option<Matches>) {
+    fn decide_epoch(&mut self, matches: Matches, topics: &TopicsView) -> Decision<()> {
         let has_changed = matches.names.iter().any(|(text, names)| {
             let before = self.matches.as_ref().and_then(|last| last.names.get(text));
             before.map_or(!names.is_empty(), |before| before != names)
@@ -191,7 +169,8 @@ impl ConsumerGroup {
             decision.records.push(ConsumerRecord::Group(Some(epoch)));
             decision.metadata_seen = Some(topics.version());
         }
-        (decision, std::mem::replace(&mut self.matches, before))
+        self.matches = before;
+        decision
     }
 
     /// Returns the tombstones of the resolved patterns that no member has after these records.
@@ -206,7 +185,7 @@ impl ConsumerGroup {
                 changed.insert(id, metadata.as_ref());
             }
         }
-        if changed.is_empty() || !self.rules.follows(Rule::PersistResolvedPatterns) {
+        if changed.is_empty() {
             return Vec::new();
         }
         let unchanged = self.members.iter().filter(|(id, _)| !changed.contains_key(id));
@@ -247,14 +226,13 @@ impl ConsumerGroup {
         let Some(stored_at) = matches.stored_at.take() else { return };
         let age = u64::try_from(wall.0.saturating_sub(stored_at.0)).unwrap_or(0);
         matches.at = now.0.checked_sub(age.saturating_mul(1_000)).map(Instant);
-        matches.newest_topic = topics.and_then(|topics| newest_topic(topics, self.rules));
+        matches.newest_topic = topics.and_then(|topics| topics.last_created);
     }
 
     /// Returns whether the group has only the empty target of a first member with a pattern. Kafka
     /// runs no assignor for that target, so it does not start the assignment interval.
     pub(in crate::coordinator) fn awaits_first_resolution(&self) -> bool {
-        self.rules.follows(Rule::PersistResolvedPatterns)
-            && self.epoch.epoch == 1
+        self.epoch.epoch == 1
             && !self.patterns.is_empty()
             && self.members.values().all(|member| member.metadata.topics.is_empty())
     }

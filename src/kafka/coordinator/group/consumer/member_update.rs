@@ -14,10 +14,7 @@
 //!
 //! Tests: golden scripts in `tests/machines/golden/consumer_group`.
 
-mod former;
-
 use std::sync::Arc;
-use tribunal_model::internal::Rule;
 use tribunal_model::sorted::{SortedMap, SortedSet, StableSort};
 
 use super::member::{
@@ -82,7 +79,6 @@ struct UpdateDraft<'a> {
     metadata: Arc<MemberMetadata>,
     has_new_metadata: bool,
     has_new_subscription: bool,
-    new_pattern: Option<(String, Pattern)>,
     owned: Option<Vec<TopicPartition>>,
     epoch: GroupEpoch,
     decision: Decision<()>,
@@ -100,13 +96,12 @@ impl<'a> UpdateDraft<'a> {
             Some(metadata) => metadata.topics != old.topics || metadata.pattern != old.pattern,
             None => false,
         };
-        let new_pattern = match metadata.as_ref().and_then(|metadata| metadata.pattern.as_ref()) {
-            // Compile the pattern first, so that a request with an invalid pattern changes nothing.
-            Some(pattern) if !group.patterns.contains_key(pattern) => {
-                Some((pattern.clone(), Pattern::compile(pattern)?))
-            }
-            Some(_) | None => None,
-        };
+        // Compile a new pattern first, so that a request with an invalid pattern changes nothing.
+        if let Some(pattern) = metadata.as_ref().and_then(|metadata| metadata.pattern.as_ref())
+            && !group.patterns.contains_key(pattern)
+        {
+            Pattern::compile(pattern)?;
+        }
         Ok(Self {
             group,
             environment,
@@ -116,7 +111,6 @@ impl<'a> UpdateDraft<'a> {
             before,
             replaced: replaces.into_iter().collect(),
             has_new_subscription,
-            new_pattern,
             owned,
             epoch: group.epoch,
             decision: Decision::from_response(()),
@@ -188,19 +182,13 @@ impl<'a> UpdateDraft<'a> {
 
     /// Returns whether the member keeps its topic names and has a pattern that is not resolved yet.
     fn awaits_pattern(&self) -> bool {
-        self.group.rules.follows(Rule::ResolvePatternsAfterHeartbeat)
-            && self.metadata.topics == self.before.metadata.topics
+        // Source: `GroupMetadataManager.maybeUpdateRegularExpressions`.
+        self.metadata.topics == self.before.metadata.topics
             && self.metadata.pattern.as_ref().is_some_and(|it| !self.group.is_resolved(it))
     }
 
     fn subscribed(&self) -> SubscribedTopics<'_> {
-        let mut subscribed = SubscribedTopics::new(self.group, self.environment.topics);
-        if let Some((text, pattern)) = &self.new_pattern
-            && !self.group.rules.follows(Rule::ResolvePatternsAfterHeartbeat)
-        {
-            subscribed.resolve(text, pattern);
-        }
-        subscribed
+        SubscribedTopics::new(self.group, self.environment.topics)
     }
 
     /// Returns the group's members as they will be after this update.
@@ -220,11 +208,7 @@ impl<'a> UpdateDraft<'a> {
         let preferred = members.values().map(|metadata| metadata.assignor.as_deref());
         let assignor =
             Assignor::most_preferred(&self.environment.config.group_consumer_assignors, preferred);
-        let (assignment_spec, assignment) = if self.group.rules.follows_all(&former::RULES) {
-            self.assign(assignor)
-        } else {
-            self.former_assign(assignor)
-        };
+        let (assignment_spec, assignment) = self.assign(assignor);
         assignment_spec.assert_satisfied_by(&assignment);
         let mut member_target = Arc::default();
         let mut assigned = Vec::with_capacity(assignment.len());
@@ -331,8 +315,8 @@ impl<'a> UpdateDraft<'a> {
             ReconcileInputs { epoch: target_epoch, target, owned: self.owned.as_deref() };
         // The target can be older than the member's subscription.
         let may_change = self.has_new_subscription || !self.before.is_reconciled_to(target_epoch);
-        let topics = (may_change && self.group.rules.follows(Rule::RevokeUnsubscribedTopics))
-            .then(|| self.subscribed().for_member(&self.metadata));
+        // Source: `CurrentAssignmentBuilder.updateCurrentAssignment`.
+        let topics = may_change.then(|| self.subscribed().for_member(&self.metadata));
         let subscribed_target: Vec<TopicPartition>;
         if let Some(topics) = &topics {
             subscribed_target =
@@ -343,10 +327,8 @@ impl<'a> UpdateDraft<'a> {
         let mut current =
             reconcile::step(&self.before, inputs, new_topics, |partition| self.is_held(partition));
         let revoked = &self.before.current.revoking;
-        if !revoked.is_empty()
-            && current.revoking.is_empty()
-            && self.group.rules.follows(Rule::ResetAssignmentEpochs)
-        {
+        // Source: `ConsumerGroupMember.resetAssignedPartitionsEpochsToZero`.
+        if !revoked.is_empty() && current.revoking.is_empty() {
             let returned =
                 Arc::make_mut(&mut current).since.iter_mut().filter(|(it, _)| revoked.contains(it));
             returned.for_each(|(_, epoch)| *epoch = target_epoch);
@@ -375,12 +357,9 @@ impl<'a> UpdateDraft<'a> {
     /// Returns whether another member holds the partition. A replaced member's partitions are
     /// already part of its replacement's assignment.
     fn is_held(&self, partition: TopicPartition) -> bool {
-        let is_own = self.group.rules.follows(Rule::ReturnRevokedPartition)
-            && self.before.current.revoking.contains(&partition);
-        let is_inherited = |holder| {
-            self.group.rules.follows(Rule::SuccessorTakesRevokedPartition)
-                && self.replaced.contains(holder)
-        };
+        // Source: `CurrentAssignmentBuilder.computeNextAssignment`.
+        let is_own = self.before.current.revoking.contains(&partition);
+        let is_inherited = |holder| self.replaced.contains(holder);
         self.group.holder(partition).is_some_and(|holder| !is_own && !is_inherited(holder))
     }
 }
