@@ -6,13 +6,12 @@ use tribunal::context::{Context, Input, Machine, Outbox, StepInfo};
 use tribunal::ids::{Incarnation, ProcessId};
 use tribunal::sim::disk::SimDisk;
 use tribunal::time::{CausalContext, Instant, Timestamp};
-use tribunal_model::internal::RuleSetup;
 
 /// The process ID of the client under test.
 pub const CLIENT_ID: ProcessId = ProcessId::Client(1);
 
-/// Delivers one input to the state machine at `now`, with no clock skew. The state machine follows
-/// the rules of `profile`.
+/// Delivers one input to the state machine at `now`, with no clock skew. The state machine has
+/// the fixed times of `profile`.
 pub fn step_client(
     machine: &mut dyn Machine,
     profile: Profile,
@@ -34,7 +33,7 @@ pub fn step_client(
     let mut out = Outbox::default();
     let mut disk = SimDisk::default();
     let mut context = Context::new(moment, &mut disk, choices, &mut out);
-    context.set_rule_setup(RuleSetup::new(crate::test_rules(profile), None, &[]));
+    context.set_run_settings(crate::test_settings(profile));
     machine.step(input, &mut context);
     out
 }

@@ -16,7 +16,7 @@ use tribunal::error::ErrorCode;
 use tribunal::event::{GroupFact, GroupId, MemberId};
 use tribunal::protocol::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use tribunal::time::{Duration, Instant};
-use tribunal_kafka::internal::new_consumer_group;
+use tribunal_kafka::internal::{new_consumer_group, resolve_patterns};
 
 /// The purpose of a deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,7 +47,7 @@ impl GroupHarness {
         Self {
             group: new_consumer_group(
                 GroupId::new("g1".to_owned()),
-                crate::test_rules(Profile::Kafka),
+                crate::test_settings(Profile::Kafka).repairs,
             ),
             topics: TopicsView::default(),
             // Compute assignments without delay, because most golden scripts and property tests
@@ -74,7 +74,17 @@ impl GroupHarness {
         if let Some(owned) = &request.owned {
             self.group.set_reported_partitions(&request.member, owned);
         }
+        self.resolve_patterns();
         Ok(response)
+    }
+
+    /// Resolves the patterns after every heartbeat, whereas a coordinator does so at most every ten
+    /// seconds.
+    fn resolve_patterns(&mut self) {
+        if self.group.members().values().any(|member| member.metadata.pattern.is_some()) {
+            let decision = resolve_patterns(&mut self.group, &self.topics);
+            self.apply(decision);
+        }
     }
 
     pub fn environment(&self) -> Environment<'_> {
@@ -203,6 +213,8 @@ impl GroupHarness {
     /// Simulates a failover to a new coordinator, which replays the log from the start.
     pub fn fail_over(&mut self) {
         self.group = self.replay_log();
+        // This log lacks the topics of the patterns, which a coordinator would load.
+        let _ = resolve_patterns(&mut self.group, &self.topics);
         self.timers.clear();
         for update in self.group.timers_after_load(self.environment()) {
             self.update_timer(update);
@@ -212,7 +224,7 @@ impl GroupHarness {
     /// Returns the group as a new coordinator would rebuild it from the log.
     pub fn replay_log(&self) -> ConsumerGroup {
         let mut group =
-            new_consumer_group(self.group.id.clone(), crate::test_rules(Profile::Kafka));
+            new_consumer_group(self.group.id.clone(), crate::test_settings(Profile::Kafka).repairs);
         self.log.iter().for_each(|record| group.apply(record));
         assert_eq!(self.replay_compacted_log(), group, "compaction must not change the group");
         group
@@ -225,7 +237,7 @@ impl GroupHarness {
         let latest: BTreeMap<_, _> =
             self.log.iter().map(key).zip(self.log.iter().enumerate()).collect();
         let mut group =
-            new_consumer_group(self.group.id.clone(), crate::test_rules(Profile::Kafka));
+            new_consumer_group(self.group.id.clone(), crate::test_settings(Profile::Kafka).repairs);
         BTreeMap::from_iter(latest.into_values()).values().for_each(|record| group.apply(record));
         group
     }

@@ -41,7 +41,7 @@ impl Harness {
             wall: self.wall_clock,
             trail: CausalContext::NONE,
         };
-        action(&mut crate::with_server_rules(Context::new(
+        action(&mut crate::with_server_settings(Context::new(
             moment,
             &mut self.disk,
             &mut self.choices,

@@ -56,7 +56,7 @@ impl<M> Server<M> {
         };
         action(
             &mut self.machine,
-            &mut crate::with_server_rules(Context::new(
+            &mut crate::with_server_settings(Context::new(
                 moment,
                 &mut self.disk,
                 &mut self.choices,

@@ -151,7 +151,7 @@ impl PartitionLog {
         };
         // A segment keeps its largest timestamp after that record has been deleted. Kafka then finds
         // no offset, although a later segment may have one.
-        let count = if !cx.is_repaired(Repair::SearchAllSegments) { 1 } else { usize::MAX };
+        let count = if cx.is_repaired(Repair::SearchAllSegments) { usize::MAX } else { 1 };
         for segment in self.segments().filter(may_contain).take(count) {
             let is_match =
                 |batch: &&StoredBatch| batch.max_timestamp >= timestamp && batch.last() >= start;

@@ -208,7 +208,7 @@ impl QuorumMember {
         };
         // Validate the fetch first, because the fetch offset of a diverged log is not a valid
         // acknowledgment.
-        if let Some(rejection) = self.validate_fetch(item, cx) {
+        if let Some(rejection) = self.validate_fetch(item) {
             cx.reply(reply_to, FetchResponse { error: None, partitions: vec![rejection] }.into());
             return Ok(());
         }
@@ -346,7 +346,7 @@ impl QuorumMember {
 
     /// Rejects a fetch if it has the wrong partition or epoch, if this server is not the leader, or
     /// if the sender's log has diverged.
-    fn validate_fetch(&self, item: &FetchPartition, cx: &Context<'_>) -> Option<FetchedPartition> {
+    fn validate_fetch(&self, item: &FetchPartition) -> Option<FetchedPartition> {
         if item.partition != TopicPartition::METADATA {
             return Some(FetchedPartition::from_error(
                 item.partition,

@@ -6,7 +6,8 @@
 //!
 //! The historical behaviors of Kafka are not repairs, but [`Variants`](crate::config::Variants).
 //!
-//! Tests: `tests/machines/repairs.rs`.
+//! Tests: `tests/machines/whole_runs.rs`; the golden scripts with a `# Repair:` comment; the cases in
+//! `tests/differential` that are named after a repair.
 
 mod table;
 

@@ -2,12 +2,10 @@
 //!
 //! A file has comment lines, the sequence, and then each step with the observations that changed
 //! in Kafka. A line that starts with `-` lists the keys that are no longer observed.
-//! A case that has the name of a rule, such as `newest-commit-wins`, must differ without that rule.
+//! A case with a name such as `without-prune-elr` must differ with that repair.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-
-use tribunal_core::internal::Rule;
 
 use crate::script::Script;
 use crate::session::Observations;
@@ -54,6 +52,13 @@ impl Case {
         self.path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default()
     }
 
+    /// Returns the repair that changes the observations of the case.
+    #[cfg(test)]
+    pub fn repair(&self) -> Option<tribunal_core::internal::Repair> {
+        let name = self.name().strip_prefix("without-")?;
+        Some(tribunal_core::internal::Repair::from_name(name).expect("the repair exists"))
+    }
+
     pub fn save(&self) -> std::io::Result<()> {
         let steps = render(&self.script, &self.kafka);
         std::fs::write(
@@ -61,13 +66,6 @@ impl Case {
             format!("{}\n{}\n\n{steps}", self.comments.join("\n"), self.script),
         )
     }
-}
-
-/// Finds a rule by its name, which may be written in lowercase with hyphens.
-pub fn rule_named(name: &str) -> Result<Rule, String> {
-    let joined = name.replace('-', "");
-    let found = Rule::ALL.iter().find(|rule| rule.name().eq_ignore_ascii_case(&joined));
-    found.copied().ok_or(format!("`{name}` is not a rule"))
 }
 
 /// Lists each step with the observations that changed.

@@ -1,6 +1,6 @@
 //! Runs a sequence on Tribunal and on Kafka's classes, and shrinks it if they differ.
 
-use tribunal_core::internal::Rule;
+use tribunal_core::internal::Repair;
 
 use crate::cluster::{MockedKafka, Simulated};
 use crate::difference::Difference;
@@ -17,8 +17,8 @@ pub struct Comparison {
     pub difference: Option<Difference>,
 }
 
-pub fn simulate(script: &Script, omitted: Option<Rule>) -> Transcript {
-    play(script, &mut Simulated::start(script, omitted), &Choices::default(), &|_| true)
+pub fn simulate(script: &Script, repair: Option<Repair>) -> Transcript {
+    play(script, &mut Simulated::start(script, repair), &Choices::default(), &|_| true)
 }
 
 /// Compares a sequence. The random IDs of classic members decide which of them becomes the leader,
@@ -86,17 +86,4 @@ pub fn shrink(
     for setting in script.settings.clone() {
         attempt(script, &|script| script.settings.retain(|other| *other != setting));
     }
-}
-
-/// Searches for a short sequence whose observations depend on a rule.
-pub fn isolate(rule: Rule, subject: &'static Subject, seeds: u64) -> Option<Script> {
-    let differs = |script: &Script| {
-        Difference::first(&simulate(script, None).steps, &simulate(script, Some(rule)).steps)
-    };
-    (0..seeds).find_map(|seed| {
-        let mut script = subject.generate(seed);
-        let mut difference = differs(&script)?;
-        shrink(&mut script, &mut difference, differs);
-        Some(script)
-    })
 }

@@ -25,11 +25,10 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Args, Parser, Subcommand};
-use tribunal_core::internal::Rule;
 
 use cases::Case;
 use cluster::{MockedKafka, RealKafka};
-use comparison::{compare, isolate, shrink, simulate};
+use comparison::{compare, shrink, simulate};
 use difference::Difference;
 use script::Script;
 use session::{Choices, play};
@@ -74,15 +73,6 @@ enum Command {
     Show {
         #[arg(value_parser = find_script, required = true)]
         sequences: Vec<Script>,
-    },
-    /// Prints a short sequence that depends on a rule, from which a case can be recorded.
-    Isolate {
-        #[arg(value_parser = cases::rule_named)]
-        rule: Rule,
-        #[arg(value_parser = Subject::named)]
-        subject: &'static Subject,
-        #[arg(long, default_value_t = 200)]
-        count: u64,
     },
     /// Writes Kafka's observations into the stored cases.
     Record,
@@ -131,9 +121,6 @@ fn main() -> std::io::Result<ExitCode> {
                 print!("{}", cases::render(&script, &result.kafka));
                 agrees &= report(&script, result.difference);
             }
-        }
-        Some(Command::Isolate { rule, subject, count }) => {
-            agrees = isolate(rule, subject, count).inspect(|script| println!("{script}")).is_some();
         }
         Some(Command::Record) => {
             let mut kafka = launch()?;

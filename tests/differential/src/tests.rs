@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::cases::{Case, rule_named};
+use crate::cases::Case;
 use crate::clients;
 use crate::comparison::simulate;
 use crate::difference::{Difference, Mismatch, harmless_rows, mismatches};
@@ -25,29 +25,25 @@ fn cases_agree_with_kafka_and_need_every_harmless_difference() {
 }
 
 #[test]
-fn case_of_a_rule_differs_without_that_rule() {
+fn repairs_change_their_cases() {
     let mut unaffected = Vec::new();
     for case in Case::all() {
-        let Ok(rule) = rule_named(case.name()) else { continue };
-        let former = simulate(&case.script, Some(rule)).steps;
-        if Difference::first(&case.kafka, &former).is_none() {
-            unaffected.push(rule);
+        let Some(repair) = case.repair() else { continue };
+        let repaired = simulate(&case.script, Some(repair)).steps;
+        if Difference::first(&case.kafka, &repaired).is_none() {
+            unaffected.push(repair);
         }
     }
     assert_eq!(unaffected, []);
 }
 
 #[test]
-fn workloads_agree_with_the_java_clients_only_with_their_rules() {
+fn workloads_agree_with_the_java_clients() {
     let file = std::fs::read_to_string("clients.tsv").expect("the file exists");
     let results = clients::parse_results(&file);
     assert!(!results.is_empty());
     for (text, java) in results {
         let workload: clients::Workload = text.parse().expect("the workload is valid");
-        assert_eq!(clients::difference(&workload, &java, None), None, "{text}");
-        if let Some(name) = workload.option("rule") {
-            let rule = rule_named(name).expect("the rule exists");
-            assert!(clients::difference(&workload, &java, Some(rule)).is_some(), "{text}");
-        }
+        assert_eq!(clients::difference(&workload, &java), None, "{text}");
     }
 }

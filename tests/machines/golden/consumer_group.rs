@@ -19,7 +19,6 @@ use tribunal::protocol::{
     NamedPartition,
 };
 use tribunal::time::Duration;
-use tribunal_kafka::internal::upgrade_consumer_group;
 
 use crate::golden::scripts::{Outcome, parse_duration, run_all};
 use tribunal_tests::groups::GroupHarness;
@@ -197,9 +196,13 @@ impl ScriptRunner {
         let response = if is_upgrade {
             let classic = self.classic.take().ok_or("no classic group")?;
             let environment = self.harness.environment();
-            let rules = tribunal_tests::test_rules(Profile::Kafka);
             let id = &self.harness.group.id;
-            match upgrade_consumer_group(id, &classic, &request, environment, rules) {
+            match tribunal::coordinator::group::consumer::ConsumerGroup::upgrade(
+                id,
+                &classic,
+                &request,
+                environment,
+            ) {
                 Ok(decision) => Ok(self.harness.apply(decision)),
                 Err(code) => {
                     self.classic = Some(classic);

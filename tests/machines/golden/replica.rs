@@ -435,7 +435,7 @@ fn with_context<T>(
         trail: CausalContext::NONE,
     };
     let (mut choices, mut out) = (Choices::new(1, Randomness::None, &[]), Outbox::default());
-    let result = operation(&mut tribunal_tests::with_server_rules(Context::new(
+    let result = operation(&mut tribunal_tests::with_server_settings(Context::new(
         moment,
         disk,
         &mut choices,

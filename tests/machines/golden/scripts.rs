@@ -7,8 +7,8 @@ use goldenscript::ArgumentConsumer;
 use tribunal::error::ErrorCode;
 use tribunal::ids::{BrokerId, ProcessId};
 use tribunal::time::Duration;
-use tribunal_model::internal::Rule;
-use tribunal_tests::without_rule;
+use tribunal_model::internal::Repair;
+use tribunal_tests::with_repair;
 
 use crate::golden::commands::{DurationArg, Process};
 
@@ -25,15 +25,14 @@ pub fn run_all<R: goldenscript::Runner>(directory: &str, runner: impl Fn() -> R)
     let filter = std::env::var("TRIBUNAL_SCRIPTS").unwrap_or_default();
     let mut failed = Vec::new();
     for path in own.iter().chain(&drawn).filter(|path| path.contains(&filter)) {
-        let rule = Rule::ALL.iter().copied().find(|rule| path.ends_with(&former_script(*rule)));
-        let rule = rule.or_else(|| repaired_rule(path));
+        let repair = repair_of(path);
         // A script panics if its output differs, so catch the panic and run the remaining scripts.
         let run = AssertUnwindSafe(|| goldenscript::run(&mut runner(), path));
-        match without_rule(rule, || catch_unwind(run)) {
+        match with_repair(repair, || catch_unwind(run)) {
             Err(_) => failed.push(format!("{path}: another output, see above")),
             Ok(Err(error)) => failed.push(format!("{path}: {error}")),
-            Ok(Ok(())) if rule.is_some() && has_expected_output(&mut runner(), path) => {
-                failed.push(format!("{path}: the output does not depend on the rule"));
+            Ok(Ok(())) if repair.is_some() && has_expected_output(&mut runner(), path) => {
+                failed.push(format!("{path}: the output does not depend on the repair"));
             }
             Ok(Ok(())) => {}
         }
@@ -41,23 +40,11 @@ pub fn run_all<R: goldenscript::Runner>(directory: &str, runner: impl Fn() -> R)
     assert!(failed.is_empty(), "{}", failed.join("\n"));
 }
 
-/// Returns the file name of the script that runs without `rule`.
-pub fn former_script(rule: Rule) -> String {
-    let mut name = "without".to_owned();
-    for letter in rule.name().chars() {
-        if letter.is_ascii_uppercase() {
-            name.push('_');
-        }
-        name.push(letter.to_ascii_lowercase());
-    }
-    name + ".script"
-}
-
-/// Returns the rule that a script turns off with the comment `# Repair: VARIANT`.
-fn repaired_rule(path: &str) -> Option<Rule> {
+/// Returns the repair that a script turns on with the comment `# Repair: VARIANT`.
+fn repair_of(path: &str) -> Option<Repair> {
     let script = std::fs::read_to_string(path).expect("the script is readable");
     let variant = script.lines().find_map(|line| line.strip_prefix("# Repair: "))?;
-    Some(Rule::repairs().find(|(_, name)| *name == variant).expect("the repair exists").0)
+    Some(Repair::from_name(variant).expect("the repair exists"))
 }
 
 fn has_expected_output(runner: &mut impl goldenscript::Runner, path: &str) -> bool {

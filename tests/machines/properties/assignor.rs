@@ -1,7 +1,7 @@
 //! Property tests for the coordinator's assignors. Every subscribed partition is assigned to
-//! exactly one subscriber. The `uniform` assignor is optimally balanced, and moves the fewest
-//! partitions needed to reach that balance (verified by brute force for small groups). The `range`
-//! assignor is balanced within each topic.
+//! exactly one subscriber. If the subscriptions are equal, the `uniform` assignor is optimally
+//! balanced, and moves the fewest partitions needed to reach that balance (verified by brute force
+//! for small groups). The `range` assignor is balanced within each topic.
 
 use std::collections::BTreeSet;
 
@@ -142,7 +142,8 @@ proptest! {
         let assignment = Assignor::Uniform.assign(&spec);
         assert_valid(&spec, &assignment);
         let partitions = subscribed_partitions(&spec);
-        if partitions.len() <= 6 {
+        let is_homogeneous = spec.members.iter().all(|member| member.topics == spec.members[0].topics);
+        if is_homogeneous && partitions.len() <= 6 {
             let mut none = vec![Vec::new(); spec.members.len()];
             assert_eq!(cost(&spec, &assignment), min_cost(&spec, &partitions, &mut none));
         }

@@ -405,8 +405,7 @@ proptest! {
                     assert!(is_persisted(&found), "{found:?}");
                 }
                 // As in Kafka, a rejected JoinGroup request deletes an empty KIP-848 group only
-                // from memory (`Rule::RejectedJoinWritesNothing`).
-                // A later commit recreates it as a classic group (`Rule::CommitKeepsDeletedGroup`).
+                // from memory. A later commit recreates it as a classic group.
                 Some(DescribedGroup { kind: GroupKind::Classic, state: GroupState::Empty, epoch: 0, .. }) if steps.iter().any(|it| matches!(it, Step::Join { is_new: false, .. })) && after.as_ref().is_some_and(|it| (it.kind, it.state) == (GroupKind::Consumer, GroupState::Empty)) => {}
 None if steps.iter().any(|it| matches!(it, Step::Join { is_new: false, .. })) => {
                     let returned = after.map(|group| (group.kind, group.state));

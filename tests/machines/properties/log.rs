@@ -14,9 +14,9 @@ use tribunal::record::{BatchBuilder, RecordBatch, restamp};
 use tribunal::sim::disk::SimDisk;
 use tribunal::time::Timestamp;
 
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_tests::fixtures::topic_config;
-use tribunal_tests::{Harness, TestDisk, cases, quick_or, without_rule};
+use tribunal_tests::{Harness, TestDisk, cases, quick_or, with_repair};
 
 const PARTITION: TopicPartition =
     TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
@@ -392,7 +392,7 @@ proptest! {
     #[test]
     fn log_matches_reference_model(ops in vec(op(), 1..40)) {
         // The model has consecutive offsets. The properties in `recovery` cover a log with a gap.
-        without_rule(Some(Rule::KeepGapBetweenSegments), || {
+        with_repair(Some(Repair::TruncateAtGap), || {
             let mut trial = Trial::new();
             for op in &ops {
                 trial.step(op);

@@ -16,7 +16,6 @@ use std::io::Write as _;
 use std::path::PathBuf;
 
 use clap::Args;
-use tribunal_core::internal::Rule;
 
 pub use measures::Measures;
 pub use workload::Workload;
@@ -67,7 +66,7 @@ pub fn run(options: &ClientOptions) -> std::io::Result<bool> {
         if prints_logs {
             simulated::run(workload, 0, None).iter().for_each(|line| println!("Tribunal {line}"));
         }
-        if let Some(difference) = difference(workload, &measures, None) {
+        if let Some(difference) = difference(workload, &measures) {
             print!("DIFFERS: {workload}\n{difference}");
             differing += 1;
         }
@@ -94,11 +93,11 @@ fn run_java(
 }
 
 /// Describes the measures of a Java run that no simulated run comes close to.
-pub fn difference(workload: &Workload, java: &Measures, omitted: Option<Rule>) -> Option<String> {
+pub fn difference(workload: &Workload, java: &Measures) -> Option<String> {
     let mut runs = Vec::new();
     let mut text = String::new();
     for seed in 0..SEEDS {
-        runs.push(Measures::from_log(&simulated::run(workload, seed, omitted)));
+        runs.push(Measures::from_log(&simulated::run(workload, seed)));
         let names: BTreeSet<&str> = runs.iter().chain([java]).flat_map(Measures::names).collect();
         text.clear();
         for name in names {

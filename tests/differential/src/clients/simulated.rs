@@ -6,20 +6,15 @@ use std::fmt::Write as _;
 use tribunal_core::error::ErrorCode;
 use tribunal_core::event::{ClientFact, Fact, GroupFact};
 use tribunal_core::ids::Digest;
-use tribunal_core::internal::Rule;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::trial::Trial;
-use tribunal_scenario::internal::with_rule;
 
 use super::Workload;
 use super::workload::{FINAL_READ_MS, FIRST_SEND_MS, RECORDS, SEND_INTERVAL_MS};
 
-pub fn run(workload: &Workload, seed: u64, omitted: Option<Rule>) -> Vec<String> {
+pub fn run(workload: &Workload, seed: u64) -> Vec<String> {
     let scenario = Scenario::read(&scenario_text(workload, seed), "workload");
-    let mut scenario = scenario.unwrap_or_else(|error| panic!("`{workload}` is invalid: {error}"));
-    if let Some(rule) = omitted {
-        scenario = with_rule(&scenario, rule, false);
-    }
+    let scenario = scenario.unwrap_or_else(|error| panic!("`{workload}` is invalid: {error}"));
     let outcome = Trial::new(&scenario).run(seed);
     let mut records = BTreeMap::new();
     let mut committed = BTreeMap::new();

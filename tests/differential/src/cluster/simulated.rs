@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tribunal_core::ids::BrokerId;
-use tribunal_core::internal::{Rule, omit_rule};
+use tribunal_core::internal::Repair;
 use tribunal_core::live::{ClusterDefinition, Live};
 use tribunal_core::scenario::{Document, Scenario};
 use tribunal_core::time::{self, Timestamp};
@@ -27,8 +27,8 @@ pub struct Simulated {
 }
 
 impl Simulated {
-    /// Starts a cluster that follows the latest rules, except `omitted`.
-    pub fn start(script: &Script, omitted: Option<Rule>) -> Self {
+    /// Starts a cluster with at most one repair.
+    pub fn start(script: &Script, repair: Option<Repair>) -> Self {
         let brokers = script.subject.brokers;
         let mut config = Document::default();
         for (key, value) in script.broker_settings() {
@@ -37,11 +37,13 @@ impl Simulated {
         let cluster = Document::from_entry("brokers", i64::from(brokers))
             .with("controllers", 1)
             .with("config", config);
-        let values = Document::from_entry("name", "differential")
-            .with("edition", 3)
+        let mut values = Document::from_entry("name", "differential")
             .with("duration", "1h")
             .with("profile", "kafka")
             .with("cluster", cluster);
+        if let Some(repair) = repair {
+            values.set("variants", Document::from_entry(repair.name(), "on"));
+        }
         let start = || {
             let scenario = Scenario::from_document(&values, 1, "differential")?;
             let (cluster, _) =
@@ -49,9 +51,6 @@ impl Simulated {
             Live::start_cluster(0, cluster)
         };
         let mut live = start().unwrap_or_else(|error| panic!("invalid settings: {error}"));
-        if let Some(rule) = omitted {
-            omit_rule(&mut live, rule);
-        }
         let network = MemoryNetwork::open(&mut live).expect("the network needs no port");
         let origin =
             Duration::from_millis(live.wall_time().0.cast_unsigned() - live.now().0 / 1000);

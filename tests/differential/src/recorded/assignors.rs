@@ -5,10 +5,8 @@ use std::sync::Arc;
 
 use tribunal_core::client::assignor::AssignorMember;
 use tribunal_core::config::Strategy;
-use tribunal_core::internal::Rule;
 use tribunal_core::protocol::{NamedPartition, Subscription};
-use tribunal_kafka::internal::assign;
-use tribunal_model::internal::Rules;
+use tribunal_kafka::client::assignor::assign;
 
 use super::{Input, Sequence, join};
 use crate::random::Random;
@@ -17,9 +15,8 @@ use crate::session::Observations;
 const REBALANCES: usize = 6;
 
 /// Returns rebalances in which members join, leave and change their subscriptions.
-pub(super) fn sequence(seed: u64, omitted: Option<Rule>) -> Sequence {
+pub(super) fn sequence(seed: u64) -> Sequence {
     let mut random = Random::new(seed);
-    let rules = Rules::ALL.without(omitted.into_iter().collect());
     let (strategy, name) = random.pick(&[
         (Strategy::Range, "range"),
         (Strategy::RoundRobin, "roundrobin"),
@@ -52,7 +49,7 @@ pub(super) fn sequence(seed: u64, omitted: Option<Rule>) -> Sequence {
                 Subscription { topics: topics.clone(), owned, generation: 1, rack: None };
             members.push(AssignorMember { member: Arc::clone(id), instance: None, subscription });
         }
-        owned = assign(strategy, &members, &topics, rules);
+        owned = assign(strategy, &members, &topics);
         let mut observations = Observations::new();
         for (id, partitions) in &owned {
             // Hash order decides which partitions a sticky assignor moves, but not how many.

@@ -15,11 +15,9 @@ use std::fmt::Display;
 use clap::{Args, ValueEnum};
 use tribunal_core::event::PartitionFacts;
 use tribunal_core::ids::{BrokerId, ProcessId};
-use tribunal_core::internal::Rule;
 use tribunal_core::scenario::{Scenario, embedded};
 use tribunal_core::sim::internal::step_recorded;
 use tribunal_core::sim::world::World;
-use tribunal_scenario::internal::with_rule;
 
 use crate::cluster::MockedKafka;
 use crate::difference::Difference;
@@ -78,11 +76,11 @@ impl Node {
     }
 
     /// Runs the scenario that a seed selects, and returns the terms of this kind of node.
-    pub fn record(self, seed: u64, omitted: Option<Rule>) -> Vec<Sequence> {
+    pub fn record(self, seed: u64) -> Vec<Sequence> {
         match self {
-            Self::Controller => controller::sequences(&record_turns(seed, omitted)),
-            Self::Leader => leader::sequences(&record_turns(seed, omitted)),
-            Self::Assignors => vec![assignors::sequence(seed, omitted)],
+            Self::Controller => controller::sequences(&record_turns(seed)),
+            Self::Leader => leader::sequences(&record_turns(seed)),
+            Self::Assignors => vec![assignors::sequence(seed)],
         }
     }
 }
@@ -92,15 +90,12 @@ fn scenario_name(seed: u64) -> &'static str {
     SCENARIOS.get(index).expect("the index is below the length")
 }
 
-fn record_turns(seed: u64, omitted: Option<Rule>) -> Vec<RecordedTurn> {
+fn record_turns(seed: u64) -> Vec<RecordedTurn> {
     let (file, text) = embedded(scenario_name(seed)).expect("the scenario is built in");
     // A skip would move the timers without the heartbeats and fetches that Kafka needs.
     let lines = text.lines().filter(|line| !line.starts_with("skip-idle"));
     let text = format!("skip-idle = false\n{}", join(lines, "\n"));
-    let mut scenario = Scenario::read(&text, file).expect("the scenario is valid");
-    if let Some(rule) = omitted {
-        scenario = with_rule(&scenario, rule, false);
-    }
+    let scenario = Scenario::read(&text, file).expect("the scenario is valid");
     let mut world = World::new(&scenario, seed, &[], true);
     let mut turns = Vec::new();
     while let Some(mut turn) = world.begin() {
@@ -126,7 +121,7 @@ pub fn run(options: &ReplayOptions, kafka: &mut MockedKafka) -> bool {
     let mut inputs = 0;
     let mut seed = options.first_seed;
     while count < options.count {
-        for mut sequence in options.node.record(seed, None) {
+        for mut sequence in options.node.record(seed) {
             count += 1;
             let difference = replay(name, &sequence, kafka);
             sequence.truncate(difference.as_ref().map_or(usize::MAX, |it| it.step + 1));

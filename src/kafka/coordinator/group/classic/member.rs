@@ -142,10 +142,4 @@ impl ClassicMember {
     pub(super) fn supports(&self, protocol: &str) -> bool {
         self.protocols.iter().any(|(name, _)| name == protocol)
     }
-
-    pub(super) fn is_subscribed_to(&self, topic: &str) -> bool {
-        self.protocols
-            .iter()
-            .any(|(_, subscription)| subscription.topics.iter().any(|name| name == topic))
-    }
 }
