@@ -384,7 +384,7 @@ impl QuorumMember {
         cx: &mut Context<'_>,
     ) -> Result<FetchResponse, StorageError> {
         // A snapshot may have replaced the requested records while the fetch was waiting.
-        if let Some(rejection) = self.validate_fetch(&fetch.item, cx) {
+        if let Some(rejection) = self.validate_fetch(&fetch.item) {
             return Ok(FetchResponse { error: None, partitions: vec![rejection] });
         }
         let batches = if fetch.item.fetch_offset < self.log.end() {

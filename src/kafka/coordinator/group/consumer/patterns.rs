@@ -130,7 +130,7 @@ impl ConsumerGroup {
 
     /// Resolves the patterns. The decision bumps the group epoch if they now match other topics.
     /// The records of the result must be appended in the same batch, and then be applied.
-    pub(in crate::coordinator) fn refresh_matches(
+    pub(crate) fn refresh_matches(
         &mut self,
         topics: &TopicsView,
         permissions: Option<Permissions<'_>>,
@@ -203,7 +203,7 @@ impl ConsumerGroup {
     }
 
     /// Applies a record that was just appended or is being replayed from the log.
-    pub(in crate::coordinator) fn apply_pattern(&mut self, record: &PatternRecord) {
+    pub(crate) fn apply_pattern(&mut self, record: &PatternRecord) {
         let matches = self.matches.get_or_insert_default();
         let pattern = &record.key.pattern;
         if let Some(value) = &record.value {
