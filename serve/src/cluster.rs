@@ -100,9 +100,12 @@ impl<'w> ClusterView<'w> {
     /// Validates a client's settings with all of Kafka's limits, which the simulated controller
     /// relaxes for scenarios.
     pub fn validate_settings<T>(&self, validate: impl FnOnce(&ConfigValidator<'_>) -> T) -> T {
-        let server = self.world.extra_config(ProcessId::Broker(self.broker_id));
         let setup = self.setup.controller_setup();
-        validate(&ConfigValidator::for_application(self.image, &setup, server))
+        validate(&ConfigValidator::for_application(
+            self.image,
+            &setup,
+            self.world.has_kafka_timing(),
+        ))
     }
 
     /// Returns the time against which the broker checks tokens, which is the real time plus the

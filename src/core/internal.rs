@@ -1,13 +1,13 @@
 //! The items that this crate shares with Tribunal's other crates. This module is not an API, and
 //! any release may change it.
 
-pub use crate::trace_scenario::{stamp, trace_scenario};
 use crate::sorted::SortedSet;
+pub use crate::trace_scenario::{stamp, trace_scenario};
 pub use tribunal_checks::internal::{
     Call, Direction, Guarantee, GuaranteeStatus, Obligation, SETTINGS_WITHOUT_OBLIGATION,
 };
 pub use tribunal_kafka::internal::{ConfigValidator, PatternRecord, ResolvedPattern, config_level};
-pub use tribunal_model::internal::{ConfigLevel, ConfigRejection, PatternKey, Rule, ServerConfig};
+pub use tribunal_model::internal::{ConfigLevel, ConfigRejection, PatternKey, Repair, Repairs};
 pub use tribunal_model::internal::{
     Note, NoteContent, NoteKind, RecentHeaders, RecordHeaders, Timer, TimerChange,
 };
@@ -53,8 +53,7 @@ pub use crate::trial::guarantee_totals::{
 };
 pub use crate::trial::options::scripted_trial;
 pub use crate::trial::replay::{
-    deciding_check, failure_named, failure_names, fingerprint, run_digest,
-    scenario_for,
+    deciding_check, failure_named, failure_names, fingerprint, run_digest, scenario_for,
 };
 pub use crate::trial::search::guarantee_cases::{
     CaseReport, case_scenario, search_cases, search_model,
@@ -65,11 +64,6 @@ pub use crate::trial::shrink::reducer::{Limits, Removal, thin};
 pub use crate::trial::verdict::expectation::self_contained;
 pub use crate::trial::verdict::guarantees::{add_cases, guarantee_lines, needs_cases};
 pub use crate::trial::whole_test::TestScope;
-
-/// Turns off a rule of a session's servers, so that a test can show the former behavior.
-pub fn omit_rule(live: &mut crate::live::Live, rule: Rule) {
-    tribunal_sim::internal::omit_rule(live.world_mut(), rule);
-}
 
 pub use crate::trial::claims::{Bound, Checker, Claim, Counted, Quantity, SettingOwner};
 pub use crate::trial::diagnosis::waits::stored::{

@@ -34,7 +34,8 @@ pub fn trace_scenario(trace: &Trace, run: &RunFacts) -> Result<Scenario, Scenari
         scenario = following(&scenario, Some(check.leak()));
     }
     // No revision can repeat what a service or an external application has done.
-    let is_simulated = || scenario.services.is_empty() && !has_applications(&scenario, &trace.events);
+    let is_simulated =
+        || scenario.services.is_empty() && !has_applications(&scenario, &trace.events);
     if trace.revision() != Some(REVISION) && is_simulated() {
         let (_, rerun) = scripted_trial(&scenario).keep_trace(false).run_with_digest(run.seed);
         if rerun != RunDigest::from_events(&trace.events) {

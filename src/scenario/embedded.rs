@@ -68,7 +68,6 @@ impl Scenario {
     pub fn embedded(name: &str) -> Option<Result<Self, ScenarioError>> {
         embedded(name).map(|(full_name, text)| Self::read(text, &format!("{full_name}.toml")))
     }
-
 }
 
 #[cfg(test)]

@@ -61,7 +61,6 @@ pub use builder::fault_builder::FaultBuilder;
 pub use builder::scenario_builder::ScenarioBuilder;
 pub use builder::table_builders::TopicBuilder;
 pub use builder::target;
-pub use migration::current_setting_name;
 #[doc(hidden)]
 pub use embedded::FILES as BOOK_FILES;
 pub use embedded::{
@@ -69,6 +68,7 @@ pub use embedded::{
 };
 pub use error::ScenarioError;
 pub use format::schema::schema;
+pub use migration::current_setting_name;
 pub use model::allowance::Allowance;
 #[doc(hidden)]
 pub use model::fault_model::FailureTimeouts;

@@ -23,7 +23,6 @@ use std::path::PathBuf;
 
 use tribunal_console::problem::Problem;
 use tribunal_core::config::{Owner, Release};
-use tribunal_core::internal::ServerConfig;
 use tribunal_core::scenario::{Document, Scenario};
 
 pub use findings::{Defect, Gap, SettingSource};
@@ -88,15 +87,10 @@ pub fn import(files: &[PathBuf], options: &ImportOptions) -> Result<Imported, Pr
 
 /// Returns the gaps in a `config` table of a scenario, which can contain keys that the simulator
 /// accepts but does not model.
-pub(crate) fn unmodeled_settings(
-    owner: Owner,
-    config: &Document,
-    file: &str,
-) -> Vec<Gap> {
+pub(crate) fn unmodeled_settings(owner: Owner, config: &Document, file: &str) -> Vec<Gap> {
     let mut notes = Notes::default();
     let is_modeled = |key: &str| {
         owner.keys().iter().any(|known| known.name == key)
-            || ServerConfig::has_key(key)
             || key.ends_with("message.timestamp.difference.max.ms")
     };
     for (key, value) in config.entries().filter(|(key, _)| !is_modeled(key)) {

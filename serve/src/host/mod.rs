@@ -608,7 +608,6 @@ impl Host {
         if world.has_ended(process) {
             return Err(DisconnectReason::Disconnected);
         }
-        world.use_kafka_group_errors();
         let number = world.connect(process, ProcessId::Broker(connection.broker));
         (connection.number, connection.client, connection.client_id) =
             (Some(number), process, client.to_owned().into());

@@ -435,8 +435,7 @@ impl Live {
 
 /// Returns the client that a response fault selects, if `key` is `response`.
 pub(super) fn response_fault_client<'t>(key: &str, text: &'t str) -> Option<&'t str> {
-    ResponseFault::client_filter(text)
-        .filter(|_| key == "response")
+    ResponseFault::client_filter(text).filter(|_| key == "response")
 }
 
 /// Renames the client in a response fault's `client=` filter.

@@ -17,8 +17,7 @@ const FIRST_INSTANCE: &str = "app1";
 /// replaced with their names, because the session does not contain the scenario's `[[consumers]]`
 /// tables.
 pub(super) fn resolve(faults: &mut [Document], scenario: &Scenario) -> SortedSet<String> {
-    let declared: SortedSet<String> =
-        names(scenario).collect();
+    let declared: SortedSet<String> = names(scenario).collect();
     let mut targeted = SortedSet::new();
     let mut expand = |original: &[&str]| {
         let mut targets: Vec<String> = Vec::new();

@@ -18,7 +18,6 @@ use super::session_file::{BYTES_MAX, FORMAT_1, FORMAT_2, KIND, SessionEntry, eve
 use crate::event::canonical::Field as _;
 use crate::event::{Event, Fact, LogFact, ReplicaFact, RunFacts, WorldFact};
 use crate::ids::Step;
-use crate::trace_scenario::stamp;
 use crate::scenario::{self, Scenario, ScenarioError};
 use crate::sim::assertion::catch_assertion;
 use crate::sim::inputs::WorldInput;
@@ -27,6 +26,7 @@ use crate::time::Instant;
 use crate::trace::container::{self, CHECKSUM_BYTES, ContainerError, Kind};
 use crate::trace::stream::boundary_events;
 use crate::trace::{PROGRAM, Recorder, Source, Trace, revision};
+use crate::trace_scenario::stamp;
 
 /// The room for the timers and the record headers of a session.
 const NOTE_BYTES_MAX: u64 = 32 << 20;
@@ -413,7 +413,7 @@ impl Replayer {
             WorldInput::LogIn { connection, identity, login } => {
                 self.world.authenticate(connection, identity, login);
             }
-            WorldInput::KafkaGroupErrors => self.world.use_kafka_group_errors(),
+            WorldInput::KafkaGroupErrors => {}
             WorldInput::External { client, change } => self.world.change_external(client, change),
             WorldInput::ClientId { connection, id } => self.world.set_client_id(connection, &id),
             WorldInput::HangUp { connection } => self.world.disconnect(connection),

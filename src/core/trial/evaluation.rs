@@ -9,11 +9,11 @@
 use super::verdict::{FailureKind, Recovery, RecoveryStatus, RunEvidence, ServiceCode, Verdict};
 use super::{Outcome, count_mismatches};
 use crate::check::{CheckResult, Checks, ClientSummary};
-use crate::trace_scenario::stamp;
 use crate::scenario::Scenario;
 use crate::sim::host::{Observer, RunSummary, Session};
 use crate::sim::world::LocatedEvent;
 use crate::trace::Trace;
+use crate::trace_scenario::stamp;
 use tribunal_checks::internal::{RunResults, observe_note, scripted_results};
 use tribunal_model::event::canonical::Field as _;
 use tribunal_model::internal::{Note, NoteKind};

@@ -41,10 +41,7 @@ impl Scenario {
     /// Returns a copy of the scenario with a different value for `randomness`.
     pub fn with_randomness(&self, randomness: Randomness) -> Result<Self, ScenarioError> {
         let mode = if randomness == Randomness::Seeded { "seeded" } else { "none" };
-        Ok(Self {
-            luck: randomness,
-            ..self.with_top_level_key("randomness", mode.into())?
-        })
+        Ok(Self { luck: randomness, ..self.with_top_level_key("randomness", mode.into())? })
     }
 
     /// Returns a copy of the scenario with a different seed.
@@ -74,11 +71,7 @@ impl Scenario {
     }
 
     /// Returns a copy of the scenario with a top-level key set to `value`.
-    fn with_top_level_key(
-        &self,
-        key: &str,
-        value: Literal,
-    ) -> ParseResult<Self> {
+    fn with_top_level_key(&self, key: &str, value: Literal) -> ParseResult<Self> {
         let mut document = Document::clone(&self.definition()?.document);
         match document.root().get(key) {
             Some(old) => document.replace(old.span.clone(), value),
@@ -194,7 +187,8 @@ pub fn read_fault(scenario: &Scenario, keys: &Document) -> ParseResult<Fault> {
     // A saved regression can have the keys of an earlier release.
     let mut table = keys.root().clone();
     rename_fault_keys(&mut table);
-    let mut keys = if table == *keys.root() { keys.clone() } else { Document::from_entries(table.iter()) };
+    let mut keys =
+        if table == *keys.root() { keys.clone() } else { Document::from_entries(table.iter()) };
     keys.write();
     let source = SourceText::new("fault", keys.text());
     fault(

@@ -13,7 +13,7 @@ use crate::parser::guide::GUIDE;
 use crate::parser::lesson::LESSON;
 use tribunal_model::config::{Owner, Variants};
 use tribunal_model::ids::{BrokerId, BrokerSet};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 
 /// The maximum number of partitions in a topic.
 pub(crate) const PARTITIONS_MAX: i64 = 10_000;
@@ -328,27 +328,17 @@ const VARIANT_KEYS: [KeySpec; VARIANT_COUNT] = {
     let doc = "Turns on every repair that is not set separately. Default: off.";
     keys[index] = optional(ALL_REPAIRS, Shape::Keywords(&["off", "on"]), doc);
     index += 1;
-    let mut rules = Rule::ALL;
-    while let [rule, rest @ ..] = rules {
-        if let Some(name) = rule.info().repair {
-            let doc = "Avoids a failure of Kafka, as the manual's page on repairs describes.";
-            keys[index] = optional(name, Shape::Keywords(&["off", "on"]), doc);
-            index += 1;
-        }
-        rules = rest;
+    let mut repairs = Repair::ALL;
+    while let [repair, rest @ ..] = repairs {
+        let doc = "Avoids a failure of Kafka, as the manual's page on repairs describes.";
+        keys[index] = optional(repair.name(), Shape::Keywords(&["off", "on"]), doc);
+        index += 1;
+        repairs = rest;
     }
     keys
 };
 
-const VARIANT_COUNT: usize = {
-    let mut count = Variants::ALL.len() + 1;
-    let mut rules = Rule::ALL;
-    while let [rule, rest @ ..] = rules {
-        count += rule.info().repair.is_some() as usize;
-        rules = rest;
-    }
-    count
-};
+const VARIANT_COUNT: usize = Variants::ALL.len() + 1 + Repair::ALL.len();
 
 pub(crate) const NETWORK: TableSpec = TableSpec {
     title: "[network]",

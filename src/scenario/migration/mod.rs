@@ -102,7 +102,8 @@ pub(crate) fn read(
     original: &Document,
     mut current: Table,
 ) -> ParseResult<Scenario> {
-    let was_lenient = edition(original.root(), reader.writer).is_some_and(|edition| edition < LAST_EDITION);
+    let was_lenient =
+        edition(original.root(), reader.writer).is_some_and(|edition| edition < LAST_EDITION);
     let reader = Reader { writer: Writer::Unknown, ..reader };
     let read = |values: &Table| reader.read(&Arc::new(Document::from_entries(values.iter())));
     let mut result = read(&current);

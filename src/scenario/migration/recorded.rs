@@ -58,8 +58,9 @@ impl Scenario {
         let builtin = embedded(&run.scenario);
         let file = format!("{}.toml", builtin.map_or(run.scenario.as_str(), |(name, _)| name));
         let stored = Self::read_stored_with(&run.text, &file, revision, &run.settings)?;
-        let with_guide = builtin
-            .and_then(|(_, text)| Self::read(text, &file).ok()?.with_settings(&stored.settings).ok());
+        let with_guide = builtin.and_then(|(_, text)| {
+            Self::read(text, &file).ok()?.with_settings(&stored.settings).ok()
+        });
         let mut scenario = with_guide.filter(|own| own.behaves_like(&stored)).unwrap_or(stored);
         let writer = Writer::from_revision(revision);
         if writer == Writer::Earlier {

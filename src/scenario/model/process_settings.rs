@@ -16,9 +16,8 @@ pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
     let consumers = consumers.filter(|it| it.config.group_id.is_some() || !it.assign.is_empty());
     let has_producer_timer = scenario.has_behavior(Behavior::ProducerExpiryTimer);
     let producer_check_interval = |server| {
-        let config =
-            super::releases::server_config(scenario, server).filter(|_| has_producer_timer)?;
-        Some((server, config.added.producer_expiration_check_interval))
+        let config = cluster.spec_of(server).map_or(&cluster.config, |spec| &spec.config);
+        has_producer_timer.then_some((server, config.producer_expiration_check_interval))
     };
     ProcessSettings {
         cluster: cluster.config.clone(),
@@ -26,7 +25,8 @@ pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
         producers: scenario.all_producers().map(|(process, it)| (process, it.clone())).collect(),
         consumers: consumers.map(|setup| (setup.process, consumer_settings(setup))).collect(),
         disk_latency: longest_latency(&scenario.disk),
-        checks_sessions_periodically: scenario.profile == Profile::Kafka && scenario.has_behavior(Behavior::PeriodicSessionChecks),
+        checks_sessions_periodically: scenario.profile == Profile::Kafka
+            && scenario.has_behavior(Behavior::PeriodicSessionChecks),
         has_mixed_releases: !scenario.releases.servers.is_empty(),
         flushes_markers: scenario.has_behavior(Behavior::FlushAfterMarker),
         producer_check_intervals: cluster.servers().filter_map(producer_check_interval).collect(),

@@ -9,10 +9,10 @@
 use crate::Scenario;
 use crate::resolved::ResolvedLink;
 use tribunal_model::config::{
-    BrokerConfig, ExtraBrokerConfig, Owner, Release, TopicConfig, TransactionRules, Variants,
+    BrokerConfig, Owner, Release, TopicConfig, TransactionRules, Variants,
 };
 use tribunal_model::ids::ProcessId;
-use tribunal_model::internal::{Rules, ServerConfig};
+use tribunal_model::internal::Repairs;
 
 /// The variants that depend on `metadata.version`, `kraft.version` or
 /// `eligible.leader.replicas.version`.
@@ -67,27 +67,13 @@ pub(crate) fn is_too_new(release: Release, cluster: Release) -> bool {
     release.major >= 4 && cluster < Release { major: 3, minor: 3 }
 }
 
-/// Returns the rules that the runs of a scenario follow.
+/// Returns the repairs that a scenario turns on.
 #[must_use]
-pub fn rules(scenario: &Scenario) -> Rules {
-    Rules::latest(3, scenario.profile).without(scenario.resolved().options.repaired)
-}
-
-/// Returns the additional configuration of a server.
-#[must_use]
-pub fn server_config(scenario: &Scenario, server: ProcessId) -> Option<&ServerConfig> {
-    let mut configs = scenario.resolved().options.extra_configs.iter();
-    let found = configs.find(|(scope, _)| scope.is_none_or(|scope| scope == server));
-    found.map(|(_, config)| config)
+pub fn repairs(scenario: &Scenario) -> Repairs {
+    scenario.resolved().options.repairs
 }
 
 impl Scenario {
-    /// Returns the additional configuration of a server.
-    #[doc(hidden)]
-    pub fn extra_config(&self, server: ProcessId) -> Option<&ExtraBrokerConfig> {
-        server_config(self, server).map(|config| &config.extra)
-    }
-
     /// Returns the release that determines the cluster's `metadata.version`. No server can start
     /// with an older release.
     #[doc(hidden)]
@@ -147,8 +133,7 @@ impl ReleaseInstaller {
     /// Applies the topic defaults in which `release` differs from the cluster's release
     /// (`KafkaConfig.extractLogConfigMap`).
     pub fn install_topic_defaults(&self, release: Release, defaults: &mut TopicConfig) {
-        if self.releases.explicit_keys.iter().any(|(_, key)| key == FUTURE_TIMESTAMP_LIMIT)
-        {
+        if self.releases.explicit_keys.iter().any(|(_, key)| key == FUTURE_TIMESTAMP_LIMIT) {
             return;
         }
         for (key, value) in release.defaults(Owner::Topic, self.profile) {

@@ -48,7 +48,8 @@ impl Scenario {
         tolerances.has_scripted_disk_loss |= self.strategy.overlap.is_some();
         tolerances.settings = Some(process_settings(self).into());
         for setup in self.consumers.iter().map(|consumer| &consumer.setup) {
-            if setup.config.client_rack.is_some() && self.has_behavior(Behavior::RackAwareAssignment)
+            if setup.config.client_rack.is_some()
+                && self.has_behavior(Behavior::RackAwareAssignment)
             {
                 tolerances.rack_refresh.insert(setup.process, setup.config.metadata_max_age);
             }

@@ -14,7 +14,7 @@ use tribunal_model::config::{
 };
 use tribunal_model::event::counted;
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId};
-use tribunal_model::internal::{Rule, Rules};
+use tribunal_model::internal::{Repair, Repairs};
 use tribunal_model::time::Instant;
 
 const DEFAULTS_ARE_VALID: &str = "a test verifies that every release default is valid";
@@ -374,14 +374,15 @@ pub(crate) fn variants(
     Ok(variants)
 }
 
-/// Returns the rules that a variant turns off, in `[variants]` or in a `--set` option.
-pub(crate) fn repairs(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<Rules> {
+/// Returns the repairs that are turned on, in `[variants]` or in a `--set` option.
+pub(crate) fn repairs(root: &ValidatedTable<'_>, settings: &Settings<'_>) -> ParseResult<Repairs> {
     let are_all_on = switch(root, settings, ALL_REPAIRS)?.unwrap_or(false);
-    let mut repaired = Rules::default();
-    for (rule, name) in Rule::repairs() {
-        repaired = repaired.with(rule, switch(root, settings, name)?.unwrap_or(are_all_on));
+    let mut repairs = Repairs::default();
+    for &repair in Repair::ALL {
+        repairs =
+            repairs.with(repair, switch(root, settings, repair.name())?.unwrap_or(are_all_on));
     }
-    Ok(repaired)
+    Ok(repairs)
 }
 
 /// Returns whether a repair is on, if a `--set` option or else `[variants]` sets it.

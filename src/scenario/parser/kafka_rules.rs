@@ -15,10 +15,8 @@ use crate::model::types::Scenario;
 use crate::parser::client_names::members_of;
 use crate::parser::scope::NamesInScope;
 use tribunal_model::config::{
-    BrokerConfig, ConfigError, ConsumerConfig, ExtraBrokerConfig, GroupProtocol, Owner, Profile,
-    TopicConfig,
+    BrokerConfig, ConfigError, ConsumerConfig, GroupProtocol, Owner, Profile, TopicConfig,
 };
-use tribunal_model::internal::ServerConfig;
 use tribunal_model::time::Duration;
 
 const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
@@ -95,20 +93,6 @@ impl<'a> Stated<'a> {
             TIMESTAMP_LIMITS.into_iter().filter(|key| !self.config.has(&format!("{prefix}{key}")));
         Ok(unset.map(|key| (key.to_owned(), pair.value.trim().to_owned())).collect())
     }
-
-    fn apply_extra_keys(&self, extra: &mut ServerConfig) -> ParseResult<()> {
-        for key in ServerConfig::keys() {
-            let Some(pair) = self.get(key.name) else { continue };
-            let value = Owner::Broker.standard_spelling(key.name, &pair.value);
-            if let (Some((low, high)), Ok(number)) = (key.range, value.parse::<i64>())
-                && !(low..=high).contains(&number)
-            {
-                return Err(invalid(pair, &format!("the value must be from {low} to {high}")));
-            }
-            extra.set(key.name, &value).map_err(|error| self.reject(&error))?;
-        }
-        Ok(())
-    }
 }
 
 fn invalid(pair: &KeyValue<'_>, reason: &str) -> ScenarioError {
@@ -149,13 +133,13 @@ pub(super) fn apply<'a>(
     }
     set_default_flush_interval(&cluster, scenario);
     shorten_assignor_names(scenario);
-    let mut result = read_servers(root, &cluster, scope, scenario);
-    if scenario.profile == Profile::Kafka {
-        result = result
-            .and(validity)
-            .and_then(|()| check_topic_defaults(&cluster, &scenario.cluster.topic_defaults));
-        result = result.and_then(|()| check_clients(root, settings, scenario));
+    if scenario.profile != Profile::Kafka {
+        return Ok(());
     }
+    let result = check_servers(root, &cluster, scope, scenario)
+        .and(validity)
+        .and_then(|()| check_topic_defaults(&cluster, &scenario.cluster.topic_defaults))
+        .and_then(|()| check_clients(root, settings, scenario));
     if !accepts_invalid_settings(root) {
         return result;
     }
@@ -205,48 +189,27 @@ fn shorten_assignor_names(scenario: &mut Scenario) {
     }
 }
 
-/// Reads and validates the [`ServerConfig`] of the cluster and of each entry in `[[servers]]`.
-fn read_servers(
+/// Validates the configuration of the cluster and of each entry in `[[servers]]`.
+fn check_servers(
     root: &ValidatedTable<'_>,
-    cluster: &Stated<'_>,
+    shared: &Stated<'_>,
     scope: &NamesInScope,
-    scenario: &mut Scenario,
+    scenario: &Scenario,
 ) -> ParseResult<()> {
-    let has_groups = scenario.cluster.has_consumer_protocol();
-    let mut shared = ServerConfig::of(scenario.profile);
-    shared.extra.has_kafka_timing = scenario.profile == Profile::Kafka;
-    cluster.apply_extra_keys(&mut shared)?;
-    let mut validity = check_server(cluster, &scenario.cluster.config, &shared.extra, has_groups);
-    let mut applied: Vec<String> =
-        cluster.config.pairs.iter().map(|pair| pair.key.clone()).collect();
-    applied.retain(|key| ServerConfig::has_key(key));
+    let cluster = &scenario.cluster;
+    let has_groups = cluster.has_consumer_protocol();
+    check_server(shared, &cluster.config, has_groups)?;
     for table in root.tables("servers", &SERVER)? {
-        let id = table.required("id");
-        let (server, stated, mut own) =
-            (scope.process(&id)?, Stated::new(table, Vec::new())?, shared.clone());
-        stated.apply_extra_keys(&mut own)?;
-        let config =
-            scenario.cluster.spec_of(server).map_or(&scenario.cluster.config, |spec| &spec.config);
-        validity = validity.and_then(|()| check_server(&stated, config, &own.extra, has_groups));
-        applied.extend(ServerConfig::keys().map(|key| format!("{}.{}", id.raw_text(), key.name)));
-        scenario.resolved_mut().options.extra_configs.push((Some(server), own));
+        let server = scope.process(&table.required("id"))?;
+        let config = cluster.spec_of(server).map_or(&cluster.config, |spec| &spec.config);
+        check_server(&Stated::new(table, Vec::new())?, config, has_groups)?;
     }
-    scenario.resolved_mut().options.extra_configs.push((None, shared));
-    scenario.no_effect.retain(|key| !applied.contains(key));
-    validity
+    Ok(())
 }
 
-fn check_server(
-    stated: &Stated<'_>,
-    config: &BrokerConfig,
-    extra: &ExtraBrokerConfig,
-    has_groups: bool,
-) -> ParseResult<()> {
-    if !extra.has_kafka_timing {
-        return Ok(());
-    }
-    extra
-        .check(config, has_groups)
+fn check_server(stated: &Stated<'_>, config: &BrokerConfig, has_groups: bool) -> ParseResult<()> {
+    config
+        .check_bounds(has_groups)
         .map_err(|error| stated.reject(&error).help("change one of the two settings"))?;
     let threads = stated
         .get("log.cleaner.threads")

@@ -176,7 +176,13 @@ pub(crate) struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     pub(crate) fn new(file: &'a str) -> Self {
-        Self { file, settings: &[], context: RunContext::default(), validation: Validation::Full, writer: Writer::Unknown }
+        Self {
+            file,
+            settings: &[],
+            context: RunContext::default(),
+            validation: Validation::Full,
+            writer: Writer::Unknown,
+        }
     }
 
     pub(crate) fn read(self, document: &Arc<Document>) -> ParseResult<Scenario> {
@@ -359,7 +365,7 @@ fn assemble(
     let mut options = Options {
         tokens: scope.tokens.clone(),
         required: super::require::requirements(root)?,
-        repaired: super::cluster::repairs(root, settings)?,
+        repairs: super::cluster::repairs(root, settings)?,
         simulates_idle_time: !root.get_or("skip-idle", true, KeyItem::boolean)?,
         ..Options::default()
     };

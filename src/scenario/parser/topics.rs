@@ -60,7 +60,9 @@ fn topic(
     topic.partitions =
         overlay.get_or("partitions", topic.partitions, |item| item.number(1, PARTITIONS_MAX))?;
     topic.replication_factor =
-        overlay.get_or("replication-factor", topic.replication_factor, |item| replication_factor(item, cluster))?;
+        overlay.get_or("replication-factor", topic.replication_factor, |item| {
+            replication_factor(item, cluster)
+        })?;
     if let Some(item) = table.get("assignment") {
         topic.assignment = assignment(&item, cluster)?;
         let count = u32::try_from(topic.assignment.len()).unwrap_or(u32::MAX);

@@ -33,7 +33,12 @@ impl Definition {
     /// Returns the scenario without any edits of its fields, or `None` if it is invalid.
     pub(crate) fn scenario(&self) -> Option<&Scenario> {
         let Self { document, file, settings, context, scenario } = self;
-        let reader = Reader { settings, context: *context, validation: Validation::Run, ..Reader::new(file) };
+        let reader = Reader {
+            settings,
+            context: *context,
+            validation: Validation::Run,
+            ..Reader::new(file)
+        };
         scenario.get_or_init(|| reader.read(document).ok().map(Box::new)).as_deref()
     }
 }

@@ -28,7 +28,6 @@ use crate::model::types::Scenario;
 use crate::parser::read::read_with;
 use tribunal_checks::internal::RequiredGuarantee;
 use tribunal_model::ids::ProcessId;
-use tribunal_model::internal::ServerConfig;
 
 /// The private part of a [`Scenario`].
 #[derive(Clone, Debug, Default)]
@@ -47,14 +46,11 @@ pub struct Resolved {
 pub(crate) struct Options {
     /// The options of each consumer, by its name.
     pub consumers: BTreeMap<String, ConsumerOptions>,
-    /// The additional configuration of individual servers, followed by that of all other servers.
-    pub extra_configs: Vec<(Option<ProcessId>, ServerConfig)>,
     /// The reason why Kafka would reject the settings, if `invalid-settings` accepts them.
     pub invalid_setting: Option<String>,
     pub tokens: Vec<TokenSpec>,
     pub required: Vec<RequiredGuarantee>,
-    /// The rules that a variant turns off.
-    pub repaired: tribunal_model::internal::Rules,
+    pub repairs: tribunal_model::internal::Repairs,
     /// Whether idle time is simulated (`skip-idle = false`).
     pub simulates_idle_time: bool,
 }

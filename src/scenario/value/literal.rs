@@ -237,13 +237,19 @@ impl Literal {
     pub(crate) fn change_strings(&mut self, change: &dyn Fn(&str) -> Option<String>) {
         match &self.value {
             Value::String(text) => {
- if let Some(new) = change(text) { self.set_string(&new); } }
+                if let Some(new) = change(text) {
+                    self.set_string(&new);
+                }
+            }
             Value::Array(_) | Value::Table(_) => match self.edit() {
                 Value::Array(items) => {
                     Arc::make_mut(items).iter_mut().for_each(|item| item.change_strings(change));
                 }
                 Value::Table(table) => {
-                    table.entries_mut().iter_mut().for_each(|(_, item)| item.change_strings(change));
+                    table
+                        .entries_mut()
+                        .iter_mut()
+                        .for_each(|(_, item)| item.change_strings(change));
                 }
                 _ => {}
             },

@@ -2,7 +2,7 @@
 
 use tribunal::trial::diagnosis::{Diagnosis, Incident};
 use tribunal::{Scenario, Trial};
-use tribunal_model::internal::Rule;
+use tribunal_model::internal::Repair;
 use tribunal_scenario::internal::shipped_text;
 use tribunal_tests::generated::without_expectations;
 use tribunal_tests::parse_valid;
@@ -68,9 +68,8 @@ fn one_setting_turns_on_every_repair() {
         .expect("the setting is valid");
     let in_file = parse_valid(&format!("variants = {{ repairs = 'on' }}\n{text}"));
     for scenario in [on_command_line, in_file] {
-        let followed =
-            |(rule, _): &(Rule, _)| tribunal_scenario::internal::rules(&scenario).follows(*rule);
-        assert_eq!(Rule::repairs().find(followed), None);
+        let repairs = tribunal_scenario::internal::repairs(&scenario);
+        assert_eq!(Vec::from_iter(repairs.iter()), Repair::ALL);
         let verdict = Trial::new(&scenario).run(scenario.seed).verdict;
         assert_eq!(verdict.lost_records, 0, "{verdict}");
     }

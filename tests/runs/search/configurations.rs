@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 
 use tribunal::config::Owner;
 use tribunal::trial::batch::run_seeds;
-use tribunal_model::internal::ServerConfig;
 
 use super::embedded;
 
@@ -95,10 +94,9 @@ fn every_setting_is_varied_or_has_a_reason() {
     let selected: BTreeSet<String> =
         (0..150).flat_map(|seed| scenario.sampled_settings(seed)).map(|(key, _)| key).collect();
     for owner in Owner::ALL {
-        let mut keys = owner.keys().to_vec();
+        let keys = owner.keys().to_vec();
         let mut varied: BTreeSet<&str> = BTreeSet::new();
         if owner == Owner::Broker {
-            keys.extend(ServerConfig::keys());
             varied.extend(selected.iter().map(String::as_str));
         } else {
             let settings = selected.iter().filter(|setting| setting.starts_with(owner.as_str()));

@@ -5,8 +5,6 @@ use tribunal::event::{ClientFact, Fact, LogFact};
 use tribunal::ids::BrokerId;
 use tribunal::scenario::Scenario;
 use tribunal::trial::{Outcome, Trial};
-use tribunal_model::internal::Rule;
-use tribunal_scenario::internal::with_rule;
 
 fn run(body: &str) -> Outcome {
     let text = format!("name = \"alarm\"\nedition = 2\nrandomness = \"none\"\n{body}");
@@ -237,8 +235,6 @@ fn backward_clock_jump_resumes_the_backoff_of_a_ready_batch() {
 #[test]
 fn registration_is_reported_although_a_controller_halts_during_activation() {
     assert_eq!(status(&passing("halting-controller"), "fenced-not-in-isr"), Status::Ok);
-    let former = with_rule(&super::exempt("halting-controller"), Rule::HideUnappliedCommit, false);
-    assert_eq!(status(&super::run(&former), "fenced-not-in-isr"), Status::Violated);
 }
 
 #[test]

@@ -7,9 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{run, text_of, unexpecting, violations_after};
-use tribunal::config::{
-    BrokerConfig, ConsumerConfig, ExtraBrokerConfig, ProducerConfig, TopicConfig,
-};
+use tribunal::config::{BrokerConfig, ConsumerConfig, ProducerConfig, TopicConfig};
 use tribunal::event::{
     ApiKey, ControllerFact, Event, Fact, GroupFact, GroupState, LogFact, NetworkFact, ReplicaFact,
     WorldFact,
@@ -110,15 +108,8 @@ impl Recording {
 
 #[test]
 fn every_timeout_and_background_setting_has_obligation_or_reason() {
-    let keys = [
-        BrokerConfig::KEYS,
-        ExtraBrokerConfig::KEYS,
-        tribunal_model::internal::AddedBrokerConfig::KEYS,
-        TopicConfig::KEYS,
-        ProducerConfig::KEYS,
-        ConsumerConfig::KEYS,
-    ]
-    .concat();
+    let keys = [BrokerConfig::KEYS, TopicConfig::KEYS, ProducerConfig::KEYS, ConsumerConfig::KEYS]
+        .concat();
     let names = |pattern: &str| -> Vec<&str> {
         let is_match = |name: &&str| {
             pattern.strip_suffix('*').map_or(*name == pattern, |it| name.starts_with(it))
@@ -476,22 +467,6 @@ fn deleted_records_need_no_flush() {
     let text = RETENTION
         .replace(r#""retention.ms" = 8000"#, r#""retention.ms" = 100, "flush.ms" = 14000"#);
     Recording::new(&text).assert_topic_settings(&[("flush.ms", "100", LateFlushByTime)]);
-}
-
-#[test]
-fn transactional_commit_may_renew_session() {
-    // Such a commit renews the session only in the saved runs of revision 5.
-    let outcome = run(&tribunal_scenario::internal::with_rule(
-        &parse_valid(&text_of("stale-offset")),
-        tribunal_model::internal::Rule::TransactionalCommitIsNoHeartbeat,
-        false,
-    ));
-    let recording = Recording { text: text_of("stale-offset"), outcome };
-    assert_eq!(recording.edited(|_| true), BTreeSet::new());
-    recording.assert_without(LateSessionExpiry, |fact| {
-        matches!(fact, Fact::Network(NetworkFact::MessageSent { message, .. })
-            if message.api == ApiKey::TxnOffsetCommit)
-    });
 }
 
 #[test]

@@ -4,10 +4,10 @@ use clap::Args;
 use serde_json::{Value, json};
 use tribunal_core::internal::failure_named;
 use tribunal_core::scenario::Scenario;
-use tribunal_core::trace::{REVISION, revision};
 use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
 use tribunal_core::trace::internal::Verb;
 use tribunal_core::trace::internal::run_options::FINGERPRINT;
+use tribunal_core::trace::{REVISION, revision};
 use tribunal_core::trial::Outcome;
 use tribunal_core::trial::reporting::scenario_digest;
 
@@ -143,7 +143,7 @@ impl ReplayNotice {
             causes.push("The scenario, its options or the seed have changed.".to_owned());
         }
         if self.original_revision != Some(REVISION) {
- causes.push(revision::describe_origin(self.original_revision));
+            causes.push(revision::describe_origin(self.original_revision));
         }
         if causes.is_empty() {
             return "The scenario and the simulator revision are the same, so the fingerprint is \

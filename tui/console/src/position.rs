@@ -1,6 +1,6 @@
 //! Parses a position in a run, which users write as a step, a time or a record.
 
-use tribunal_core::event::{Event, };
+use tribunal_core::event::Event;
 use tribunal_core::ids::Step;
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::Trace;

@@ -75,10 +75,9 @@ impl Playground {
             "Your session has been restored, and it is paused. \"Start over\" is under More."
                 .to_owned();
         if journal.revision != Some(REVISION) {
- notice += " Another release stored it, so the same actions may now have other results.";
+            notice += " Another release stored it, so the same actions may now have other results.";
         }
         self.pin(Severity::Plain, notice);
         Ok(())
     }
-
 }

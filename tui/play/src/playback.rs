@@ -130,9 +130,7 @@ impl Playground {
         };
         let start = self.cursor.now;
         if !session.plan_at(start).scenario.skips_idle_time() {
-            return Err(
-                "Only a scenario that skips idle time can wait a day.".to_owned()
-            );
+            return Err("Only a scenario that skips idle time can wait a day.".to_owned());
         }
         let end = session.simulate_to(start.plus(DAY), WAIT_BUDGET).max(start);
         let is_over = session.is_over(end);

@@ -66,8 +66,7 @@ impl Merge {
         }
         let verdict = if self.report.strict { verdict.strict() } else { verdict };
         // A run that has changed since the search would be diagnosed wrongly.
-        let scenario = stored_scenario(head)
-            .filter(|_| changed.is_empty());
+        let scenario = stored_scenario(head).filter(|_| changed.is_empty());
         let incident =
             scenario.as_ref().and_then(|scenario| SeedIncident::from_batch(scenario, &batch));
         if self.json {
@@ -76,7 +75,10 @@ impl Merge {
                 ("version", json!(head.version)),
                 (
                     "revision",
-                    json!(head.revision.filter(|_| files.iter().all(|file| file.head.revision.is_some()))),
+                    json!(
+                        head.revision
+                            .filter(|_| files.iter().all(|file| file.head.revision.is_some()))
+                    ),
                 ),
                 (
                     "failures",

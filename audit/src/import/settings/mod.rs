@@ -8,7 +8,6 @@ use tribunal_core::config::{
     BrokerConfig, ConfigError, ConsumerConfig, Key, Owner, ProducerConfig, Profile, TopicConfig,
     known,
 };
-use tribunal_core::internal::ServerConfig;
 use tribunal_core::sorted::{SortedMap, StableSort};
 
 use super::inventory::Entry;
@@ -59,11 +58,6 @@ pub(super) fn add_sources(prefix: &str, settings: &Settings, notes: &mut Notes) 
     }
 }
 
-/// Returns the keys that take effect in an imported scenario.
-fn modeled_keys(owner: Owner) -> impl Iterator<Item = &'static Key> {
-    owner.keys().iter().chain(ServerConfig::keys().filter(move |_| owner == Owner::Broker))
-}
-
 /// Validates the keys that the simulator models, and lists all other keys as gaps or as having no
 /// effect.
 pub(super) fn accept(
@@ -78,7 +72,9 @@ pub(super) fn accept(
         let winner = latest.get(entry.key.as_str()).filter(|winner| !std::ptr::eq(**winner, entry));
         let rank = owner.synonyms().iter().position(|synonym| synonym.server == entry.key);
         let synonym = rank.and_then(|rank| owner.synonyms().get(rank));
-        let name = modeled_keys(owner)
+        let name = owner
+            .keys()
+            .iter()
             .map(|key| key.name)
             .find(|name| *name == entry.key)
             .or(synonym.map(|synonym| synonym.topic));
@@ -285,7 +281,6 @@ fn canonical(owner: Owner, key: &str, value: &str) -> Result<String, String> {
     let value = &owner.standard_spelling(key, value);
     owner.check_range(key, value)?;
     let parsed = match owner {
-        Owner::Broker if ServerConfig::has_key(key) => through!(ServerConfig),
         Owner::Broker => through!(BrokerConfig),
         Owner::Topic => through!(TopicConfig),
         Owner::Producer => through!(ProducerConfig),
@@ -338,7 +333,9 @@ pub(super) fn without_defaults(owner: Owner, settings: &mut Settings) {
             .any(|(key, _)| key == name)
     };
     let is_default = |name: &str, value: &str| {
-        modeled_keys(owner)
+        owner
+            .keys()
+            .iter()
             .chain(Owner::Topic.keys())
             .any(|key| key.name == name && key.kafka == value)
     };

@@ -95,11 +95,7 @@ const BROKER_RULES: &[Rule] = &[
     ("confluent.log.placement.constraints", Set, PLACEMENT),
     ("confluent.offsets.topic.placement.constraints", Set, PLACEMENT),
     ("confluent.transaction.state.log.placement.constraints", Set, PLACEMENT),
-    (
-        "connections.max.idle.ms",
-        Below(30_000),
-        "A limit this low can disconnect clients.",
-    ),
+    ("connections.max.idle.ms", Below(30_000), "A limit this low can disconnect clients."),
     ("max.connections", Below(50), CONNECTIONS),
     ("max.connections.per.ip", Below(10), CONNECTIONS),
     ("max.connection.creation.rate", Below(10), CONNECTIONS),

@@ -34,8 +34,7 @@ impl SupervisedTest {
         let mut document = match scenario {
             Some(scenario) => scenario.document_with_settings()?,
             None => {
-                let mut document = Document::from_entry("name", "test")
-                    .with("duration", "1h");
+                let mut document = Document::from_entry("name", "test").with("duration", "1h");
                 document.set("cluster", Document::from_entry("brokers", 3));
                 document
             }

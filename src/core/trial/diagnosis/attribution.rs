@@ -17,12 +17,11 @@ use super::statement::Statement;
 use super::{Incident, Mechanism};
 use crate::check::{Harm, KnownKafkaBug, Violation, check_info};
 use crate::scenario::Scenario;
-use crate::scenario::internal::rules;
 use crate::trial::shrink::Goal;
 use crate::trial::shrink::example::{Example, FailingRun};
 use crate::trial::shrink::reducer::Limits;
 use crate::trial::verdict::Standing;
-use tribunal_model::internal::{KafkaFailure, Rule};
+use tribunal_model::internal::{KafkaFailure, Repair};
 
 /// The number of events up to which a run without random faults is its own example.
 const SMALL_RUN: u64 = 20_000;
@@ -99,8 +98,9 @@ pub(super) struct RepairSearch<'a> {
 impl RepairSearch<'_> {
     /// Returns `None` if the budget ends first. `example` is the small example, if it is known.
     pub fn run(&mut self, whole: &Scenario, example: Option<&Scenario>) -> Option<Attribution> {
-        let unrepaired = Rule::ALL.iter().filter(|rule| rules(whole).follows(**rule));
-        let repairs = Vec::from_iter(unrepaired.filter_map(|rule| rule.info().failure));
+        let present = crate::scenario::internal::repairs(whole);
+        let missing = Repair::ALL.iter().filter(|repair| !present.contains(**repair));
+        let repairs = Vec::from_iter(missing.map(|repair| repair.failure()));
         if repairs.is_empty() || !self.is_removed(whole, &repairs)? {
             return Some(Attribution::Unknown);
         }

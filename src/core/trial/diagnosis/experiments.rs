@@ -118,9 +118,12 @@ impl Experiments {
     /// at most.
     #[must_use]
     pub fn new(scenario: &Scenario, diagnosis: &Diagnosis, budget: u64) -> Self {
-        let is_repeatable = scenario.services.is_empty() && !diagnosis.has_applications && !scenario.is_changed_run();
+        let is_repeatable = scenario.services.is_empty()
+            && !diagnosis.has_applications
+            && !scenario.is_changed_run();
         Self {
-            scenario: is_repeatable.then(|| Scenario { seed: diagnosis.seed, ..scenario.clone().for_new_runs() }),
+            scenario: is_repeatable
+                .then(|| Scenario { seed: diagnosis.seed, ..scenario.clone().for_new_runs() }),
             scripted: None,
             example: None,
             diagnosis: diagnosis.clone(),

@@ -5,8 +5,6 @@ use crate::client::application::CommitMode;
 use crate::config::{Owner, Profile};
 use crate::ids::ProcessId;
 use crate::scenario::{ConsumerSpec, Scenario};
-use tribunal_model::internal::ServerConfig;
-use tribunal_scenario::internal::server_config;
 
 fn consumer<'a>(scenario: &'a Scenario, name: &str) -> Option<&'a ConsumerSpec> {
     scenario.consumers.iter().find(|it| it.setup.name == name || it.crew.as_deref() == Some(name))
@@ -56,10 +54,6 @@ fn cluster_value(scenario: &Scenario, key: &str) -> Option<String> {
         "brokers" => Some(cluster.brokers.to_string()),
         "controllers" => Some(cluster.voters.to_string()),
         "log.flush.interval.messages" => cluster.topic_defaults.get("flush.messages"),
-        _ if ServerConfig::has_key(key) => match server_config(scenario, ProcessId::World) {
-            Some(config) => config.get(key),
-            None => ServerConfig::of(scenario.profile).get(key),
-        },
         _ => (scenario.variants.word(key).map(str::to_owned))
             .or_else(|| cluster.config.get(key))
             .or_else(|| cluster.topic_defaults.get(key)),
@@ -68,8 +62,7 @@ fn cluster_value(scenario: &Scenario, key: &str) -> Option<String> {
 
 /// Returns the value that a real cluster has in place of a shortened default of the `fast` profile.
 pub(super) fn on_kafka<'a>(scenario: &Scenario, change: &Change, simulated: &'a str) -> &'a str {
-    let extra = ServerConfig::keys().filter(|_| change.owner() == Owner::Broker);
-    let key = change.owner().keys().iter().chain(extra).find(|it| it.name == change.entry.key);
+    let key = change.owner().keys().iter().find(|it| it.name == change.entry.key);
     key.filter(|key| scenario.profile == Profile::Fast && key.fast == simulated)
         .map_or(simulated, |key| key.kafka)
 }

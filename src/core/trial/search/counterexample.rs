@@ -56,8 +56,7 @@ impl Trial<'_> {
                 finding.detail
             ));
         };
-        let scenario =
-            Scenario { functions: self.scenario.functions, ..scenario };
+        let scenario = Scenario { functions: self.scenario.functions, ..scenario };
         let shrunk = self.search.shrinks.then(|| shrink(&scenario, check, source)).flatten();
         let custom = self.new_checks().names();
         let mut names = custom.into_iter().chain(crate::trial::replay::failure_names());

@@ -7,7 +7,7 @@ use super::baseline::Baseline;
 use super::cases::{CaseFaults, CaseResults, RandomCases};
 use super::guarantee_cases::{CaseReport, attacks};
 use super::regressions::{Regressions, number_from_env};
-use super::{ SearchError, SearchSummary, systematic};
+use super::{SearchError, SearchSummary, systematic};
 use crate::event::counted;
 use crate::scenario::{FaultModel, Scenario};
 use crate::sorted::{SortedMap, SortedSet};

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::SearchError;
-use crate::trace::REVISION;
 use crate::scenario::{Document, FaultModel, Scenario};
+use crate::trace::REVISION;
 use crate::trial::shrink::{AddedFault, Schedule};
 use crate::trial::simulation::setup::RunSetup;
 use tribunal_scenario::internal::read_fault;

@@ -6,11 +6,11 @@ use super::edits::without_indexes;
 use super::scripted::with_scripted_faults;
 use crate::check::check_info;
 use crate::config::Variants;
-use crate::trace::REVISION;
 use crate::scenario::internal::{
     self, resolve, resolved, seed_literal, set_expectation, with_setting,
 };
 use crate::scenario::{Document, Expectation, Literal, Scenario};
+use crate::trace::REVISION;
 use crate::trial::batch::COUNTS;
 use crate::trial::verdict::expectation::{allowances, for_file};
 
@@ -158,7 +158,7 @@ fn expectations(goal: &Goal, scenario: &Scenario) -> Vec<Expectation> {
 fn add_setting(keys: &mut Document, key: &str, value: &str) {
     if Variants::ALL.iter().any(|variant| variant.name == key)
         || key == internal::ALL_REPAIRS
-        || tribunal_model::internal::Rule::repairs().any(|(_, name)| name == key)
+        || tribunal_model::internal::Repair::from_name(key).is_some()
     {
         keys.edit_table("variants", |variants| variants.set(key, value));
     } else {

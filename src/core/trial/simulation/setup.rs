@@ -2,7 +2,7 @@
 
 use crate::check::Harm;
 use crate::ids::ProcessId;
-use crate::scenario::internal::{Effect, Fault, resolved,  typed_faults};
+use crate::scenario::internal::{Effect, Fault, resolved, typed_faults};
 use crate::scenario::{DURATION_MAX, FailureTimeouts, ProducerSpec, Scenario};
 use crate::time::{Duration, Instant};
 

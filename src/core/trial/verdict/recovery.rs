@@ -162,7 +162,9 @@ impl Recovery {
     }
 
     pub(super) fn gaps(&self) -> Vec<TestGap> {
-        let gap = |(kind, gap): &(String, String)| Some((Allowance::from_stored_name(kind)?, gap.clone()));
+        let gap = |(kind, gap): &(String, String)| {
+            Some((Allowance::from_stored_name(kind)?, gap.clone()))
+        };
         self.gaps.iter().filter_map(gap).collect()
     }
 

@@ -7,7 +7,7 @@ use tribunal_core::internal::{
     Guarantee, deciding_check, failure_to_shrink, fingerprint, run_digest,
 };
 use tribunal_core::scenario::internal::nearest_expectation;
-use tribunal_core::scenario::{ Omissions, Scenario, ScenarioKind, };
+use tribunal_core::scenario::{Omissions, Scenario, ScenarioKind};
 use tribunal_core::trace::fold::{self, CollapsedEvents, Part};
 use tribunal_core::trace::internal::{CommandLine, RunReference, Verb};
 use tribunal_core::trace::narration::line::line;

@@ -187,8 +187,13 @@ fn save_stored(scenario: &Scenario) -> std::io::Result<RerunCommand> {
 /// Returns the scenario that a results file stores, unless it is invalid in this release.
 pub fn stored_scenario(header: &ResultsHeader) -> Option<Scenario> {
     let search = header.reference();
-    let scenario =
-        Scenario::read_stored_with(&header.text, &header.explore, header.revision, &search.settings).ok()?;
+    let scenario = Scenario::read_stored_with(
+        &header.text,
+        &header.explore,
+        header.revision,
+        &search.settings,
+    )
+    .ok()?;
     // The stored text already contains the added faults.
     Some(if search.faults.is_empty() { scenario } else { with_added_faults(&scenario) })
 }

@@ -99,8 +99,7 @@ impl ResultsFile {
         if pending.seeds == 0 {
             return Ok(());
         }
-        let line =
-            format_line_with(&pending, &std::mem::take(&mut self.pending_digests));
+        let line = format_line_with(&pending, &std::mem::take(&mut self.pending_digests));
         self.journal.append_json(&line)
     }
 }
@@ -110,8 +109,12 @@ pub(super) fn check_revision(path: &Path, revision: Option<u32>) -> Result<(), P
     if revision == Some(REVISION) {
         return Ok(());
     }
-    let message = format!("cannot resume the search in {}. {}", path.display(), describe_origin(revision));
-    Err(Problem::with_help(message, "`tribunal merge` shows its results; give this search another file"))
+    let message =
+        format!("cannot resume the search in {}. {}", path.display(), describe_origin(revision));
+    Err(Problem::with_help(
+        message,
+        "`tribunal merge` shows its results; give this search another file",
+    ))
 }
 
 /// The properties of a results file, apart from its runs.
@@ -129,7 +132,7 @@ impl ResultsInfo {
     pub(super) fn for_plan(seeds: [u64; 2], shard: [u64; 2], has_runs: bool) -> Self {
         let [explore, version, scenario, arguments, text] = Default::default();
         let head = ResultsHeader {
-revision: None,
+            revision: None,
             explore,
             version,
             scenario,
@@ -167,9 +170,5 @@ fn read_from(
         has_runs |= batch.seeds > 0;
         runs.add(batch).map_err(|reason| reader.damaged(reason))?;
     }
-    Ok(ResultsInfo {
-        head: header,
-        has_runs,
-        incomplete_bytes: reader.incomplete_bytes(),
-    })
+    Ok(ResultsInfo { head: header, has_runs, incomplete_bytes: reader.incomplete_bytes() })
 }

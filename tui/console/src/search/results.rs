@@ -66,7 +66,9 @@ impl ResultsHeader {
     /// the two files may differ.
     pub fn is_same_search(&self, other: &Self) -> bool {
         let arguments = |header: &Self| header.reference().options();
-        let read = |header: &Self| Scenario::read_stored(&header.text, &header.explore, header.revision).ok();
+        let read = |header: &Self| {
+            Scenario::read_stored(&header.text, &header.explore, header.revision).ok()
+        };
         let is_same_scenario =
             || read(self).zip(read(other)).is_some_and(|(this, other)| this.behaves_like(&other));
         (&self.explore, &self.version, arguments(self))
@@ -178,10 +180,7 @@ pub fn format_line(batch: &Batch) -> String {
 
 /// Like [`format_line`], but also stores the digests of the runs that a report can name. `digests`
 /// is indexed by seed.
-pub(super) fn format_line_with(
-    batch: &Batch,
-    digests: &BTreeMap<u64, u64>,
-) -> String {
+pub(super) fn format_line_with(batch: &Batch, digests: &BTreeMap<u64, u64>) -> String {
     let reported: BTreeMap<_, _> =
         reported_seeds(batch).filter_map(|seed| digests.get_key_value(&seed)).collect();
     let nonzero_counts: Map<_, _> = batch

@@ -55,7 +55,9 @@ impl Model {
             Some(_) if self.whole_recording().has_applications() => Err(
                 "this run cannot be repeated because real applications took part; press w for advice",
             ),
-            Some(scenario) if scenario.is_changed_run() => Err("this run cannot be repeated because another simulator revision recorded it"),
+            Some(scenario) if scenario.is_changed_run() => {
+                Err("this run cannot be repeated because another simulator revision recorded it")
+            }
             Some(scenario) => Ok(scenario),
         }
     }

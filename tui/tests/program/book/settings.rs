@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use tribunal_core::config::{GroupTimings, Key, Owner, known};
-use tribunal_core::internal::ServerConfig;
 use tribunal_serve::limits::HOST_KEYS;
 
 const INTRODUCTION: &str = "# Kafka settings: which ones are simulated
@@ -46,11 +45,7 @@ pub fn settings() -> String {
     let for_real_clients = || HOST_KEYS.into_iter().chain(["sasl.enabled.mechanisms"]);
     for owner in Owner::ALL {
         let (name, is_broker) = (owner.as_str(), owner == Owner::Broker);
-        let extra = ServerConfig::keys().filter(|_| is_broker);
-        page += &format!(
-            "\n## Simulated {name} settings\n\n{}",
-            table(owner.keys().iter().chain(extra))
-        );
+        page += &format!("\n## Simulated {name} settings\n\n{}", table(owner.keys().iter()));
         let mut ignored: Vec<&str> = owner.ignored_keys().to_vec();
         if is_broker {
             page += &format!(
@@ -59,9 +54,7 @@ pub fn settings() -> String {
                 list(owner.synonyms().iter().map(|synonym| synonym.server)),
                 list(for_real_clients()),
             );
-            ignored.retain(|key| {
-                !ServerConfig::has_key(key) && !for_real_clients().any(|other| other == *key)
-            });
+            ignored.retain(|key| !for_real_clients().any(|other| other == *key));
             ignored.extend(UNUSED);
         }
         page += &format!("\n## Settings of a {name} that are not simulated\n\n{}\n", list(ignored));

@@ -196,9 +196,8 @@ impl Files {
         let Some(text) = self.scenarios.get(&link.story) else { return (link, None) };
         // A scenario above this size cannot fit in a link even when compressed.
         let may_fit = text.len() <= 10 * LINK_MAX && !self.traces.contains_key(&link.story);
-        let complete = may_fit
-            .then(|| link.with_scenario(text))
-            .filter(|it| it.to_string().len() <= LINK_MAX);
+        let complete =
+            may_fit.then(|| link.with_scenario(text)).filter(|it| it.to_string().len() <= LINK_MAX);
         let file = Some((link.story.clone(), complete.is_some()));
         (complete.unwrap_or(link), file)
     }

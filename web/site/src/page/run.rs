@@ -6,14 +6,12 @@ use std::sync::Arc;
 use tribunal_console::catalog::{builtin, suggestion};
 use tribunal_console::position::{find_records, find_step};
 use tribunal_core::event::Event;
-use tribunal_core::internal::{
-    scenario_for
-};
+use tribunal_core::internal::scenario_for;
 use tribunal_core::scenario::internal::following;
 use tribunal_core::scenario::{Scenario, embedded};
-use tribunal_core::trace::revision::{REVISION, describe_origin};
 use tribunal_core::trace::fingerprint::RunDigest;
 use tribunal_core::trace::internal::{InvalidOption, RunReference};
+use tribunal_core::trace::revision::{REVISION, describe_origin};
 use tribunal_core::trial::reporting::scenario_digest;
 use tribunal_screen::internal::{Picture, RecordingSource as _, TableOptions, table_options};
 use tribunal_screen::screen::record::{TooLong, record as record_run};
@@ -106,7 +104,11 @@ pub(super) fn scenario(
         let scenario = match link.get("toml") {
             Some(_) => {
                 let fingerprint = link.run()?.fingerprint;
-                Scenario::read_stored(text, name, revision.or(fingerprint.and_then(|named| named.revision)))?
+                Scenario::read_stored(
+                    text,
+                    name,
+                    revision.or(fingerprint.and_then(|named| named.revision)),
+                )?
             }
             None => Scenario::read(text, name)?,
         };

@@ -86,10 +86,11 @@ impl Focus {
             .record()
             .filter(|record| record.send(&trace.events).is_some())
             .ok_or(SceneError::NoRecord)?;
-        let recording = match trace.run().and_then(|run| Scenario::from_run(run, trace.revision()).ok()) {
-            Some(scenario) => Recording::from_run(trace.clone(), scenario, None),
-            None => Recording::new(trace.clone(), &[], Vec::new()),
-        };
+        let recording =
+            match trace.run().and_then(|run| Scenario::from_run(run, trace.revision()).ok()) {
+                Some(scenario) => Recording::from_run(trace.clone(), scenario, None),
+                None => Recording::new(trace.clone(), &[], Vec::new()),
+            };
         Ok(animation_model(recording, false, Some(record)))
     }
 

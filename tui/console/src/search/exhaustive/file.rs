@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use tribunal_core::trace::REVISION;
 use tribunal_core::scenario::{ChaosKind, Scenario, run_text};
+use tribunal_core::trace::REVISION;
 use tribunal_core::trial::search::{Branch, ExhaustiveReport, SearchSpace};
 
 use crate::guarantees::StoredGuarantees;
@@ -56,7 +56,6 @@ impl Header {
         space.kinds = self.kinds.iter().filter_map(|name| ChaosKind::from_word(name)).collect();
         space
     }
-
 }
 
 #[derive(Serialize, Deserialize)]
@@ -165,8 +164,8 @@ impl BranchFile {
         report: &mut ExhaustiveReport,
     ) -> Result<Self, Problem> {
         if let Some(stored) = read_header(path) {
- check_revision(path, Some(stored.revision))?;
- }
+            check_revision(path, Some(stored.revision))?;
+        }
         let journal = Journal::open(path, header, |reader| read_branches(reader, header, report))?;
         Ok(Self { journal })
     }

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use tribunal_core::check::Harm;
 use tribunal_core::event::counted;
-use tribunal_core::internal::{failure_named};
+use tribunal_core::internal::failure_named;
 use tribunal_core::scenario::internal::resolved;
 use tribunal_core::trace::REVISION;
 use tribunal_core::trial::diagnosis::Remedy;

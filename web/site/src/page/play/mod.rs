@@ -66,10 +66,8 @@ fn open(link: &str, sources: &mut ScenarioSources) -> Result<Playground, PageErr
 fn link(playground: &mut Playground) -> Result<String, PageError> {
     let saved = playground.save()?;
     let link = FrameLink { story: format!("{PLAY}/{FILE}"), options: Vec::new() };
-    let link = link
-        .with("at", format!("{}us", playground.now().0))
-        .with_scenario(&saved.text)
-        .to_string();
+    let link =
+        link.with("at", format!("{}us", playground.now().0)).with_scenario(&saved.text).to_string();
     if link.len() > LINK_MAX {
         return Err(PageError::new(
             "This session is too long for a link. Save it as a scenario and share the file \
