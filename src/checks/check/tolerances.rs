@@ -37,7 +37,7 @@ pub struct Tolerances {
     /// The settings from which the obligations of the processes follow, if they are known.
     #[doc(hidden)]
     pub settings: Option<Arc<ProcessSettings>>,
-    /// Whether a jump of the wall clock moves deadlines, as it does from edition 3.
+    /// Whether a jump of the wall clock moves deadlines, which it does not in some stored traces.
     pub has_wall_clock_timers: bool,
 }
 

@@ -27,7 +27,6 @@ use crate::model::security_model::TokenSpec;
 use crate::model::types::Scenario;
 use crate::parser::read::read_with;
 use tribunal_checks::internal::RequiredGuarantee;
-use tribunal_model::ids::ProcessId;
 
 /// The private part of a [`Scenario`].
 #[derive(Clone, Debug, Default)]

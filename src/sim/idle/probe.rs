@@ -82,7 +82,7 @@ impl Probe<'_> {
     }
 
     fn has_work(&mut self, copy: &mut Process, mono: Instant) -> bool {
-        let Slot { index, id, incarnation, clock, clock_jumps, disk, .. } = self.slot;
+        let Slot { id, incarnation, clock, clock_jumps, disk, .. } = self.slot;
         let (at, disk) = (clock.true_time(mono), Arc::make_mut(disk));
         let info = StepInfo {
             at,

@@ -42,7 +42,6 @@ use tribunal_model::event::{
     CloseReason, ConnectionNumber, DropReason, FaultFact, FaultIndex, GroupId, MemberId, Purpose,
 };
 use tribunal_model::ids::{ProcessId, Step};
-use tribunal_model::internal::Repairs;
 use tribunal_model::security::Peer;
 use tribunal_model::time::{CausalContext, Duration, Instant};
 use tribunal_scenario::Scenario;
