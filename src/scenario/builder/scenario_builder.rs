@@ -284,7 +284,7 @@ mod tests {
     fn added_toml_can_set_top_level_keys() {
         let scenario = small_scenario()
             .toml("[[topics]]\nname = \"payments\"\n")
-            .toml("luck = \"none\"\nduration = \"3s\"")
+            .toml("randomness = \"none\"\nduration = \"3s\"")
             .build();
         let scenario = scenario.expect("the scenario is valid");
         assert_eq!((scenario.topics.len(), scenario.duration), (2, Duration::from_secs(3)));

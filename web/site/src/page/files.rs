@@ -14,7 +14,7 @@ use tribunal_core::trace::{Trace, TraceError};
 use tribunal_screen::internal::RecordingSource as _;
 use tribunal_screen::screen::Recording;
 
-use super::link::{FrameLink, compress};
+use super::link::FrameLink;
 use super::run::{EVENTS_MAX, ScenarioSources};
 use super::{LINK_MAX, PageError};
 

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tribunal_console::catalog::{builtin, suggestion};
-use tribunal_console::position::{find_records, find_step};
+use tribunal_console::position::find_step;
 use tribunal_core::event::Event;
 use tribunal_core::internal::scenario_for;
 use tribunal_core::scenario::internal::following;
 use tribunal_core::scenario::{Scenario, embedded};
 use tribunal_core::trace::fingerprint::RunDigest;
 use tribunal_core::trace::internal::{InvalidOption, RunReference};
+use tribunal_core::trace::record_history;
 use tribunal_core::trace::revision::{REVISION, describe_origin};
 use tribunal_core::trial::reporting::scenario_digest;
 use tribunal_screen::internal::{Picture, RecordingSource as _, TableOptions, table_options};
@@ -178,7 +179,8 @@ pub(super) fn show(model: &mut Model, link: &FrameLink) -> Result<(), PageError>
     }
     choose_partition(model, link)?;
     if let Some(text) = link.get("follow") {
-        let records = find_records(&model.recording.trace, &model.recording.names, text);
+        let records =
+            record_history::find(&model.recording.trace.events, &model.recording.names, text);
         let records = records.map_err(|error| format!("`{text}`: {error}"))?;
         records.first().into_iter().for_each(|record| model.follow(*record));
     }

@@ -9,10 +9,9 @@ mod view;
 
 use serde::{Deserialize, Serialize};
 use tribunal_console::position::read_time;
-use tribunal_core::trace::REVISION;
 use tribunal_play::{Display, Effect, Menu, MenuId, Message, Playground, Setting, Severity};
 
-use super::link::{FrameLink, compress};
+use super::link::FrameLink;
 use super::run::{self, ScenarioSources};
 use super::{LINK_MAX, PageDownload, PageError, PageReply};
 use crate::scene::STYLE_SHEET;
