@@ -6,11 +6,10 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::attachments::{Attachment, read_notes};
+use crate::attachments::Attachment;
 pub use tribunal_model::event::event_at;
 use tribunal_model::event::{Event, Fact, Names, RunFacts, WorldFact};
 use tribunal_model::ids::Step;
-use tribunal_model::internal::NoteKind;
 use tribunal_model::time::Instant;
 
 /// A location in the source code.
@@ -106,9 +105,7 @@ impl Trace {
     /// Returns the names of the run's processes and topics.
     #[must_use]
     pub fn names(&self) -> Names {
-        let mut names = Names::from_events(&self.events);
-        read_notes(self, NoteKind::Error).iter().for_each(|note| names.observe_note(note));
-        names
+        Names::from_events(&self.events)
     }
 
     /// Returns whether the run was recorded to its end.

@@ -1,8 +1,7 @@
 //! Notes, which are typed values that a process attaches to a step of the run.
 //!
-//! The public [`Event`](crate::event::Event) is exhaustive, so no type of event can be added. New
-//! data is a note instead. A note takes no step, draws no randomness and enters no hash, so a run
-//! is the same with and without it.
+//! Unlike an [`Event`](crate::event::Event), a note takes no step, draws no randomness and enters no
+//! hash, so a run is the same with and without it.
 //!
 //! Invariant: saved traces contain notes, so a tag never changes its meaning or its encoding.
 
@@ -14,8 +13,6 @@ pub(crate) mod waits;
 use std::sync::Arc;
 
 use crate::error::StorageError;
-use crate::error::table::KafkaError;
-use crate::event::Names;
 use crate::event::canonical::Field;
 use crate::ids::{ProcessId, Step};
 use crate::time::Instant;
@@ -67,7 +64,8 @@ macro_rules! notes {
     };
 }
 
-// The tags below 100 belong to the other attachments of a trace.
+// The tags below 100 belong to the other attachments of a trace. The tag 103 is taken by the list
+// of errors in older traces (`src/trace/attachments/error_list.rs`).
 notes! {
     /// The reasons for which work has waited in the whole run.
     [100] Waits(Arc<WaitLog>) "recorded waits",
@@ -75,8 +73,6 @@ notes! {
     [101] FinalRead(Arc<FinalRead>) "final read",
     /// A timer has started, restarted or stopped.
     [102] Timer(TimerChange) "list of timers",
-    /// The process reports an error for which `ErrorCode` has no variant.
-    [103] Error(KafkaError) "list of errors",
     /// The headers of the record that an external application sends at this step.
     [104] Headers(Arc<RecordHeaders>) "list of record headers",
 }
@@ -89,16 +85,6 @@ pub struct Note {
     pub at: Instant,
     pub process: ProcessId,
     pub content: NoteContent,
-}
-
-impl Names {
-    /// Adds any name that the note defines.
-    #[doc(hidden)]
-    pub fn observe_note(&mut self, note: &Note) {
-        if let NoteContent::Error(error) = note.content {
-            self.set_error(note.process, error);
-        }
-    }
 }
 
 impl Note {

@@ -22,7 +22,6 @@ use std::sync::{Arc, OnceLock};
 
 use self::context::RunContext;
 use self::definition::Definition;
-use crate::fault::view::ParsedActions;
 use crate::model::security_model::TokenSpec;
 use crate::model::types::Scenario;
 use crate::parser::read::read_with;
@@ -32,7 +31,6 @@ use tribunal_checks::internal::RequiredGuarantee;
 #[derive(Clone, Debug, Default)]
 pub struct Resolved {
     pub(crate) options: Options,
-    pub(crate) actions: ParsedActions,
     /// The IDs of the `[[producers]]` tables that set `count`.
     pub(crate) counted_producers: BTreeSet<String>,
     pub(crate) context: RunContext,

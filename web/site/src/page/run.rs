@@ -14,9 +14,9 @@ use tribunal_core::trace::internal::{InvalidOption, RunReference};
 use tribunal_core::trace::record_history;
 use tribunal_core::trace::revision::{REVISION, describe_origin};
 use tribunal_core::trial::reporting::scenario_digest;
-use tribunal_screen::internal::{Picture, RecordingSource as _, TableOptions, table_options};
+use tribunal_screen::internal::{RecordingSource as _, TableOptions, table_options};
 use tribunal_screen::screen::record::{TooLong, record as record_run};
-use tribunal_screen::screen::{Model, Recording};
+use tribunal_screen::screen::{Model, Recording, ViewKind};
 
 use super::PageError;
 use super::link::{FrameLink, decompress};
@@ -43,7 +43,7 @@ pub fn open(link: &FrameLink, sources: &mut ScenarioSources) -> Result<Model, Pa
     if let Some(baseline) = model.recording.run().baseline() {
         model = model.compared_with(Arc::new(replay(baseline, base)?));
     }
-    model.notice = replay_note(&model.recording).or(model.notice.take());
+    model.notice = replay_note(link, &model.recording).or(model.notice.take());
     show(&mut model, link)?;
     Ok(model)
 }
@@ -75,9 +75,13 @@ pub(super) fn replay(mut run: RunReference, named: Scenario) -> Result<Recording
     Ok(record(scenario, run.seed)?.with_run(run))
 }
 
-/// Returns a note if a run differs from its fingerprint.
-pub(super) fn replay_note(recording: &Recording) -> Option<String> {
-    let expected = recording.run().fingerprint?;
+/// Returns a note if a run differs from its fingerprint, or if another revision made its link.
+pub(super) fn replay_note(link: &FrameLink, recording: &Recording) -> Option<String> {
+    let Some(expected) = recording.run().fingerprint else {
+        let revision = link.get("revision")?.parse().ok().filter(|named| *named != REVISION)?;
+        let origin = describe_origin(Some(revision));
+        return Some(format!("This link may now show another run or step. {origin}"));
+    };
     if expected.run.matches(RunDigest::from_events(recording.events())) != Some(false) {
         return None;
     }
@@ -146,10 +150,10 @@ pub(super) fn record(scenario: Scenario, seed: Option<u64>) -> Result<Recording,
 }
 
 /// Returns the picture that a link selects, if any.
-pub(super) fn link_picture(link: &FrameLink) -> Result<Option<Picture>, PageError> {
+pub(super) fn link_picture(link: &FrameLink) -> Result<Option<ViewKind>, PageError> {
     let Some(name) = link.get("view") else { return Ok(None) };
-    let view = Picture::ALL.iter().copied().find(|view| view.option() == name);
-    let names = || Vec::from_iter(Picture::ALL.iter().map(|view| view.option())).join(", ");
+    let view = ViewKind::ALL.into_iter().find(|view| view.option() == name);
+    let names = || Vec::from_iter(ViewKind::ALL.iter().map(|view| view.option())).join(", ");
     Ok(Some(
         view.ok_or_else(|| format!("there is no view `{name}`; expected one of: {}", names()))?,
     ))
