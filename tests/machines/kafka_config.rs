@@ -43,6 +43,7 @@ const DIFFERENT_RANGES: &[(&str, Owner, &[&str])] = &[
         &["connections.max.idle.ms"],
     ),
     ("the same", Owner::Consumer, &["connections.max.idle.ms"]),
+    ("the same", Owner::Broker, &["connections.max.idle.ms"]),
     (
         "with less than 1 ms simulated time would never pass",
         Owner::Broker,
