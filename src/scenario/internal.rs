@@ -13,7 +13,7 @@ pub use crate::format::tables::ALL_REPAIRS;
 pub use crate::listing::Listing;
 pub use crate::migration::recorded::Behavior;
 pub use crate::model::expectation::{demands_predictions, nearest_expectation};
-pub use crate::model::releases::{rules, server_config};
+pub use crate::model::releases::repairs;
 pub use crate::model::unsafe_settings::{Weakness, weakness};
 pub use crate::parser::admin::COMMANDS as ADMIN_EXAMPLES;
 pub use crate::parser::units::signed_time;

@@ -413,7 +413,7 @@ impl Replayer {
             WorldInput::LogIn { connection, identity, login } => {
                 self.world.authenticate(connection, identity, login);
             }
-            WorldInput::KafkaGroupErrors => self.world.use_kafka_group_errors(),
+            WorldInput::KafkaGroupErrors => {}
             WorldInput::External { client, change } => self.world.change_external(client, change),
             WorldInput::ClientId { connection, id } => self.world.set_client_id(connection, &id),
             WorldInput::HangUp { connection } => self.world.disconnect(connection),

@@ -12,7 +12,6 @@
 //!
 //! See KIP-595 and KIP-630.
 
-use tribunal_model::internal::Rule;
 use tribunal_model::sorted::SortedSet;
 
 use bytes::Bytes;
@@ -209,7 +208,7 @@ impl QuorumMember {
         };
         // Validate the fetch first, because the fetch offset of a diverged log is not a valid
         // acknowledgment.
-        if let Some(rejection) = self.validate_fetch(item, cx) {
+        if let Some(rejection) = self.validate_fetch(item) {
             cx.reply(reply_to, FetchResponse { error: None, partitions: vec![rejection] }.into());
             return Ok(());
         }
@@ -347,7 +346,7 @@ impl QuorumMember {
 
     /// Rejects a fetch if it has the wrong partition or epoch, if this server is not the leader, or
     /// if the sender's log has diverged.
-    fn validate_fetch(&self, item: &FetchPartition, cx: &Context<'_>) -> Option<FetchedPartition> {
+    fn validate_fetch(&self, item: &FetchPartition) -> Option<FetchedPartition> {
         if item.partition != TopicPartition::METADATA {
             return Some(FetchedPartition::from_error(
                 item.partition,
@@ -360,22 +359,20 @@ impl QuorumMember {
         }
         // A replica with an empty log catches up faster from a snapshot than from the records
         // (`KafkaRaftClient.tryCompleteFetchRequest`).
-        if cx.follows(Rule::SnapshotForEmptyLog)
-            && item.fetch_offset == Offset::ZERO
+        if item.fetch_offset == Offset::ZERO
             && let Some(id) = self.log.newest_snapshot().filter(|id| id.end > Offset::ZERO)
         {
-            return Some(FetchedPartition { snapshot: Some(id), ..self.empty_response(cx) });
+            return Some(FetchedPartition { snapshot: Some(id), ..self.empty_response() });
         }
         match self.log.validate(item.fetch_offset, item.last_fetched_epoch) {
             OffsetValidation::Valid => None,
             // Divergence is not an error. The follower truncates its log to the given offset and
             // fetches again (KIP-595).
-            OffsetValidation::Diverging(diverging) => Some(FetchedPartition {
-                diverging_epoch: Some(diverging),
-                ..self.empty_response(cx)
-            }),
+            OffsetValidation::Diverging(diverging) => {
+                Some(FetchedPartition { diverging_epoch: Some(diverging), ..self.empty_response() })
+            }
             OffsetValidation::Snapshot(id) => {
-                Some(FetchedPartition { snapshot: Some(id), ..self.empty_response(cx) })
+                Some(FetchedPartition { snapshot: Some(id), ..self.empty_response() })
             }
         }
     }
@@ -387,7 +384,7 @@ impl QuorumMember {
         cx: &mut Context<'_>,
     ) -> Result<FetchResponse, StorageError> {
         // A snapshot may have replaced the requested records while the fetch was waiting.
-        if let Some(rejection) = self.validate_fetch(&fetch.item, cx) {
+        if let Some(rejection) = self.validate_fetch(&fetch.item) {
             return Ok(FetchResponse { error: None, partitions: vec![rejection] });
         }
         let batches = if fetch.item.fetch_offset < self.log.end() {
@@ -405,11 +402,11 @@ impl QuorumMember {
             leader.sent_high_watermarks.insert(replica, (connection, leader.high_watermark));
         }
         let mut partitions = cx.fetch_response_list();
-        partitions.push(FetchedPartition { batches, ..self.empty_response(cx) });
+        partitions.push(FetchedPartition { batches, ..self.empty_response() });
         Ok(FetchResponse { error: None, partitions })
     }
 
-    fn empty_response(&self, cx: &Context<'_>) -> FetchedPartition {
+    fn empty_response(&self) -> FetchedPartition {
         let high_watermark = match &self.role {
             RoleState::Leader(leader) => leader.high_watermark.unwrap_or_default(),
             RoleState::Unattached(_)
@@ -424,7 +421,8 @@ impl QuorumMember {
             high_watermark,
             log_start_offset: self.log.start(),
             diverging_epoch: None,
-            current_leader: self.leader_hint().filter(|_| cx.follows(Rule::LeaderInFetchResponse)),
+            // Source: `KafkaRaftClient.buildFetchResponse`.
+            current_leader: self.leader_hint(),
             snapshot: None,
             preferred_read_replica: None,
             batches: Vec::new(),

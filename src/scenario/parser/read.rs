@@ -365,7 +365,7 @@ fn assemble(
     let mut options = Options {
         tokens: scope.tokens.clone(),
         required: super::require::requirements(root)?,
-        repaired: super::cluster::repairs(root, settings)?,
+        repairs: super::cluster::repairs(root, settings)?,
         simulates_idle_time: !root.get_or("skip-idle", true, KeyItem::boolean)?,
         ..Options::default()
     };

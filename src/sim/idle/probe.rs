@@ -82,7 +82,7 @@ impl Probe<'_> {
     }
 
     fn has_work(&mut self, copy: &mut Process, mono: Instant) -> bool {
-        let Slot { index, id, incarnation, clock, clock_jumps, disk, .. } = self.slot;
+        let Slot { id, incarnation, clock, clock_jumps, disk, .. } = self.slot;
         let (at, disk) = (clock.true_time(mono), Arc::make_mut(disk));
         let info = StepInfo {
             at,
@@ -96,8 +96,7 @@ impl Probe<'_> {
         let mut out = Outbox { last_effect: Some(0), ..Outbox::default() };
         let mut choices = Choices::new(0, Randomness::None, &[]);
         let mut context = Context::new(info, disk, &mut choices, &mut out);
-        let corrections = &self.setup.corrections;
-        context.set_rule_setup(corrections.for_process(*index, corrections.rules));
+        context.set_run_settings(self.setup.run_settings());
         context.set_clock_jumps(*clock_jumps);
         let outcome = catch_assertion(|| copy.step(Input::Deadline, &mut context));
         disk.take_calls();

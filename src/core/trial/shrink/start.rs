@@ -158,7 +158,7 @@ fn expectations(goal: &Goal, scenario: &Scenario) -> Vec<Expectation> {
 fn add_setting(keys: &mut Document, key: &str, value: &str) {
     if Variants::ALL.iter().any(|variant| variant.name == key)
         || key == internal::ALL_REPAIRS
-        || tribunal_model::internal::Rule::repairs().any(|(_, name)| name == key)
+        || tribunal_model::internal::Repair::from_name(key).is_some()
     {
         keys.edit_table("variants", |variants| variants.set(key, value));
     } else {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::join::NEW_MEMBER_JOIN_TIMEOUT;
 use tribunal_model::context::ReplyTo;
 use tribunal_model::event::canonical::record_fields;
 use tribunal_model::event::{InstanceId, MemberId};
@@ -65,6 +66,17 @@ record_fields!(GroupMetadataMember {
 });
 
 impl ClassicMember {
+    /// Returns the time after which a member without a pending request expires. A new member keeps
+    /// its join timeout if a failed upgrade rejects its request
+    /// (`GroupMetadataManager.convertToConsumerGroup`).
+    pub(crate) fn idle_timeout(&self) -> Duration {
+        if self.is_new {
+            NEW_MEMBER_JOIN_TIMEOUT.max(self.session_timeout)
+        } else {
+            self.session_timeout
+        }
+    }
+
     /// Creates a member from its first JoinGroup request.
     pub(super) fn new(request: &JoinGroupRequest) -> Self {
         Self {
@@ -129,11 +141,5 @@ impl ClassicMember {
 
     pub(super) fn supports(&self, protocol: &str) -> bool {
         self.protocols.iter().any(|(name, _)| name == protocol)
-    }
-
-    pub(super) fn is_subscribed_to(&self, topic: &str) -> bool {
-        self.protocols
-            .iter()
-            .any(|(_, subscription)| subscription.topics.iter().any(|name| name == topic))
     }
 }
