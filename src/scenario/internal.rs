@@ -13,13 +13,9 @@ pub use crate::format::tables::ALL_REPAIRS;
 pub use crate::listing::Listing;
 pub use crate::migration::recorded::Behavior;
 pub use crate::model::expectation::{demands_predictions, nearest_expectation};
-pub use crate::model::releases::repairs;
 pub use crate::model::unsafe_settings::{Weakness, weakness};
+pub use crate::origin::context::{followed_check, following, has_added_faults, with_added_faults};
 pub use crate::parser::admin::COMMANDS as ADMIN_EXAMPLES;
 pub use crate::parser::units::signed_time;
 pub use crate::parser::vary::sampled_keys;
-pub use crate::resolved::context::{
-    followed_check, following, has_added_faults, with_added_faults,
-};
-pub use crate::resolved::{ConsumerOptions, OnFailure, Resolved, resolved};
 pub use crate::value::{as_integer, same_values, seed_literal};

@@ -13,11 +13,16 @@
 //! | `fault_kinds` | Lists every kind of fault with its key, its targets and its ending. |
 //! | `parser` | Parses the tables in order, with one file per table. `scope` holds the names that the tables can refer to. |
 //! | `model` | Contains the parsed data types, and derives the guarantees that the checks enforce. |
-//! | `resolved` | Contains the private part of a scenario: the values that the public types have no field for, and the keys that it was read from. |
+//! | `origin` | Contains the keys that a scenario was read from, from which its changed copies are derived. |
 //! | `changes` | Applies `--set`, `--fault`, `--choose` and the settings in `[[rules]]`. |
 //! | `value` | Contains [`Document`], the tree of typed values that the parser reads and that programs edit. |
 //! | `migration` | Turns the scenario of an earlier release into a current one. |
 //! | `builder` | Contains the builder. |
+//!
+//! To add a scenario key, declare it in its table, such as `format/tables.rs`. Add a field to
+//! [`Scenario`] or to one of its parts, and set that field in `assemble` (`parser/read.rs`). If no
+//! other key depends on a new top-level key, list it in `INDEPENDENT` (`parser/all_errors.rs`). A
+//! test requires an example of every key in `book/src/manual/scenario-format.md`.
 //!
 //! Clients always use the same Kafka release as the cluster. Mixed releases are not modeled.
 
@@ -36,8 +41,8 @@ pub mod internal;
 mod listing;
 mod migration;
 mod model;
+mod origin;
 mod parser;
-mod resolved;
 mod value;
 
 #[doc(hidden)]
@@ -48,8 +53,9 @@ pub use format::canonical::run_text;
 pub use format::limits::FAULTS_MAX;
 #[doc(hidden)]
 pub use format::passwords::without_passwords;
-use parser::chaos::CHAOS_KINDS;
 #[doc(hidden)]
+pub use origin::Origin;
+use parser::chaos::CHAOS_KINDS;
 pub use parser::disk_faults::disk_fault_name;
 use parser::read::KINDS;
 #[doc(hidden)]

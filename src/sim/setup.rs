@@ -24,7 +24,6 @@ use tribunal_model::protocol::{
 };
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::{Duration, Instant};
-use tribunal_scenario::internal::{OnFailure, Resolved, repairs, resolved};
 use tribunal_scenario::{
     Chaos, ClockSpec, DiskSpec, Functions, ReleaseInstaller, Scenario, run_text,
 };
@@ -64,7 +63,6 @@ pub(super) struct Setup {
     pub protects_single_replicas: bool,
     pub has_topics: bool,
     functions: Functions,
-    resolved: Arc<Resolved>,
     pub installer: ReleaseInstaller,
     profile: Profile,
     repairs: Repairs,
@@ -126,7 +124,7 @@ impl Setup {
             default_idle_limit,
             has_topics: !scenario.topics.is_empty(),
             profile: scenario.profile,
-            repairs: repairs(scenario),
+            repairs: scenario.repairs,
             broker_racks: broker_racks(scenario),
             has_server_idle_limits,
             default_server_idle_limit,
@@ -148,7 +146,6 @@ impl Setup {
             chaos_plan: ChaosPlan::new(scenario),
             protects_single_replicas: scenario.spares_single_copies,
             functions: scenario.functions,
-            resolved: Arc::clone(resolved(scenario)),
             bootstrap_records: Arc::new(super::transport::bootstrap_records(&scenario.security)),
             admin_setup_timeouts: {
                 let config = ProducerConfig::of(scenario.profile);
@@ -346,12 +343,6 @@ impl Setup {
         }
         match setup.build(self.functions) {
             Process::Node(node) => Process::Node(node.formatted_with(&self.bootstrap_records)),
-            Process::Consumer(mut consumer) if let ProcessSetup::Consumer(setup) = &setup => {
-                let options = self.resolved.consumer(&setup.name);
-                consumer.crashes_at_failure = options.on_failure == OnFailure::Restart;
-                consumer.set_commits_finished(options.commits_finished);
-                Process::Consumer(consumer)
-            }
             client => client,
         }
     }

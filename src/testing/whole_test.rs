@@ -3,7 +3,6 @@
 use crate::scenario::Scenario;
 use crate::trial::batch::{Batch, FailureKind};
 pub(super) use tribunal_core::internal::TestScope;
-use tribunal_core::scenario::internal::resolved;
 
 /// Runs a property test whose scenarios come from your own strategy. Inside `test`,
 /// [`check_seeds`](super::check_seeds), [`Trial::check`](crate::Trial::check) and
@@ -29,7 +28,7 @@ pub(super) fn defer_unexercised(
     scenario: &Scenario,
     custom_check: Option<&str>,
 ) {
-    let required = resolved(scenario).required().iter().map(|it| it.name);
+    let required = scenario.required.iter().map(|it| it.name);
     let mut checks = scenario.listed_checks();
     checks.extend(required.chain(custom_check).chain(["records"]).map(str::to_owned));
     for check in checks {

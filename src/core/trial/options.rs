@@ -16,7 +16,6 @@ use crate::check::{CustomCheck, CustomCheckSet, KnownKafkaBug, RunState};
 use crate::coverage::Coverage;
 use crate::event::Event;
 use crate::scenario::Scenario;
-use crate::scenario::internal::resolved;
 use crate::sim::host::{self, HostKind, Observer, RunOptions, Session};
 use crate::trace::Recorder;
 use crate::trace::fingerprint::RunDigest;
@@ -385,7 +384,7 @@ impl<'a> Trial<'a> {
     /// Returns whether the trial or its scenario states a property.
     pub(super) fn has_properties(&self) -> bool {
         self.checks.iter().any(|it| it.property_name().is_some())
-            || !resolved(self.scenario).required().is_empty()
+            || !self.scenario.required.is_empty()
     }
 
     pub(super) fn check_source(&self) -> Option<&dyn CheckSource> {

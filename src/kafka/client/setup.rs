@@ -47,6 +47,10 @@ pub struct ConsumerSetup {
     pub application: ApplicationSetup,
     /// The key or value of the records that the application cannot process.
     pub fails_on: Option<bytes::Bytes>,
+    /// Whether the consumer crashes and restarts if it cannot process a record, instead of retrying.
+    pub crashes_at_failure: bool,
+    /// Whether the worker of `hands-over` commits only the records that it has finished.
+    pub commits_finished: bool,
     /// The settings of a consumer that subscribes as a member of a share group instead of a
     /// consumer group.
     pub share: Option<ShareSetup>,

@@ -145,7 +145,7 @@ pub fn with_options(
 
 /// Applies `--require`.
 pub fn with_requirements(scenario: &Scenario, texts: &[String]) -> Result<Scenario, ScenarioError> {
-    let mut all = scenario.resolved().required().to_vec();
+    let mut all = scenario.required.clone();
     for text in texts {
         let source = SourceText::new("--require", text);
         let mut literal = Literal::from(text.as_str());
@@ -156,7 +156,7 @@ pub fn with_requirements(scenario: &Scenario, texts: &[String]) -> Result<Scenar
             }
         }
     }
-    if all == scenario.resolved().required() {
+    if all == scenario.required {
         return Ok(scenario.clone());
     }
     let texts = Vec::from_iter(all.iter().map(ToString::to_string));

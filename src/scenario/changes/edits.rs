@@ -4,7 +4,6 @@
 //! are then resolved again. A field that differs from what the keys define has been edited, so it
 //! is copied to the new scenario.
 
-use crate::model::releases::MixedReleases;
 use crate::model::types::Scenario;
 
 /// Like [`Scenario::matches_text`], but ignores `seed`. A run takes its seed as an argument, so a
@@ -37,7 +36,7 @@ impl Scenario {
     #[doc(hidden)]
     pub fn copy_edits_to(&self, mut new: Self) -> Self {
         new.functions = self.functions;
-        new.resolved_mut().context = self.resolved().context;
+        new.origin.context = self.origin.context;
         let Ok(definition) = self.definition() else { return new };
         let Some(parsed) = definition.scenario() else { return new };
         if new.seed == parsed.seed {
@@ -55,9 +54,6 @@ impl Scenario {
         if self.pins != parsed.pins {
             new.pins.splice(..parsed.pins.len().min(new.pins.len()), self.pins.iter().cloned());
         }
-        if new.releases == parsed.releases {
-            new.releases = MixedReleases { link: new.releases.link, ..self.releases.clone() };
-        }
         macro_rules! copy_edited {
             ($($field:ident)+) => {
                 // This pattern stops compiling if a field is missing from the list.
@@ -66,7 +62,7 @@ impl Scenario {
                     faults: _,
                     pins: _,
                     seed: _,
-                    releases: _,
+                    origin: _,
                     vary: _,
                     is_swarm: _,
                     text: _,
@@ -82,7 +78,7 @@ impl Scenario {
         copy_edited! {
             name kind story fixed_by sources duration profile luck heal_time cluster variants network geography disk
             topics admin admin_commands producers consumers services security clocks chaos spares_single_copies strategy expect rules
-            guide no_effect notes
+            guide no_effect notes releases repairs simulates_idle_time counted_producers tokens required invalid_setting
         }
         new
     }

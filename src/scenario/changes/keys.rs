@@ -31,7 +31,7 @@ pub fn resolve(
     original: &Scenario,
     topics: &[NewTopic],
 ) -> Result<Scenario, ScenarioError> {
-    let reader = Reader { context: original.resolved().context, ..Reader::new("small.toml") };
+    let reader = Reader { context: original.origin.context, ..Reader::new("small.toml") };
     reader.read(&Arc::new(keys.compact(topics)))
 }
 

@@ -65,7 +65,7 @@ impl Scenario {
         let writer = Writer::from_revision(revision);
         if writer == Writer::Earlier {
             let edition = edition(Document::parse(&run.text, &file)?.root(), writer);
-            scenario.resolved_mut().context.recorder = Some(Recorder {
+            scenario.origin.context.recorder = Some(Recorder {
                 edition: edition.unwrap_or(LAST_EDITION),
                 revision: revision.unwrap_or(0),
                 has_changed: false,
@@ -77,7 +77,7 @@ impl Scenario {
     /// Returns whether the checks can expect a behavior in the events of this scenario.
     #[must_use]
     pub fn has_behavior(&self, behavior: Behavior) -> bool {
-        self.resolved().context.recorder.is_none_or(|recorder| {
+        self.origin.context.recorder.is_none_or(|recorder| {
             recorder.edition == LAST_EDITION && recorder.revision >= behavior.first_revision()
         })
     }
@@ -86,12 +86,12 @@ impl Scenario {
     /// rerun would then be another run, and would show nothing about the trace.
     #[must_use]
     pub fn is_changed_run(&self) -> bool {
-        self.resolved().context.recorder.is_some_and(|recorder| recorder.has_changed)
+        self.origin.context.recorder.is_some_and(|recorder| recorder.has_changed)
     }
 
     /// Records that a rerun differs from the trace that this scenario belongs to.
     pub fn mark_changed_run(&mut self) {
-        if let Some(recorder) = &mut self.resolved_mut().context.recorder {
+        if let Some(recorder) = &mut self.origin.context.recorder {
             recorder.has_changed = true;
         }
     }
@@ -99,7 +99,7 @@ impl Scenario {
     /// Returns the scenario for new runs, which do not depend on the simulator of its trace.
     #[must_use]
     pub fn for_new_runs(mut self) -> Self {
-        self.resolved_mut().context.recorder = None;
+        self.origin.context.recorder = None;
         self
     }
 }

@@ -7,12 +7,10 @@
 //! releases belongs to the binary, so it applies to each process separately.
 
 use crate::Scenario;
-use crate::resolved::ResolvedLink;
 use tribunal_model::config::{
     BrokerConfig, Owner, Release, TopicConfig, TransactionRules, Variants,
 };
 use tribunal_model::ids::ProcessId;
-use tribunal_model::internal::Repairs;
 
 /// The variants that depend on `metadata.version`, `kraft.version` or
 /// `eligible.leader.replicas.version`.
@@ -35,9 +33,6 @@ pub struct MixedReleases {
     /// servers.
     #[doc(hidden)]
     pub explicit_keys: Vec<(Option<ProcessId>, String)>,
-    /// The private part of the scenario. A private field in [`Scenario`] itself would break the
-    /// programs that write `Scenario { seed, ..other }`.
-    pub(crate) link: ResolvedLink,
 }
 
 impl MixedReleases {
@@ -65,12 +60,6 @@ impl MixedReleases {
 /// requires at least 3.3 (`MetadataVersion.MINIMUM_VERSION`).
 pub(crate) fn is_too_new(release: Release, cluster: Release) -> bool {
     release.major >= 4 && cluster < Release { major: 3, minor: 3 }
-}
-
-/// Returns the repairs that a scenario turns on.
-#[must_use]
-pub fn repairs(scenario: &Scenario) -> Repairs {
-    scenario.resolved().options.repairs
 }
 
 impl Scenario {

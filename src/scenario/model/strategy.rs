@@ -158,6 +158,6 @@ impl Scenario {
     /// service are not visible to the simulator.
     #[must_use]
     pub fn skips_idle_time(&self) -> bool {
-        !self.resolved().options.simulates_idle_time && self.services.is_empty()
+        !self.simulates_idle_time && self.services.is_empty()
     }
 }

@@ -30,7 +30,7 @@ impl Scenario {
     pub fn checks(&self) -> Checks {
         let mut checks = Checks::new(self.guarantees());
         checks.set_tolerances(self.tolerances());
-        self.resolved().required().iter().for_each(|required| require(&mut checks, required));
+        self.required.iter().for_each(|required| require(&mut checks, required));
         checks
     }
 

@@ -1,13 +1,17 @@
 //! A parsed scenario, with all defaults filled in.
 
 use crate::fault::Fault;
+use std::collections::BTreeSet;
+
 use crate::model::allowance::Allowance;
 use crate::model::faults::Chaos;
 use crate::model::geography::Geography;
 use crate::model::guide_model::GuideStepSpec;
 use crate::model::releases::MixedReleases;
-use crate::model::security_model::Security;
+use crate::model::security_model::{Security, TokenSpec};
 use crate::model::strategy::SearchStrategy;
+use crate::origin::Origin;
+use tribunal_checks::internal::RequiredGuarantee;
 use tribunal_kafka::client::admin::AdminSetup;
 use tribunal_kafka::client::assignor::{Assign, assign};
 use tribunal_kafka::client::consumer::ConsumerSetup;
@@ -19,6 +23,7 @@ use tribunal_model::config::{BrokerConfig, Profile, Release, TopicConfig, Varian
 use tribunal_model::context::{Command, ConsumedOffsets, NewRecord};
 use tribunal_model::event::TransactionCall;
 use tribunal_model::ids::ProcessId;
+use tribunal_model::internal::Repairs;
 use tribunal_model::protocol::NewTopic;
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::{Duration, Instant};
@@ -29,6 +34,8 @@ use tribunal_model::time::{Duration, Instant};
 /// [`Scenario::with_settings`] and [`Scenario::with_fault`] keep the two consistent, so prefer them
 /// to editing a field. An edited field affects the run and survives those methods unless they
 /// change the same field, but a trace does not record it. See [`Scenario::matches_text`].
+///
+/// Later releases can add fields.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Scenario {
     /// The name that identifies the scenario on the command line.
@@ -51,9 +58,13 @@ pub struct Scenario {
     pub luck: Randomness,
     /// The time within which the cluster must converge after the last fault.
     pub heal_time: Duration,
+    /// Whether idle time is simulated instead of skipped (`skip-idle = false`).
+    pub simulates_idle_time: bool,
     pub cluster: Cluster,
     /// The switches that select the behavior of older Kafka releases.
     pub variants: Variants,
+    /// The known bugs of Kafka that the scenario turns off.
+    pub repairs: Repairs,
     /// The servers that run a different Kafka release than the cluster.
     pub releases: MixedReleases,
     /// The Kafka functions that have been replaced with custom implementations. A scenario file
@@ -71,12 +82,16 @@ pub struct Scenario {
     pub admin_commands: Vec<(Instant, Command)>,
     /// The producers, in file order.
     pub producers: Vec<ProducerSpec>,
+    /// The IDs of the `[[producers]]` tables that set `count`.
+    pub counted_producers: BTreeSet<String>,
     /// The consumers, in file order.
     pub consumers: Vec<ConsumerSpec>,
     /// The user's custom programs, in file order.
     pub services: Vec<ServiceSpec>,
     /// The users, permissions and certificates.
     pub security: Security,
+    /// The users who authenticate with tokens.
+    pub tokens: Vec<TokenSpec>,
     /// The clocks that are skewed or drifting from the start of the run.
     pub clocks: Vec<ClockSpec>,
     /// The scripted faults, in file order.
@@ -94,6 +109,8 @@ pub struct Scenario {
     pub pins: Vec<Pin>,
     /// The settings whose values are chosen randomly for each seed. The list is in file order.
     pub vary: Vec<Vary>,
+    /// The guarantees in `require`.
+    pub required: Vec<RequiredGuarantee>,
     /// The expected result when no settings are overridden.
     pub expect: Expectation,
     /// The scenario's `[[rules]]` entries, each of which defines alternative settings and their
@@ -104,6 +121,8 @@ pub struct Scenario {
     /// The Kafka configuration keys that the scenario sets but that have no effect in the
     /// simulator.
     pub no_effect: Vec<String>,
+    /// The reason why Kafka would reject the settings, if `invalid-settings` accepts them.
+    pub invalid_setting: Option<String>,
     /// The warnings from the parser.
     pub notes: Vec<String>,
     /// The text from which the fields were read. Editing the text does not change the fields.
@@ -112,6 +131,16 @@ pub struct Scenario {
     pub file: String,
     /// The settings from `--set` or from a `[[rules]]` entry, which override the source text.
     pub settings: Vec<(String, String)>,
+    pub origin: Origin,
+}
+
+impl Scenario {
+    /// Returns the ID of a producer's table, if that table defines its producers with `count`.
+    #[must_use]
+    pub fn producer_table<'a>(&self, producer: &'a str) -> Option<&'a str> {
+        let (table, _) = producer.rsplit_once('-')?;
+        self.counted_producers.contains(table).then_some(table)
+    }
 }
 
 /// A setting whose value depends on the run's seed. An entry without values stands for all

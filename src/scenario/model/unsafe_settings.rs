@@ -188,7 +188,7 @@ impl<'a> RecordPath<'a> {
     fn for_consumer(self, guarantee: Guarantee, consumer: &ConsumerSetup) -> Option<String> {
         let ConsumerSetup { name, config, application, .. } = consumer;
         let commits_first = application.commit == CommitMode::BeforeProcessing;
-        let commits_finished = self.scenario.resolved().consumer(name).commits_finished;
+        let commits_finished = consumer.commits_finished;
         let reads_aborted = config.isolation_level != IsolationLevel::ReadCommitted
             && self.producers().any(|(_, it)| it.transactional_id.is_some());
         let setting = match guarantee {

@@ -141,10 +141,9 @@ impl ClientNames {
 
     /// Collects the clients of a scenario that has already been parsed.
     pub(crate) fn from_scenario(scenario: &Scenario) -> Self {
-        let resolved = scenario.resolved();
         let mut clients = Self::default();
         for producer in &scenario.producers {
-            let table = resolved.producer_table(&producer.setup.name);
+            let table = scenario.producer_table(&producer.setup.name);
             clients.add_producer(&producer.setup.name, producer.setup.process, table);
         }
         for consumer in &scenario.consumers {

@@ -21,7 +21,6 @@ use crate::parser::kafka_rules::accepts_invalid_settings;
 use crate::parser::releases::release;
 use crate::parser::scope::NamesInScope;
 use crate::parser::units;
-use crate::resolved::Options;
 use tribunal_kafka::client::application::WriteSetup;
 use tribunal_kafka::client::calls::TransactionPlan;
 use tribunal_kafka::client::producer::ProducerSetup;
@@ -49,7 +48,6 @@ pub(crate) struct ClientParser<'r, 'a> {
     pub variants: Variants,
     pub settings: &'r Settings<'a>,
     pub ignored_keys: &'r mut Vec<String>,
-    pub options: &'r mut Options,
 }
 
 impl<'a> ClientParser<'_, 'a> {

@@ -13,7 +13,6 @@ use crate::parser::clients::ClientParser;
 use crate::parser::releases::release;
 use crate::parser::scope::NamesInScope;
 use crate::parser::share_consumers::{SHARE_GROUPS_RELEASE, UNSUPPORTED_KEYS, check_group};
-use crate::resolved::{ConsumerOptions, OnFailure};
 use tribunal_kafka::client::consumer::{ConsumerSetup, StartFrom};
 use tribunal_model::config::{
     AutoOffsetReset, BrokerConfig, ConfigError, ConsumerConfig, GroupProtocol, Owner, Release,
@@ -91,10 +90,6 @@ impl ClientParser<'_, '_> {
             sets_auto_commit,
             writes,
         )?;
-        let on_failure = if restarts { OnFailure::Restart } else { OnFailure::Retry };
-        self.options
-            .consumers
-            .insert(member.name.clone(), ConsumerOptions { on_failure, commits_finished });
         // The `security` module parses the `user` key. The key is read here only so that
         // `ValidatedTable::assert_all_read` sees it as used.
         table.get("user");
@@ -135,6 +130,8 @@ impl ClientParser<'_, '_> {
             pattern: inputs.pattern,
             application,
             fails_on,
+            crashes_at_failure: restarts,
+            commits_finished,
             share,
             variants: self.variants_for(client_release),
         };

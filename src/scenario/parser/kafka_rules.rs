@@ -143,7 +143,7 @@ pub(super) fn apply<'a>(
     if !accepts_invalid_settings(root) {
         return result;
     }
-    scenario.resolved_mut().options.invalid_setting = result.err().map(|error| error.message);
+    scenario.invalid_setting = result.err().map(|error| error.message);
     Ok(())
 }
 
@@ -155,7 +155,7 @@ impl Scenario {
     /// Returns the warning for a setting that Kafka rejects and that `invalid-settings` accepts.
     #[must_use]
     pub fn invalid_setting_warnings(&self) -> Vec<String> {
-        let reasons = self.resolved().options.invalid_setting.iter();
+        let reasons = self.invalid_setting.iter();
         reasons.map(|reason| format!("Kafka rejects this setting: {reason}")).collect()
     }
 }

@@ -16,9 +16,11 @@ use crate::format::passwords::hide_passwords;
 use crate::format::tables::SCENARIO;
 use crate::migration::{self, Writer};
 use crate::model::geography::Geography;
-use crate::model::releases::MixedReleases;
 use crate::model::tolerances::default_heal_time;
 use crate::model::types::{Expectation, Functions, Scenario, ScenarioKind};
+use crate::origin::Origin;
+use crate::origin::context::RunContext;
+use crate::origin::definition::Definition;
 use crate::parser::admin::{admin, ignored_keys, max_partition_counts};
 use crate::parser::chaos::{ParsedChaos, chaos, complete_chaos};
 use crate::parser::client_names::{ADMIN_ID, ClientNames};
@@ -39,9 +41,6 @@ use crate::parser::timing::{clocks, disk, network};
 use crate::parser::topics::{auto_created, topics};
 use crate::parser::variations::Variations;
 use crate::parser::vary::vary;
-use crate::resolved::context::RunContext;
-use crate::resolved::definition::Definition;
-use crate::resolved::{Options, Resolved, ResolvedLink};
 use crate::value::{Document, Table};
 use tribunal_kafka::client::admin::AdminSetup;
 use tribunal_model::choice::Randomness;
@@ -199,7 +198,7 @@ impl<'a> Reader<'a> {
             return migration::read(self, document, current);
         }
         let mut scenario = read_root(self, document.text(), document.root())?;
-        scenario.resolved_mut().definition = Some(Definition::new(Arc::clone(document), &scenario));
+        scenario.origin.definition = Some(Definition::new(Arc::clone(document), &scenario));
         Ok(scenario)
     }
 }
@@ -362,19 +361,13 @@ fn assemble(
     let variants = variants(root, cluster.release, settings)?;
     let releases = releases(root, &scope, settings)?;
     let (release, mixed) = (cluster.release, &releases);
-    let mut options = Options {
-        tokens: scope.tokens.clone(),
-        required: super::require::requirements(root)?,
-        repairs: super::cluster::repairs(root, settings)?,
-        simulates_idle_time: !root.get_or("skip-idle", true, KeyItem::boolean)?,
-        ..Options::default()
-    };
+    let required = super::require::requirements(root)?;
+    let repairs = super::cluster::repairs(root, settings)?;
     let mut client_parser = ClientParser {
         root,
         profile,
         release,
         mixed_releases: mixed,
-        options: &mut options,
         variants,
         settings,
         ignored_keys: &mut no_effect,
@@ -386,12 +379,6 @@ fn assemble(
     let expect = expectation(root.get("expect").as_ref())?;
     let ParsedChaos { chaos, protects_single_replicas: spares_single_copies, is_swarm, strategy } =
         chaos(root, &scope)?;
-    let resolved = Resolved {
-        options,
-        counted_producers: scope.clients.counted_producers.clone(),
-        context,
-        ..Resolved::default()
-    };
     let mut scenario = Scenario {
         name: name(root)?,
         kind: kind(root, &expect)?,
@@ -405,8 +392,10 @@ fn assemble(
         profile,
         luck: root.get_or("randomness", Randomness::Seeded, randomness)?,
         heal_time: root.get_or("heal-time", default_heal_time(profile), KeyItem::time)?,
+        simulates_idle_time: !root.get_or("skip-idle", true, KeyItem::boolean)?,
         variants,
-        releases: MixedReleases { link: ResolvedLink::new(resolved), ..releases },
+        repairs,
+        releases,
         functions: Functions::default(),
         cluster,
         network: network(root, &scope)?,
@@ -416,9 +405,11 @@ fn assemble(
         admin: admin_setup,
         admin_commands,
         producers,
+        counted_producers: scope.clients.counted_producers.clone(),
         consumers,
         services,
         security: security(root, &scope, settings)?,
+        tokens: scope.tokens.clone(),
         clocks: clocks(root, &scope)?,
         faults: Vec::new(),
         chaos,
@@ -427,14 +418,17 @@ fn assemble(
         strategy,
         pins: Vec::new(),
         vary: Vec::new(),
+        required,
         expect,
         rules: Vec::new(),
         guide: Vec::new(),
         no_effect,
+        invalid_setting: None,
         notes: scope.ambiguous_names(),
         text: String::new(),
         file: String::new(),
         settings: Vec::new(),
+        origin: Origin { context, definition: None },
     };
     let removed = settings.removed_faults();
     scenario.clocks.retain(|_| !removed.contains(&"clocks"));

@@ -96,7 +96,7 @@ impl NamesInScope {
                 .iter()
                 .map(|user| (user.name.clone(), user.clone()))
                 .collect(),
-            tokens: scenario.resolved().tokens().to_vec(),
+            tokens: scenario.tokens.clone(),
             end: Instant::ZERO.plus(scenario.duration),
         }
     }

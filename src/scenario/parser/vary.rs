@@ -148,7 +148,7 @@ impl Scenario {
         // result applies.
         scenario.settings.clone_from(&self.settings);
         scenario.vary.clear();
-        scenario.resolved_mut().definition = Some(definition);
+        scenario.origin.definition = Some(definition);
         Some(Sample { scenario, ..sample })
     }
 

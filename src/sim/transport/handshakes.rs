@@ -40,7 +40,6 @@ use tribunal_model::security::{
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{CausalContext, Duration, Instant, Timestamp};
 use tribunal_scenario::internal::Effect;
-use tribunal_scenario::internal::resolved;
 use tribunal_scenario::{Holder, Scenario, Security, Validity};
 
 /// The minimum number of stored authentication sessions at which the simulator starts removing the
@@ -125,7 +124,7 @@ impl Handshakes {
             certificates: scenario.security.certificates.iter().cloned().collect(),
             passwords: SortedMap::new(),
             tokens: (0..)
-                .zip(resolved(scenario).tokens().iter().cloned())
+                .zip(scenario.tokens.iter().cloned())
                 .map(|(number, spec)| UserToken::issue(number, spec, env))
                 .collect(),
             sessions: SortedMap::new(),

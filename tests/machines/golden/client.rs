@@ -180,6 +180,8 @@ impl Harness {
         }
         let setup = ConsumerSetup {
             fails_on: None,
+            crashes_at_failure: false,
+            commits_finished: false,
             share: None,
             process: CLIENT_ID,
             name: "c1".into(),

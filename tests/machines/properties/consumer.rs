@@ -128,6 +128,8 @@ impl World {
             .collect();
         let setup = ConsumerSetup {
             fails_on: None,
+            crashes_at_failure: false,
+            commits_finished: false,
             share: None,
             process: CLIENT_ID,
             name: "c1".into(),

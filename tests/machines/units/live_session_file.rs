@@ -136,7 +136,8 @@ fn session_file_replays_same_events() {
 
 #[test]
 fn version_1_session_file_still_replays_identically() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("data/released/19694ad5/format-1.session");
+    let path =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("data/released/19694ad5/format-1.session");
     let replay = SessionFile::read(&path)
         .and_then(|session| session.replay())
         .expect("the session file replays");

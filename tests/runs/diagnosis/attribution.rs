@@ -67,7 +67,7 @@ fn one_setting_turns_on_every_repair() {
         .expect("the setting is valid");
     let in_file = parse_valid(&format!("variants = {{ repairs = 'on' }}\n{text}"));
     for scenario in [on_command_line, in_file] {
-        let repairs = tribunal_scenario::internal::repairs(&scenario);
+        let repairs = scenario.repairs;
         assert_eq!(Vec::from_iter(repairs.iter()), Repair::ALL);
         let verdict = Trial::new(&scenario).run(scenario.seed).verdict;
         assert_eq!(verdict.lost_records, 0, "{verdict}");

@@ -1,5 +1,6 @@
 //! Tests the scenario format and the bundled scenarios.
 
+mod changes_in_code;
 mod encodings;
 mod errors;
 mod expectations;
@@ -9,7 +10,6 @@ mod groups;
 mod guides;
 mod migration;
 mod museum;
-mod resolved;
 mod settings;
 mod values;
 mod variations;

@@ -14,7 +14,7 @@ use tribunal_console::search::run::{ReportOptions, SEEDS_MAX, SeedSearch};
 use tribunal_console::source::{Changes, find, seeds, shard};
 use tribunal_console::{output, shutdown};
 use tribunal_core::internal::{Guarantee, search_model};
-use tribunal_core::scenario::internal::{resolved, with_requirements};
+use tribunal_core::scenario::internal::with_requirements;
 use tribunal_core::trace::internal::CommandLine;
 use tribunal_core::trial::explore::{Plan, Shard};
 use tribunal_core::{ChaosKind, FaultModel, Scenario};
@@ -155,8 +155,7 @@ impl Explore {
             json: self.json,
         };
         if let Some(check) = &self.find {
-            let is_required =
-                resolved(&search.scenario).required().iter().any(|it| it.name == check);
+            let is_required = search.scenario.required.iter().any(|it| it.name == check);
             if Guarantee::from_name(check).is_some() && !is_required {
                 return Err(Problem::with_help(
                     format!("the scenario does not require {check}"),
@@ -183,8 +182,7 @@ impl Explore {
                     && self.shard.is_none()
                     && self.results.is_none();
                 let mut options = self.report;
-                options.runs_cases =
-                    is_default && !resolved(&search.scenario).required().is_empty();
+                options.runs_cases = is_default && !search.scenario.required.is_empty();
                 search.execute_with(&paths, options)
             }
         }

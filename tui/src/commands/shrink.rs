@@ -20,7 +20,7 @@ use tribunal_core::Verdict;
 use tribunal_core::config::nearest;
 use tribunal_core::internal::{failure_names, failure_to_shrink, following_goal};
 use tribunal_core::scenario::Scenario;
-use tribunal_core::scenario::internal::{followed_check, resolved};
+use tribunal_core::scenario::internal::followed_check;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::internal::Verb;
 use tribunal_core::trial::Trial;
@@ -182,7 +182,7 @@ fn violated_requirement(scenario: &Scenario, verdict: &Verdict) -> Option<&'stat
             failure.check == *name && matches!(failure.kind, FailureKind::Violation(_))
         })
     };
-    let mut required = resolved(scenario).required().iter().map(|guarantee| guarantee.name);
+    let mut required = scenario.required.iter().map(|guarantee| guarantee.name);
     required.find(is_violated).filter(|_| followed_check(scenario).is_none())
 }
 

@@ -98,7 +98,7 @@ pub(super) struct RepairSearch<'a> {
 impl RepairSearch<'_> {
     /// Returns `None` if the budget ends first. `example` is the small example, if it is known.
     pub fn run(&mut self, whole: &Scenario, example: Option<&Scenario>) -> Option<Attribution> {
-        let present = crate::scenario::internal::repairs(whole);
+        let present = whole.repairs;
         let missing = Repair::ALL.iter().filter(|repair| !present.contains(**repair));
         let repairs = Vec::from_iter(missing.map(|repair| repair.failure()));
         if repairs.is_empty() || !self.is_removed(whole, &repairs)? {

@@ -13,7 +13,7 @@ use std::ops::{ControlFlow, Range};
 use super::baseline::Baseline;
 use super::cases::{CaseFaults, RandomCases};
 use super::{Finding, systematic};
-use crate::scenario::internal::{Weakness, keys, resolved, weakness};
+use crate::scenario::internal::{Weakness, keys, weakness};
 use crate::scenario::{ChaosKind, FaultModel, Scenario};
 use crate::sorted::SortedMap;
 use crate::trial::Trial;
@@ -30,7 +30,7 @@ const OUTAGES: [ChaosKind; 4] =
 
 #[must_use]
 pub fn weaknesses(scenario: &Scenario) -> Vec<Weakness> {
-    let required = resolved(scenario).required().iter();
+    let required = scenario.required.iter();
     required.filter_map(|required| weakness(scenario, required)).collect()
 }
 

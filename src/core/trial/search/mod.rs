@@ -33,7 +33,6 @@ use super::options::CheckSource as _;
 use super::{TestFailure, Trial};
 use crate::event::counted;
 use crate::scenario::Scenario;
-use crate::scenario::internal::resolved;
 use crate::scenario::{ChaosKind, FaultModel, FaultModelError};
 
 /// The reason why a search cannot start.
@@ -255,7 +254,7 @@ impl Trial<'_> {
             .new_checks()
             .names()
             .into_iter()
-            .chain(resolved(self.scenario).required().iter().map(|it| it.name))
+            .chain(self.scenario.required.iter().map(|it| it.name))
             .map(str::to_owned)
             .chain(self.scenario.listed_checks());
         stated

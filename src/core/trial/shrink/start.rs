@@ -6,9 +6,7 @@ use super::edits::without_indexes;
 use super::scripted::with_scripted_faults;
 use crate::check::check_info;
 use crate::config::Variants;
-use crate::scenario::internal::{
-    self, resolve, resolved, seed_literal, set_expectation, with_setting,
-};
+use crate::scenario::internal::{self, resolve, seed_literal, set_expectation, with_setting};
 use crate::scenario::{Document, Expectation, Literal, Scenario};
 use crate::trace::REVISION;
 use crate::trial::batch::COUNTS;
@@ -125,7 +123,7 @@ fn with_settings_in_tables(keys: &Document, original: &Scenario) -> Document {
 
 /// Removes the requirements that are not the goal, because a smaller run may not test them.
 fn keep_requirements_of(goal: &Goal, scenario: &Scenario, keys: &mut Document) {
-    let required = resolved(scenario).required().iter();
+    let required = scenario.required.iter();
     let own = required.filter(|guarantee| Some(guarantee.name) == goal.check());
     keys.set_list("require", own.map(ToString::to_string).collect());
 }

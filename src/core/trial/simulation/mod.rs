@@ -23,7 +23,7 @@ use crate::check::RunState;
 use crate::scenario::fault_kinds::missing_duration_key;
 use crate::scenario::{FaultBuilder, Scenario};
 use crate::time::{Duration, Instant};
-use tribunal_scenario::internal::{Effect, resolved};
+use tribunal_scenario::internal::Effect;
 
 /// A run that a test drives step by step: inject a fault, advance the time, fork the run and assert
 /// on its state.
@@ -263,7 +263,7 @@ impl<'a> Simulation<'a> {
     #[track_caller]
     pub fn finish(mut self) -> Result<(), TestFailure> {
         self.1.set(true);
-        let has_requirements = !resolved(&self.0.driver.setup.scenario).required().is_empty();
+        let has_requirements = !self.0.driver.setup.scenario.required.is_empty();
         if (has_requirements || self.0.source.is_some_and(|it| !it.final_properties().is_empty()))
             && !self.0.is_settled()
         {

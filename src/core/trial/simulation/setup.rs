@@ -2,7 +2,7 @@
 
 use crate::check::Harm;
 use crate::ids::ProcessId;
-use crate::scenario::internal::{Effect, Fault, resolved};
+use crate::scenario::internal::{Effect, Fault};
 use crate::scenario::{DURATION_MAX, FailureTimeouts, ProducerSpec, Scenario};
 use crate::time::{Duration, Instant};
 
@@ -57,7 +57,7 @@ impl RunSetup {
             scenario.listed_checks().iter().any(|check| Harm::from_check(check) == Harm::Stalled);
         let quiet_period = needs_quiet_period.then_some(scenario.heal_time.plus(POSTPONEMENT));
         let quiet_time = consumers.chain(quiet_period).fold(timeouts.brief(), Duration::max);
-        let has_table = |name: &str| resolved(original).producer_table(name).is_none();
+        let has_table = |name: &str| original.producer_table(name).is_none();
         let senders = scenario
             .producers
             .iter()

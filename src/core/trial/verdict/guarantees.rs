@@ -6,7 +6,7 @@ use super::{Allowance, FailureKind, FailureReason, Verdict, describe_failure};
 use crate::check::ImpactKind;
 use crate::event::counted;
 use crate::scenario::Scenario;
-use crate::scenario::internal::{Weakness, resolved, weakness};
+use crate::scenario::internal::{Weakness, weakness};
 use crate::trial::guarantee_totals::{
     GuaranteeLine, GuaranteeTotals, missing_fault, stress_noun, untested_failure,
 };
@@ -95,7 +95,7 @@ pub fn add_cases(verdict: &mut Verdict, scenario: &Scenario, cases: Option<&Case
 }
 
 pub(in crate::trial) fn requires(scenario: &Scenario, name: &str) -> bool {
-    resolved(scenario).required().iter().any(|required| required.name == name)
+    scenario.required.iter().any(|required| required.name == name)
 }
 
 impl Verdict {
@@ -159,7 +159,7 @@ impl Verdict {
 
     /// Fails a test of applications for each requirement that its own rules do not enforce.
     pub(super) fn add_unenforced_guarantees(&mut self, scenario: &Scenario, allowed: &[Allowance]) {
-        for required in resolved(scenario).required() {
+        for required in &scenario.required {
             let rules: &[Allowance] = match required.guarantee {
                 _ if *required != RequiredGuarantee::new(required.guarantee) => &[],
                 Guarantee::AcknowledgedRecordsSurvive => &[Allowance::Lost],

@@ -34,9 +34,6 @@ pub struct Consumer {
     pub(super) writer: Option<Box<ApplicationWriter>>,
     commands: VecDeque<ConsumerCommand>,
     jumps: JumpDetector,
-    /// Whether a record that cannot be processed ends the process, which the simulator then
-    /// restarts. Otherwise, the application retries the record.
-    pub crashes_at_failure: bool,
 }
 
 impl Consumer {
@@ -53,14 +50,13 @@ impl Consumer {
         let writer = ApplicationWriter::from_setup(&setup);
         kafka.uses_auto_commit = setup.application.commit == CommitMode::Auto;
         kafka.keeps_values = setup.application.writes.is_some() || setup.fails_on.is_some();
-        let application = Application::new(&setup.application, kafka.group.is_some());
+        let application = Application::new(&setup, kafka.group.is_some());
         Self {
             kafka,
             application,
             writer,
             commands: VecDeque::new(),
             jumps: JumpDetector::default(),
-            crashes_at_failure: false,
         }
     }
 

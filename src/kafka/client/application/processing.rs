@@ -24,6 +24,7 @@ use std::collections::VecDeque;
 use super::consumer_process::Consumer;
 use super::{ApplicationSetup, CommitMode, PROCESSING_FAILED};
 use crate::client::connection::{ApplicationTimer, ClientTimer};
+use crate::client::consumer::ConsumerSetup;
 use crate::client::consumer::commits::CommitWaiter;
 use crate::waits::ConsumerWaits;
 use tribunal_model::context::{ConsumedOffsets, Context, NewRecord};
@@ -107,7 +108,8 @@ impl Application {
     /// Creates an application that is ready to poll. If the consumer belongs to a group or the
     /// application has non-default settings, the application emits an event for each record that it
     /// processes.
-    pub(super) fn new(setup: &ApplicationSetup, has_group: bool) -> Self {
+    pub(super) fn new(consumer: &ConsumerSetup, has_group: bool) -> Self {
+        let setup = &consumer.application;
         Self {
             state: ApplicationState::Polling,
             records: VecDeque::new(),
@@ -118,7 +120,7 @@ impl Application {
             per_poll: setup.per_poll,
             commit: if has_group { setup.commit } else { CommitMode::Never },
             uses_worker: setup.hands_over,
-            commits_finished: false,
+            commits_finished: consumer.commits_finished,
             reports_records: has_group || *setup != ApplicationSetup::default(),
             consumed: None,
         }
@@ -227,7 +229,7 @@ impl Consumer {
             self.application.records.front()
         {
             cx.emit(ClientFact::RecordFailed { partition, offset });
-            if self.crashes_at_failure {
+            if self.kafka.setup.crashes_at_failure {
                 // The consumer is not closed, so it neither commits nor leaves its group.
                 cx.halt(PROCESSING_FAILED.to_owned());
                 return true;
@@ -404,12 +406,6 @@ impl Consumer {
                 cx,
             );
         }
-    }
-
-    /// Makes the worker thread commit the records that it has finished.
-    #[doc(hidden)]
-    pub fn set_commits_finished(&mut self, is_set: bool) {
-        self.application.commits_finished = is_set;
     }
 
     /// Called when the worker thread has finished processing a record.

@@ -125,6 +125,8 @@ impl Service {
         let ServiceSetup { process, bootstrap, variants, .. } = &*self.setup;
         let setup = ConsumerSetup {
             fails_on: None,
+            crashes_at_failure: false,
+            commits_finished: false,
             share: None,
             process: *process,
             name,

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use tribunal_core::check::{CheckId, Harm};
 use tribunal_core::internal::{Guarantee, failure_named};
 use tribunal_core::scenario::Scenario;
-use tribunal_core::scenario::internal::{following, resolved};
+use tribunal_core::scenario::internal::following;
 use tribunal_core::sorted::{SortedSet, StableSort};
 use tribunal_core::trial::batch::{Batch, FailureKind, Kind};
 use tribunal_core::{Trial, Verdict};
@@ -22,7 +22,7 @@ impl<'a> Failures<'a> {
     /// the scenario requires them, and the other failures follow by their harm.
     #[must_use]
     pub fn all(scenario: Option<&Scenario>, batch: &'a Batch) -> Self {
-        let required = scenario.map(|scenario| resolved(scenario).required()).unwrap_or_default();
+        let required = scenario.map(|scenario| scenario.required).unwrap_or_default();
         let mut kinds = batch.kinds();
         kinds.stable_sort_by_key(|kind| {
             let name = kind.shortest.check;

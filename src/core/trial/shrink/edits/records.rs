@@ -5,7 +5,7 @@ use super::timeline::{time_of, written};
 use super::with_table;
 use crate::check::PROBE_KEY;
 use crate::event::{ClientFact, Event, Fact};
-use crate::scenario::internal::{as_integer, resolved};
+use crate::scenario::internal::as_integer;
 use crate::scenario::{Document, Scenario};
 use crate::sorted::{SortedSet, StableSort};
 use crate::time::{Duration, Instant, Timestamp};
@@ -55,9 +55,10 @@ pub(in crate::trial::shrink) fn listed(
     let mut listed = keys.clone();
     for (index, producer) in keys.tables("producers").enumerate() {
         let id = producer.string("id")?;
-        let mut members = scenario.producers.iter().map(|spec| &spec.setup).filter(|setup| {
-            setup.name == id || resolved(scenario).producer_table(&setup.name) == Some(id)
-        });
+        let mut members =
+            scenario.producers.iter().map(|spec| &spec.setup).filter(|setup| {
+                setup.name == id || scenario.producer_table(&setup.name) == Some(id)
+            });
         // A list would make every producer of a table send the same records.
         let (Some(setup), None) = (members.next(), members.next()) else { continue };
         let mut entries = Vec::from_iter(producer.tables("send"));

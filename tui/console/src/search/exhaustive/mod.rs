@@ -11,7 +11,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tribunal_core::check::Harm;
 use tribunal_core::event::counted;
 use tribunal_core::internal::failure_named;
-use tribunal_core::scenario::internal::resolved;
 use tribunal_core::trace::REVISION;
 use tribunal_core::trial::diagnosis::Remedy;
 use tribunal_core::trial::explore::Shard;
@@ -156,7 +155,7 @@ fn leading_finding<'a>(
     scenario: &Scenario,
     totals: &'a SearchTotals,
 ) -> Option<(&'static str, &'a Finding)> {
-    let required = resolved(scenario).required();
+    let required = scenario.required;
     let findings = totals.findings.iter();
     let named = findings.filter_map(|(check, finding)| Some((failure_named(check)?, finding)));
     named.min_by_key(|(check, _)| {

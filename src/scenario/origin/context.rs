@@ -18,7 +18,7 @@ pub(crate) struct RunContext {
 #[must_use]
 pub fn with_added_faults(scenario: &Scenario) -> Scenario {
     let mut changed = scenario.clone();
-    changed.resolved_mut().context.has_added_faults = true;
+    changed.origin.context.has_added_faults = true;
     changed
 }
 
@@ -26,19 +26,19 @@ pub fn with_added_faults(scenario: &Scenario) -> Scenario {
 /// longer apply.
 #[must_use]
 pub fn has_added_faults(scenario: &Scenario) -> bool {
-    scenario.resolved().context.has_added_faults
+    scenario.origin.context.has_added_faults
 }
 
 /// Returns a copy of a scenario with another [`followed_check`].
 #[must_use]
 pub fn following(scenario: &Scenario, check: Option<&'static str>) -> Scenario {
     let mut changed = scenario.clone();
-    changed.resolved_mut().context.followed_check = check;
+    changed.origin.context.followed_check = check;
     changed
 }
 
 /// Returns the check or rule whose finding a replay of the scenario follows.
 #[must_use]
 pub fn followed_check(scenario: &Scenario) -> Option<&'static str> {
-    scenario.resolved().context.followed_check
+    scenario.origin.context.followed_check
 }

@@ -25,7 +25,7 @@ impl Definition {
             document,
             file: scenario.file.clone(),
             settings: scenario.settings.clone(),
-            context: scenario.resolved().context,
+            context: scenario.origin.context,
             scenario: OnceLock::new(),
         })
     }
@@ -47,7 +47,7 @@ impl Scenario {
     /// Returns the definition that `text`, `file` and `settings` describe. The text is parsed only
     /// if a program has edited it.
     pub(crate) fn definition(&self) -> ParseResult<Arc<Definition>> {
-        let stored = self.resolved().definition.as_ref();
+        let stored = self.origin.definition.as_ref();
         let document = match stored.filter(|stored| stored.document.text() == self.text) {
             Some(stored) if stored.file == self.file && stored.settings == self.settings => {
                 return Ok(Arc::clone(stored));
@@ -63,10 +63,6 @@ impl Scenario {
 
     /// Returns the reader for a changed version of this scenario's document.
     pub(crate) fn reader(&self) -> Reader<'_> {
-        Reader {
-            settings: &self.settings,
-            context: self.resolved().context,
-            ..Reader::new(&self.file)
-        }
+        Reader { settings: &self.settings, context: self.origin.context, ..Reader::new(&self.file) }
     }
 }

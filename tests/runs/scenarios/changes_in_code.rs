@@ -6,7 +6,7 @@ use tribunal::choice::Randomness;
 use tribunal::scenario::{Document, Literal, MUSEUM, MixedReleases, Scenario, builtin_scenarios};
 use tribunal::trial::diagnosis::{Diagnosis, Experiments, Trigger};
 use tribunal::trial::shrink::{Goal, script_random_faults, shrink};
-use tribunal_core::scenario::internal::{self, OnFailure, resolve, resolved};
+use tribunal_core::scenario::internal::{self, resolve};
 use tribunal_tests::{parse_valid, sample};
 
 /// A leader acknowledges records alone and then crashes. The pause is unrelated.
@@ -163,14 +163,15 @@ fn document_keeps_spelling_and_locates_errors_after_edits() -> TestResult {
 }
 
 #[test]
-fn private_values_follow_settings_and_survive_edits_of_public_fields() -> TestResult {
+fn changes_follow_settings_and_edited_text() -> TestResult {
     let consumer = "[[consumers]]\nid = 'c1'\ngroup = 'g'\ntopics = ['orders']\nprocessing = { fails-on = 'a' }\n";
     let plain = parse_valid(&format!("{LOSS}{consumer}"));
     let mut scenario =
         plain.with_settings(&setting("consumer.c1.processing.on-failure", "restart"))?;
-    assert_eq!(resolved(&plain).consumer("c1").on_failure, OnFailure::Retry);
-    scenario.releases = MixedReleases::default();
-    assert_eq!(resolved(&scenario).consumer("c1").on_failure, OnFailure::Restart);
+    let restarts = |scenario: &Scenario| {
+        scenario.consumers.iter().any(|consumer| consumer.setup.crashes_at_failure)
+    };
+    assert_eq!([&plain, &scenario].map(restarts), [false, true]);
 
     scenario.text += VARY;
     assert!(!scenario.matches_text());
