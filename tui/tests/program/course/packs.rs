@@ -128,6 +128,9 @@ fn private_seeds_catch_answer_that_passes_public_seed() {
                     may.set = ['truncation']\n[[goals]]\ntext = 'A record is lost.'\nseeds = 1\n\
                     violated = ['acks-all-durable']";
     directory.write("week1/keep-orders.toml", exercise);
+    // A pack of revision 14 gets the earlier text of the scenario, whose runs are fixed.
+    let manifest = format!("revisions = {{ 1 = 14 }}\n{}", directory.read("week1/pack.toml"));
+    directory.write("week1/pack.toml", manifest);
     directory.write(
         "ann.receipt.toml",
         receipt(1, None, "keep-orders", "set = { truncation = 'high-watermark' }\n"),
