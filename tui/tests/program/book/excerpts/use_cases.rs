@@ -19,7 +19,7 @@ pub const USE_CASES: &[Excerpt] = &[
             line("p1   ⇒ sends \"E\""),
             line("p1   ⇒ resends"),
             line("acknowledgment for \"E\""),
-            line("Clients: no record was lost"),
+            line("PASSED"),
         ],
     ),
     // Audit your configuration

@@ -94,8 +94,9 @@ fn single_replica_animation_loses_record_to_disk_failure() {
     // The note claims that more replicas survive the same disk failure.
     let (name, text) = embedded("book/scenarios/bobs-order").expect("the scenario is built in");
     for replicas in ["2", "3"] {
-        let settings = [("topic.orders.replication-factor", replicas), ("producer.p1.acks", "all")]
-            .map(|(key, value)| (key.into(), value.into()));
+        let settings =
+            [("topic.orders.replication-factor", replicas), ("producer.shop.acks", "all")]
+                .map(|(key, value)| (key.into(), value.into()));
         let scenario = Scenario::read(text, name)
             .and_then(|it| it.with_fault(DISK_FAILURE)?.with_settings(&settings))
             .expect("the scenario is valid");
@@ -123,7 +124,7 @@ fn flow_animation_is_clickable_and_compares_runs() {
     };
     assert!(
         has_caption("picture/02-grow?crash=b1@2.050s", "b1 crashes.")
-            && has_caption("picture/02-grow?cut=p1,b1@2.050s", "A network partition")
+            && has_caption("picture/02-grow?cut=shop,b1@2.050s", "A network partition")
     );
     // The guide describes the unchanged run.
     assert!(
