@@ -371,7 +371,7 @@ fn student_can_choose_exercise_and_has_personal_seeds() {
         student.learn(&["--salt", "alice", "next", "old-rule"]).1.contains("Your seeds start at ")
     );
     assert!(student.learn(&[]).1.contains("next    07-old-rule"));
-    student.write("07-old-rule.toml", "seed = 22");
+    student.write("07-old-rule.toml", "seed = 8");
     let (status, text) = student.learn(&["check"]);
     assert!(status == 1 && text.contains("your seeds start at "), "{text}");
     (0..3).for_each(|_| drop(student.learn(&["hint"])));
@@ -657,6 +657,24 @@ fn answer_that_passed_in_course_version_3_still_passes() {
     {
         let (is_passed, text) = grade_and_print(&earlier, &earlier.solution);
         assert!(is_passed, "{text}");
+    }
+}
+
+/// The exercises of course 15 were written for other defaults, which the migration restores.
+#[test]
+#[ignore = "slow"]
+fn answers_of_course_version_15_keep_their_grades() {
+    let exercises = Exercise::all();
+    let versions = exercises.iter().flat_map(Exercise::earlier_versions);
+    for (_, earlier) in first_or_all(versions.filter(|(last, _)| *last == 15)) {
+        for answer in earlier.reasoned.iter().chain([&earlier.solution]) {
+            let (is_passed, text) = grade_and_print(&earlier, answer);
+            assert!(is_passed, "{}:\n{answer}\n{text}", earlier.id);
+        }
+        for wrong in &earlier.wrong {
+            let (is_passed, _) = grade_and_print(&earlier, &wrong.answer);
+            assert!(!is_passed, "{}:\n{}", earlier.id, wrong.answer);
+        }
     }
 }
 
