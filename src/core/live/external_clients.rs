@@ -92,10 +92,6 @@ impl Live {
         &self.world
     }
 
-    pub(crate) fn world_mut(&mut self) -> &mut World {
-        &mut self.world
-    }
-
     /// Attaches a [`Gateway`]. Once the `Gateway` is attached, simulated time follows its clock.
     pub fn open(&mut self, mut gateway: Box<dyn Gateway>) {
         for (event, source) in self.startup_events.take().into_iter().flatten() {

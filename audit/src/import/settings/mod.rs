@@ -5,8 +5,7 @@ pub(super) mod weakest;
 
 use tribunal_console::problem::Problem;
 use tribunal_core::config::{
-    BrokerConfig, ConfigError, ConsumerConfig, Key, Owner, ProducerConfig, Profile, TopicConfig,
-    known,
+    BrokerConfig, ConfigError, ConsumerConfig, Owner, ProducerConfig, Profile, TopicConfig, known,
 };
 use tribunal_core::sorted::{SortedMap, StableSort};
 

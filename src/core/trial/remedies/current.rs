@@ -3,7 +3,6 @@
 use super::{Change, Target, catalog};
 use crate::client::application::CommitMode;
 use crate::config::{Owner, Profile};
-use crate::ids::ProcessId;
 use crate::scenario::{ConsumerSpec, Scenario};
 
 fn consumer<'a>(scenario: &'a Scenario, name: &str) -> Option<&'a ConsumerSpec> {

@@ -89,7 +89,8 @@ impl Verdict {
         {
             notes.push(format!("This is no failure, because {}", self.non_fatal_reason));
         }
-        let bugs = Vec::from_iter(self.harmful_bugs().into_iter().map(KnownKafkaBug::example));
+        let bugs =
+            Vec::from_iter(self.harmful_bugs().into_iter().map(KnownKafkaBug::scenario_name));
         match bugs.as_slice() {
             [] => {}
             [bug] => notes.push(format!("A known Kafka bug harmed a client ({bug})")),

@@ -22,7 +22,7 @@ impl<'a> Failures<'a> {
     /// the scenario requires them, and the other failures follow by their harm.
     #[must_use]
     pub fn all(scenario: Option<&Scenario>, batch: &'a Batch) -> Self {
-        let required = scenario.map(|scenario| scenario.required).unwrap_or_default();
+        let required = scenario.map(|scenario| scenario.required.as_slice()).unwrap_or_default();
         let mut kinds = batch.kinds();
         kinds.stable_sort_by_key(|kind| {
             let name = kind.shortest.check;

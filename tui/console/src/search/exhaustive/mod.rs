@@ -155,7 +155,7 @@ fn leading_finding<'a>(
     scenario: &Scenario,
     totals: &'a SearchTotals,
 ) -> Option<(&'static str, &'a Finding)> {
-    let required = scenario.required;
+    let required = &scenario.required;
     let findings = totals.findings.iter();
     let named = findings.filter_map(|(check, finding)| Some((failure_named(check)?, finding)));
     named.min_by_key(|(check, _)| {
