@@ -341,9 +341,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn default_cluster_has_the_corrected_brokers() {
-        let (cluster, _) = ClusterDefinition::served(None, Timestamp::RUN_START)
+    fn topic_without_size_keeps_the_size_of_its_scenario() {
+        let text = "name = 'shop'\nduration = '1s'\ncluster = { brokers = 3 }\ntopics = [{ name = 'orders' }]";
+        let scenario = Scenario::read(text, "shop").expect("the scenario is valid");
+        let (cluster, _) = ClusterDefinition::served(Some(&scenario), Timestamp::RUN_START)
             .expect("the cluster can be served");
+        let keys =
+            Document::from_entry("name", "served").with("duration", "1s").concat(cluster.tables);
+        let served = keys.read_generated("served").expect("the cluster is valid");
+        assert_eq!(served.cluster.config.default_replication_factor, 3);
+        assert_eq!(served.topics, scenario.topics);
     }
 
     #[test]

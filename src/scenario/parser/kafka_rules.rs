@@ -105,6 +105,7 @@ pub(super) fn apply<'a>(
     scope: &NamesInScope,
     scenario: &mut Scenario,
 ) -> ParseResult<()> {
+    let accepts_invalid = accepts_invalid_settings(root);
     let cluster = Stated::new(
         root.required("cluster").table(&CLUSTER)?,
         settings.for_owner(Owner::Broker, ""),
@@ -140,7 +141,7 @@ pub(super) fn apply<'a>(
         .and(validity)
         .and_then(|()| check_topic_defaults(&cluster, &scenario.cluster.topic_defaults))
         .and_then(|()| check_clients(root, settings, scenario));
-    if !accepts_invalid_settings(root) {
+    if !accepts_invalid {
         return result;
     }
     scenario.invalid_setting = result.err().map(|error| error.message);

@@ -6,7 +6,6 @@ use crate::cluster::{MockedKafka, Simulated};
 use crate::difference::Difference;
 use crate::script::Script;
 use crate::session::{Choices, Observations, Transcript, play};
-use crate::subjects::Subject;
 
 /// The number of times that Kafka may draw member IDs without reaching a later step.
 const DRAWS: u64 = 24;

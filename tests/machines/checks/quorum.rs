@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::testing::{
     Cluster, NO_VIOLATIONS, ORDERS, PRODUCER, b, find_result, k, segment, set, voter,
 };
-use tribunal::check::loss::Verdict;
+use tribunal::check::loss::Explanation;
 use tribunal::check::{Guarantees, KnownKafkaBug, Status};
 use tribunal::config::{Switch, Variants};
 use tribunal::error::ErrorCode;
@@ -119,8 +119,8 @@ fn detects_quorum_leader_missing_committed_records() {
         "unclean election does not excuse metadata loss"
     );
     let verdict =
-        Verdict::from_events(&cluster.events, find_result(&results, "committed-kept"), None);
-    assert!(verdict.lines().len() <= Verdict::LINES_MAX);
+        Explanation::from_events(&cluster.events, find_result(&results, "committed-kept"), None);
+    assert!(verdict.lines().len() <= Explanation::LINES_MAX);
     let text = verdict.to_string();
     for phrase in [
         "k1 and k2 had the record",

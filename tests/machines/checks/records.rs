@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::anomalies::{ANOMALIES, lose_unreplicated_record};
 use super::testing::{Cluster, NO_VIOLATIONS, ORDERS, PRODUCER, b, find_result};
-use tribunal::check::loss::Verdict;
+use tribunal::check::loss::Explanation;
 use tribunal::check::{CLAIMS, Checks, Guarantees, Status};
 use tribunal::error::ErrorCode;
 use tribunal::event::{
@@ -251,7 +251,7 @@ fn truncating_to_high_watermark_violates_six_checks() {
     assert_eq!(violated, expected);
     let results = cluster.evaluate(Guarantees::default());
     let verdict =
-        Verdict::from_events(&cluster.events, find_result(&results, "acks-all-durable"), None)
+        Explanation::from_events(&cluster.events, find_result(&results, "acks-all-durable"), None)
             .to_string();
     assert!(verdict.contains("--set truncation=kip-279"), "{verdict}");
 }
@@ -268,8 +268,8 @@ fn explanation_of_lost_acknowledged_record_fits_in_twelve_lines() {
     let results =
         cluster.evaluate(Guarantees { acks: [Acks::Leader].into(), ..Guarantees::default() });
     let verdict =
-        Verdict::from_events(&cluster.events, find_result(&results, "any-ack-durable"), None);
-    assert!(verdict.lines().len() <= Verdict::LINES_MAX);
+        Explanation::from_events(&cluster.events, find_result(&results, "any-ack-durable"), None);
+    assert!(verdict.lines().len() <= Explanation::LINES_MAX);
     let expected = r#"any-ack-durable violated at step 68 (0.069s): an acknowledged record was lost (orders-0, offset 4, key "5", value "5")
   Acked     at step 65 (0.066s): b1 acknowledged the record to p1 with acks=1 in leader epoch 0
   Replicas  b1 had the record, and the ISR was {1,2,3}; the other logs ended earlier (b2 at offset 4, b3 at offset 4)
@@ -486,7 +486,7 @@ fn verdict_lists_inconsistent_offsets_if_high_watermark_exceeds_log_end() {
     cluster.push(b(2), ReplicaFact::HighWatermarkLearned { partition: ORDERS, old, new });
     let results = cluster.evaluate(Guarantees::default());
     let verdict =
-        Verdict::from_events(&cluster.events, find_result(&results, "offset-bounds"), None)
+        Explanation::from_events(&cluster.events, find_result(&results, "offset-bounds"), None)
             .to_string();
     let expected = "orders-0 on b2 has inconsistent offsets: log start offset 0, high watermark \
                     99, log end offset 7";

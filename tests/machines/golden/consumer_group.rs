@@ -9,7 +9,6 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use goldenscript::{ArgumentConsumer, Command};
-use tribunal::config::Profile;
 use tribunal::coordinator::group::consumer::ClassicHandover;
 use tribunal::error::ErrorCode;
 use tribunal::event::{GroupFact, GroupKind, GroupState, InstanceId, MemberId};

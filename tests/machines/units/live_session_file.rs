@@ -20,7 +20,6 @@ use tribunal::record::BatchBuilder;
 use tribunal::sim::world::World;
 use tribunal::time::{Duration, Instant, Timestamp};
 use tribunal::trace::{REVISION, TraceError};
-use tribunal_core::internal::session_corrections;
 use xxhash_rust::xxh64::xxh64;
 
 /// An application that writes a record to the first topic every 100 ms. The application's clock
@@ -146,17 +145,12 @@ fn version_1_session_file_still_replays_identically() {
 }
 
 #[test]
-fn session_is_replayed_with_the_rules_of_its_revision() {
+fn session_of_another_revision_is_replayed_on_this_one() {
     let (path, _) = record_session("revision");
     let mut session = SessionFile::read(&path).expect("the file is valid");
-    assert_eq!(session_corrections(&session), None);
-    // A session of an unknown revision gets the latest rules.
-    for (recorded, replayed) in [(4, REVISION), (5, 5), (REVISION + 1, REVISION)] {
-        session.written_by = format!("0.1.0+sim.{recorded}");
-        let replay = session.replay().expect("the inputs are valid");
-        assert_eq!(replay.trace.revision(), Some(replayed));
-    }
-    fs::remove_file(path).expect("the file exists");
+    session.written_by = format!("0.1.0+sim.{}", REVISION + 1);
+    let replay = session.replay().expect("the session is valid");
+    assert_eq!((replay.difference, replay.trace.revision()), (None, Some(REVISION)));
 }
 
 /// Builds a session file with a different body and a valid checksum.

@@ -106,7 +106,7 @@ fn verdict_uses_command_line_name_of_scenario() {
     ] {
         let outcome = run(&scenario, 2);
         let verdict = outcome
-            .verdict(outcome.check("converges").expect("the outcome includes the check"))
+            .explain(outcome.check("converges").expect("the outcome includes the check"))
             .to_string();
         assert!(verdict.contains(&format!("{command} --fingerprint ")), "{verdict}");
     }

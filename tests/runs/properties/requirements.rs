@@ -72,7 +72,7 @@ fn must_hold_survives_with_settings() {
 #[test]
 fn a_second_check_does_not_replace_the_first() {
     let scenario = outage("all");
-    let trial = Trial::of(&scenario)
+    let trial = Trial::new(&scenario)
         .with_check(|| AtCrash(|| Err("wrong".into()), 0))
         .with_check(|| AtCrash(|| Ok(()), 0));
     assert_eq!(trial.run_seeds(0..1).failed, 1);

@@ -54,7 +54,7 @@ fn data_loss_from_late_isr_change_fails_run_and_is_attributed_to_kafka_bug() {
     let outcome = Trial::new(&scenario).with_client_summary().run(scenario.seed);
     let check = outcome.check("acks-all-durable").expect("the check exists");
     assert_eq!((check.status, check.decides, outcome.lost_records), (Status::Violated, true, 3));
-    let explanation = outcome.verdict_with_command(check, None).to_string();
+    let explanation = outcome.explain_with_command(check, None).to_string();
     assert!(
         explanation.contains("a late ISR change")
             && explanation.contains("known bug in Apache Kafka"),

@@ -2,7 +2,7 @@
 //! tests how admin responses are reported, and the search for a setting that would have prevented
 //! data loss.
 use tribunal::check::client_summary::ClientSummary;
-use tribunal::check::loss::Verdict;
+use tribunal::check::loss::Explanation;
 use tribunal::check::{CheckResult, Status};
 use tribunal::event::{ClientFact, Fact};
 use tribunal::scenario::{Scenario, embedded};
@@ -144,12 +144,12 @@ fn suggested_fix_prevents_loss() {
         let scenario = embedded_scenario(name);
         let outcome = run_scenario(&scenario);
         let violated = outcome.checks.iter().find(is_violated).expect("a record is lost");
-        let verdict = Verdict::from_events(
+        let verdict = Explanation::from_events(
             &outcome.trace.as_ref().expect("the run kept its trace").events,
             violated,
             None,
         );
-        assert!(verdict.lines().len() <= Verdict::LINES_MAX);
+        assert!(verdict.lines().len() <= Explanation::LINES_MAX);
         let verdict = fixes::confirm(verdict, violated, &scenario, scenario.seed);
         assert_eq!(verdict.fix().expect("the verdict has a fix").settings, [fix]);
         let (key, value) = fix.split_once('=').expect("the fix has the form key=value");
@@ -172,7 +172,7 @@ fn does_not_recommend_current_setting() {
     let outcome = run_scenario(&scenario);
     assert_eq!(client_summary(&outcome).lost_records(), outcome.counts.acked);
     for violated in outcome.checks.iter().filter(is_violated) {
-        let verdict = Verdict::from_events(
+        let verdict = Explanation::from_events(
             &outcome.trace.as_ref().expect("the run kept its trace").events,
             violated,
             None,
@@ -321,11 +321,11 @@ fn verdict_omits_ineffective_fixes() {
         let outcome = tribunal::run(&scenario, scenario.seed);
         let violated = outcome.check("any-ack-durable").expect("the outcome includes the check");
         let confirmed = fixes::confirm(
-            Verdict::from_events(outcome.events(), violated, None),
+            Explanation::from_events(outcome.events(), violated, None),
             violated,
             &scenario,
             scenario.seed,
         );
-        assert_eq!(outcome.verdict_with_command(violated, None), confirmed, "{name}");
+        assert_eq!(outcome.explain_with_command(violated, None), confirmed, "{name}");
     }
 }

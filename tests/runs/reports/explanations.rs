@@ -15,7 +15,7 @@ fn explain(scenario: &Scenario, check: &str) -> (Explanation, String) {
     let check = outcome.check(check).expect("the check exists");
     assert_eq!(check.status, Status::Violated, "{check:?}");
     (
-        outcome.verdict_with_command(check, None),
+        outcome.explain_with_command(check, None),
         outcome.account.as_ref().expect("the summary was kept").to_string(),
     )
 }

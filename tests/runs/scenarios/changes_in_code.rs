@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use tribunal::choice::Randomness;
-use tribunal::scenario::{Document, Literal, MUSEUM, MixedReleases, Scenario, builtin_scenarios};
+use tribunal::scenario::{Document, Literal, MUSEUM, Scenario, builtin_scenarios};
 use tribunal::trial::diagnosis::{Diagnosis, Experiments, Trigger};
 use tribunal::trial::shrink::{Goal, script_random_faults, shrink};
 use tribunal_core::scenario::internal::{self, resolve};

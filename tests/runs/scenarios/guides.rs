@@ -343,7 +343,10 @@ fn guide_does_not_affect_run_and_is_restored_when_trace_is_loaded() {
     let run =
         first.trace.as_ref().and_then(|trace| trace.run()).expect("the trace has a run header");
     assert!(!run.text.contains("guide"), "{}", run.text);
-    assert_eq!(Scenario::from_run(run).map(|scenario| scenario.guide), Ok(with_guide.guide));
+    assert_eq!(
+        Scenario::from_run(run, Some(tribunal::trace::REVISION)).map(|scenario| scenario.guide),
+        Ok(with_guide.guide)
+    );
 }
 
 #[test]

@@ -78,7 +78,7 @@ fn setting_can_make_a_migrated_producer_transactional() {
     let setting = [("producer.till.transactional.id".to_owned(), "till".to_owned())];
     let scenario = read(&["edition = 1", CLUSTER, UNSIZED, PRODUCER]).with_settings(&setting);
     let scenario = scenario.unwrap_or_else(|error| panic!("{error}"));
-    assert!(scenario.all_producers().all(|(_, config)| config.enable_idempotence));
+    assert!(scenario.producers.first().is_some_and(|till| till.setup.config.enable_idempotence));
 }
 
 #[test]

@@ -64,7 +64,7 @@ pub fn run(options: &ClientOptions) -> std::io::Result<bool> {
             None => run_java(workload, options, prints_logs)?,
         };
         if prints_logs {
-            simulated::run(workload, 0, None).iter().for_each(|line| println!("Tribunal {line}"));
+            simulated::run(workload, 0).iter().for_each(|line| println!("Tribunal {line}"));
         }
         if let Some(difference) = difference(workload, &measures) {
             print!("DIFFERS: {workload}\n{difference}");

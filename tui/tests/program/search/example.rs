@@ -2,8 +2,6 @@
 
 use std::fs;
 
-use tribunal_core::trace::REVISION;
-
 use crate::support::directory::Directory;
 
 const SEARCH: &str = "explore shop.toml --seeds 0x4e..0x50 --require acknowledged-records-survive \

@@ -544,7 +544,7 @@ fn rust_test_starts_dedicated_cluster() {
             .receive::<MetadataResponse>(Version { number: 12, is_flexible: true }, true)
             .is_none()
     );
-    let error = cluster.strike("crash = \"b7\"").expect_err("broker b7 does not exist");
+    let error = cluster.inject("crash = \"b7\"").expect_err("broker b7 does not exist");
     assert!(error.contains("b7"), "{error}");
     let left = addresses[1].to_owned();
     drop(cluster);

@@ -159,7 +159,7 @@ fn error_reports_line_and_keeps_previous_run() {
 #[test]
 fn link_of_another_revision_has_a_notice() {
     let notice = |link: &str| {
-        let link = FrameLink::parse(link).expect("the link is valid");
+        let link = link::FrameLink::parse(link).expect("the link is valid");
         let model = run::open(&link, &mut run::ScenarioSources::new()).expect("the link opens");
         model.notice.is_some_and(|notice| notice.contains("dc5075f9"))
     };
