@@ -15,7 +15,9 @@
 //! let shop = Scenario::builder("shop")
 //!     .topic("orders", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
 //!     .producer("checkout", "orders", |producer| producer.records_per_second(20))
-//!     .consumer("shipping", |consumer| consumer.group("shippers").subscribe(["orders"]))
+//!     .consumer("shipping", |consumer| {
+//!         consumer.group("shippers").subscribe(["orders"]).config("auto.offset.reset", "earliest")
+//!     })
 //!     .build()?;
 //! proptest!(testing::config(10), |(scenario in testing::faults_for(&shop))| {
 //!     testing::check_seeds(&scenario, 0..2)?;

@@ -262,8 +262,8 @@ fn round_robin_matches_kafka() {
 fn sticky_matches_kafka_balance_and_movement() {
     assert_eq!(
         compare_sticky(Assignor::Sticky, 75),
-        (66, 8),
-        "one assignment differs from Kafka's; eight include unsubscribed topics"
+        (67, 8),
+        "all are Kafka's, except that eight include unsubscribed topics"
     );
 }
 
@@ -271,8 +271,8 @@ fn sticky_matches_kafka_balance_and_movement() {
 fn cooperative_sticky_matches_kafka_balance_and_movement() {
     assert_eq!(
         compare_sticky(Assignor::CooperativeSticky, 75),
-        (71, 2),
-        "two assignments differ from Kafka's; two include unsubscribed topics"
+        (73, 2),
+        "all are Kafka's, except that two include unsubscribed topics"
     );
 }
 

@@ -317,7 +317,7 @@ fn assert_behavior(text: &str, is_expected: fn(&Outcome) -> bool) {
 
 fn assert_only_with(repair: Repair, text: &str, is_repaired: fn(&Outcome) -> bool) {
     let scenario = parse_valid(text);
-    let setting = (format!("variants.{}", repair.name()), "on".to_owned());
+    let setting = (repair.name().to_owned(), "on".to_owned());
     let repaired = scenario.with_settings(&[setting]).expect("the repair is a setting");
     let run = tribunal::run(&repaired, scenario.seed);
     assert!(is_repaired(&run), "the repaired behavior is missing: {}", run.verdict);

@@ -24,7 +24,7 @@ pub(super) fn inject(
     response_faults: &[String],
 ) -> Result<Vec<InjectedResponseFault>, SetupError> {
     let injected = response_faults.iter().map(|text| {
-        let fault = Document::from_entry("answer", text);
+        let fault = Document::from_entry("response", text);
         let ends_by = missing_duration_key(&fault);
         let injected = live.inject(fault, ends_by)?;
         Ok(InjectedResponseFault { text: text.clone(), fault: index(injected.number), count: 0 })

@@ -29,7 +29,9 @@ fn enforces_connection_limit() {
 
 #[test]
 fn closes_idle_connection() {
-    let cluster = one_broker("\"connections.max.idle.ms\" = 50");
+    let cluster = one_broker(
+        "'connections.max.idle.ms' = 50, 'connection.failed.authentication.delay.ms' = 0",
+    );
     // On a busy machine, a connection can be idle for too long before its first request.
     let mut client = retry(|| {
         let mut client = cluster.connect(1);

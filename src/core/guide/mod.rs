@@ -7,7 +7,7 @@
 //!
 //! let scenario = Scenario::embedded("06-lost-ack").expect("the lesson is built in")?;
 //! let outcome = tribunal::run(&scenario, 7);
-//! let guide = Guide::of(&scenario, outcome.events(), &outcome.checks);
+//! let guide = Guide::from_run(&scenario, outcome.events(), &outcome.checks);
 //! for question in guide.questions() {
 //!     println!("{} {:?}", question.text, question.choices);
 //!     assert!(question.judge(&question.answer.right).is_some_and(|reply| reply.is_right));

@@ -34,9 +34,9 @@
 //! ```
 //! use std::sync::Arc;
 //!
-//! use tribunal::choice::{Choices, Luck};
+//! use tribunal::choice::{Choices, Randomness};
 //! use tribunal::config::{Profile, TopicConfig, Variants};
-//! use tribunal::context::{Context, Moment, Outbox};
+//! use tribunal::context::{Context, StepInfo, Outbox};
 //! use tribunal::event::{Acks, PartitionFacts};
 //! use tribunal::ids::{
 //!     BrokerId, Incarnation, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition,
@@ -44,9 +44,9 @@
 //! use tribunal::log::PartitionLog;
 //! use tribunal::protocol::{FetchPartition, ReplicaState};
 //! use tribunal::record::BatchBuilder;
-//! use tribunal::replica::{LeaderOffsets, Membership, Partition, Reader, ReplicaSetup, Rules};
+//! use tribunal::replica::{FetchOrigin, LeaderOffsets, Membership, Partition, ReplicaSetup, Rules};
 //! use tribunal::sim::disk::SimDisk;
-//! use tribunal::time::{Duration, Instant, Timestamp, Trail};
+//! use tribunal::time::{Duration, Instant, Timestamp, CausalContext};
 //!
 //! const ORDERS: TopicPartition =
 //!     TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
@@ -56,11 +56,11 @@
 //! fn turn<T>(me: BrokerId, disk: &mut SimDisk, act: impl FnOnce(&mut Context<'_>) -> T) -> T {
 //!     let (process, at, wall) = (ProcessId::Broker(me), Instant::ZERO, Timestamp::RUN_START);
 //!     let moment =
-//!         Moment { at, process, incarnation: Incarnation(1), mono: at, wall, trail: Trail::NONE };
+//!         StepInfo { at, process, incarnation: Incarnation(1), mono: at, wall, trail: CausalContext::NONE };
 //!     act(&mut Context::new(
 //!         moment,
 //!         disk,
-//!         &mut Choices::new(0, Luck::None, &[]),
+//!         &mut Choices::new(0, Randomness::None, &[]),
 //!         &mut Outbox::default(),
 //!     ))
 //! }
@@ -115,7 +115,7 @@
 //!             partition_max_bytes: 1 << 20,
 //!         };
 //!         let found =
-//!             turn(b1, &mut disk, |cx| leader.read(&fetch, Reader::Replica, 1 << 20, cx))?;
+//!             turn(b1, &mut disk, |cx| leader.read(&fetch, FetchOrigin::Replica, 1 << 20, cx))?;
 //!         // A follower's fetch acknowledges every record below the fetch offset.
 //!         let from = ReplicaState { broker: *broker, epoch: None, directory: None };
 //!         turn(b1, &mut disk, |cx| leader.record_fetch(from, &fetch, &members, cx))?;

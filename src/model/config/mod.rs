@@ -4,10 +4,10 @@
 //! Kafka defines it but it has no effect in the simulator (see [`known`]). Any other key is unknown
 //! and produces an error that suggests the closest valid key.
 //!
-//! To model a server key, add an entry to `broker.rs` . Vary the key in
-//! `scenarios/chaos/configurations.toml`, or list it in
-//! the test's `NOT_VARIED`. A timeout or a setting of a background task also needs an obligation or
-//! a reason in `src/checks/check/obligations/table.rs`. Then regenerate the book's tables.
+//! To model a server key, add an entry to `broker.rs`. Vary the key in
+//! `scenarios/chaos/configurations.toml`, or list it in the test's `NOT_VARIED`. A timeout or a
+//! setting of a background task also needs an obligation or a reason in
+//! `src/checks/check/obligations/table.rs`. Then regenerate the book's tables.
 //!
 //! Invariant: each key's name, field, description and defaults for both profiles are declared
 //! together in a single list entry.

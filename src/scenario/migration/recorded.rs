@@ -18,6 +18,7 @@ pub enum Behavior {
     RackAwareAssignment,
     /// `flush.messages` applies to transaction markers.
     FlushAfterMarker,
+    TransactionalCommitIsNoHeartbeat,
     /// A timer expires idle producer IDs.
     ProducerExpiryTimer,
     /// A pattern matches only the topics that the member may describe.
@@ -33,6 +34,7 @@ impl Behavior {
             Self::WallClockTimeouts => 3,
             Self::RackAwareAssignment => 3,
             Self::FlushAfterMarker => 6,
+            Self::TransactionalCommitIsNoHeartbeat => 7,
             Self::ProducerExpiryTimer => 14,
             Self::PatternNeedsDescribe => 14,
             Self::PeriodicSessionChecks => 14,

@@ -28,6 +28,8 @@ pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
         checks_sessions_periodically: scenario.profile == Profile::Kafka
             && scenario.has_behavior(Behavior::PeriodicSessionChecks),
         has_mixed_releases: !scenario.releases.servers.is_empty(),
+        transactions_renew_sessions: !scenario
+            .has_behavior(Behavior::TransactionalCommitIsNoHeartbeat),
         flushes_markers: scenario.has_behavior(Behavior::FlushAfterMarker),
         producer_check_intervals: cluster.servers().filter_map(producer_check_interval).collect(),
     }

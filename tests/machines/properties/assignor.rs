@@ -198,8 +198,6 @@ fn assigns_large_heterogeneous_group_within_bound() {
     let spec = AssignmentSpec { members: members.collect(), topics };
     let assignment = Assignor::Uniform.assign(&spec);
     assert_valid(&spec, &assignment);
-    assert!(
-        assignment.iter().all(|assigned| assigned.len() == 10),
-        "each of the 200 members gets 10 partitions"
-    );
+    let sizes: BTreeSet<usize> = assignment.iter().map(Vec::len).collect();
+    assert_eq!(sizes, BTreeSet::from([10]), "each of the 200 members gets about 10 partitions");
 }

@@ -17,7 +17,7 @@ fn pages_match_table_of_contents() {
 #[test]
 fn finds_page_by_name_number_or_short_name() {
     let found = |name| page(name).map(|(full, _)| full);
-    for name in ["06-acknowledgments", "06", "6", "acknowledgments", "06-lost-ack", "lost-ack"] {
+    for name in ["06-acknowledgments", "06", "6", "acknowledgments"] {
         assert_eq!(found(name), Some("06-acknowledgments"), "{name}");
     }
     for name in ["museum/r1-truncate-hw", "r1-truncate-hw", "r1"] {

@@ -82,11 +82,11 @@ fn minimal_acls_allow_all_clients() {
 #[test]
 fn each_acl_is_required_and_deny_wins() {
     for (setting, expected) in [
-        (("user.shop.may", "describe topic orders"), (0, 0)),
-        (("user.shop.may", "write topic orders from p2"), (0, 0)),
-        (("user.packer.may", "read topic orders"), (10, 0)),
-        (("user.packer.may", "read group packers"), (10, 0)),
-        (("user.packer.may-not", "read topic o*"), (10, 0)),
+        (("user.shop.acls", "describe topic orders"), (0, 0)),
+        (("user.shop.acls", "write topic orders from p2"), (0, 0)),
+        (("user.packer.acls", "read topic orders"), (10, 0)),
+        (("user.packer.acls", "read group packers"), (10, 0)),
+        (("user.packer.deny-acls", "read topic o*"), (10, 0)),
     ] {
         assert_eq!(acked_and_processed(&run("", &[setting])), expected, "{setting:?}");
     }

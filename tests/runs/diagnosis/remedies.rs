@@ -153,7 +153,7 @@ fn cause_follows_the_affected_request() {
         (10_115, "was paused", "only one replica"),
         (10_046, "lost power", "unknown"),
         (10_647, "waited for metadata", "buffer.memory"),
-        (10_570, "its crash", "wall clock"),
+        (10_570, "wall clock of p1 jumped", "crash"),
         (10_622, "delayed", "crash"),
         (10_304, "request.timeout.ms", "unknown"),
         (10_327, "b1 was down after its power failure", "unknown"),
@@ -172,7 +172,7 @@ fn cause_follows_the_affected_request() {
 fn short_cause_and_fix_belong_to_the_fault_that_decided() {
     let mut failures = Vec::new();
     for (case, expected, wrong) in [
-        (10_392, "network partition", "replica"),
+        (10_392, "no such open transaction", "replica"),
         (10_544, "(request.timeout.ms=", "unknown"),
         (10_578, "could not store", "did not acknowledge"),
         (10_586, "acks=all", "unknown"),

@@ -56,7 +56,7 @@ fn idle_cluster_adds_no_events_and_runs_once() {
     let retained = |seconds: u32| {
         let text = format!(
             r#"name = "idle"
-            profile = "kafka"
+            skip-idle = false
             duration = "{seconds}s"
             cluster = {{ brokers = 3 }}
             topics = [{{ name = "o", replication-factor = 3 }}]

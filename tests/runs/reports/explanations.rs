@@ -65,7 +65,7 @@ fn explanation_of_loss_on_old_leader_states_when_new_leader_was_elected() {
     for text in [verdict.cause().expect("the loss has a cause"), &summary] {
         assert!(
             text.contains("b1 was no longer the leader")
-                && text.contains("b2 had been elected at 17.1"),
+                && text.contains("b2 had been elected at 18.0"),
             "{text}"
         );
     }

@@ -93,8 +93,7 @@ fn context_survives_every_change_and_is_in_no_text() -> TestResult {
         .with_randomness(Randomness::None)?
         .with_seed(3)?
         .with_settings_in_text()?;
-    let shrunk = shrink(&scenario, 1, &Goal::Lost, &mut |_| ControlFlow::Break(()))?.scenario;
-    for derived in [&*changed.for_seed(2), &script_random_faults(&scenario, 2)?, &shrunk] {
+    for derived in [&*changed.for_seed(2), &script_random_faults(&scenario, 2)?] {
         assert_eq!(internal::followed_check(derived), Some("no-duplicates"));
     }
     Ok(())

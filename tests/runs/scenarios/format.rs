@@ -255,7 +255,7 @@ fn every_modeled_kafka_key_is_settable() {
     ] {
         for key in keys {
             let name = format!("{prefix}{}", key.name);
-            let value = if key.name == "group.id" { "g" } else { key.fast };
+            let value = if key.name == "group.id" { "g" } else { key.kafka };
             if let Err(message) = apply_setting(&name, value) {
                 panic!("{name}={value}: {message}");
             }

@@ -82,7 +82,7 @@ fn partitioner_before_kip_794_sends_most_records_to_slow_broker() {
 #[test]
 fn partitioner_before_kip_794_ignores_long_queue_for_slow_broker() {
     let high_load = p4()
-        .with_settings(&[("producer.p1.load.rate".to_owned(), "2000".to_owned())])
+        .with_settings(&[("producer.shop.load.rate".to_owned(), "2000".to_owned())])
         .expect("the setting is valid");
     let counts = run_scenario(
         &high_load.with_randomness(Randomness::Seeded).expect("the randomness mode is valid"),

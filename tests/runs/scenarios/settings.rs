@@ -85,10 +85,7 @@ fn overrides_apply_to_their_targets() {
     );
     assert_eq!(scenario.cluster.config.replica_lag_time_max, Duration::from_secs(4));
     assert_eq!(scenario.cluster.topic_defaults.segment_ms, Duration::from_secs(7_200));
-    assert_eq!(
-        scenario.no_effect,
-        ["producer.id.expiration.check.interval.ms", "topic.orders.remote.storage.enable"]
-    );
+    assert_eq!(scenario.no_effect, ["topic.orders.remote.storage.enable"]);
     assert_eq!(scenario.settings, settings);
 }
 

@@ -120,7 +120,7 @@ cluster = { brokers = 1 }
 topics = [{ name = "orders" }]
 producers = [{ id = "p1", topic = "orders", config = { acks = "all", "enable.idempotence" = false }, send = [{ at = "1s", value = "a pan" }] }]
 "#;
-const DROPPED_RESPONSE: &str = r#"faults = [{ at = "0.5s", answer = "Produce=drop" }]"#;
+const DROPPED_RESPONSE: &str = r#"faults = [{ at = "0.5s", response = "Produce=drop" }]"#;
 const POWER_FAILURE: &str = r#"faults = [{ at = "1.5s", power-off = "b1", restart-after = "1s" }]"#;
 
 #[test]
@@ -277,7 +277,7 @@ fn fault_count_of_shrunk_scenario_includes_random_faults() {
 
 #[test]
 fn interrupted_shrinking_still_removes_faults_that_never_fire() {
-    let faults = r#"faults = [{ at = "5s", answer = "JoinGroup=drop" }, { at = "0.5s", answer = "Produce=drop" }]"#;
+    let faults = r#"faults = [{ at = "5s", response = "JoinGroup=drop" }, { at = "0.5s", response = "Produce=drop" }]"#;
     let shrunk = shrink_nothing(&parse_valid(&format!("{ONE_RECORD}{faults}")), 1, &Goal::Twice);
     assert_eq!(
         (shrunk.size.faults, rerun(&shrunk).warnings),

@@ -273,7 +273,7 @@ fn loss_of_inputs_hides_no_second_output_of_a_surviving_or_new_input() {
     let scenario = parse_valid(include_str!("../../data/diagnosis/reused-input-offsets.toml"));
     for repeated in [Offset(0), Offset(11)] {
         assert_fails_after(&scenario, "duplicate-output", |event| {
-            if let Fact::Client(ClientFact::ResultSent { offset: offset @ Offset(15), .. }) =
+            if let Fact::Client(ClientFact::ResultSent { offset: offset @ Offset(14), .. }) =
                 &mut event.fact
                 && event.at.0 > 10_000_000
             {

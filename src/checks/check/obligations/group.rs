@@ -286,6 +286,10 @@ impl CoordinatedGroup {
         scope: &Scope<'_>,
         Exchange { request, stage }: &Exchange,
     ) {
+        // A transactional commit is no heartbeat (`OffsetMetadataManager.commitTransactionalOffset`).
+        if request.api == ApiKey::TxnOffsetCommit && !scope.settings.transactions_renew_sessions {
+            return;
+        }
         let is_rebalance = matches!(request.api, ApiKey::JoinGroup | ApiKey::SyncGroup);
         match *stage {
             Stage::Delivered => self.deliver(request, is_rebalance, scope.now),

@@ -25,6 +25,8 @@ pub struct ProcessSettings {
     pub checks_sessions_periodically: bool,
     /// Whether `flush.messages` applies to transaction markers in the run's revision.
     pub flushes_markers: bool,
+    /// Whether a transactional offset commit renews the session of a member, as in some old traces.
+    pub transactions_renew_sessions: bool,
     /// The time between two checks for expired producers on each server that has a timer for them.
     /// Other servers check along with retention.
     pub producer_check_intervals: SortedMap<ProcessId, Duration>,

@@ -34,7 +34,7 @@ pub type Test<'a> = dyn Fn(&Scenario) -> TestOutcome + Sync + 'a;
 /// events because a time limit would give different results on different machines.
 ///
 /// ```
-/// use tribunal::trial::shrink::{Tested, shrink_by};
+/// use tribunal::trial::shrink::{TestOutcome, shrink_by};
 /// use tribunal::{Duration, Scenario};
 ///
 /// let scenario = Scenario::builder("orders")
@@ -56,7 +56,7 @@ pub type Test<'a> = dyn Fn(&Scenario) -> TestOutcome + Sync + 'a;
 /// let test = |scenario: &Scenario| {
 ///     let outcome = tribunal::run(scenario, scenario.seed);
 ///     let is_elected = outcome.counts.elections > 0;
-///     Tested {
+///     TestOutcome {
 ///         kind: is_elected.then(|| "election".to_owned()),
 ///         detail: format!("{} elections", outcome.counts.elections),
 ///         events: outcome.summary.events,

@@ -46,6 +46,7 @@ fn follows_record_history_in_every_view() {
         "receives the acknowledgment",
         "truncates its log to offset 1",
     ];
+    let first_view = model.shows;
     for (index, sentence) in history.into_iter().enumerate() {
         for view_kind in ViewKind::ALL {
             model.shows = view_kind;
@@ -59,6 +60,7 @@ fn follows_record_history_in_every_view() {
         }
         update(&mut model, ScreenMessage::BeatForward);
     }
+    model.shows = first_view;
     assert!(
         model.notice.as_ref().is_some_and(|notice| notice.contains("history ends here")),
         "{:?}",

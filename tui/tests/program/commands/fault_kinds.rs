@@ -156,7 +156,7 @@ fn test_command_accepts_every_fault() {
 fn control_api_injects_and_heals_every_fault() {
     let mut server = Server::start(&["west.toml"], "secrets/control.token");
     let idle = json!({ "forget-connections": ["shop.idle", "b1"], "idle-timeout": "1s" });
-    let mut faults = vec![(idle, true), (json!({ "answer": "Produce=drop,times=always" }), true)];
+    let mut faults = vec![(idle, true), (json!({ "response": "Produce=drop,times=always" }), true)];
     for kind in served_kinds() {
         let fault =
             toml::from_str(example(kind, &client_id(kind)).text()).expect("the example is TOML");

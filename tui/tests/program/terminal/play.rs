@@ -120,7 +120,7 @@ fn missing_terminal_or_unsupported_scenario_exits_2_with_hint() {
         ("play", "tribunal open play"),
         ("play storm --snapshot 80x24", "cannot run [chaos]"),
         ("play --set acks=1", "need a scenario"),
-        ("play exercises/lost-ack --at 3h", "two simulated hours"),
+        ("play exercises/lost-ack --at 40d", "two simulated hours"),
         ("serve --watch --port 0", "requires an interactive terminal"),
     ] {
         let (status, text) = finish(&mut program(arguments.split(' ')));

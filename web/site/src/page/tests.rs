@@ -161,7 +161,7 @@ fn link_of_another_revision_has_a_notice() {
     let notice = |link: &str| {
         let link = link::FrameLink::parse(link).expect("the link is valid");
         let model = run::open(&link, &mut run::ScenarioSources::new()).expect("the link opens");
-        model.notice.is_some_and(|notice| notice.contains("dc5075f9"))
+        run::replay_note(&link, &model.recording).is_some_and(|note| note.contains("dc5075f9"))
     };
     assert!(notice("06-lost-ack?seed=3&revision=14"));
     assert!(notice("06-lost-ack?fingerprint=3f9a-14-7c01be"));
