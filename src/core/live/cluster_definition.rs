@@ -152,10 +152,7 @@ impl ClusterDefinition {
             Document::from_entry("profile", "kafka")
                 .with("cluster", Document::from_entry("brokers", 3))
         };
-        let root = scenario.map_or_else(|| Some(default()), Scenario::document);
-        let mut root = root.ok_or_else(|| {
-            super::limits::session_error("the scenario's text is not valid TOML".to_owned(), None)
-        })?;
+        let mut root = scenario.map_or_else(|| Ok(default()), Scenario::document_with_settings)?;
         let ignored = ["producers", "consumers", "services"]
             .into_iter()
             .flat_map(|list| root.names(list, "id"))

@@ -328,6 +328,11 @@ pub(crate) struct AppliedConfig<'a> {
 }
 
 impl AppliedConfig<'_> {
+    /// Returns whether a setting, rather than the file, has the last value of `key`.
+    pub(crate) fn overrides(&self, key: &str) -> bool {
+        self.pairs.iter().skip(self.file_entry_count).any(|pair| pair.key == key)
+    }
+
     /// Builds the error for an invalid combination of keys. The error points to the last value of
     /// the offending key, or to `table` if that key was not set.
     pub(crate) fn reject(

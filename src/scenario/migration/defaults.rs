@@ -8,7 +8,11 @@ const SIZE_KEYS: [&str; 2] = ["partitions", "replication-factor"];
 
 pub(super) fn write_out(root: &mut Table, edition: i64) {
     root.tables_mut("topics").for_each(write_topic_size);
-    root.tables_mut("admin").for_each(write_created_topic_size);
+    for (list, key) in [("admin", "do"), ("faults", "admin")] {
+        root.tables_mut(list)
+            .filter_map(|table| table.get_mut(key))
+            .for_each(write_created_topic_size);
+    }
     if edition < LAST_EDITION {
         set_default(root, "profile", "fast");
         set_default(root, "skip-idle", false);
@@ -16,7 +20,11 @@ pub(super) fn write_out(root: &mut Table, edition: i64) {
     if edition == 1 {
         root.tables_mut("producers").for_each(disable_idempotence);
         root.tables_mut("consumers")
-            .filter_map(|consumer| consumer.table_mut("processing")?.table_mut("writes"))
+            .filter_map(|consumer| consumer.table_mut("processing"))
+            .filter(|processing| {
+                processing.get("commit").and_then(Literal::as_str) != Some("transaction")
+            })
+            .filter_map(|processing| processing.table_mut("writes"))
             .for_each(disable_idempotence);
     }
 }
@@ -38,8 +46,7 @@ fn write_topic_size(topic: &mut Table) {
     }
 }
 
-fn write_created_topic_size(admin: &mut Table) {
-    let Some(command) = admin.get_mut("do") else { return };
+fn write_created_topic_size(command: &mut Literal) {
     let Some(mut text) = command.as_str().map(str::to_owned) else { return };
     if text.split_whitespace().next() != Some("create-topic") {
         return;

@@ -25,6 +25,8 @@ pub enum Behavior {
     PatternNeedsDescribe,
     /// The controller looks for expired broker sessions periodically.
     PeriodicSessionChecks,
+    /// `enable.auto.commit=true` applies even if the application also commits.
+    AutoCommitInEveryMode,
 }
 
 impl Behavior {
@@ -38,6 +40,7 @@ impl Behavior {
             Self::ProducerExpiryTimer => 14,
             Self::PatternNeedsDescribe => 14,
             Self::PeriodicSessionChecks => 14,
+            Self::AutoCommitInEveryMode => 15,
         }
     }
 }

@@ -23,7 +23,9 @@ pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
         cluster: cluster.config.clone(),
         servers: cluster.servers.iter().map(|it| (it.process, it.config.clone())).collect(),
         producers: scenario.all_producers().map(|(process, it)| (process, it.clone())).collect(),
-        consumers: consumers.map(|setup| (setup.process, consumer_settings(setup))).collect(),
+        consumers: consumers
+            .map(|setup| (setup.process, consumer_settings(scenario, setup)))
+            .collect(),
         disk_latency: longest_latency(&scenario.disk),
         checks_sessions_periodically: scenario.profile == Profile::Kafka
             && scenario.has_behavior(Behavior::PeriodicSessionChecks),
@@ -36,12 +38,15 @@ pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {
 }
 
 fn consumer_settings(
+    scenario: &Scenario,
     ConsumerSetup { config, application, .. }: &ConsumerSetup,
 ) -> ConsumerSettings {
     ConsumerSettings {
         config: config.clone(),
         group: config.group_id.clone(),
-        uses_auto_commit: config.enable_auto_commit && application.commit == CommitMode::Auto,
+        uses_auto_commit: config.enable_auto_commit
+            && (application.commit == CommitMode::Auto
+                || scenario.has_behavior(Behavior::AutoCommitInEveryMode)),
         is_synchronous: !application.hands_over && application.writes.is_none(),
         per_poll: application.per_poll,
     }

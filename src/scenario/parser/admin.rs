@@ -160,23 +160,35 @@ struct CommandParser<'r, 'a> {
 
 /// Returns the Kafka configuration keys that are set by admin commands but have no effect in the
 /// simulator.
-pub(crate) fn ignored_keys(commands: &[(Instant, Command)]) -> Vec<String> {
+pub(crate) fn ignored_keys<'a>(commands: impl Iterator<Item = &'a Command>) -> Vec<String> {
     let mut keys = Vec::new();
-    for (_, command) in commands {
-        let Command::Ask(Request::IncrementalAlterConfigs(request)) = command else { continue };
-        for change in &request.changes {
-            let owner = if matches!(change.resource, ConfigResource::Topic(_)) {
-                Owner::Topic
-            } else {
-                Owner::Broker
-            };
-            let is_unenforced = matches!(change.resource, ConfigResource::Quota(_))
-                && !change.key.ends_with("_byte_rate");
-            if (is_unenforced || matches!(owner.lookup(&change.key), Lookup::Known))
-                && !keys.contains(&change.key)
-            {
-                keys.push(change.key.clone());
+    let mut add = |key: &String| {
+        if !keys.contains(key) {
+            keys.push(key.clone());
+        }
+    };
+    let is_ignored = |owner: Owner, key: &str| matches!(owner.lookup(key), Lookup::Known);
+    for command in commands {
+        match command {
+            Command::CreateTopics(request) => {
+                let settings = request.topics.iter().flat_map(|topic| &topic.config);
+                settings
+                    .filter(|(key, _)| is_ignored(Owner::Topic, key))
+                    .for_each(|(key, _)| add(key));
             }
+            Command::Ask(Request::IncrementalAlterConfigs(request)) => {
+                for change in &request.changes {
+                    let has_no_effect = match change.resource {
+                        ConfigResource::Topic(_) => is_ignored(Owner::Topic, &change.key),
+                        ConfigResource::Quota(_) if !change.key.ends_with("_byte_rate") => true,
+                        _ => is_ignored(Owner::Broker, &change.key),
+                    };
+                    if has_no_effect {
+                        add(&change.key);
+                    }
+                }
+            }
+            _ => {}
         }
     }
     keys

@@ -67,13 +67,21 @@ pub(crate) struct Processing {
     pub commits_finished: bool,
 }
 
+/// Where the value of `enable.auto.commit` comes from.
+#[derive(Clone, Copy)]
+pub(crate) enum AutoCommitSource {
+    Default,
+    File,
+    Setting,
+}
+
 /// Parses `processing` and applies the settings `processing.KEY` and `processing.writes.KEY`.
 pub(crate) fn application(
     name: &str,
     consumer: &ValidatedTable<'_>,
     settings: &[KeyValue<'_>],
     config: &mut ConsumerConfig,
-    sets_auto_commit: bool,
+    auto_commit: AutoCommitSource,
     writes: impl FnOnce(
         Option<&ValidatedTable<'_>>,
         Vec<KeyValue<'_>>,
@@ -132,6 +140,9 @@ pub(crate) fn application(
             has_effect => Ok(has_effect),
         }
     })?;
+    // A `--set` option that selects the mode also overrides the file's keys that conflict with it.
+    let overrides_commit =
+        processing_settings.iter().any(|setting| setting.key == "processing.commit");
     let is_transactional =
         setup.writes.as_ref().is_some_and(|writes| writes.config.transactional_id.is_some());
     match (&mut setup.writes, setup.commit == CommitMode::Transaction) {
@@ -144,7 +155,8 @@ pub(crate) fn application(
                     entry.item.key == "enable.idempotence" && entry.item.raw_text() == "false"
                 })
             };
-            if file_value.as_ref().and_then(|table| table.get("config")).is_some_and(is_off) {
+            let file_config = file_value.as_ref().and_then(|table| table.get("config"));
+            if !overrides_commit && file_config.is_some_and(is_off) {
                 return Err(consumer.error(
                     "`enable.idempotence` cannot be `false` in `writes`, because transactions \
                      require an idempotent producer",
@@ -178,7 +190,12 @@ pub(crate) fn application(
     file_value.iter().chain(&table).for_each(ValidatedTable::assert_all_read);
     // Disable auto-commit if the application commits manually, because offsets would otherwise be
     // committed twice.
-    if setup.commit != CommitMode::Auto && !sets_auto_commit {
+    let keeps_auto_commit = match auto_commit {
+        AutoCommitSource::Default => false,
+        AutoCommitSource::File => !overrides_commit,
+        AutoCommitSource::Setting => true,
+    };
+    if setup.commit != CommitMode::Auto && !keeps_auto_commit {
         config.enable_auto_commit = false;
     }
     Ok(Processing { application: setup, guarantee, fails_on, share, restarts, commits_finished })

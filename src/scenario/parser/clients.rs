@@ -242,10 +242,7 @@ impl<'a> ClientParser<'_, 'a> {
         )?;
         // A `--set` option that makes a producer transactional also overrides the file's
         // `enable.idempotence`.
-        let is_overridden = |key: &str| {
-            configured.pairs.iter().skip(configured.file_entry_count).any(|pair| pair.key == key)
-        };
-        if is_overridden("transactional.id") && !is_overridden("enable.idempotence") {
+        if configured.overrides("transactional.id") && !configured.overrides("enable.idempotence") {
             config.enable_idempotence |= config.transactional_id.is_some();
         }
         // Kafka raises a default delivery timeout that is too low, but rejects an explicitly

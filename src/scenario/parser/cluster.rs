@@ -325,6 +325,10 @@ pub(crate) fn servers(
         config.check().map_err(|error| configured.reject(Some(&table), &error))?;
         ignored_keys
             .extend(configured.ignored_keys.iter().map(|key| format!("{}.{key}", item.raw_text())));
+        // All sockets of `serve` share one limit.
+        if config.socket_request_max_bytes != cluster.config.socket_request_max_bytes {
+            ignored_keys.push(format!("{}.socket.request.max.bytes", item.raw_text()));
+        }
         table.assert_all_read();
         servers.push(ServerSpec { process, start, config });
     }

@@ -7,12 +7,15 @@ use crate::error::ParseResult;
 use crate::format::client_tables::CONSUMER;
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::model::types::ConsumerSpec;
-use crate::parser::applications::{application, commands, default_guarantee, seek_to};
+use crate::parser::applications::{
+    AutoCommitSource, application, commands, default_guarantee, seek_to,
+};
 use crate::parser::client_names::{TableMember, explicit_number, members_of};
 use crate::parser::clients::ClientParser;
 use crate::parser::releases::release;
 use crate::parser::scope::NamesInScope;
 use crate::parser::share_consumers::{SHARE_GROUPS_RELEASE, UNSUPPORTED_KEYS, check_group};
+use tribunal_kafka::client::application::CommitMode;
 use tribunal_kafka::client::consumer::{ConsumerSetup, StartFrom};
 use tribunal_model::config::{
     AutoOffsetReset, BrokerConfig, ConfigError, ConsumerConfig, GroupProtocol, Owner, Release,
@@ -70,7 +73,7 @@ impl ClientParser<'_, '_> {
         } = OVERRIDES.group(self.settings_for(Owner::Consumer, member))?;
         let overlay = TableOverlay::new(&CONSUMER, Some(table), "", &instance_id)?;
         let client_release = overlay.get("kafka", release)?;
-        let (mut config, sets_auto_commit) =
+        let (mut config, auto_commit) =
             self.consumer_config(table, member, kafkas, client_release)?;
         let writes = |table: Option<&ValidatedTable<'_>>, settings: Vec<KeyValue<'_>>| {
             self.writes(table, settings, scope, (&member.name, client_release))
@@ -87,9 +90,19 @@ impl ClientParser<'_, '_> {
             table,
             &application_settings,
             &mut config,
-            sets_auto_commit,
+            auto_commit,
             writes,
         )?;
+        let is_idempotence_off = |setting: &KeyValue<'_>| {
+            setting.key == "processing.writes.enable.idempotence" && setting.value == "false"
+        };
+        // A transactional producer is always idempotent.
+        if application.commit == CommitMode::Transaction
+            && application_settings.iter().any(is_idempotence_off)
+        {
+            self.ignored_keys
+                .push(format!("consumer.{}.processing.writes.enable.idempotence", member.name));
+        }
         // The `security` module parses the `user` key. The key is read here only so that
         // `ValidatedTable::assert_all_read` sees it as used.
         table.get("user");
@@ -155,7 +168,7 @@ impl ClientParser<'_, '_> {
         member: &TableMember<'_>,
         settings: Vec<KeyValue<'_>>,
         client_release: Option<Release>,
-    ) -> ParseResult<(ConsumerConfig, bool)> {
+    ) -> ParseResult<(ConsumerConfig, AutoCommitSource)> {
         let mut config = ConsumerConfig::of(self.profile);
         for (key, value) in self.defaults(Owner::Consumer, client_release) {
             config.set(key, value).expect("a test verifies that every release default is valid");
@@ -220,7 +233,14 @@ impl ClientParser<'_, '_> {
             config.group_instance_id =
                 Value::parse(&instance_id).expect("any string is a valid ID");
         }
-        Ok((config, configured.has("enable.auto.commit")))
+        let auto_commit = if configured.overrides("enable.auto.commit") {
+            AutoCommitSource::Setting
+        } else if configured.has("enable.auto.commit") {
+            AutoCommitSource::File
+        } else {
+            AutoCommitSource::Default
+        };
+        Ok((config, auto_commit))
     }
 
     /// Returns the initial position of a consumer that does not set `from`. Group members start at

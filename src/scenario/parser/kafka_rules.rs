@@ -302,11 +302,9 @@ fn check_consumer(stated: &Stated<'_>, config: &ConsumerConfig) -> ParseResult<(
         stated.require(key, str::is_empty, "only a member of a share group can set this key")?;
     }
     // A `--set` option that selects the classic protocol also removes the file's assignor.
-    let is_overridden = |key: &str| {
-        stated.config.pairs.iter().skip(stated.config.file_entry_count).any(|pair| pair.key == key)
-    };
     if config.group_protocol == GroupProtocol::Classic
-        && (is_overridden("group.remote.assignor") || !is_overridden("group.protocol"))
+        && (stated.config.overrides("group.remote.assignor")
+            || !stated.config.overrides("group.protocol"))
     {
         stated.require(
             "group.remote.assignor",

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use crate::changes::settings::{KeyValue, Settings};
 use crate::encoding::read_text;
 use crate::error::{ParseResult, ScenarioError, SourceText};
+use crate::fault::Effect;
 use crate::format::audit_tables::{AUDIT, DEFECT, GAP};
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::limits;
@@ -32,13 +33,13 @@ use crate::parser::guide::{guide, settings_to_try};
 use crate::parser::lesson::lesson;
 use crate::parser::pair::ScenarioFile;
 use crate::parser::pins::choices;
-use crate::parser::regions::{geography, set_client_racks, set_racks};
+use crate::parser::regions::{adopt_broker_racks, geography, set_client_racks, set_racks};
 use crate::parser::releases::releases;
 use crate::parser::scope::{NamesInScope, all_topics};
 use crate::parser::security::{security, users};
 use crate::parser::services::services;
 use crate::parser::timing::{clocks, disk, network};
-use crate::parser::topics::{auto_created, topics};
+use crate::parser::topics::{auto_created, server_size_note, topics};
 use crate::parser::variations::Variations;
 use crate::parser::vary::vary;
 use crate::value::{Document, Table};
@@ -353,11 +354,11 @@ fn assemble(
     // from the regions afterward.
     scope.geography = geography(root, &scope)?;
     set_racks(&mut cluster, &scope.geography);
-    scope.racks = cluster.all_racks();
-    no_effect.extend(ignored_keys(&admin_commands));
     // Parse `[[servers]]` only after all names have been collected, because its tables refer to
     // servers by name.
     cluster.servers = servers(root, &cluster, &scope, &mut no_effect)?;
+    no_effect.extend(adopt_broker_racks(&mut cluster));
+    scope.racks = cluster.all_racks();
     let variants = variants(root, cluster.release, settings)?;
     let releases = releases(root, &scope, settings)?;
     let (release, mixed) = (cluster.release, &releases);
@@ -379,6 +380,8 @@ fn assemble(
     let expect = expectation(root.get("expect").as_ref())?;
     let ParsedChaos { chaos, protects_single_replicas: spares_single_copies, is_swarm, strategy } =
         chaos(root, &scope)?;
+    let mut notes = scope.ambiguous_names();
+    notes.extend(server_size_note(root, &cluster)?);
     let mut scenario = Scenario {
         name: name(root)?,
         kind: kind(root, &expect)?,
@@ -424,7 +427,7 @@ fn assemble(
         guide: Vec::new(),
         no_effect,
         invalid_setting: None,
-        notes: scope.ambiguous_names(),
+        notes,
         text: String::new(),
         file: String::new(),
         settings: Vec::new(),
@@ -433,6 +436,12 @@ fn assemble(
     let removed = settings.removed_faults();
     scenario.clocks.retain(|_| !removed.contains(&"clocks"));
     scenario.faults = faults(root, &scope, &removed)?;
+    let injected = scenario.faults.iter().filter_map(|fault| match &fault.action.effect {
+        Effect::Admin { command } => Some(command),
+        _ => None,
+    });
+    let commands = scenario.admin_commands.iter().map(|(_, command)| command);
+    scenario.no_effect.extend(ignored_keys(commands.chain(injected)));
     scenario.pins = choices(root, &scope)?;
     super::kafka_rules::apply(root, settings, &scope, &mut scenario)?;
     complete_chaos(root, &mut scenario)?;

@@ -77,6 +77,28 @@ pub(crate) fn set_racks(cluster: &mut Cluster, geography: &Geography) {
     (cluster.racks, cluster.controller_racks) = (racks(brokers), racks(controllers));
 }
 
+/// Makes `broker.rack` the rack of each broker, if all have that key and the cluster has no other
+/// racks. Returns the keys that `racks` or a region overrides.
+pub(crate) fn adopt_broker_racks(cluster: &mut Cluster) -> Vec<String> {
+    let brokers: Vec<ProcessId> = cluster.broker_ids().map(ProcessId::Broker).collect();
+    let stated = |broker: ProcessId| {
+        let config = cluster.spec_of(broker).map_or(&cluster.config, |spec| &spec.config);
+        config.broker_rack.as_deref().cloned()
+    };
+    if cluster.racks.is_empty() {
+        cluster.racks = brokers.into_iter().map(stated).collect::<Option<_>>().unwrap_or_default();
+        return Vec::new();
+    }
+    let is_overridden = |broker: &ProcessId| {
+        stated(*broker).is_some_and(|rack| cluster.rack_of(*broker) != Some(&rack))
+    };
+    brokers
+        .into_iter()
+        .filter(is_overridden)
+        .map(|broker| format!("{broker}.broker.rack"))
+        .collect()
+}
+
 /// Sets each consumer's `client.rack` to its region, unless the key is already set. The brokers'
 /// `replica.selector.class` determines whether the consumer fetches from a replica in that region
 /// (KIP-392).

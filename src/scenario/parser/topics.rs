@@ -103,6 +103,26 @@ fn default_topic(name: String, cluster: &Cluster) -> NewTopic {
     }
 }
 
+/// Returns a warning if a server has its own default size, which a listed topic does not take.
+pub(crate) fn server_size_note(
+    root: &ValidatedTable<'_>,
+    cluster: &Cluster,
+) -> ParseResult<Option<String>> {
+    let size = |config: &BrokerConfig| (config.num_partitions, config.default_replication_factor);
+    let server =
+        cluster.servers.iter().find(|server| size(&server.config) != size(&cluster.config));
+    let Some(server) = server else { return Ok(None) };
+    let has_size = |topic: &ValidatedTable<'_>| {
+        topic.has("assignment") || (topic.has("partitions") && topic.has("replication-factor"))
+    };
+    let note = format!(
+        "a topic without a size takes `num.partitions` and `default.replication.factor` from \
+         [cluster], not from {}",
+        server.process
+    );
+    Ok((!root.tables("topics", &TOPIC)?.iter().all(has_size)).then_some(note))
+}
+
 /// Returns an error if a topic is too large. A stated size has already been checked, so the size
 /// comes from the brokers' defaults.
 fn check_default_size(item: &KeyItem<'_>, topic: &NewTopic, cluster: &Cluster) -> ParseResult<()> {

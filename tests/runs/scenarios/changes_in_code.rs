@@ -1,7 +1,5 @@
 //! Tests the private part of a scenario, and the scenarios that are derived from another one.
 
-use std::ops::ControlFlow;
-
 use tribunal::choice::Randomness;
 use tribunal::scenario::{Document, Literal, MUSEUM, Scenario, builtin_scenarios};
 use tribunal::trial::diagnosis::{Diagnosis, Experiments, Trigger};

@@ -11,10 +11,12 @@ cluster = { brokers = 3, config = { "num.partitions" = 6, "default.replication.f
 const UNSIZED: &str = r#"
 topics = [{ name = "orders" }]
 admin = [{ at = "5s", do = "create-topic audit" }]
+faults = [{ at = "6s", admin = "create-topic late" }]
 "#;
 const SIZED: &str = r#"
 topics = [{ name = "orders", partitions = 1, replication-factor = 1 }]
 admin = [{ at = "5s", do = "create-topic audit partitions=1 replication-factor=1" }]
+faults = [{ at = "6s", admin = "create-topic late partitions=1 replication-factor=1" }]
 "#;
 const FAST: &str = "profile = 'fast'\nskip-idle = false\n";
 const PRODUCER: &str = "producers = [{ id = 'till', topic = 'orders' }]\n";
@@ -82,6 +84,20 @@ fn setting_can_make_a_migrated_producer_transactional() {
 }
 
 #[test]
+fn migrated_consumer_can_write_in_transactions() {
+    let consumer = |commit: &str| {
+        format!(
+            "consumers = [{{ id = 'c', group = 'g', topics = ['orders'], \
+                 processing = {{ commit = '{commit}', writes = {{ topic = 'audit' }} }} }}]"
+        )
+    };
+    let setting = [("consumer.c.processing.commit".to_owned(), "transaction".to_owned())];
+    let stated = read(&["edition = 1", CLUSTER, UNSIZED, &consumer("transaction")]);
+    let set = read(&["edition = 1", CLUSTER, UNSIZED, &consumer("after")]).with_settings(&setting);
+    assert_eq!(set.map(|scenario| scenario.consumers), Ok(stated.consumers));
+}
+
+#[test]
 fn only_earlier_editions_accept_what_kafka_rejects() {
     let text = "profile = 'kafka'\nname = 'shop'\nduration = '1s'\n\
                 cluster = { brokers = 1, config = { 'group.consumer.session.timeout.ms' = 6000 } }";
@@ -100,7 +116,7 @@ fn former_keys_and_names_are_replaced() {
     let current = "randomness = 'none'\nexpect = { allow = ['duplicates'] }\n\
         faults = [{ at = '2s', crash = 'till' }, { at = '3s', response = 'Produce=drop,client=till' }]\n\
         rules = [{ name = 'one', set = { 'producer.till.acks' = 1 } }]";
-    let with = |keys| read(&[CLUSTER, SIZED, PRODUCER, keys]);
+    let with = |keys| read(&[CLUSTER, "topics = [{ name = 'orders' }]\n", PRODUCER, keys]);
     assert_same(&with(former), &with(current));
 }
 

@@ -8,6 +8,7 @@ mod features;
 mod format;
 mod groups;
 mod guides;
+mod kafka_settings;
 mod migration;
 mod museum;
 mod settings;

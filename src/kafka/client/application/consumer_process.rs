@@ -10,7 +10,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::CommitMode;
 use super::output::ApplicationWriter;
 use super::processing::{AfterCommit, Application, PolledRecord};
 use crate::client::assignor::{Assign, assign};
@@ -48,7 +47,6 @@ impl Consumer {
         let mut kafka = KafkaConsumer::new(setup, assign);
         let setup = Arc::clone(&kafka.setup);
         let writer = ApplicationWriter::from_setup(&setup);
-        kafka.uses_auto_commit = setup.application.commit == CommitMode::Auto;
         kafka.keeps_values = setup.application.writes.is_some() || setup.fails_on.is_some();
         let application = Application::new(&setup, kafka.group.is_some());
         Self {

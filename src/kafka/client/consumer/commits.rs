@@ -165,7 +165,7 @@ impl PendingCommit {
 impl KafkaConsumer {
     /// Returns whether auto-commit is enabled.
     pub(in crate::client) fn is_auto_commit_enabled(&self) -> bool {
-        self.group.is_some() && self.setup.config.enable_auto_commit && self.uses_auto_commit
+        self.group.is_some() && self.setup.config.enable_auto_commit
     }
 
     /// Commits the offsets from earlier polls if `auto.commit.interval.ms` has elapsed.

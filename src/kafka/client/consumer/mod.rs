@@ -110,8 +110,6 @@ pub(super) struct KafkaConsumer {
     /// Whether the application is busy with work other than polling. The application is responsible
     /// for updating `is_application_busy`.
     pub(super) is_application_busy: bool,
-    /// Whether the application relies on `enable.auto.commit` for its commits.
-    pub(super) uses_auto_commit: bool,
     /// Whether the application needs record values.
     pub(super) keeps_values: bool,
     /// The application's completed synchronous commits, each with its error, if any.
@@ -163,7 +161,6 @@ impl KafkaConsumer {
             group: JoinedGroup::from_config(config, &setup.name, backoff).map(Box::new),
             deferred_response: None,
             is_application_busy: false,
-            uses_auto_commit: true,
             keeps_values: false,
             completed_commits: Vec::new(),
             exits_after_leave: false,

@@ -308,7 +308,7 @@ pub(super) fn execute(screen: &mut PlayScreen, message: &ScreenMessage) -> Optio
         ScreenMessage::PreviousPane => run.rearrange(&options, &mut screen.selection),
         ScreenMessage::Show(view) => return show(screen, *view),
         ScreenMessage::NextView => {
-            let current = screen.detail.as_ref().map(|detail| detail.picture());
+            let current = screen.detail.as_ref().map(LiveDetail::picture);
             return show(screen, current.unwrap_or_default().next());
         }
         ScreenMessage::Open

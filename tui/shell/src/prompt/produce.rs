@@ -188,9 +188,11 @@ pub(super) fn send(
     let live = &mut cluster.live;
     let exists = is_known || topic_exists(live, topic)?;
     if let Some(partition) = record.partition {
-        // An automatically created topic has one partition, because `num.partitions` is 1 in this
-        // cluster.
-        let count = if exists { admin::topic(live, topic)?.partitions.len() } else { 1 };
+        let count = if exists {
+            admin::topic(live, topic)?.partitions.len()
+        } else {
+            super::topics::default_size(live, "num.partitions").parse().unwrap_or(1)
+        };
         if usize::try_from(partition).is_ok_and(|partition| partition >= count) {
             return Err(CommandError::from_code(
                 ErrorCode::UnknownTopicOrPartition,

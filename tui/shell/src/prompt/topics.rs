@@ -189,15 +189,15 @@ impl TopicFilter {
 
 struct TopicToCreate {
     topic: String,
-    partitions: String,
-    replication_factor: String,
+    partitions: Option<String>,
+    replication_factor: Option<String>,
     configs: Vec<(String, String)>,
     if_not_exists: bool,
 }
 
 impl TopicToCreate {
     fn read(topic: &str, configs: Vec<(String, String)>, options: &Options) -> Self {
-        let count = |name: &str| options.get(name).unwrap_or("1").to_owned();
+        let count = |name: &str| options.get(name).map(str::to_owned);
         Self {
             topic: topic.to_owned(),
             partitions: count("partitions"),
@@ -208,12 +208,20 @@ impl TopicToCreate {
     }
 }
 
+/// Returns the cluster's `num.partitions` or `default.replication.factor`.
+pub(super) fn default_size(live: &Live, key: &str) -> String {
+    live.cluster_setting(key).unwrap_or_else(|| "1".to_owned())
+}
+
 fn create(cluster: &mut PromptCluster, new: &TopicToCreate) -> Result<String, CommandError> {
     let (live, topic) = (&mut cluster.live, &new.topic);
     admin::check_topic_name(topic)?;
-    let partitions = count(&new.partitions, "partitions", ErrorCode::InvalidPartitions)?;
-    let factor =
-        count(&new.replication_factor, "replication-factor", ErrorCode::InvalidReplicationFactor)?;
+    let or_default =
+        |stated: &Option<String>, key| stated.clone().unwrap_or_else(|| default_size(live, key));
+    let partitions = or_default(&new.partitions, "num.partitions");
+    let factor = or_default(&new.replication_factor, "default.replication.factor");
+    let partitions = count(&partitions, "partitions", ErrorCode::InvalidPartitions)?;
+    let factor = count(&factor, "replication-factor", ErrorCode::InvalidReplicationFactor)?;
     let brokers =
         live.servers().filter(|(process, _)| matches!(process, ProcessId::Broker(_))).count();
     // Fenced brokers count too, because they can be assigned replicas even though they cannot be
