@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use goldenscript::{ArgumentConsumer, Command as Line, Runner};
 use tribunal::choice::{Choices, Randomness};
+use tribunal::client::application::CommitMode;
 use tribunal::client::admin::{Admin, AdminSetup};
 use tribunal::client::consumer::{Consumer, ConsumerSetup, StartFrom};
 use tribunal::client::producer::{Producer, ProducerSetup};
@@ -175,6 +176,7 @@ impl Harness {
         let application = group::application(args)?;
         let variants = variants(args)?;
         let mut config = ConsumerConfig::of(Profile::Kafka);
+        config.enable_auto_commit = application.commit == CommitMode::Auto;
         while let Some((key, value)) = args.next_key() {
             config.set(key, value)?;
         }

@@ -24,8 +24,8 @@ fn finds_page_by_name_number_or_short_name() {
         assert_eq!(found(name), Some("museum/r1-truncate-hw"), "{name}");
     }
     assert_eq!(found("museum"), Some("museum/README"));
-    assert_eq!(found("then-and-now"), Some("outdated-advice"));
+    assert_eq!(found("outdated-advice"), Some("outdated-advice"));
     assert_eq!([found("5"), found("5b")], [Some("05-replication"), Some("05b-network-partitions")]);
-    assert_eq!(found("and-now"), None);
+    assert_eq!(found("advice"), None);
     assert_eq!(found(""), None);
 }
