@@ -2,7 +2,7 @@
 //! any release may change it.
 
 use crate::sorted::SortedSet;
-pub use crate::trace_scenario::{stamp, trace_scenario};
+pub use crate::trial::trace_scenario::{stamp, trace_scenario};
 pub use tribunal_checks::internal::{
     Call, Direction, Guarantee, GuaranteeStatus, Obligation, SETTINGS_WITHOUT_OBLIGATION,
 };

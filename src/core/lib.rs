@@ -13,7 +13,6 @@ pub mod history;
 pub mod internal;
 pub mod live;
 pub mod prelude;
-mod trace_scenario;
 pub mod trial;
 
 /// The deterministic simulator that runs Kafka's state machines on a simulated network, disks and

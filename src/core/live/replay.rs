@@ -26,7 +26,6 @@ use crate::time::Instant;
 use crate::trace::container::{self, CHECKSUM_BYTES, ContainerError, Kind};
 use crate::trace::stream::boundary_events;
 use crate::trace::{PROGRAM, Recorder, Source, Trace, revision};
-use crate::trace_scenario::stamp;
 
 /// The room for the timers and the record headers of a session.
 const NOTE_BYTES_MAX: u64 = 32 << 20;
@@ -234,7 +233,7 @@ impl SessionFile {
                 .last_source
                 .filter(|source| difference.is_none() && source.verdict().is_some()),
         );
-        Ok(Replay { trace: stamp(trace, &start.scenario), difference })
+        Ok(Replay { trace, difference })
     }
 
     /// Applies the inputs until the replay differs from the recording. Returns the step of that

@@ -13,7 +13,7 @@ use crate::scenario::Scenario;
 use crate::sim::host::{Observer, RunSummary, Session};
 use crate::sim::world::LocatedEvent;
 use crate::trace::Trace;
-use crate::trace_scenario::stamp;
+use crate::trial::trace_scenario::stamp;
 use tribunal_checks::internal::{RunResults, observe_note, scripted_results};
 use tribunal_model::event::canonical::Field as _;
 use tribunal_model::internal::{Note, NoteKind};

@@ -36,6 +36,7 @@ pub mod shrink;
 mod simulation;
 #[doc(hidden)]
 pub mod test_output;
+pub(crate) mod trace_scenario;
 mod useful_work;
 pub mod verdict;
 pub mod what_if;

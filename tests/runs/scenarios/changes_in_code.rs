@@ -3,7 +3,7 @@
 use tribunal::choice::Randomness;
 use tribunal::scenario::{Document, Literal, MUSEUM, Scenario, builtin_scenarios};
 use tribunal::trial::diagnosis::{Diagnosis, Experiments, Trigger};
-use tribunal::trial::shrink::{ script_random_faults, };
+use tribunal::trial::shrink::script_random_faults;
 use tribunal_core::scenario::internal::{self, resolve};
 use tribunal_tests::{parse_valid, sample};
 

@@ -142,8 +142,8 @@ const SETTABLE: &str = "[[topics]]\nname = \"orders\"\n[[consumers]]\nid = \"c1\
 
 /// Applies one setting and returns either the scenario or the error message with its hint.
 fn apply_setting(key: &str, value: &str) -> Result<Scenario, String> {
-    let scenario =
-        Scenario::read(&format!("{HEAD}{SETTABLE}"), "s.toml").expect("the scenario is valid");
+    let scenario = Scenario::read(&format!("profile = 'fast'\n{HEAD}{SETTABLE}"), "s.toml")
+        .expect("the scenario is valid");
     let set = scenario.with_settings(&[(key.to_owned(), value.to_owned())]);
     set.map_err(|error| format!("{} ({})", error.message, error.help.unwrap_or_default()))
 }
@@ -255,7 +255,7 @@ fn every_modeled_kafka_key_is_settable() {
     ] {
         for key in keys {
             let name = format!("{prefix}{}", key.name);
-            let value = if key.name == "group.id" { "g" } else { key.kafka };
+            let value = if key.name == "group.id" { "g" } else { key.fast };
             if let Err(message) = apply_setting(&name, value) {
                 panic!("{name}={value}: {message}");
             }

@@ -106,7 +106,7 @@ fn detects_unreachable_quiz_questions_and_constant_answers() {
     let missing = with_guide("after = \"p1 ack 2\"\nask = \"leader of orders-0\"\n");
     assert!(
         missing.iter().any(|error| error.ends_with(
-            "line 13: this guide stop waits for an event that does not occur in this run"
+            "line 14: this guide stop waits for an event that does not occur in this run"
         )),
         "{missing:?}"
     );

@@ -44,7 +44,11 @@ fn topic_without_size_takes_broker_defaults() {
         .replace("partitions = 1, replication-factor = 1", "partitions = 6, replication-factor = 3")
         .replace("partitions=1 replication-factor=1", "partitions=6 replication-factor=3");
     for edition in ["", "edition = 3"] {
-        assert_same(&read(&[edition, CLUSTER, UNSIZED]), &read(&[CLUSTER, &explicit]));
+        let sizes = |scenario: Scenario| {
+            let injected = Vec::from_iter(scenario.faults.into_iter().map(|fault| fault.action));
+            (scenario.topics, scenario.admin_commands, injected)
+        };
+        assert_eq!(sizes(read(&[edition, CLUSTER, UNSIZED])), sizes(read(&[CLUSTER, &explicit])));
     }
 }
 

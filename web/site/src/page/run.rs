@@ -63,11 +63,14 @@ pub(super) fn modified_scenario(
 pub(super) fn replay(mut run: RunReference, named: Scenario) -> Result<Recording, PageError> {
     let mut scenario = scenario_for(&run, named)?;
     // The page's controls add options to a link. The new run does not follow the finding of
-    // the fingerprint.
+    // the fingerprint. Another revision can have another text for the same built-in scenario.
     let seed = run.seed.unwrap_or(scenario.seed);
     if run
         .fingerprint
-        .take_if(|it| it.scenario != scenario_digest(&scenario).with_seed(seed))
+        .take_if(|named| {
+            named.revision == Some(REVISION)
+                && named.scenario != scenario_digest(&scenario).with_seed(seed)
+        })
         .is_some()
     {
         scenario = following(&scenario, None);
