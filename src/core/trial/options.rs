@@ -232,7 +232,7 @@ impl<'a> Trial<'a> {
         Self { keeps_trace, ..self }
     }
 
-    /// Adds a [client summary](crate::check::Account) to the outcome.
+    /// Adds a [client summary](crate::check::ClientSummary) to the outcome.
     pub fn with_client_summary(self) -> Self {
         Self { keeps_client_summary: true, ..self }
     }

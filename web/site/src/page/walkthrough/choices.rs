@@ -19,7 +19,7 @@ const REPLICAS: &str = "topic.orders.replication-factor=";
 /// A single replica survives the crash in Bob's story, because its disk does. Without a second
 /// fault, one replica would look safer than three.
 pub(crate) const DISK_FAILURE: &str =
-    "at = \"2.7s\", replace-disk = \"leader(orders-0)\", restart-after = \"300ms\"";
+    "at = \"3.5s\", replace-disk = \"leader(orders-0)\", restart-after = \"300ms\"";
 const SINGLE_REPLICA: &str = "A single replica survives a crash only if its disk does, so this \
                               run also shows a disk failure. With two or three replicas, that \
                               failure loses no replicated record.";
