@@ -40,9 +40,6 @@ pub(super) enum Mode {
     Check,
     /// Shrinks the first failure. The test also fails if every run has a doubt.
     Assert,
-    /// Shrinks the first failure and ignores doubts, as the assertions did under their former
-    /// names.
-    LegacyAssert,
 }
 
 impl Subject<'_> {
@@ -90,7 +87,7 @@ impl Subject<'_> {
         if !kind.is_none_or(FailureKind::can_be_rerun) {
             return Err(report(scenario.clone()));
         }
-        let can_shrink = mode != Mode::Check && !kind.is_some_and(FailureKind::is_error_in_test);
+        let can_shrink = mode == Mode::Assert && !kind.is_some_and(FailureKind::is_error_in_test);
         let report = match can_shrink.then(|| self.shrink(scenario, failure)).flatten() {
             Some(shrunk) => report(shrunk).showing_scenario(true),
             None => {
@@ -231,22 +228,6 @@ pub fn assert_passed_with<C: CustomCheck>(
     check: impl Fn() -> C + Sync,
 ) {
     assert_ok(test_with(scenario, seed_range(seeds), Mode::Assert, &check));
-}
-
-#[doc(hidden)]
-#[track_caller]
-pub fn assert_kept(scenario: &Scenario, seeds: Range<u64>) {
-    assert_ok(GUARANTEES.test(scenario, seeds, Mode::LegacyAssert));
-}
-
-#[doc(hidden)]
-#[track_caller]
-pub fn assert_kept_with<C: CustomCheck>(
-    scenario: &Scenario,
-    seeds: Range<u64>,
-    check: impl Fn() -> C + Sync,
-) {
-    assert_ok(test_with(scenario, seeds, Mode::LegacyAssert, &check));
 }
 
 /// Panics with the failure report as the entire message. Using `expect` would add a prefix.

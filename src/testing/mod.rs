@@ -80,8 +80,6 @@ mod workloads;
 
 #[doc(inline)]
 pub use crate::trial::TestFailure;
-#[doc(hidden)]
-pub use assertion::{assert_kept, assert_kept_with};
 pub use assertion::{assert_passed, assert_passed_with, check_seeds, check_seeds_with};
 pub use clusters::{clusters, current_scenarios, scenarios};
 pub use faults::{faults_for, faults_of};

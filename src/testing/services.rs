@@ -102,22 +102,3 @@ impl ServiceTrial {
         Subject { evaluate: &evaluate, trace: &trace, custom_name }.test(scenario, seeds, mode)
     }
 }
-
-/// The assertions of earlier releases. Unlike their replacements, these ignore doubts.
-#[doc(hidden)]
-impl ServiceTrial {
-    #[track_caller]
-    pub fn assert_kept(&self, scenario: &Scenario, seeds: Range<u64>) {
-        assert_ok(self.test(scenario, seeds, Mode::LegacyAssert, None));
-    }
-
-    #[track_caller]
-    pub fn assert_kept_with<C: CustomCheck>(
-        &self,
-        scenario: &Scenario,
-        seeds: Range<u64>,
-        check: impl Fn() -> C + Sync,
-    ) {
-        assert_ok(self.test(scenario, seeds, Mode::LegacyAssert, Some(&|| Box::new(check()))));
-    }
-}

@@ -141,7 +141,7 @@ impl Trace {
         attachments::verify(&trace).map_err(damaged)?;
         attachments::error_list::apply(&mut trace)
             .map_err(|error| damaged(format!("its list of errors cannot be read: {error}")))?;
-        attachments::former::convert_final_read(&mut trace);
+        attachments::untagged::convert_final_read(&mut trace);
         if trace.is_complete() {
             Ok(trace)
         } else {

@@ -65,18 +65,6 @@ impl Chapter {
     pub fn of_exercise(exercise: &Exercise) -> Option<Self> {
         Self::find(exercise.page()?)
     }
-
-    /// Returns the number that earlier releases showed, such as `5b`, which remains an alias.
-    #[must_use]
-    pub fn number(&self) -> &'static str {
-        match self.page.split_once('-') {
-            Some(("00", _)) => "5a",
-            Some((number, _)) if number.starts_with(|first: char| first.is_ascii_digit()) => {
-                number.trim_start_matches('0')
-            }
-            _ => self.page,
-        }
-    }
 }
 
 impl Exercise {

@@ -164,8 +164,7 @@ impl<C: ClientContext + 'static, R: AsyncRuntime> FromClientConfigAndContext<C>
 #[derive(Debug)]
 pub struct DeliveryFuture(oneshot::Receiver<OwnedDeliveryResult>);
 
-// Earlier releases had these impls. The future only receives one value, so a panic cannot leave it
-// in an inconsistent state.
+// The future only receives one value, so a panic cannot leave it in an inconsistent state.
 impl std::panic::UnwindSafe for DeliveryFuture {}
 impl std::panic::RefUnwindSafe for DeliveryFuture {}
 

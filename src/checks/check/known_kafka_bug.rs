@@ -127,8 +127,8 @@ impl KnownKafkaBug {
         Self::SkippedMarker,
     ];
 
-    /// Returns the bug that a results file names. Earlier releases stored the
-    /// former names of six scenarios.
+    /// Returns the bug that a results file names. Earlier releases stored the former names of six
+    /// scenarios.
     #[must_use]
     pub fn from_stored_name(name: &str) -> Option<Self> {
         match name {

@@ -1,6 +1,6 @@
 //! Adds the tested remedy of the diagnosis to the explanation of a violated check.
 
-use super::diagnosis::report::Report;
+use super::diagnosis::report::{Report, Row};
 use super::diagnosis::{Diagnosis, Experiments, IncidentKind};
 use crate::check::CheckResult;
 use crate::check::loss::Explanation;
@@ -34,6 +34,6 @@ pub fn confirm(
             fix.settings.clone(),
             fix.seeds > 0,
         ),
-        None => explanation.with_advice(incident.fix_rows().pop().map(|(_, text)| text)),
+        None => explanation.with_advice(remedy.last().map(Row::line)),
     }
 }

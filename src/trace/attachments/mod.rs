@@ -5,13 +5,13 @@
 //! entry has the line [`ATTACHMENT_LINE`], and its text holds one byte per character: a tag, the
 //! length of the content, and the content. A reader skips the tags that it does not know.
 //!
-//! Invariant: no other module knows how attachments are stored. `former` reads those of earlier
-//! releases.
+//! Invariant: no other module knows how attachments are stored. `untagged` reads those that were
+//! stored without a tag.
 //!
 //! Tests: `tests/machines/units/trace_attachments.rs`.
 
 pub(crate) mod error_list;
-pub(crate) mod former;
+pub(crate) mod untagged;
 
 use crate::trace::{Source, Trace};
 use tribunal_model::error::StorageError;
@@ -67,7 +67,7 @@ impl Attachment {
     #[must_use]
     pub fn content(self, source: &Source) -> Option<Vec<u8>> {
         if source.line != ATTACHMENT_LINE {
-            return former::content(self, source);
+            return untagged::content(self, source);
         }
         self.is_stored_in(source).then(|| tagged_content(source).ok()).flatten()
     }
@@ -75,7 +75,7 @@ impl Attachment {
     fn is_stored_in(self, source: &Source) -> bool {
         match source.line {
             ATTACHMENT_LINE => bytes_of(source).take(2).eq(self.tag().to_le_bytes()),
-            line => former::line_of(self) == Some(line),
+            line => untagged::line_of(self) == Some(line),
         }
     }
 

@@ -7,6 +7,7 @@ use tribunal::config::{Owner, Profile};
 use tribunal::scenario::{LESSONS, MUSEUM, USE_CASES, embedded};
 use tribunal::trial::diagnosis::{Diagnosis, Experiments, Incident, Remedy};
 use tribunal::trial::remedies::{Change, Kind, Target, catalog};
+use tribunal_core::internal::Report;
 use tribunal_tests::generated::{Generator, cases};
 use tribunal_tests::parse_valid;
 
@@ -183,7 +184,8 @@ fn short_cause_and_fix_belong_to_the_fault_that_decided() {
         (11_109, "b2 was down", "paused"),
     ] {
         let incident = first_incident(&Generator::with_release(case), 0).expect("the run has one");
-        let text = format!("{:?} {:?}", incident.cause_row(true), incident.fix_rows());
+        let Report { summary, remedy, .. } = Report::new(&incident);
+        let text: String = [summary].iter().chain(&remedy).map(|row| format!("{row}\n")).collect();
         if !text.contains(expected) || text.contains(wrong) {
             failures.push(format!("{case}: {} {text}", incident.symptom));
         }

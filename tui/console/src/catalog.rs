@@ -62,8 +62,8 @@ pub fn first_sentence(text: &str) -> &str {
     text.split_inclusive(". ").next().unwrap_or(text).trim_end()
 }
 
-/// The current and former names of chapters that are not the names of scenarios, each with the
-/// first scenario that the chapter shows.
+/// The names of chapters that are not the names of scenarios, each with the first scenario that the
+/// chapter shows.
 const CHAPTER_SCENARIOS: &[(&str, &str)] = &[
     ("01-topics-and-offsets", "01-one-log"),
     ("02-keys-and-partitions", "02-grow"),
@@ -74,7 +74,6 @@ const CHAPTER_SCENARIOS: &[(&str, &str)] = &[
     ("06-acknowledgments", "06-lost-ack"),
     ("07-leader-epochs", "07-truncate-hw"),
     ("08-quorum", "08-three-controllers"),
-    ("08-unclean-election", "r12a"),
     ("08b-unclean-election", "r12a"),
     ("09-consumer-groups", "09-slow-poll"),
     ("10-rebalancing", "10-join-storm"),
@@ -84,9 +83,7 @@ const CHAPTER_SCENARIOS: &[(&str, &str)] = &[
     ("15-slow-broker", "15-which-broker"),
     ("16-consumer-loop", "16-one-bad-record"),
     ("17-external-systems", "03-commit-crash"),
-    ("17-outside", "03-commit-crash"),
     ("18-cluster-operations", "rolling-restart"),
-    ("18-running-it", "rolling-restart"),
     ("19-throughput", "metrics"),
     ("19b-why-kafka-is-fast", "05-pull"),
     ("20-security", "20-who-may-read"),

@@ -36,19 +36,6 @@ impl Setting {
         Self::IsolationLevel,
     ];
 
-    /// The first seven entries of [`Setting::OFFERED`]. Existing programs depend on the length of
-    /// this array.
-    #[doc(hidden)]
-    pub const ALL: [Self; 7] = [
-        Self::Acks,
-        Self::ReplicationFactor,
-        Self::MinInsyncReplicas,
-        Self::UncleanElection,
-        Self::Retention,
-        Self::Assignor,
-        Self::ProcessingTime,
-    ];
-
     /// Returns the setting's name, which is its configuration key if it has one.
     pub(crate) fn name(self) -> &'static str {
         match self {

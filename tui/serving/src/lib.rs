@@ -3,9 +3,6 @@
 //! * `served` connects the shell and the control port to a served cluster, and `pair` runs two such
 //!   clusters.
 //! * `test` is the command line of `tribunal test`, whose runner is in `tribunal-serve`.
-//!
-//! This package is named `tribunal-shell`, and re-exports the shell, because earlier releases had
-//! all of these modules in one crate. Only the items that `tribunal-tui` re-exports are a stable API.
 
 #[cfg(not(target_family = "wasm"))]
 pub mod pair;

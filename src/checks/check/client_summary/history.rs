@@ -240,9 +240,10 @@ impl SendHistory {
             let Some(producer) = owner.or_else(only_sender) else { continue };
             // The identical records of one producer are indistinguishable, so assume that this
             // record is the earliest copy that is consistent with the send order.
-            let follows = |number: &u64| latest.get(&producer).is_none_or(|latest| latest < number);
+            let is_later =
+                |number: &u64| latest.get(&producer).is_none_or(|latest| latest < number);
             if let Some(index) =
-                waiting.iter().position(|(number, sender)| *sender == producer && follows(number))
+                waiting.iter().position(|(number, sender)| *sender == producer && is_later(number))
             {
                 latest.insert(producer, waiting.remove(index).0);
             } else if let Some(index) = waiting.iter().position(|(_, sender)| *sender == producer) {

@@ -1,17 +1,10 @@
-//! Writes a [`Report`] as plain text, and as the pairs that earlier releases returned.
+//! Writes a [`Report`] as plain text.
 
 use std::fmt;
 
 use super::report::{Report, Row};
 use super::{Diagnosis, Incident};
 use crate::event::keys::escaped;
-
-/// A label such as `Cause` and its text. An empty label continues the previous row.
-type Pair = (&'static str, String);
-
-fn pair(row: &Row) -> Pair {
-    (row.label_name(), row.line())
-}
 
 impl Incident {
     /// Returns the explanation of the mechanism, or a sentence that says that the cause is unknown.
@@ -22,39 +15,6 @@ impl Incident {
             .map_or("The cause is unknown, because no known cause fits the events.", |found| {
                 &found.explanation
             })
-    }
-}
-
-#[doc(hidden)]
-impl Incident {
-    #[must_use]
-    pub fn rows(&self) -> Vec<Pair> {
-        Report::new(self).rows().map(pair).collect()
-    }
-
-    #[must_use]
-    pub fn step_rows(&self) -> Vec<Pair> {
-        Report::new(self).steps.iter().map(pair).collect()
-    }
-
-    #[must_use]
-    pub fn trigger_rows(&self) -> Vec<Pair> {
-        Report::new(self).trigger.iter().map(pair).collect()
-    }
-
-    #[must_use]
-    pub fn fix_rows(&self) -> Vec<Pair> {
-        Report::new(self).remedy.iter().map(pair).collect()
-    }
-
-    #[must_use]
-    pub fn repair_rows(&self) -> Vec<Pair> {
-        Report::new(self).repair.iter().map(pair).collect()
-    }
-
-    #[must_use]
-    pub fn cause_row(&self, _is_short: bool) -> Pair {
-        pair(&Report::new(self).summary)
     }
 }
 

@@ -45,11 +45,7 @@ pub(super) fn keys_for_seed(scenario: &Scenario, seed: u64, kept: &[&str]) -> Op
             }
         });
     }
-    // The former names are needed only if a fault uses one of them.
-    let mut shorter = keys.clone();
-    shorter.remove("former-names");
-    let is_unused = keys.has("former-names") && resolve(&shorter, scenario, &[]).is_ok();
-    Some(if is_unused { shorter } else { keys })
+    Some(keys)
 }
 
 /// Returns the versions of a run from which shrinking can start, with the most readable one first.
