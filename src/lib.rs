@@ -83,9 +83,9 @@
 //! `tribunal-serve`, which serves real clients, are **the stable API**, and `tests/stable-api.txt`
 //! lists it.
 //!
-//! Code that uses the stable API keeps working in later releases. If an item moves, its old path
-//! remains available as a hidden alias. Later releases can add events, checks and fields, so use
-//! `_` and `..` in patterns, and create structs with their constructors or with `Default`.
+//! A program that follows the manual keeps working in later releases. Other items can change. Later
+//! releases can add events, checks and fields, so use `_` and `..` in patterns, and create structs
+//! with their constructors or with `Default`.
 //!
 //! The state machines, such as `broker` and `controller`, are internal, because they change when
 //! Kafka changes. To read them, start with `book/src/manual/architecture.md` and

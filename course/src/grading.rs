@@ -61,12 +61,6 @@ struct Student {
     forfeited: Vec<&'static str>,
 }
 
-/// Grades every submission file in a directory against the built-in course.
-pub fn grade_all(directory: &Path, is_csv: bool) -> Result<ExitVerdict, Problem> {
-    let format = if is_csv { GradeFormat::Csv } else { GradeFormat::Text };
-    GradingOptions { format, ..GradingOptions::default() }.grade(directory)
-}
-
 impl GradingOptions {
     /// Grades every submission file in a directory and prints one line per student. The exit status
     /// is 1 if a submission file or an answer cannot be read or cannot be graded.

@@ -300,8 +300,6 @@ pub struct Choices {
     counters: Vec<Option<Arc<Counters>>>,
     pins: Arc<SortedMap<(ChoiceKind, Subject, u32), u64>>,
     used_pins: SortedSet<(ChoiceKind, Subject, u32)>,
-    /// The choices that took a non-default value, or `None` if choices are not being recorded.
-    recorded: Option<Vec<Pin>>,
 }
 
 impl Choices {
@@ -317,7 +315,6 @@ impl Choices {
             counters: vec![None; COUNTER_TABLES],
             pins: Arc::new(pins),
             used_pins: SortedSet::new(),
-            recorded: None,
         }
     }
 
@@ -362,15 +359,12 @@ impl Choices {
             && let Some(value) = self.pins.get(&(kind, subject, nth))
         {
             self.used_pins.insert((kind, subject, nth));
-            let value = distribution.clamp_value(*value);
-            self.record(Pin { kind, subject, nth, answer: value }, distribution);
-            return (value, nth);
+            return (distribution.clamp_value(*value), nth);
         }
         let value = match self.randomness {
             Randomness::None => distribution.default_value(),
             Randomness::Seeded => distribution.sample(|| counter.generate(&self.key, nth)),
         };
-        self.record(Pin { kind, subject, nth, answer: value }, distribution);
         (value, nth)
     }
 
@@ -401,35 +395,12 @@ impl Choices {
         nth: u32,
         distribution: Distribution,
     ) -> u64 {
-        let value = match (self.pinned(kind, subject, nth), self.randomness) {
+        match (self.pinned(kind, subject, nth), self.randomness) {
             (Some(value), _) => distribution.clamp_value(value),
             (None, Randomness::None) => distribution.default_value(),
             (None, Randomness::Seeded) => {
                 distribution.sample(|| generate_block(&self.key, stream_of(kind, subject), nth)[0])
             }
-        };
-        self.record(Pin { kind, subject, nth, answer: value }, distribution);
-        value
-    }
-
-    /// Starts recording every choice that deviates from its default value, which applies when
-    /// randomness is disabled. See [`Choices::recorded`].
-    pub fn start_recording(&mut self) {
-        self.recorded = Some(Vec::new());
-    }
-
-    /// Returns the recorded choices. Pinning these choices reproduces the run even with randomness
-    /// disabled.
-    #[must_use]
-    pub fn recorded(&self) -> &[Pin] {
-        self.recorded.as_deref().unwrap_or_default()
-    }
-
-    fn record(&mut self, pin: Pin, distribution: Distribution) {
-        if let Some(recorded) = &mut self.recorded
-            && pin.answer != distribution.default_value()
-        {
-            recorded.push(pin);
         }
     }
 

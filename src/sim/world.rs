@@ -240,18 +240,6 @@ impl World {
         self.env.choices.reseed(seed);
     }
 
-    /// Starts recording the outcomes of random choices.
-    pub fn record_choices(&mut self) {
-        self.env.choices.start_recording();
-    }
-
-    /// Returns the recorded choices that differ from their default values. Pinning these choices
-    /// reproduces the run with randomness turned off.
-    #[must_use]
-    pub fn recorded_choices(&self) -> Vec<Pin> {
-        self.env.choices.recorded().to_vec()
-    }
-
     /// Returns the random faults that were injected, in order.
     #[must_use]
     pub fn random_faults(&self) -> Vec<Fault> {

@@ -16,9 +16,6 @@ pub struct RequestHeader {
 }
 
 impl RequestHeader {
-    /// The number of bytes that [`RequestHeader::peek`] needs to determine the API key and version.
-    pub const PEEK_BYTES: usize = 4;
-
     /// Returns the API key and version from the first bytes of a request.
     #[must_use]
     pub fn peek(frame: &[u8]) -> Option<(i16, i16)> {

@@ -40,17 +40,6 @@ pub enum Damage {
 }
 
 impl Damage {
-    /// The kinds of damage in the first audit. The length is part of the type, so this array cannot
-    /// grow.
-    #[doc(hidden)]
-    pub const ALL: [Self; 6] = [
-        Self::Lost,
-        Self::Skipped,
-        Self::Duplicated,
-        Self::Reprocessed,
-        Self::WriteStall,
-        Self::ReadStall,
-    ];
     /// All kinds of damage, starting with the worst.
     pub const RANKED: [Self; 8] = [
         Self::NoRecovery,

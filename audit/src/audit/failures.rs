@@ -20,18 +20,6 @@ pub enum Failure {
 }
 
 impl Failure {
-    /// The single failures of the first audit. The length is part of the type, so this array cannot
-    /// grow.
-    #[doc(hidden)]
-    pub const ALL: [Self; 7] = [
-        Self::BrokerCrash,
-        Self::RollingRestart,
-        Self::DiskLoss,
-        Self::RackLoss,
-        Self::LeaderPartition,
-        Self::PowerLoss,
-        Self::ConsumerCrash,
-    ];
     /// All single failures.
     pub const SINGLE: [Self; 8] = [
         Self::BrokerCrash,

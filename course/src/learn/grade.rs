@@ -71,21 +71,6 @@ pub fn grade(
     collect(exercise, answer, first_seed, None)
 }
 
-/// Like [`grade`], but also appends each evaluated goal's gauge to `gauges`. A prediction has no gauge.
-pub fn grade_with_gauges(
-    exercise: &Exercise,
-    answer: &StudentAnswer,
-    first_seed: u64,
-    gauges: Option<&mut Vec<Option<Gauge>>>,
-) -> Result<Report, ScenarioError> {
-    let mut evidence = Vec::new();
-    let report = collect(exercise, answer, first_seed, gauges.is_some().then_some(&mut evidence));
-    if let Some(gauges) = gauges {
-        gauges.extend(evidence.into_iter().map(|observed| observed.gauge));
-    }
-    report
-}
-
 /// Like [`grade`], but also appends the evidence for each evaluated goal.
 pub(super) fn collect(
     exercise: &Exercise,

@@ -62,16 +62,6 @@ impl FaultModel {
         ChaosKind::ClientCrash,
         ChaosKind::ClientPause,
     ];
-    /// The other faults of processes and links that many tests add to the default kinds.
-    pub const OPTIONAL_KINDS: &[ChaosKind] = &[
-        ChaosKind::ShutDown,
-        ChaosKind::DiskReplaced,
-        ChaosKind::CutOneWay,
-        ChaosKind::Loss,
-        ChaosKind::Delay,
-        ChaosKind::ClientClose,
-        ChaosKind::ProducerCrash,
-    ];
     /// Jumps, skew and drift of the clocks of servers and clients. See
     /// [`FaultModel::clock_error_up_to`].
     pub const CLOCKS: [ChaosKind; 2] = [ChaosKind::ClockJump, ChaosKind::ClockDrift];

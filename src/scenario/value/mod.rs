@@ -87,12 +87,6 @@ impl Document {
         Ok(Self { written: Some(text), ..Self::from_root(root) })
     }
 
-    /// Prints a table in the layout of the `toml` crate, and locates its values in the result.
-    #[doc(hidden)]
-    pub fn from_table(table: &toml::Table) -> ParseResult<Self> {
-        Self::parse(&table.to_string(), "scenario").map_err(ScenarioError::in_generated_text)
-    }
-
     /// Returns the plain TOML values, or `None` if an integer does not fit in an `i64`.
     #[doc(hidden)]
     pub fn to_table(&self) -> Option<toml::Table> {

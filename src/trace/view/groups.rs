@@ -277,13 +277,4 @@ impl ConsumerView {
     }
 }
 
-impl MemberView {
-    /// Returns whether the member has reached `epoch` and owns exactly its target assignment
-    /// (KIP-848).
-    #[must_use]
-    pub fn has_reconciled(&self, epoch: i32) -> bool {
-        self.reconciled
-            .as_ref()
-            .is_some_and(|(member_epoch, owned)| *member_epoch == epoch && **owned == self.target)
-    }
-}
+impl MemberView {}

@@ -6,7 +6,7 @@ use tribunal::trace::excerpt::Selection;
 use tribunal::trace::record_history::{record_history, with_key};
 use tribunal::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
 use tribunal::{Outcome, Scenario, Trial};
-use tribunal_core::internal::Report;
+use tribunal_core::internal::{Report, Row};
 use tribunal_tests::{parse_valid, sample};
 
 /// Diagnoses a run from the smallest possible excerpt.
@@ -79,7 +79,7 @@ fn cause_and_fix_agree_with_each_exhibit() {
         let incident = incidents.first().expect("the diagnosis has an incident");
         let settings = incident.fix.iter().flat_map(|remedy| remedy.settings.clone());
         let rows = Report::new(incident).remedy;
-        let mut texts = rows.iter().map(|row| row.line()).chain(settings);
+        let mut texts = rows.iter().map(Row::line).chain(settings);
         assert!(texts.any(|text| text.contains(fix)), "{incident}");
         let check = outcome.check(if name.starts_with('k') {
             "committed-kept"

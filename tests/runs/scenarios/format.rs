@@ -433,10 +433,7 @@ fn accepts_members(
             return Err(format!("{path}: unknown key"));
         }
         let current = schema.get("properties").and_then(|properties| properties.get(name));
-        // The schema lists a key's former name as a pattern that matches only that name.
-        let deprecated =
-            schema.get("patternProperties").and_then(|patterns| patterns.get(format!("^{name}$")));
-        match current.or(deprecated).or_else(|| schema.get("additionalProperties")) {
+        match current.or_else(|| schema.get("additionalProperties")) {
             Some(Value::Bool(false)) => return Err(format!("{path}: unknown key")),
             Some(subschema) => accepts(subschema, member, &path)?,
             None => {}

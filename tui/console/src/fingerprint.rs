@@ -45,14 +45,6 @@ impl FingerprintOption {
     ) -> Result<Option<ReplayNotice>, Problem> {
         replay::verify(&replay::reference(options, self), run)
     }
-
-    /// Like [`FingerprintOption::verify`], for a command that does not have the run yet.
-    pub fn run_and_verify(&self, options: &ScenarioOptions) -> Result<(), Problem> {
-        if self.fingerprint.is_some() {
-            replay::load_and_verify(&replay::reference(options, self))?;
-        }
-        Ok(())
-    }
 }
 
 /// Returns the names of all checks and rules that a run can fail.

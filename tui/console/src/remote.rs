@@ -37,7 +37,7 @@ pub enum RemoteCommand {
 /// Whether a saved trace is complete, or the reason why it was not saved.
 type SaveResult = Result<bool, String>;
 
-/// What both ends share besides the updates and commands, whose types cannot grow.
+/// What both ends share besides the updates and commands.
 #[derive(Default)]
 struct Shared {
     /// The number of events that the view has not taken yet.

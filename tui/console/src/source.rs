@@ -235,20 +235,6 @@ pub fn find_with_seed(name: &str) -> Result<(Scenario, Option<u64>), Problem> {
     Ok((find(name)?, None))
 }
 
-/// Returns a copy of the options with the command-line settings, faults and pinned choices removed.
-/// Returns `None` if there is nothing to remove.
-pub fn without_overrides(options: &ScenarioOptions) -> Option<ScenarioOptions> {
-    let Changes { settings, faults, choices, .. } = &options.changes;
-    if settings.is_empty() && faults.is_empty() && choices.is_empty() {
-        return None;
-    }
-    let randomness = options.changes.luck;
-    Some(ScenarioOptions {
-        changes: Changes { luck: randomness, ..Changes::default() },
-        ..options.clone()
-    })
-}
-
 /// Runs a scenario and keeps its trace.
 pub fn record_scenario(scenario: Scenario, seed: u64) -> RecordedRun {
     let mut outcome = Trial::new(&scenario).with_client_summary().run(seed);

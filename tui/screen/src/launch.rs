@@ -118,15 +118,6 @@ pub fn model(recorded: RecordedRun, options: &ScenarioOptions) -> Model {
     models::single_model(recorded, &options.into())
 }
 
-/// Like [`model`], but if the command line changes the scenario, the model also contains the
-/// unchanged run for comparison.
-pub fn comparison_model(
-    recorded: RecordedRun,
-    options: &ScenarioOptions,
-) -> Result<Model, Problem> {
-    models::compared_model(recorded, &options.into())
-}
-
 pub fn recording(recorded: RecordedRun) -> Recording {
     match recorded.outcome {
         Some(outcome) => Recording::from_outcome(recorded.trace, recorded.scenario, outcome),

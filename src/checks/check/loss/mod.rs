@@ -189,13 +189,6 @@ impl Explanation {
         Some(CommandLine::decode(self.command.as_ref()?).with_settings(&fix.settings).to_string())
     }
 
-    /// Marks the settings in `suggestion` as a verified fix, because a rerun with those settings
-    /// did not reproduce the problem.
-    #[must_use]
-    pub fn with_verified_fix(self, suggestion: &Suggestion) -> Self {
-        self.with_fix(Some(suggestion.to_fix(true)))
-    }
-
     /// Replaces the suggested fix with a remedy of the diagnosis.
     #[must_use]
     #[doc(hidden)]
@@ -226,25 +219,6 @@ impl Explanation {
     #[doc(hidden)]
     pub fn with_advice(self, text: Option<String>) -> Self {
         self.with_fix(text.map(Fix::without_settings))
-    }
-
-    /// Notes that none of the configurations in `tried` fixed the problem in a rerun.
-    #[must_use]
-    pub fn with_failed_fixes(self, tried: &[Vec<String>]) -> Self {
-        let tried: Vec<String> = tried.iter().map(|settings| settings.join(" and ")).collect();
-        let text = match tried.as_slice() {
-            [] => "No configuration change prevents this failure, because the settings that would \
-                   help are already in use."
-                .to_owned(),
-            tried => {
-                format!(
-                    "No fix was found. These changes to the simulation did not help with the same \
-                     seed: {}.",
-                    tried.join("; ")
-                )
-            }
-        };
-        self.with_fix(Some(Fix::without_settings(text)))
     }
 
     /// Removes the cause and the fix, for a report that takes them from the diagnosis.

@@ -50,25 +50,6 @@ impl MetadataImage {
         topic_entries.chain(server_entries.map(|(key, value)| (key.as_str(), value.as_str())))
     }
 
-    /// Validates the share group settings that a group would have after the given changes, in which
-    /// `None` removes a key. Returns Kafka's message for the first error.
-    pub fn check_share_config<'a>(
-        &'a self,
-        group: &ConfigResource,
-        changes: impl Iterator<Item = (&'a str, Option<&'a str>)>,
-        broker: &BrokerConfig,
-    ) -> Result<(), String> {
-        let mut values: SortedMap<&str, Option<&str>> =
-            self.config_of(group).map(|(key, value)| (key, Some(value))).collect();
-        for (key, value) in changes {
-            values.insert(key, value);
-        }
-        tribunal_model::config::ShareGroupConfig::check(
-            broker,
-            values.into_iter().filter_map(|(key, value)| Some((key, value?))),
-        )
-    }
-
     /// Returns every entity that has a quota.
     pub fn quota_entities(&self) -> impl Iterator<Item = &QuotaEntity> {
         self.configs.keys().filter_map(|resource| {

@@ -28,11 +28,6 @@ impl RunReport<'_> {
         self.print_short_with_budget(trace, lists_checks, 0)
     }
 
-    /// Prints the long report without any experiment.
-    pub fn print_long(&self, trace: &Trace, events: Events) -> Result<(), Problem> {
-        self.print_long_with_budget(trace, events, 0)
-    }
-
     pub fn print_short_with_budget(
         &self,
         trace: &Trace,
@@ -40,15 +35,6 @@ impl RunReport<'_> {
         budget: u64,
     ) -> Result<(), Problem> {
         self.print_short_within(trace, lists_checks, Budget::Events(budget))
-    }
-
-    pub fn print_long_with_budget(
-        &self,
-        trace: &Trace,
-        events: Events,
-        budget: u64,
-    ) -> Result<(), Problem> {
-        self.print_long_within(trace, events, Budget::Events(budget))
     }
 
     pub fn print_short_within(

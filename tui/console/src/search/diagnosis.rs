@@ -89,10 +89,6 @@ impl SeedIncident {
         self
     }
 
-    pub(super) fn scenario(&self) -> &Scenario {
-        &self.scenario
-    }
-
     /// Returns the rows for the cause of the failure, if the incident is one of its symptoms.
     pub(super) fn cause(&self) -> Vec<Row> {
         if self.matches_failure { Report::new(&self.incident).cause } else { Vec::new() }

@@ -5,9 +5,8 @@ use tribunal_core::event::counted;
 use tribunal_core::trial::batch::Batch;
 
 use super::commands::ReplayCommands;
-use super::diagnosis::SeedIncident;
 use super::failures::Failures;
-use super::layout::{Explanation, FailureList, print_search};
+use super::layout::{Explanation, FailureList};
 use super::rerun::RerunCommand;
 use crate::output::line;
 use crate::problem::Problem;
@@ -40,19 +39,6 @@ impl SearchReport<'_> {
             list.page(&tribunal_core::internal::GuaranteeTotals::from_batch(batch).lines(), true);
         self.add_totals(&mut page, rerun, true);
         page.print(&Printer::stdout(), false)
-    }
-
-    /// Prints the distinct failures, one line of totals and the verdict. A long report adds the
-    /// counters and an example of each problem that failed no run.
-    pub fn print_all(
-        &self,
-        rerun: &ReplayCommands,
-        incident: Option<&SeedIncident>,
-        verdict: &Verdict,
-        is_long: bool,
-    ) -> Result<(), Problem> {
-        let failures = Failures::all(incident.map(SeedIncident::scenario), self.batch);
-        print_search(self, rerun, (&failures, incident.into()), verdict, is_long)
     }
 
     /// Adds the lines for the records and the recovery, unless the results predate them.

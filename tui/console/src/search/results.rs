@@ -77,10 +77,6 @@ impl ResultsHeader {
     }
 }
 
-pub fn failure_json(failure: &Failure, rerun: &RerunCommand) -> Value {
-    failure_json_with(failure, &ReplayCommands::without_fingerprints(rerun))
-}
-
 pub fn failure_json_with(failure: &Failure, rerun: &ReplayCommands) -> Value {
     json!({
         "seed": failure.seed,

@@ -2,7 +2,6 @@
 
 use ratatui_core::style::{Modifier, Style};
 use tribunal_core::ids::ProcessId;
-use tribunal_core::trace::View;
 
 use super::ViewKind;
 use super::canvas::Pane;
@@ -142,9 +141,4 @@ fn draw_piece(piece: &TablePiece, pane: &mut Pane<'_>) {
 #[must_use]
 pub fn selected_server(model: &Model) -> Option<ProcessId> {
     if let ObjectId::Process(process) = model.selection.object? { Some(process) } else { None }
-}
-
-#[must_use]
-pub fn server_count(view: &View) -> usize {
-    view.processes().iter().filter(|process| process.process != ProcessId::World).count()
 }

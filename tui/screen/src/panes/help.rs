@@ -273,10 +273,6 @@ pub fn keys_page(
     );
 }
 
-pub fn symbols_page(area: Screen<'_>, buffer: &mut Buffer, view: ViewKind) {
-    pages::HelpPage::Symbols.draw(area, buffer, view, |_| true);
-}
-
 /// Draws a list of terms and descriptions, using two columns if the list is too long for one. A row
 /// without a term is a heading.
 fn page(area: Screen<'_>, buffer: &mut Buffer, title: &str, rows: &[(&str, &str)]) {

@@ -102,12 +102,6 @@ fn note(model: &Model) -> String {
     Vec::from_iter(notes.into_iter().filter(|it| !it.is_empty())).join(", ")
 }
 
-/// Returns the command that reproduces the frame, shortened to the given width.
-#[must_use]
-pub fn for_timeline(model: &Model, columns: i32, has_separate_rows: bool) -> Option<String> {
-    (!has_separate_rows).then(|| shortened(&model.command(), columns))
-}
-
 /// Returns the number of rows of the title bar, which is 2 if the note needs a separate row. That
 /// depends only on the run, so that no picture moves the frame.
 #[must_use]

@@ -82,19 +82,6 @@ impl Model {
         self.guide.full_recording.as_ref().unwrap_or(&self.recording)
     }
 
-    /// Returns the number of the question at the most recently shown guide stop, such as `2 of 3`.
-    #[must_use]
-    pub fn question_number(&self) -> String {
-        let has_question = |guide_step: &&GuideStep| guide_step.question.is_some();
-        let guide_steps = &self.recording.guide.moments;
-        let until = self.guide.index.map_or(0, |index| index + 1);
-        format!(
-            "{} of {}",
-            guide_steps.iter().take(until).filter(has_question).count(),
-            guide_steps.iter().filter(has_question).count()
-        )
-    }
-
     pub(super) fn next_guide_step(&mut self) {
         // Showing both runs would reveal the answers to the guide's questions. Those answers depend
         // on the settings, so the guide continues with only the modified run.

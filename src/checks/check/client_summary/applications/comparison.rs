@@ -223,15 +223,6 @@ fn in_send_order<'a>(
 }
 
 impl TopicComparison {
-    /// Returns whether each input record produced exactly one output record, or at least one if
-    /// `allow_duplicates` is true.
-    #[must_use]
-    pub fn is_one_to_one(&self, allow_duplicates: bool) -> bool {
-        self.missing.is_empty()
-            && self.unknown.is_empty()
-            && (allow_duplicates || self.repeated.is_empty())
-    }
-
     /// Describes each kind of difference and lists the first few affected records. If
     /// `allow_duplicates` is true, duplicate output records are not reported.
     #[must_use]

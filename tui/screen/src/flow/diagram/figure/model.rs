@@ -181,16 +181,6 @@ impl Figure {
         self.panels.iter().flat_map(move |panel| panel.rows(rank))
     }
 
-    /// Returns the highest rank for which `fits` is true, or else 0.
-    pub fn highest_rank(&self, fits: impl Fn(usize) -> bool) -> usize {
-        let objects = self.above.iter().chain(&self.below).map(Object::rank);
-        let ranks: SortedSet<usize> =
-            self.rows(usize::MAX).map(|row| row.rank).chain(objects).collect();
-        let ranks = Vec::from_iter(ranks);
-        let fitting = ranks.partition_point(|rank| fits(*rank));
-        fitting.checked_sub(1).and_then(|last| ranks.get(last)).copied().unwrap_or(0)
-    }
-
     /// Returns the processes that no part up to `rank` names, starting with the most important one.
     #[must_use]
     pub fn others(&self, rank: usize) -> Vec<&Object> {
