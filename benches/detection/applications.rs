@@ -61,7 +61,7 @@ fn subject(
         ]);
         command
             .args(options.split_whitespace())
-            .arg("--record")
+            .arg("--trace")
             .arg(traces.path().join("run.trace"));
         let output = command
             .args(["--", &python])

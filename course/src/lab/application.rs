@@ -52,7 +52,7 @@ pub(super) fn evaluate(
             .current_dir(&launcher.directory)
             .arg("test")
             .arg("--until-failure")
-            .arg("--record")
+            .arg("--trace")
             .arg(&trace);
         command.arg("--results").arg(&results);
         command.args(

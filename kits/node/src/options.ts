@@ -99,7 +99,7 @@ export function serveArguments(options: ClusterOptions, securityArguments: reado
     "first-broker-id": options.firstBrokerId,
     seed: process.env.TRIBUNAL_KAFKA_SEED || options.seed,
     port: options.port,
-    host: options.host,
+    listen: options.host,
     advertise: options.advertise,
   };
   const topics = options.topics ?? [];

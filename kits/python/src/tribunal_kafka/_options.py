@@ -87,9 +87,11 @@ def as_list(items: str | Sequence[str]) -> list[str]:
 
 def serve_arguments(options: ClusterOptions, security_arguments: Sequence[str]) -> list[str]:
     arguments = ["serve", "--fixture", *security_arguments]
-    for name in ("brokers", "first_broker_id", "seed", "port", "host", "advertise"):
+    for name in ("brokers", "first_broker_id", "seed", "port", "advertise"):
         if (option := options.get(name)) is not None:
             arguments.append(f"--{name.replace('_', '-')}={option}")
+    if (host := options.get("host")) is not None:
+        arguments.append(f"--listen={host}")
     for key, value in options.get("config", {}).items():
         arguments.append(f"--config={key}={str(value).lower() if isinstance(value, bool) else value}")
     topics = options.get("topics", ())

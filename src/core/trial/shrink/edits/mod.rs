@@ -120,11 +120,11 @@ pub(super) fn with_fewer_clients(keys: &Document) -> Vec<Document> {
 }
 
 pub(super) fn has_randomness(keys: &Document) -> bool {
-    keys.string("randomness").or(keys.string("luck")) != Some("none")
+    keys.string("randomness") != Some("none")
 }
 
 pub(super) fn without_randomness(keys: &Document) -> Document {
     let mut plain = keys.clone();
-    plain.retain(|key| key != "luck" && key != "seed");
+    plain.remove("seed");
     plain.with("randomness", "none")
 }

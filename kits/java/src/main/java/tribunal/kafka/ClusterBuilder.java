@@ -38,7 +38,7 @@ public final class ClusterBuilder {
 
     /** Sets the address on which the brokers listen, which is 127.0.0.1 by default. */
     public ClusterBuilder host(String host) {
-        return option("host", host);
+        return option("listen", host);
     }
 
     /** Sets the {@code HOST:PORT} that the first broker gives to clients, or a comma-separated list for all brokers. */
