@@ -10,7 +10,7 @@
 //! let guide = Guide::from_run(&scenario, outcome.events(), &outcome.checks);
 //! for question in guide.questions() {
 //!     println!("{} {:?}", question.text, question.choices);
-//!     assert!(question.judge(&question.answer.right).is_some_and(|reply| reply.is_right));
+//!     assert!(question.grade(&question.answer.right).is_some_and(|reply| reply.is_right));
 //!     // Print the answer and the steps that determine it.
 //!     println!("{} {:?}", question.answer.statement, question.answer.because);
 //! }
