@@ -170,3 +170,26 @@ fn stable_end_may_pass_an_open_transaction_only_if_its_records_were_deleted() {
     });
     assert!(found.iter().any(|violation| violation.kind.0 == "wrong-end"), "{found:?}");
 }
+
+#[test]
+fn share_group_may_be_listed_as_stable_only_after_a_member_has_joined() {
+    let scenario = parse_valid(
+        "name = 'listed'
+        duration = '20s'
+        cluster = { brokers = 3 }
+        topics = [{ name = 'jobs', replication-factor = 3 }]
+        producers = [{ id = 'boss', topic = 'jobs', send = [{ at = '15s', value = 'job' }] }]
+        consumers = [{ id = 'worker', share-group = 'workers', topics = ['jobs'] }]
+        admin = [{ at = '18s', do = 'list-groups' }]",
+    );
+    let outcome = run(&scenario);
+    assert_eq!(outcome.verdict.violations, []);
+    let edits: [fn(&mut Fact) -> bool; 2] = [
+        |fact| fact.name() != "ShareMemberJoined",
+        |fact| rewrite(fact, "State: Stable", "State: Assigning"),
+    ];
+    for edit in edits {
+        let found = violations_after(scenario.checks(), &outcome, |event| edit(&mut event.fact));
+        assert!(found.iter().any(|violation| violation.kind.0 == "wrong-description"), "{found:?}");
+    }
+}

@@ -4,7 +4,9 @@ use crate::check::final_read::ClientPlan;
 use crate::check::list::Shared;
 use tribunal_model::context::{Command, GroupAdminCommand, SeekTo};
 use tribunal_model::event::Acks;
-use tribunal_model::event::{ControllerFact, Event, Fact, GroupFact, LogFact, TransactionFact};
+use tribunal_model::event::{
+    ControllerFact, Event, Fact, GroupFact, LogFact, ShareFact, TransactionFact,
+};
 use tribunal_model::ids::{Offset, PartitionIndex, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 
@@ -61,6 +63,7 @@ impl History {
                 | GroupFact::GroupLoaded { .. }
                 | GroupFact::OffsetCommitted { .. },
             )
+            | Fact::Share(ShareFact::ShareMemberJoined { .. })
             | Fact::Transaction(
                 TransactionFact::TransactionChanged { .. }
                 | TransactionFact::TransactionLoaded { .. },

@@ -30,7 +30,7 @@ use super::shared::admin_script::AdminScript;
 use super::{CheckInfo, ViolationKind};
 use tribunal_model::context::{Command, GroupAdminCommand, TransactionAdminCommand};
 use tribunal_model::event::{
-    ApiKey, ClientFact, Fact, LogFact, MessageFacts, NetworkFact, RaftFact, WorldFact,
+    ApiKey, ClientFact, Fact, LogFact, MessageFacts, NetworkFact, RaftFact, ShareFact, WorldFact,
 };
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::Instant;
@@ -147,6 +147,7 @@ impl Check for CallResults {
             Fact::Client(_)
                 | Fact::Controller(_)
                 | Fact::Group(_)
+                | Fact::Share(ShareFact::ShareMemberJoined { .. })
                 | Fact::Transaction(_)
                 | Fact::Fault(_)
                 | Fact::World(_)

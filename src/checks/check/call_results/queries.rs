@@ -9,7 +9,7 @@ use crate::check::list::Shared;
 use tribunal_model::context::{Command, GroupAdminCommand, TransactionAdminCommand};
 use tribunal_model::event::keys::escaped;
 use tribunal_model::event::{
-    ControllerFact, Fact, GroupFact, LogFact, PartitionFacts, RaftFact, TransactionFact,
+    ControllerFact, Fact, GroupFact, LogFact, PartitionFacts, RaftFact, ShareFact, TransactionFact,
 };
 use tribunal_model::ids::{BrokerId, Offset, PartitionIndex, TopicPartition};
 use tribunal_model::protocol::{ConfigResource, Request};
@@ -125,10 +125,16 @@ fn has_had_metadata(row: Row<'_>, state: Shared<'_>) -> Option<bool> {
 fn has_had_group_state(row: Row<'_>, history: &History) -> Option<bool> {
     // No event shows that a group exists only because of its offsets, or does not exist.
     let described = row.field("State").filter(|state| !["Empty", "Dead"].contains(state))?;
-    Some(history.any(|fact| {
-        matches!(fact, Fact::Group(
-            GroupFact::GroupStateChanged { group, state, .. } | GroupFact::GroupLoaded { group, state, .. }
-        ) if row.is_about(group) && format!("{state:?}") == described)
+    Some(history.any(|fact| match fact {
+        Fact::Group(
+            GroupFact::GroupStateChanged { group, state, .. }
+            | GroupFact::GroupLoaded { group, state, .. },
+        ) => row.is_about(group) && format!("{state:?}") == described,
+        // A share group is stable whenever it has a member.
+        Fact::Share(ShareFact::ShareMemberJoined { group, .. }) => {
+            row.is_about(group) && described == "Stable"
+        }
+        _ => false,
     }))
 }
 
