@@ -74,4 +74,5 @@ def test_a_set_of_outages_may_skip_only_those_that_the_user_has_not_named():
 
 def test_a_session_replays_without_the_application():
     assert run(f"{PACKING} --inject application-killed,at=after-commit --session run.session", CARELESS).status == 1
-    assert tribunal("replay", "run.session").status == 0
+    replayed = tribunal("replay", "run.session")
+    assert (replayed.status, "the replay produced the same" in replayed.text) == (1, True)

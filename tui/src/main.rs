@@ -1,7 +1,7 @@
 //! The `tribunal` binary, which provides the command-line interface and the terminal UI.
 //!
-//! The exit status is 0 if the run passes, 1 if the run fails and 2 if the input is invalid. The
-//! status is 141 if the output pipe was closed before there was a verdict.
+//! The exit status is 0 if the run passes, 1 if it fails, 2 if the input is invalid and 3 if the run
+//! has no verdict. The status is 141 if the output pipe was closed before there was a verdict.
 
 mod commands;
 

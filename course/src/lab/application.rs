@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use tribunal_console::files;
 use tribunal_console::problem::Problem;
-use tribunal_console::search::application::has_passed;
 use tribunal_core::record::digest;
 use tribunal_core::trace::Trace;
 
@@ -21,6 +20,8 @@ use crate::learn::{Exercise, RunSpec};
 
 /// The time limit for all seeds of one goal.
 const TIME_MAX: Duration = Duration::from_secs(900);
+/// The exit status of a test without a verdict.
+const NO_VERDICT: i32 = 3;
 /// The placeholder in a goal's arguments for the directory of the input files.
 const FILES: &str = "$files";
 /// The placeholder in the input files for a word that depends on the program's source, so that a
@@ -46,7 +47,6 @@ pub(super) fn evaluate(
     write_inputs(exercise, launcher, &launcher.directory.join(inputs))?;
     let previous_trace = fs::metadata(&trace).and_then(|file| file.modified()).ok();
     for first in [0].iter().chain(&exercise.private_seeds) {
-        let results = tempfile::NamedTempFile::new()?.into_temp_path();
         let mut command = Command::new(std::env::current_exe()?);
         command
             .current_dir(&launcher.directory)
@@ -54,7 +54,6 @@ pub(super) fn evaluate(
             .arg("--until-failure")
             .arg("--trace")
             .arg(&trace);
-        command.arg("--results").arg(&results);
         command.args(
             tribunal_serve::lockstep::unavailability().is_none().then_some("--simulated-time"),
         );
@@ -72,9 +71,8 @@ pub(super) fn evaluate(
             .args(&launcher.run)
             .args(exercise.lab.iter().flat_map(|lab| &lab.program));
         let (status, report) = finish(&mut command, TIME_MAX)?;
-        // A test without a verdict also exits with status 0.
-        let has_no_failure = status.is_some_and(|status| status.success());
-        if has_no_failure && (*first > 0 || has_passed(&results)?) {
+        let is_untested = status.is_some_and(|status| status.code() == Some(NO_VERDICT));
+        if status.is_some_and(|status| status.success()) || (is_untested && *first > 0) {
             continue;
         }
         if status.is_none() {
@@ -88,7 +86,7 @@ pub(super) fn evaluate(
         let at = failure.steps.last().map(|step| step.step);
         failure.run = recorded.map(|trace| recorded_run(exercise, trace, at));
         files::replace(&trace.with_extension("report.txt"), &report)?;
-        let hint = if has_no_failure { UNTESTED } else { &goal.why };
+        let hint = if is_untested { UNTESTED } else { &goal.why };
         failure.why = format!("{hint}\nThe full test report is in {}.report.txt.", exercise.id);
         return Ok(Some(failure));
     }

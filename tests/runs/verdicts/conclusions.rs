@@ -52,7 +52,7 @@ fn last_line_names_excused_violations() {
 
 #[test]
 fn strict_verdict_fails_for_known_bug() {
-    let strict = run(&unexpecting("wrong-bug-named")).verdict.strict();
+    let strict = run(&parse_valid(&text_of("wrong-bug-named"))).verdict.strict();
     assert_eq!(strict.status(), VerdictStatus::Failed);
     assert!(strict.conclusion().starts_with("FAILED: --strict accepts no harm"), "{strict}");
 }

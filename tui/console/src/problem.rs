@@ -19,18 +19,30 @@ use crate::text::wrapped;
 /// The width at which the messages around a source snippet are wrapped.
 const COLUMNS: i32 = 96;
 
-/// The exit status of a command that had valid input.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The exit status of a command that had valid input. A worse result is greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ExitVerdict {
     /// Exit status 0.
     Met,
+    /// Exit status 3.
+    Undecided,
     /// Exit status 1.
     NotMet,
 }
 
+impl From<VerdictStatus> for ExitVerdict {
+    fn from(status: VerdictStatus) -> Self {
+        match status {
+            VerdictStatus::Passed => Self::Met,
+            VerdictStatus::NoVerdict => Self::Undecided,
+            _ => Self::NotMet,
+        }
+    }
+}
+
 impl From<&Verdict> for ExitVerdict {
     fn from(verdict: &Verdict) -> Self {
-        if verdict.status() == VerdictStatus::Failed { Self::NotMet } else { Self::Met }
+        verdict.status().into()
     }
 }
 

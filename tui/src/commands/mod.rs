@@ -194,6 +194,7 @@ pub(crate) fn run() -> ExitCode {
     match result {
         Ok(ExitVerdict::Met) => ExitCode::SUCCESS,
         Ok(ExitVerdict::NotMet) => ExitCode::from(1),
+        Ok(ExitVerdict::Undecided) => ExitCode::from(3),
         Err(Problem::ClosedPipe) if on_closed_pipe == OnClosedPipe::Succeed => ExitCode::SUCCESS,
         Err(Problem::ClosedPipe) => ExitCode::from(CLOSED_PIPE),
         Err(problem) => {

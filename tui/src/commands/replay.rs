@@ -12,8 +12,8 @@ use tribunal_core::live::replay;
 use tribunal_core::trace::line::line;
 use tribunal_core::trace::revision;
 
-/// Replay a session of `serve` or `test` without its applications. The exit status is 0 if every
-/// event matches the recording.
+/// Replay a session of `serve` or `test` without its applications. The replay fails if an event
+/// differs from the recording, and otherwise has the verdict of the session.
 #[derive(Args, Debug)]
 pub(crate) struct ReplaySession {
     /// A session file written by `--session`.
@@ -55,8 +55,7 @@ impl ReplaySession {
             let verdict = verdict::strict_if(self.strict, verdict);
             verdict::print_problems(&verdict)?;
             output::line(&format!("{} ({reproduced})", verdict.conclusion()))?;
-            // A replay that reproduces a failed test has succeeded.
-            return Ok(if self.strict { (&verdict).into() } else { ExitVerdict::Met });
+            return Ok((&verdict).into());
         }
         let verdict = verdict::strict_if(self.strict, verdict.for_replay(reproduced));
         if let Some(event) = difference.and_then(|step| trace.event(step)) {

@@ -121,9 +121,7 @@ impl Run {
                     break;
                 }
                 let variant = following(&scenario, None).with_settings(&alternative.set)?;
-                if self.for_alternative(index).run_once(&variant)? == ExitVerdict::NotMet {
-                    verdict = ExitVerdict::NotMet;
-                }
+                verdict = verdict.max(self.for_alternative(index).run_once(&variant)?);
             }
         }
         Ok(verdict)

@@ -69,11 +69,10 @@ def simulate(
         report = log.read_text(encoding="utf-8", errors="replace").strip("\n")
         verdict = _read_verdict(junit)
 
-    if status not in (0, 1) or verdict == "error":
+    if status not in (0, 1, 3) or verdict == "error":
         raise ProgramError(f"{found} exited with status {status}.\n{report}")
     if verdict is None:
         raise ProgramError(f"{found} did not write a verdict as JUnit XML. {REMEDY}\n{report}")
-    # The status alone is not enough, because NO VERDICT also has status 0.
     if status != 0 or verdict != "passed":
         raise AssertionError(report)
     return report

@@ -84,10 +84,10 @@ impl Verdict {
     /// Returns the sentences that end the line.
     fn notes(&self, status: VerdictStatus) -> Vec<String> {
         let mut notes = Vec::new();
-        if status == VerdictStatus::NoVerdict
-            && (!self.failures.is_empty() || self.doubts.is_empty())
-        {
-            notes.push(format!("This is no failure, because {}", self.non_fatal_reason));
+        if status == VerdictStatus::NoVerdict {
+            let has_reason = !self.failures.is_empty() || self.doubts.is_empty();
+            let reason = format!("This is no failure, because {}", self.non_fatal_reason);
+            notes.extend(self.advice.clone().or(has_reason.then_some(reason)));
         }
         let bugs =
             Vec::from_iter(self.harmful_bugs().into_iter().map(KnownKafkaBug::scenario_name));

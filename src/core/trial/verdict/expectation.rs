@@ -82,6 +82,9 @@ impl Verdict {
                 || matches!(failure.kind, FailureKind::SkippedRecords | FailureKind::NoLeader);
             failure.is_binding = is_replay || (!lacks_evidence && is_binding(scenario, is_harm));
         }
+        if !prevents_prediction && self.recovery.is_tested() {
+            self.advice = self.missing_test_advice();
+        }
         self.non_fatal_reason = if prevents_prediction {
             format!("the options prevent what {} predicts", self.subject)
         } else {

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a requirement that was not tested fails the run, whatever the scenario expects.
 
-use super::{Allowance, FailureKind, FailureReason, Verdict, describe_failure};
+use super::{Allowance, FailureKind, FailureReason, Verdict, VerdictStatus, describe_failure};
 use crate::check::ImpactKind;
 use crate::event::counted;
 use crate::scenario::Scenario;
@@ -41,6 +41,12 @@ pub fn guarantee_lines(verdict: &Verdict) -> Vec<GuaranteeLine> {
                 "; it exempts the {} that compaction removed unread",
                 counted(count, "record")
             );
+        }
+    }
+    // What held in a run that tested too little is no evidence.
+    if verdict.status() == VerdictStatus::NoVerdict {
+        for line in &mut lines {
+            line.status = line.status.min(GuaranteeStatus::NotTested);
         }
     }
     lines

@@ -71,7 +71,7 @@ pub use scenario::{RunEvidence, ServiceCode};
 pub enum VerdictStatus {
     Passed,
     Failed,
-    /// The run did not pass, but it contradicts no stated expectation. Commands exit with status 0.
+    /// The run did not pass, but it contradicts no stated expectation. Commands exit with status 3.
     NoVerdict,
 }
 
@@ -186,6 +186,8 @@ pub struct Verdict {
     subject: String,
     /// A clause that explains why the failures that are not binding do not fail the run.
     pub(super) non_fatal_reason: String,
+    /// What the scenario must add, if the run has tested too little.
+    advice: Option<String>,
     /// Whether the run is the replay of a session that lost records. Only the test that recorded
     /// the session knows whether that loss is allowed.
     is_replayed_loss: bool,

@@ -7,11 +7,12 @@
 use super::{Allowance, FailureKind, FailureReason, RunEvidence, Verdict};
 use crate::check::client_summary::applications::Findings;
 use crate::check::client_summary::{Activity, SkipCause};
-use crate::check::{ClientSummary, Counts, Impact, ImpactKind};
+use crate::check::{ClientSummary, Counts, Impact, ImpactKind, check_info};
 use crate::context::{Command, ConsumerCommand};
 use crate::event::{FaultIndex, counted};
 use crate::ids::ProcessId;
-use crate::scenario::{ChaosKind, ConsumerSpec, Scenario};
+use crate::scenario::internal::nearest_expectation;
+use crate::scenario::{ChaosKind, ConsumerSpec, Expectation, Scenario};
 use crate::time::Instant;
 use tribunal_model::pattern::Pattern;
 
@@ -61,6 +62,23 @@ impl Verdict {
         kinds.dedup();
         kinds
     }
+
+    /// Says what a scenario without a verdict must add to get one.
+    pub(super) fn missing_test_advice(&self) -> Option<String> {
+        let failure = self.failures.first();
+        let kind = failure.map_or(self.doubt_kinds.first().copied(), FailureReason::allowance)?;
+        let change = match (failure.map(|failure| &failure.kind), kind) {
+            (Some(FailureKind::AdminRejected | FailureKind::UnknownClient), _) => {
+                "Correct the command"
+            }
+            (Some(_), Allowance::Unused) => "Give the fault a trigger and a target that occur",
+            (None, Allowance::Unused) => "Add a fault that hits the records",
+            (_, Allowance::Idle) => "Add a producer whose records arrive",
+            (_, Allowance::Unread) => "Add a consumer that reads until the end",
+            _ => return None,
+        };
+        Some(format!("{change}, or add allow = [\"{}\"] to [expect]", kind.name()))
+    }
 }
 
 /// Returns the doubts about a run of simulated clients.
@@ -96,12 +114,26 @@ pub(super) fn for_run(evidence: &RunEvidence<'_>) -> Vec<TestGap> {
             ));
         }
     }
+    if tests_nothing(evidence) {
+        gaps.push((Allowance::Idle, "no client sent or read a record".to_owned()));
+    }
     gaps.extend(if evidence.recovery.is_tested() {
         evidence.recovery.gaps()
     } else {
         unfinished_work(scenario, (client_summary, &evidence.recovery.impact), counts, false)
     });
     gaps
+}
+
+/// Returns whether a scenario has no records and expects nothing of its cluster. A cluster for
+/// applications has no recovery phase, and its test decides what should happen.
+fn tests_nothing(evidence: &RunEvidence<'_>) -> bool {
+    let RunEvidence { scenario, checks, counts, recovery, .. } = *evidence;
+    let has_custom_check = checks.iter().any(|check| check_info(check.name).is_none());
+    let expects_something = *nearest_expectation(scenario) != Expectation::default()
+        || !scenario.admin_commands.is_empty()
+        || has_custom_check;
+    recovery.is_tested() && counts.sends == 0 && counts.reads == 0 && !expects_something
 }
 
 /// Returns the doubts about work that was not done. After a complete recovery phase, only work that

@@ -19,7 +19,7 @@ use tribunal_core::event::counted;
 use tribunal_core::live::Live;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::{Duration, Timestamp};
-use tribunal_core::trial::verdict::{Allowance, Verdict};
+use tribunal_core::trial::verdict::{Allowance, Verdict, VerdictStatus};
 use tribunal_serve::control::ClusterControl;
 use tribunal_serve::runner::{
     self, ApplicationExit, ApplicationProcess, ClusterVerdict, ExpectedCount, ExpectedPairs,
@@ -197,21 +197,23 @@ impl Test {
         })
     }
 
-    /// Calls `run` for each repetition. `run` executes the application once and returns whether the
-    /// test passed.
+    /// Calls `run` for each repetition. `run` executes the application once and returns its result.
     fn repeat(
         &self,
-        run: impl Fn(Repetition, &Interrupt) -> Result<bool, Problem>,
+        run: impl Fn(Repetition, &Interrupt) -> Result<VerdictStatus, Problem>,
     ) -> Result<ExitVerdict, Problem> {
         let interrupt = shutdown::set_on_request(Interrupt::default())?;
         let mut failed = Vec::new();
         let mut runs = 0;
+        let mut undecided = 0;
         for number in 0..self.repeat {
             let seed = self.seed.unwrap_or(1).wrapping_add(u64::from(number));
             let is_last = number + 1 == self.repeat;
             runs += 1;
-            if !run(Repetition { seed, is_last, may_record: failed.is_empty() }, &interrupt)? {
-                failed.push(seed);
+            match run(Repetition { seed, is_last, may_record: failed.is_empty() }, &interrupt)? {
+                VerdictStatus::Passed => {}
+                VerdictStatus::NoVerdict => undecided += 1,
+                _ => failed.push(seed),
             }
             // After a signal between two runs, the next run fails immediately and is saved.
             if shutdown::is_requested() && !failed.is_empty() {
@@ -228,23 +230,31 @@ impl Test {
             } else {
                 format!(" (--seed {})", seeds.join(", "))
             };
+            let undecided = match undecided {
+                0 => String::new(),
+                count => format!(", and {count} had no verdict"),
+            };
             output::line(&format!(
-                "\n{} of {} failed{failed_seeds}",
+                "\n{} of {} failed{failed_seeds}{undecided}",
                 failed.len(),
                 counted(runs, "run")
             ))?;
         }
-        Ok(if failed.is_empty() { ExitVerdict::Met } else { ExitVerdict::NotMet })
+        Ok(match (failed.len(), undecided) {
+            (0, 0) => ExitVerdict::Met,
+            (0, _) => ExitVerdict::Undecided,
+            _ => ExitVerdict::NotMet,
+        })
     }
 
-    /// Runs the application once. Returns whether the test passed.
+    /// Runs the application once.
     fn run(
         &self,
         (scenario, expected_values): (Option<&Scenario>, &[ExpectedValues]),
         address: &ClusterAddress,
         repetition: Repetition,
         interrupt: &Interrupt,
-    ) -> Result<bool, Problem> {
+    ) -> Result<VerdictStatus, Problem> {
         let start =
             (repetition, tribunal_serve::now(), head_start(scenario.into_iter(), repetition.seed));
         let (mut tested, OpenCluster { caller, bootstrap, .. }) =
@@ -278,7 +288,7 @@ impl Test {
         );
         self.print(&cluster_verdict)?;
         self.save_outputs(tested.session.live(), repetition, &cluster_verdict.verdict)?;
-        Ok(cluster_verdict.verdict.failures.is_empty())
+        Ok(cluster_verdict.verdict.status())
     }
 
     /// Converts the options to the runner's form.

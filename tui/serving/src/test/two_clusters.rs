@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use tribunal_console::problem::Problem;
+use tribunal_core::VerdictStatus;
 use tribunal_core::scenario::Scenario;
 use tribunal_serve::WakeHandle;
 use tribunal_serve::runner::{
@@ -80,12 +81,12 @@ impl TwoClusterTest {
         Ok(Self { options: options.clone(), pair, parts, cross_cluster })
     }
 
-    /// Runs the application once. Returns whether the test passed.
+    /// Runs the application once.
     pub(super) fn run(
         &self,
         repetition: Repetition,
         interrupt: &Interrupt,
-    ) -> Result<bool, Problem> {
+    ) -> Result<VerdictStatus, Problem> {
         // Both clusters use the same start time, so that a fault at 2s fires simultaneously in
         // both.
         let (now, warmup) = (tribunal_serve::now(), head_start(self.pair.iter(), repetition.seed));
@@ -136,7 +137,7 @@ impl TwoClusterTest {
                 part.test.save_outputs(tested.session.live(), repetition, &verdict)
             })??;
         }
-        Ok(combined.verdict.failures.is_empty())
+        Ok(combined.verdict.status())
     }
 
     fn run_command(

@@ -289,7 +289,7 @@ fn every_command_shown_is_accepted() {
         let status = output.status.code();
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert!(
-            matches!(status, Some(0 | 1)),
+            matches!(status, Some(0 | 1 | 3)),
             "{page}: tribunal {command}: status {status:?}\n{stderr}"
         );
     }

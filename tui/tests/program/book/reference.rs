@@ -177,7 +177,7 @@ fn files_used_in_book_are_available_without_source_checkout() {
         let output =
             program(command.split(' ')).current_dir(base_dir).output().expect("the program starts");
         assert!(
-            matches!(output.status.code(), Some(0 | 1)),
+            matches!(output.status.code(), Some(0 | 1 | 3)),
             "{command}: {}",
             String::from_utf8_lossy(&output.stderr)
         );

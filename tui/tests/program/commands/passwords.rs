@@ -62,7 +62,7 @@ set = { "ssl.key.password" = "MARKER-4711-c" }
 /// the output.
 fn run(directory: &Path, line: &str) -> String {
     let (status, output) = finish(program(line.split(' ')).current_dir(directory));
-    assert!(matches!(status, Some(0 | 1)) && !output.contains(SECRET), "{line}: {output}");
+    assert!(matches!(status, Some(0 | 1 | 3)) && !output.contains(SECRET), "{line}: {output}");
     output
 }
 

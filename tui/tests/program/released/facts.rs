@@ -63,8 +63,13 @@ pub(super) fn observe(directory: &Directory, line: &str) -> Value {
 /// that the release did not report is not compared.
 pub(super) fn differences(file: &StoredFile, actual: &Value, keys: &[&str]) -> Vec<String> {
     let mut lines = Vec::new();
+    // The release exited with 0 if it had no verdict.
+    let is_undecided = file.facts.get("status").is_some_and(|status| status == "no-verdict");
+    let undecided_exit = json!(3);
     for key in keys {
-        if let Some(expected) = file.facts.get(*key)
+        let stored = file.facts.get(*key);
+        if let Some(expected) =
+            if *key == "exit" && is_undecided { Some(&undecided_exit) } else { stored }
             && *expected != actual[*key]
         {
             lines.push(format!("{}: `{key}` was {expected}, but is {}", file.name, actual[*key]));

@@ -20,7 +20,8 @@ fn directory_with(scenario: &str) -> Directory {
 fn assert_result(directory: &Directory, line: &str, label: &str) {
     let (status, printed) = directory.run(line);
     assert!(printed.lines().any(|line| line.starts_with(label)), "{line}: {printed}");
-    assert_eq!(status, i32::from(label == "FAILED"), "{line}: {printed}");
+    let expected = if label == "NO VERDICT" { 3 } else { i32::from(label == "FAILED") };
+    assert_eq!(status, expected, "{line}: {printed}");
 }
 
 #[test]

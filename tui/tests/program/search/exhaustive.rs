@@ -26,7 +26,7 @@ fn shards_merge_into_the_result_of_the_whole_search() {
     for shard in 0..2 {
         let (status, printed) =
             directory.run(&format!("{SEARCH} --shard {shard}/2 --jobs 1 --results {shard}"));
-        assert!(status == 0 && printed.contains("NO VERDICT"), "{printed}");
+        assert!(status == 3 && printed.contains("NO VERDICT"), "{printed}");
     }
     assert_eq!(directory.run("merge 0 0").0, 1);
     assert_eq!(directory.run("merge 1 0 1").1.lines().last(), whole.lines().last());

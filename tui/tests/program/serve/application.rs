@@ -140,7 +140,7 @@ fn diagnosis_blames_kafka_only_if_first_stored_batch_skips_sequence_number() {
 #[test]
 fn trace_without_fetch_events_has_no_skip_incident() {
     let (status, text) = finish(&mut program(["check", "book/src/traces/word-count.trace.gz"]));
-    assert!(status == Some(0) && !text.contains("never read"), "{text}");
+    assert!(status == Some(3) && !text.contains("never read"), "{text}");
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn no_verdict_if_no_record_was_stored() {
     let (status, verdict) =
         send_until_acknowledged(&["--response-fault", "Produce=INVALID_RECORD", "--allow", "idle"]);
     assert!(
-        status == Some(0) && verdict.contains("NO VERDICT: the application sent 1 record that"),
+        status == Some(3) && verdict.contains("NO VERDICT: the application sent 1 record that"),
         "{verdict}"
     );
 }
@@ -243,7 +243,7 @@ fn session_with_response_fault_replays_without_application() {
     let replay = program(["replay", &file]).output().expect("the program runs");
     drop(std::fs::remove_file(&file));
     assert!(
-        replay.status.success()
+        replay.status.code() == Some(1)
             && crate::support::process::stdout(&replay)
                 .contains("\nFAILED: records were stored more than once")
             && crate::support::process::stdout(&replay).contains("(the replay produced the same "),
@@ -343,8 +343,7 @@ fn saved_files_have_verdict_of_their_test() {
         let conclusion = report.lines().find(|line| line.starts_with(label)).expect(&report);
         for command in ["check t", "check s", "replay s --trace replayed", "check replayed"] {
             let (actual, text) = directory.run(command);
-            let expected = if command.starts_with("check") { status } else { Some(0) };
-            assert_eq!(Some(actual), expected, "{options}, {command}: {text}");
+            assert_eq!(Some(actual), status, "{options}, {command}: {text}");
             assert!(text.contains(&format!("{conclusion} (")), "{options}, {command}: {text}");
         }
         for command in ["check t --strict", "replay s --strict"] {

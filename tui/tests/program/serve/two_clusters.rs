@@ -181,7 +181,8 @@ fn one_control_port_manages_both_clusters_and_can_partition_them() {
             .arg(clusters.directory.path(session))
             .output()
             .expect("the program runs");
-        assert!(replayed.status.success(), "{replayed:?}");
+        let text = String::from_utf8_lossy(&replayed.stdout);
+        assert!(text.contains("the replay produced the same"), "{replayed:?}");
     }
 }
 

@@ -104,7 +104,9 @@ fn generated_runs_have_one_verdict_and_one_set_of_counts() {
 
         let (search_status, search) =
             ask(&format!("explore test.toml --seeds {case}..{}", case + 1));
-        require(search_status == Some((!verdict.failures.is_empty()).into()), "explore");
+        let without_failure = if verdict.is_passed() { 0 } else { 3 };
+        let expected = if verdict.failures.is_empty() { without_failure } else { 1 };
+        require(search_status == Some(expected), "explore");
         if search_status == Some(1) {
             let command = search.lines().find_map(|line| line.strip_prefix("  Seed     tribunal "));
             require(command.is_some_and(|it| ask(&format!("{it} --quiet")).0 == Some(1)), "replay");
@@ -151,7 +153,7 @@ fn search_that_runs_out_of_time_has_no_verdict() {
     let search = "explore 01-one-log --randomness seeded --time 0s --jobs 1";
     let ask = |options: &str| ask(directory.path(), &format!("{search} {options}"));
     let (status, text) = ask("--seeds 0..50");
-    assert!(status == Some(0) && text.contains("NO VERDICT") && text.contains("1..50"), "{text}");
+    assert!(status == Some(3) && text.contains("NO VERDICT") && text.contains("1..50"), "{text}");
     assert_eq!((ask("--seeds 0..50 --strict").0, ask("--strict").0), (Some(1), Some(0)));
 }
 

@@ -14,6 +14,7 @@ mod causes;
 mod generated_reports;
 mod outages;
 mod reports;
+mod untested;
 
 use std::io::BufReader;
 use std::path::Path;
@@ -182,7 +183,6 @@ fn every_verdict_rule_applies_to_external_application() {
         let directory = directory_with(&rule.scenario(Clients::External));
         assert_command(rule, "test", &test_application(directory.path(), rule));
         assert_command(rule, "check", &tribunal(directory.path(), &["check", "s", "--json"]));
-        // A replay that reproduces its session keeps the exit status 0.
         let replay = tribunal(directory.path(), &["replay", "s"]);
         let text = stdout(&replay);
         assert_eq!(
@@ -191,7 +191,8 @@ fn every_verdict_rule_applies_to_external_application() {
             "{} through replay: {text}",
             rule.name
         );
-        assert_eq!(replay.status.code(), Some(0), "{} through replay", rule.name);
+        let expected = Some(rule.failure.is_some().into());
+        assert_eq!(replay.status.code(), expected, "{} through replay", rule.name);
     };
     let through_served = |rule: &Rule| {
         let scenario = Scenario::read(&rule.scenario(Clients::External), "test.toml")

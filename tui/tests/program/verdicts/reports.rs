@@ -181,7 +181,7 @@ faults = [{{ at = "9s", shutdown = "{broker}", restart-after = "1s" }}]
     };
     assert!(
         run(&scenario("b3"))
-            .ends_with("NO VERDICT: every fault hit a broker that hosts no replica.")
+            .contains("NO VERDICT: every fault hit a broker that hosts no replica.")
     );
     assert!(run(&scenario("b2")).ends_with("PASSED: no record was lost."));
 }

@@ -4,8 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use tribunal_core::VerdictStatus;
-
 use super::super::file::ResultsInfo;
 use super::super::journal::{Journal, JournalReader};
 use super::super::missing::missing_runs;
@@ -57,14 +55,6 @@ fn read(reader: &mut JournalReader<'_>) -> Result<Option<Contents>, Problem> {
         runs.push(run);
     }
     Ok(Some(Contents { header, runs }))
-}
-
-/// Returns whether a results file belongs to a test whose runs passed.
-pub fn has_passed(path: &Path) -> Result<bool, Problem> {
-    Ok(read(&mut JournalReader::open(path)?)?.is_some_and(|Contents { header, runs }| {
-        let runs = runs.into_iter().map(|run| (run.seed, run)).collect();
-        TestSummary { header, runs, missing: Vec::new() }.verdict().0 == VerdictStatus::Passed
-    }))
 }
 
 /// Combines and prints the results files of `tribunal test`. Returns `None` if the first file is

@@ -17,7 +17,7 @@ use tribunal_core::time::Duration;
 use crate::output::{escape_line, line};
 use crate::problem::{ExitVerdict, Problem};
 
-pub use file::{ApplicationResultsFile, has_passed, merge};
+pub use file::{ApplicationResultsFile, merge};
 
 /// The description of a test, which is the first line of its results file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -268,11 +268,7 @@ impl TestSummary {
     }
 
     pub fn exit_verdict(&self) -> ExitVerdict {
-        if self.verdict().0 == VerdictStatus::Failed {
-            ExitVerdict::NotMet
-        } else {
-            ExitVerdict::Met
-        }
+        self.verdict().0.into()
     }
 
     pub fn json(&self) -> Value {

@@ -4,7 +4,6 @@ use std::io;
 use std::path::Path;
 
 use serde_json::json;
-use tribunal_core::VerdictStatus;
 use tribunal_core::choice::Randomness;
 use tribunal_core::event::counted;
 use tribunal_core::scenario::Scenario;
@@ -132,7 +131,7 @@ impl ReportOptions<'_> {
             );
             lines.iter().try_for_each(|line| output::line(&escape_line(line)))?;
         }
-        Ok(if status == VerdictStatus::Failed { ExitVerdict::NotMet } else { ExitVerdict::Met })
+        Ok(status.into())
     }
 
     fn print_example(

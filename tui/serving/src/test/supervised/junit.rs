@@ -65,11 +65,8 @@ impl<'a> TestCase<'a> {
         let name = "verdict".to_owned();
         match outcome {
             Ok(Outcome { status, conclusion, report, .. }) => {
-                let element = match status {
-                    VerdictStatus::Passed => None,
-                    VerdictStatus::Failed => Some("failure"),
-                    _ => Some("skipped"),
-                };
+                // A CI system shows a skipped case as a success.
+                let element = (*status != VerdictStatus::Passed).then_some("failure");
                 Self {
                     name,
                     time,

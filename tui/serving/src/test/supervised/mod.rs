@@ -114,7 +114,7 @@ impl Test {
         if !self.json {
             line(&format!("\n{}", escape_line(&conclusion)))?;
         }
-        Ok(if status == VerdictStatus::Failed { ExitVerdict::NotMet } else { ExitVerdict::Met })
+        Ok(status.into())
     }
 
     /// Returns the outcome of a test that a signal ended before it had a result.

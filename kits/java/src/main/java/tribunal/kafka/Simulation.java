@@ -28,6 +28,7 @@ public final class Simulation {
     public enum Guarantee { AT_LEAST_ONCE, EXACTLY_ONCE, ORDER }
 
     private static final int EXIT_TIMEOUT_SECONDS = 5;
+    private static final int NO_VERDICT = 3;
 
     private final List<String> command;
     private final List<String> arguments = new ArrayList<>();
@@ -129,14 +130,13 @@ public final class Simulation {
             int status = run(commandLine(found, junit.path), log.path);
             String report = new String(Files.readAllBytes(log.path), StandardCharsets.UTF_8).stripTrailing();
             String verdict = readVerdict(junit.path);
-            if (status > 1 || "error".equals(verdict)) {
+            if ((status > 1 && status != NO_VERDICT) || "error".equals(verdict)) {
                 throw new TribunalException("startup-failed", found + " exited with status " + status + ".\n" + report);
             }
             if (verdict == null) {
                 throw new TribunalException("startup-failed",
                         found + " did not write a verdict. Use a Tribunal release that supports `test --junit`.\n" + report);
             }
-            // The status alone is not enough, because NO VERDICT also has status 0.
             if (status != 0 || !verdict.equals("passed")) {
                 throw new AssertionError(report);
             }
