@@ -1,4 +1,4 @@
-//! Pairs of configuration files for `tribunal audit --fail-on loss --skip power-loss`.
+//! Pairs of configuration files for `tribunal audit`.
 //! `configurations/README.md` describes the format.
 
 #![allow(clippy::disallowed_methods, reason = "the audit reads real files")]
@@ -9,9 +9,10 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use tribunal::VerdictStatus;
 use tribunal::scenario::{Document, Literal, Scenario};
 use tribunal_audit::audit::{
-    self, AuditOptions, Damage, Failure, audit_without_fixes, report::Report,
+    self, AuditOptions, Failure, Policy, audit_without_fixes, report::Report,
 };
 use tribunal_audit::import::{ImportOptions, import};
 
@@ -56,13 +57,10 @@ fn conclusion(set: &Path, pair: &Document, is_unsafe: bool) -> Option<String> {
     let directory = tempfile::tempdir().expect("a temporary directory can be created");
     write_files(set, pair, is_unsafe, directory.path());
     let (mut files, mut options) = (Vec::<PathBuf>::new(), ImportOptions::default());
-    let mut failures: Vec<Failure> =
-        Failure::SINGLE.into_iter().filter(|failure| *failure != Failure::PowerLoss).collect();
     let arguments = pair.list("arguments");
     let mut arguments = arguments.iter().filter_map(Literal::as_str);
     while let Some(argument) = arguments.next() {
         match argument {
-            "--fail-on" => failures.extend(arguments.next().map(|_| Failure::Overlapping)),
             "--var" => {
                 let (name, value) = arguments
                     .next()
@@ -76,25 +74,21 @@ fn conclusion(set: &Path, pair: &Document, is_unsafe: bool) -> Option<String> {
     let audit = import(&files, &options).and_then(|imported| {
         let subject = audit::Subject::new(&Scenario::read(&imported.text, "imported")?)?;
         let options = AuditOptions {
-            failures,
+            failures: Failure::rows().filter(|failure| *failure != Failure::PowerLoss).collect(),
             runs: None,
             settings: Vec::new(),
             max_stall: None,
             jobs: None,
+            policy: Policy::default(),
         };
         audit_without_fixes(&subject, &options, &mut |_, _, _| {})
     });
     let audit = match audit {
-        Ok(audit) => audit.counting_overlapping(true),
+        Ok(audit) => audit,
         Err(problem) => return Some(format!("REJECTED: {problem:?}")),
     };
-    let report = Report {
-        audit: &audit,
-        command: String::new(),
-        assumed: Vec::new(),
-        has_passed: Some(false),
-    };
-    (!audit.passes(&[Damage::Lost, Damage::Skipped])).then(|| report.conclusion())
+    let report = Report { audit: &audit, command: String::new(), assumed: Vec::new() };
+    (audit.status() != VerdictStatus::Passed).then(|| report.conclusion())
 }
 
 fn subject(set: PathBuf, name: &str, pair: Document, is_unsafe: bool) -> Subject {

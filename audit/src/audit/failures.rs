@@ -15,7 +15,7 @@ pub enum Failure {
     ConsumerCrash,
     /// A consumer crashes before its group has committed an offset.
     NewConsumerCrash,
-    /// Two brokers are down at the same time. This failure affects the verdict only on request.
+    /// Two brokers are down at the same time.
     Overlapping,
 }
 

@@ -12,29 +12,38 @@ impl Subject {
         self.gaps.iter().any(|gap| gap.is_invention() && gap.item == item)
     }
 
-    /// Returns safe values for the settings that the files leave open.
-    fn safe_settings(&self, cluster: &AuditedCluster) -> Vec<Setting> {
+    /// Returns safe values for the settings that the files leave open. Each has the key of the
+    /// setting, and its form for `--set`.
+    fn safe_settings(&self, cluster: &AuditedCluster) -> Vec<(&'static str, Setting)> {
         let brokers = cluster.scenario.cluster.initial_brokers();
         let mut settings = Vec::new();
-        let mut set = |key: &str, value: u16| {
-            settings.push((key.to_owned(), value.min(brokers).to_string()));
+        let mut set = |scope: &str, key: &'static str, value: u16| {
+            settings.push((key, (format!("{scope}{key}"), value.min(brokers).to_string())));
         };
         if self.has_invented(Gap::TOPICS) {
-            set("topic.example.replication-factor", 3);
-            set("topic.example.min.insync.replicas", 2);
+            set("topic.example.", "replication-factor", 3);
+            set("topic.example.", "min.insync.replicas", 2);
         }
-        // `kafka-topics.sh --describe` also prints the values that a topic inherits from a broker.
-        if self.has_invented(Gap::CLUSTER) && !self.has_assignments() {
-            for (source, key, value) in [
+        if self.has_invented(Gap::CLUSTER) {
+            for (topic_key, key, value) in [
                 ("min.insync.replicas", "min.insync.replicas", 2),
                 ("flush.messages", "log.flush.interval.messages", 1),
             ] {
-                if !self.sources.contains_key(source) {
-                    set(key, value);
+                if !self.reveals_broker_setting(cluster, topic_key) {
+                    set("", key, value);
                 }
             }
         }
         settings
+    }
+
+    /// Returns whether the files show the value that a topic inherits from the brokers.
+    fn reveals_broker_setting(&self, cluster: &AuditedCluster, key: &str) -> bool {
+        // `kafka-topics.sh --describe` prints inherited values too, unless they are the default.
+        let mut topics = cluster.scenario.topics.iter();
+        let has_default =
+            topics.any(|topic| !self.sources.contains_key(&format!("topic.{}.{key}", topic.name)));
+        self.sources.contains_key(key) || (self.has_assignments() && has_default)
     }
 }
 
@@ -46,11 +55,13 @@ impl Audit {
         cluster: &AuditedCluster,
         options: &AuditOptions,
     ) {
-        let mut settings = subject.safe_settings(cluster);
-        settings.retain(|(key, _)| options.settings.iter().all(|(own, _)| !key.ends_with(own)));
-        if settings.is_empty() {
+        let mut open = subject.safe_settings(cluster);
+        open.retain(|(_, (key, _))| options.settings.iter().all(|(own, _)| !key.ends_with(own)));
+        if open.is_empty() {
             return;
         }
+        let mut settings: Vec<Setting>;
+        (self.unstated, settings) = open.into_iter().unzip();
         settings.extend_from_slice(&options.settings);
         let Ok(safe) = subject.with_settings(&settings) else { return };
         for &Row { failure, ref runs } in &self.rows {
@@ -70,12 +81,5 @@ impl Audit {
                 finding.is_unconfirmed = remaining.is_none_or(|remaining| remaining.is_normal);
             }
         }
-    }
-
-    /// Returns the gaps that make this audit incomplete.
-    pub(super) fn open_gaps(&self) -> impl Iterator<Item = &Gap> {
-        let matters =
-            self.findings.iter().any(|found| found.is_unconfirmed && self.counts(found.failure));
-        self.gaps.iter().filter(move |gap| matters || !gap.is_invention())
     }
 }

@@ -3,7 +3,8 @@
 //! `subject` takes the cluster, the topics and the client settings from a scenario. `plan` adds a
 //! load and one failure, which it aims at one of the `targets`, and `damage` measures the result.
 //! For each kind of damage, `reruns` measures the `changes` that may prevent it, and `procedure`
-//! applies them to a running cluster. [`report`] ranks and prints the problems.
+//! applies them to a running cluster. `verdict` decides the result, and [`report`] ranks and prints
+//! the problems.
 //!
 //! Invariant: an audit is complete only if all of its input was understood, and if in every run the
 //! clients worked before the failure and the failure had an effect. A fix is reported only with the
@@ -25,6 +26,7 @@ pub mod report;
 mod reruns;
 mod subject;
 mod targets;
+mod verdict;
 
 use std::ops::ControlFlow;
 
@@ -43,6 +45,7 @@ pub use failures::Failure;
 use reruns::{AuditRuns, Fix};
 use subject::AuditedCluster;
 pub use subject::Subject;
+pub use verdict::Policy;
 
 /// A setting in the syntax of `--set`, as a key and a value.
 pub type Setting = (String, String);
@@ -61,6 +64,7 @@ pub struct AuditOptions {
     /// (2 s in the `fast` profile).
     pub max_stall: Option<Duration>,
     pub jobs: Option<usize>,
+    pub policy: Policy,
 }
 
 /// The results of all runs with one failure.
@@ -168,9 +172,9 @@ pub struct Audit {
     defects: Vec<Defect>,
     /// The number of runs that hit every target.
     runs_needed: u64,
-    counts_overlapping: bool,
-    /// The kinds of damage that are a problem even if they are normal for Kafka.
-    forbidden: Vec<Damage>,
+    /// The settings that no file states, and on which the unconfirmed findings rest.
+    unstated: SortedSet<&'static str>,
+    policy: Policy,
     has_searched_fixes: bool,
 }
 
@@ -261,8 +265,8 @@ pub fn audit_without_fixes(
         gaps,
         defects,
         runs_needed,
-        counts_overlapping: false,
-        forbidden: Vec::new(),
+        unstated: SortedSet::new(),
+        policy: options.policy.clone(),
         has_searched_fixes: false,
     };
     audit.mark_unconfirmed(subject, &cluster, options);
@@ -310,18 +314,6 @@ fn in_parallel<T: Sync, R: Send>(
 }
 
 impl Audit {
-    /// Sets whether [`Failure::Overlapping`] affects the verdict. The default is `false`.
-    #[must_use]
-    pub fn counting_overlapping(self, counts_overlapping: bool) -> Self {
-        Self { counts_overlapping, ..self }
-    }
-
-    /// Reports these kinds of damage as problems even if a fully replicated cluster has them too.
-    #[must_use]
-    pub fn forbidding(self, forbidden: &[Damage]) -> Self {
-        Self { forbidden: forbidden.to_vec(), ..self }
-    }
-
     /// Searches for a fix for each problem. The arguments must be those of the audit itself.
     #[must_use]
     pub fn with_fixes(
@@ -331,7 +323,8 @@ impl Audit {
         progress: &mut dyn FnMut(&str, u64, u64),
     ) -> Self {
         let search = AuditRuns::new(subject, options, &self.rows);
-        let problems = Vec::from_iter(self.findings.iter().filter(|found| self.is_problem(found)));
+        let problems =
+            Vec::from_iter(self.findings.iter().filter(|found| self.policy.is_problem(found)));
         let by_failure: Vec<&[&Finding]> =
             problems.chunk_by(|first, second| first.failure == second.failure).collect();
         progress("fixes", 0, by_failure.len() as u64);
@@ -343,50 +336,11 @@ impl Audit {
         );
         let mut fixes = fixes.into_iter().flatten();
         for mut finding in std::mem::take(&mut self.findings) {
-            if self.is_problem(&finding) {
+            if self.policy.is_problem(&finding) {
                 finding.fix = fixes.next().flatten();
             }
             self.findings.push(finding);
         }
         Self { has_searched_fixes: true, ..self }
-    }
-
-    fn is_problem(&self, finding: &Finding) -> bool {
-        !finding.is_normal
-            || (self.forbidden.contains(&finding.damage) && self.counts(finding.failure))
-    }
-
-    fn counts(&self, failure: Failure) -> bool {
-        self.counts_overlapping || failure != Failure::Overlapping
-    }
-
-    /// Returns whether any run that affects the verdict had this kind of damage.
-    #[must_use]
-    pub fn has(&self, damage: Damage) -> bool {
-        self.findings.iter().any(|finding| finding.damage == damage && self.counts(finding.failure))
-    }
-
-    /// Returns whether the audit tested at least one failure, and whether every run tested its
-    /// failure.
-    fn is_tested(&self) -> bool {
-        let rows = || self.rows.iter().filter(|row| self.counts(row.failure));
-        rows().any(|row| row.failure != Failure::None && row.tested() > 0)
-            && rows().all(|row| row.tested() == row.runs.len())
-    }
-
-    /// Returns whether all of the input was understood and every failure was tested.
-    #[must_use]
-    pub fn is_complete(&self) -> bool {
-        self.open_gaps().next().is_none() && self.is_tested()
-    }
-
-    /// Returns whether the audit is complete, the cluster works and always recovers, and no run had
-    /// any of the `forbidden` damage.
-    #[must_use]
-    pub fn passes(&self, forbidden: &[Damage]) -> bool {
-        self.is_complete()
-            && self.defects.is_empty()
-            && !self.has(Damage::NoRecovery)
-            && !forbidden.iter().any(|damage| self.has(*damage))
     }
 }

@@ -21,8 +21,8 @@ impl Gap {
     pub(crate) const TOPICS: &str = "topics";
     pub(crate) const CLUSTER: &str = "cluster";
 
-    /// Returns whether the gap stands for an invented topic or cluster. Such a gap makes an audit
-    /// incomplete only if a problem rests on it.
+    /// Returns whether the gap stands for an invented topic or cluster. A problem that rests on such
+    /// a gap does not fail an audit.
     pub(crate) fn is_invention(&self) -> bool {
         self.location == *Location::assumed().file
             && [Self::TOPICS, Self::CLUSTER].contains(&&*self.item)

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use tribunal_audit::audit::report::{Report, as_options};
-use tribunal_audit::audit::{AuditOptions, Damage, Failure, Subject, audit_without_fixes};
+use tribunal_audit::audit::{AuditOptions, Damage, Failure, Policy, Subject, audit_without_fixes};
 use tribunal_audit::import::{import, is_scenario};
 use tribunal_console::files::{self, CommandPaths, OutputKind, quoted};
 use tribunal_console::fingerprint::ReplayNotice;
@@ -27,6 +27,9 @@ use super::import::ClusterOverrides;
 /// The audit adds a load to your cluster and injects nine kinds of failure. It reports lost and
 /// duplicate records and how long writes and reads stop. Each problem comes with a command that
 /// replays it, and with the steps of a fix, which were tested on a running simulated cluster.
+///
+/// The exit status is 1 if the configuration cannot work or can lose data, and 3 if the files do not
+/// decide that.
 #[derive(Args, Debug)]
 pub(crate) struct Audit {
     /// The files that `tribunal import` accepts, or one scenario.
@@ -62,11 +65,11 @@ pub(crate) struct Audit {
     /// The longest pause in writes or reads that is not a problem. Defaults to 20s.
     #[arg(long, value_name = "TIME", value_parser = stall)]
     max_stall: Option<Duration>,
-    /// Exit with status 1 if any run has one of these problems, if the cluster cannot work or does
-    /// not recover, or if the audit is incomplete.
+    /// Fail for these problems, even in a power failure of all machines. By default, the audit fails
+    /// for a loss in any other failure.
     #[arg(long, value_name = "PROBLEM", value_delimiter = ',')]
     fail_on: Vec<FailOn>,
-    /// Add every problem except `overlapping` to --fail-on.
+    /// Add every problem except `overlapping` to --fail-on, and fail if the audit is incomplete.
     #[arg(long, conflicts_with = "replay")]
     strict: bool,
     /// Declare that an item under "Not understood" does not affect the result, so that the audit
@@ -119,7 +122,7 @@ enum FailOn {
     Stalls,
     /// A producer reported an error for a send.
     FailedSends,
-    /// Like `loss`, but the runs in which two brokers crash also count, for every listed problem.
+    /// Like `loss`, but the other listed problems also count while two brokers are down.
     Overlapping,
 }
 
@@ -182,22 +185,16 @@ impl Audit {
             settings: self.settings.clone(),
             max_stall: self.max_stall,
             jobs: self.jobs.map(usize::from),
+            policy: self.policy(),
         };
-        let fail_on = if self.strict { FailOn::value_variants() } else { &self.fail_on };
-        let forbidden: Vec<Damage> =
-            fail_on.iter().flat_map(|problem| problem.damages()).copied().collect();
-        let counts_overlapping = self.fail_on.contains(&FailOn::Overlapping)
-            || self.only.contains(&Failure::Overlapping);
         let bar = ProgressBar::new(true);
         let progress = &mut |stage: &str, done, total| bar.show(done, total, stage);
         let result = audit_without_fixes(&subject, &options, progress).map(|audit| {
-            let audit = audit.counting_overlapping(counts_overlapping).forbidding(&forbidden);
             if self.no_fixes { audit } else { audit.with_fixes(&subject, &options, progress) }
         });
         bar.clear();
         let result = result?;
-        let has_passed = (!forbidden.is_empty()).then(|| result.passes(&forbidden));
-        let report = Report { audit: &result, command, assumed: assumptions, has_passed };
+        let report = Report { audit: &result, command, assumed: assumptions };
         output::print(&match report.summary() {
             _ if self.json => format!("{}\n", report.json()),
             Some(summary) if !self.long => summary,
@@ -206,7 +203,20 @@ impl Audit {
         if let Some(path) = &self.markdown {
             write(path, &report.markdown())?;
         }
-        Ok(if has_passed == Some(false) { ExitVerdict::NotMet } else { ExitVerdict::Met })
+        Ok(result.status().into())
+    }
+
+    fn policy(&self) -> Policy {
+        let problems = if self.strict { FailOn::value_variants() } else { &self.fail_on };
+        let mut named = self.only.clone();
+        if self.fail_on.contains(&FailOn::Overlapping) {
+            named.push(Failure::Overlapping);
+        }
+        Policy {
+            fail_on: problems.iter().flat_map(|problem| problem.damages()).copied().collect(),
+            named,
+            is_strict: self.strict,
+        }
     }
 
     /// Returns the subject of the audit, what its import assumed, and the options to print.

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value, json};
 use tribunal_console::json::incident_json;
+use tribunal_core::VerdictStatus;
 
 use super::{Report, number_of};
 use crate::audit::procedure::Procedure;
@@ -79,7 +80,7 @@ impl Report<'_> {
             Some(row.worst(damage).0).filter(|value| *value > 0 || row.tested() > 0)
         };
         keys.extend(Damage::RANKED.map(|damage| (damage.key(), json!(metric(damage)))));
-        keys.push(("counted", json!(self.audit.counts(row.failure))));
+        keys.push(("counted", json!(self.audit.policy.covers(row.failure))));
         keys.push(("findings", findings.map(|finding| self.finding_json(finding)).collect()));
         Value::Object(Map::from_iter(keys.into_iter().map(|(key, value)| (key.to_owned(), value))))
     }
@@ -97,14 +98,16 @@ impl Report<'_> {
             })
         });
         let gaps = audit
-            .open_gaps()
+            .gaps
+            .iter()
             .map(|gap| json!({ "item": gap.item, "location": gap.location, "reason": gap.reason }));
         let skipped = audit.skipped().map(|(failure, _)| failure.name());
         json!({
             "cluster": audit.cluster,
-            "can_lose_data": audit.has(Damage::Lost) || audit.has(Damage::Skipped),
+            "can_lose_data": audit.can_lose_data(),
             "complete": audit.is_complete(),
-            "passed": self.has_passed,
+            "passed": audit.status() == VerdictStatus::Passed,
+            "status": audit.status().as_str(),
             "max_stall_ms": audit.max_stall.as_millis(),
             "files": audit.files,
             "settings": settings.collect::<Value>(),

@@ -1,5 +1,6 @@
 //! Prints the result of an audit as text, as Markdown and as JSON.
 
+mod conclusion;
 mod fixes;
 mod json;
 mod layout;
@@ -7,12 +8,12 @@ mod problems;
 
 use tribunal_console::files::quoted;
 use tribunal_console::output::escape_line;
+use tribunal_core::VerdictStatus;
 use tribunal_core::event::counted;
 use tribunal_core::sorted::{SortedMap, SortedSet};
 use tribunal_core::trace::internal::CommandLine;
 
 use super::{Audit, Damage, Failure, Finding, Row, Setting};
-use crate::import::Gap;
 use layout::Block;
 
 const HEADINGS: [&str; 7] =
@@ -29,8 +30,6 @@ pub struct Report<'r> {
     /// The command that repeats the audit, without the options that select failures or outputs.
     pub command: String,
     pub assumed: Vec<String>,
-    /// The verdict of `--fail-on`, or `None` if the option is absent.
-    pub has_passed: Option<bool>,
 }
 
 /// Formats settings as `--set` options, each with a leading space.
@@ -173,12 +172,12 @@ impl Report<'_> {
                 "Each cell shows the worst run, and each \"none\" rests on the runs of its row.",
             ),
             (
-                findings.iter().any(|finding| !self.audit.is_problem(finding)),
+                findings.iter().any(|finding| !self.audit.policy.is_problem(finding)),
                 "Long pauses and reprocessing without a number also occur in a fully replicated cluster.",
             ),
             (
-                self.rows().any(|row| !self.audit.counts(row.failure) && !row.runs.is_empty()),
-                "The last row affects the verdict only with --fail-on overlapping.",
+                self.rows().any(|row| !self.audit.policy.covers(row.failure)),
+                "A power failure of all machines affects the verdict only with --fail-on.",
             ),
             (
                 self.rows().any(|row| row.tested() < row.runs.len()),
@@ -216,82 +215,6 @@ impl Report<'_> {
         self.assumed.iter().cloned().chain(is_short.then_some(short)).collect()
     }
 
-    /// Returns the last line of the report.
-    #[must_use]
-    pub fn conclusion(&self) -> String {
-        let audit = self.audit;
-        let failures_with = |is_counted: bool, matches: fn(Damage) -> bool| {
-            let findings = audit.findings.iter().filter(|finding| {
-                matches(finding.damage)
-                    && !finding.is_unconfirmed
-                    && audit.counts(finding.failure) == is_counted
-            });
-            let mut names: Vec<&str> = findings.map(|finding| finding.failure.name()).collect();
-            names.dedup();
-            (!names.is_empty()).then(|| names.join(", "))
-        };
-        let mut sentences = Vec::from_iter(
-            (!audit.defects.is_empty()).then(|| "This configuration cannot work.".to_owned()),
-        );
-        sentences.extend(
-            failures_with(true, |damage| damage == Damage::NoRecovery)
-                .map(|names| format!("The cluster does not recover from {names}.")),
-        );
-        sentences.extend(
-            failures_with(true, Damage::is_loss)
-                .map(|names| format!("This configuration can lose data: {names}.")),
-        );
-        let is_damaged = !sentences.is_empty();
-        let mut items = SortedSet::new();
-        for gap in audit.open_gaps() {
-            match gap.item.as_str() {
-                Gap::TOPICS => sentences.push("The topics are unknown.".to_owned()),
-                Gap::CLUSTER => sentences.push("The brokers' settings are unknown.".to_owned()),
-                item => _ = items.insert(format!("`{item}`")),
-            }
-        }
-        if !items.is_empty() {
-            sentences.push(format!(
-                "The audit did not apply {}, which could change the result.",
-                abridged(&Vec::from_iter(items), 3)
-            ));
-        }
-        if !audit.is_tested() && audit.defects.is_empty() {
-            sentences.push("A failure could not be tested.".to_owned());
-        }
-        if sentences.is_empty() {
-            let runs = || {
-                audit
-                    .rows
-                    .iter()
-                    .filter(|row| row.failure != Failure::None && audit.counts(row.failure))
-                    .flat_map(|row| &row.runs)
-            };
-            let records: u64 = runs().map(|run| run.acknowledged).sum();
-            sentences.push(format!(
-                "No data was lost in {} with {}.",
-                counted(runs().count(), "run"),
-                counted(records, "acknowledged record")
-            ));
-        }
-        if !is_damaged && failures_with(false, |damage| damage <= Damage::Skipped).is_some() {
-            sentences.push(
-                "Two overlapping crashes can lose data, but they do not count for this verdict."
-                    .to_owned(),
-            );
-        }
-        sentences.extend(audit.skipped_sentence());
-        let label = match (self.has_passed, is_damaged) {
-            (_, false) if !audit.is_complete() => "INCOMPLETE: ",
-            (None, _) => "",
-            (Some(true), false) => "PASSED: ",
-            (Some(true), true) => "LOSS ALLOWED: --fail-on does not name loss. ",
-            (Some(false), false) => "FAILED: The audit found a problem that --fail-on names. ",
-            (Some(false), true) => "FAILED: ",
-        };
-        format!("{label}{}", sentences.join(" "))
-    }
-
     fn title(&self) -> Block {
         Block::Title(format!("Audit of {}", self.audit.cluster))
     }
@@ -304,7 +227,7 @@ impl Report<'_> {
 
     fn body(&self) -> Vec<Block> {
         let problems = self.audit.problems();
-        let gaps = self.audit.open_gaps().map(|gap| {
+        let gaps = self.audit.gaps.iter().map(|gap| {
             format!(
                 "{}: `{}`: {} If it does not matter, add --accept {}.",
                 gap.location,
@@ -339,13 +262,16 @@ impl Report<'_> {
     }
 
     /// Returns a report that fits on one screen, or `None` if the audit did not pass. Without
-    /// `--fail-on`, an audit passes if it has no problem.
+    /// `--fail-on`, every problem deserves the full report.
     #[must_use]
     pub fn summary(&self) -> Option<String> {
         let (audit, problems) = (self.audit, self.audit.problems());
-        if !self.has_passed.unwrap_or(problems.is_empty())
-            || !audit.passes(&[Damage::Lost, Damage::Skipped])
-        {
+        let is_clean = if audit.policy.fail_on.is_empty() {
+            problems.is_empty()
+        } else {
+            !audit.can_lose_data()
+        };
+        if audit.status() != VerdictStatus::Passed || !is_clean {
             return None;
         }
         let settings = SUMMARY_KEYS.map(|key| {
@@ -356,10 +282,7 @@ impl Report<'_> {
             let values: SortedSet<String> = matching.map(|setting| setting.value.clone()).collect();
             format!("{key}={}", Vec::from_iter(values).join("/"))
         });
-        let mut tested = vec![format!("Tested with {}.", settings.join(", "))];
-        for invention in &audit.gaps {
-            tested.push(format!("No file describes the {}.", invention.item));
-        }
+        let tested = vec![format!("Tested with {}.", settings.join(", "))];
         let head = self.title().text()
             + &self.results_table(&problems).text()
             + &Block::Paragraph(tested).text();

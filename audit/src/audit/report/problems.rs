@@ -86,13 +86,13 @@ impl Audit {
     /// have the same fix.
     pub(super) fn problems(&self) -> Vec<Vec<&Finding>> {
         let mut findings: Vec<&Finding> =
-            self.findings.iter().filter(|finding| self.is_problem(finding)).collect();
+            self.findings.iter().filter(|finding| self.policy.is_problem(finding)).collect();
         let is_rare = |failure| {
             matches!(failure, Failure::PowerLoss | Failure::NewConsumerCrash | Failure::Overlapping)
         };
         findings.stable_sort_by_key(|finding| {
             (
-                !self.counts(finding.failure),
+                !self.policy.counts(finding),
                 finding.is_unconfirmed,
                 finding.damage > Damage::Skipped,
                 is_rare(finding.failure),

@@ -69,10 +69,12 @@ fn cluster_that_loses_every_disk_restarts_empty() {
 fn problem_of_invented_topic_is_incomplete() {
     let manual = "node.id=1\nauto.create.topics.enable=false\n";
     let strict = format!("{manual}min.insync.replicas=2");
-    let unknown = ["status 1", "INCOMPLETE: The topics are unknown.", "!Cannot work"];
+    let unknown = ["status 3", "INCOMPLETE: The topics are unknown.", "!Cannot work"];
     expect(&audit("broker-crash", &[("s", &strict)]), &unknown);
     expect(&audit("disk-loss", &[("s", manual)]), &unknown);
-    expect(&audit("disk-loss", &[("s", &format!("{manual}{SAFE}"))]), &["PASSED"]);
+    expect(&audit("disk-loss", &[("s", &format!("{manual}{SAFE}"))]), &unknown);
+    let accepted = audit("disk-loss --accept topics", &[("s", &format!("{manual}{SAFE}"))]);
+    expect(&accepted, &["status 0", "PASSED"]);
     expect(&audit("disk-loss", &[("s", manual), ("p", "acks=1")]), &["FAILED"]);
     for server in [manual, &strict] {
         expect(&audit("disk-loss", &[("s", &server.replace("false", "true"))]), &["FAILED"]);
@@ -81,7 +83,7 @@ fn problem_of_invented_topic_is_incomplete() {
 
 #[test]
 fn problem_of_invented_cluster_is_incomplete() {
-    let unknown = ["status 1", "INCOMPLETE: The brokers' settings are unknown."];
+    let unknown = ["status 3", "INCOMPLETE: The brokers' settings are unknown."];
     expect(&audit("disk-loss,power-loss", &[("p", "acks=all")]), &unknown);
     expect(&audit("disk-loss", &[("c", "group.id=g\nsession.timeout.ms=4000")]), &unknown);
     expect(&audit("disk-loss", &[("p", "acks=1")]), &["FAILED"]);
@@ -89,6 +91,32 @@ fn problem_of_invented_cluster_is_incomplete() {
     let directory = Directory::empty();
     directory.write("p", "acks=all");
     expect(&audit("disk-loss", &[("saved.toml", &directory.run("import p").1)]), &unknown);
+}
+
+#[test]
+fn pass_needs_a_file_that_describes_the_brokers() {
+    let producer = [("p", "acks=all")];
+    expect(&audit("broker-crash", &producer), &["status 3", "INCOMPLETE", "!A problem rests"]);
+    expect(&audit("broker-crash --strict", &producer), &["status 1", "FAILED"]);
+    let accepted = audit("broker-crash --accept cluster --accept topics", &producer);
+    expect(&accepted, &["status 0", "PASSED"]);
+}
+
+#[test]
+fn topic_that_overrides_a_setting_hides_the_value_of_the_brokers() {
+    let audit_topic = |configs: &str| {
+        let topics = format!(
+            "Topic: t\tPartitionCount: 1\tReplicationFactor: 3\tConfigs: {configs}\n\
+             \tTopic: t\tPartition: 0\tLeader: 1\tReplicas: 1,2,3\tIsr: 1,2,3\n"
+        );
+        run("audit --no-fixes --only disk-loss", &[("topics.txt", &topics)])
+    };
+    // With Kafka's default, the loss of a coordinator's disk would lose committed offsets.
+    expect(
+        &audit_topic("min.insync.replicas=2"),
+        &["status 3", "A problem rests on `min.insync.replicas`, which no file states."],
+    );
+    expect(&audit_topic(""), &["status 1", "FAILED: This configuration can lose data"]);
 }
 
 #[test]

@@ -21,8 +21,8 @@ fn cluster(server: &str, producer: &str) -> Directory {
 /// Audits with few runs. A long limit for stalls saves the search for their fixes.
 fn audit(directory: &Directory, options: &str) -> (i32, Value) {
     let runs = if options.contains("--runs") { "" } else { " --runs 3" };
-    let (status, printed) = directory
-        .run(&format!("audit s.properties p.properties{runs} --max-stall 1h --json {options}"));
+    let line = format!("audit s.properties p.properties{runs} --max-stall 1h --json {options}");
+    let (status, printed) = directory.run(line.trim_end());
     (status, serde_json::from_str(&printed).unwrap_or_else(|_| panic!("{printed}")))
 }
 
@@ -133,7 +133,7 @@ fn five_unsafe_configurations_lose_records_and_get_textbook_fix() {
 fn printed_commands_replay_loss_and_verify_fix() {
     let directory = cluster(STANDARD, "acks=1");
     let (status, report) = audit(&directory, "--only leader-partition --markdown report.md");
-    assert_eq!(status, 0, "without --fail-on, a loss does not change the exit status");
+    assert_eq!(status, 1);
     let finding = &report["failures"][0]["findings"][0];
     let command = |text: &Value| {
         text.as_str()
@@ -213,7 +213,7 @@ fn audit_fails_if_no_write_succeeds_or_failure_mode_is_untested() {
         "{report}"
     );
     let (status, report) = audit(&cluster(STANDARD, ""), "--fail-on loss --only rack-loss");
-    assert_eq!((status, &report["complete"]), (1, &Value::Bool(false)));
+    assert_eq!((status, &report["complete"]), (3, &Value::Bool(false)));
 }
 
 #[test]
@@ -248,7 +248,7 @@ fn unapplied_setting_prevents_a_pass_until_it_is_accepted() {
         ("own.toml", "own.toml"),
     ]) {
         for (accepted, expected, label) in [
-            ("other", 1, "\nINCOMPLETE: "),
+            ("other", 3, "\nINCOMPLETE: "),
             ("transaction.partition.verification.enable", 0, "\nPASSED: "),
         ] {
             let (status, printed) = directory.run(&format!(
@@ -324,18 +324,41 @@ fn finds_each_weakness_and_fixes_its_cause() {
     }
 }
 
+/// Returns the exit status and the JSON status of an audit of broker crashes and `failure`.
+fn status_with(directory: &Directory, failure: &str, options: &str) -> (i32, String) {
+    let skipped = ["rolling-restart", "disk-loss", "leader-partition", "consumer-crash"];
+    let skipped = skipped.into_iter().chain(["power-loss", "overlapping"]);
+    let skipped = Vec::from_iter(skipped.filter(|name| *name != failure)).join(",");
+    let (status, report) = audit(directory, &format!("--no-fixes --skip {skipped} {options}"));
+    assert_eq!(report["passed"], status == 0, "{report}");
+    (status, format!("{} {:?}", report["status"].as_str().unwrap_or_default(), losses(&report)))
+}
+
 #[test]
-#[ignore = "slow"]
-fn overlapping_crashes_count_only_on_request() {
-    let directory = cluster(&format!("{STANDARD}unclean.leader.election.enable=true"), "");
-    for (problem, expected) in [("loss", 0), ("overlapping", 1)] {
-        let options = format!(
-            "--no-fixes --skip \
-             rolling-restart,disk-loss,leader-partition,power-loss,consumer-crash --fail-on \
-             {problem}"
-        );
-        let (status, report) = audit(&directory, &options);
-        assert_eq!((status, losses(&report)), (expected, vec!["overlapping null".to_owned()]));
+fn unclean_election_fails_by_default() {
+    let unclean = cluster(&format!("{STANDARD}unclean.leader.election.enable=true"), "");
+    for options in first_or_all(["", "--fail-on loss"]) {
+        let expected = r#"failed ["overlapping null"]"#.to_owned();
+        assert_eq!(status_with(&unclean, "overlapping", options), (1, expected));
+    }
+    assert_eq!(status_with(&cluster(STANDARD, ""), "overlapping", ""), (0, "passed []".to_owned()));
+}
+
+#[test]
+fn power_loss_is_reported_but_fails_only_on_request() {
+    for (options, status, word) in [("", 0, "passed"), ("--fail-on loss", 1, "failed")] {
+        let (actual, text) = status_with(&cluster(STANDARD, ""), "power-loss", options);
+        assert!(actual == status && text.starts_with(&format!("{word} [\"power-loss")), "{text}");
+    }
+}
+
+#[test]
+fn loss_fails_unless_the_user_selects_other_problems() {
+    let directory = cluster(STANDARD, "acks=1");
+    for (options, expected) in [("", 1), ("--fail-on reprocessing", 0)] {
+        let (status, report) =
+            audit(&directory, &format!("--no-fixes --only leader-partition {options}"));
+        assert_eq!((status, &report["can_lose_data"]), (expected, &Value::Bool(true)), "{report}");
     }
 }
 
@@ -355,8 +378,8 @@ fn conventional_cluster_has_only_normal_pauses() {
 
 #[test]
 fn configuration_that_cannot_work_is_not_repaired() {
-    let (status, printed) = cluster("", "")
-        .run("audit s.properties --brokers 1 --only consumer-crash --runs 3 --fail-on duplicates");
+    let (status, printed) =
+        cluster("", "").run("audit s.properties --brokers 1 --only consumer-crash --runs 3");
     assert!(
         status == 1 && printed.contains("FAILED: This configuration cannot work."),
         "{printed}"
