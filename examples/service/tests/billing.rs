@@ -5,7 +5,11 @@ use std::ops::Range;
 use rdkafka::consumer::{Consumer, StreamConsumer};
 use rdkafka::error::KafkaResult;
 use rdkafka::{ClientConfig, Offset};
-use tribunal::{Batch, Scenario, service};
+use tribunal::{Batch, Duration, Scenario, service};
+
+/// The time for the remaining orders after the end of the scenario. With one transaction for each
+/// order, the service is slower than the shop.
+const SETTLING: Duration = Duration::from_secs(45);
 
 fn bill<F: Future<Output = KafkaResult<()>> + 'static>(
     billing: fn(String) -> F,
@@ -14,6 +18,7 @@ fn bill<F: Future<Output = KafkaResult<()>> + 'static>(
     let scenario = Scenario::load("outage.toml".as_ref()).expect("the scenario is valid");
     service("billing", move |env| billing(env.bootstrap_servers().to_owned()))
         .each("orders", "invoices")
+        .settling(SETTLING)
         .run_seeds(&scenario, seeds)
 }
 
@@ -44,7 +49,7 @@ fn with_leader_crash<F: Future<Output = KafkaResult<()>> + 'static>(
         .expect("the fault is valid");
     service("billing", move |env| billing(env.bootstrap_servers().to_owned()))
         .each("orders", "invoices")
-        .settling(tribunal::Duration::from_secs(30))
+        .settling(SETTLING)
         .run_seeds(&scenario, 0..10)
 }
 
