@@ -155,9 +155,9 @@ impl GradingOptions {
             .exercises(&grader.pack, salt.as_deref())
             .map_err(|_| format!("the pack is invalid for the salt of {name}"))?;
         let mark = |exercise: Exercise| {
-            let mark = submission
-                .answer(&exercise)
-                .map_or_else(Mark::default, |answer| grader.mark(&exercise, answer));
+            let mark = submission.answer(&exercise).map_or_else(Mark::default, |answer| {
+                grader.mark(&exercise, answer, submission.course())
+            });
             (exercise, mark)
         };
         let all = if self.assignment.is_some() {
@@ -206,7 +206,7 @@ impl Student {
         let (plain, claimed) = (LazyCell::new(|| load(None)), rejected.map(|own| load(Some(own))));
         let pass = |exercises: &[Exercise], id: &str| {
             let exercise = exercises.iter().find(|exercise| exercise.id == id)?;
-            let mark = grader.mark(exercise, submission.answer(exercise)?);
+            let mark = grader.mark(exercise, submission.answer(exercise)?, submission.course());
             (mark.status == Status::Passed).then_some(mark)
         };
         for (exercise, mark) in marks.iter_mut().filter(|(_, mark)| mark.status != Status::Passed) {

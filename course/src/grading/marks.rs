@@ -80,7 +80,8 @@ impl Grader {
         Self { pack, oldest_version, has_compiler, runs_programs, cache: Mutex::default() }
     }
 
-    pub fn mark(&self, exercise: &Exercise, answer: &str) -> Mark {
+    /// Marks an answer from a receipt of the pack's version `receipt_version`.
+    pub fn mark(&self, exercise: &Exercise, answer: &str, receipt_version: u32) -> Mark {
         if exercise.rust.is_some() && !self.has_compiler {
             return Mark::without_report(
                 Status::Ungraded,
@@ -93,20 +94,24 @@ impl Grader {
                 "labs were not graded; to run the students' programs, pass --run-programs",
             );
         }
-        let mark = self.mark_version(exercise, answer);
-        if mark.status == Status::Passed {
-            return mark;
-        }
         let mut earlier = exercise.earlier_versions();
         earlier.stable_sort_by_key(|(version, _)| std::cmp::Reverse(*version));
+        // The versions of the built-in course are unrelated to those of a pack that includes its
+        // exercises.
+        let is_accepted =
+            |version| version >= self.oldest_version && exercise.pack.is_same(&self.pack);
+        // A wrong answer can happen to solve a task that is newer than its receipt.
+        let is_recent = |version| is_accepted(version) && version >= receipt_version;
+        let (recent, older) = earlier.split_at(earlier.partition_point(|it| is_recent(it.0)));
+        let answered = recent.last().map_or(exercise, |(_, task)| task);
+        let mark = self.mark_version(answered, answer);
+        if mark.status == Status::Passed {
+            return Mark { points: exercise.max_points(), ..mark };
+        }
         let mut marks =
-            earlier.iter().map(|(version, earlier)| (*version, self.mark_version(earlier, answer)));
+            older.iter().map(|(version, task)| (*version, self.mark_version(task, answer)));
         match marks.find(|(_, mark)| mark.status == Status::Passed) {
-            // The versions of the built-in course are unrelated to those of a pack that includes
-            // its exercises.
-            Some((version, passed))
-                if version >= self.oldest_version && exercise.pack.is_same(&self.pack) =>
-            {
+            Some((version, passed)) if is_accepted(version) => {
                 Mark { points: exercise.max_points(), ..passed }
             }
             Some(_) => Mark { status: Status::Earlier, ..mark },

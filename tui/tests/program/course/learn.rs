@@ -666,16 +666,18 @@ fn answer_that_passed_in_course_version_3_still_passes() {
 fn answers_of_course_version_15_keep_their_grades() {
     let exercises = Exercise::all();
     let versions = exercises.iter().flat_map(Exercise::earlier_versions);
+    let mut changed = Vec::new();
     for (_, earlier) in first_or_all(versions.filter(|(last, _)| *last == 15)) {
-        for answer in earlier.reasoned.iter().chain([&earlier.solution]) {
+        let right = earlier.reasoned.iter().chain([&earlier.solution]).map(|it| (it, true));
+        let wrong = earlier.wrong.iter().map(|it| (&it.answer, false));
+        for (answer, is_right) in right.chain(wrong) {
             let (is_passed, text) = grade_and_print(&earlier, answer);
-            assert!(is_passed, "{}:\n{answer}\n{text}", earlier.id);
-        }
-        for wrong in &earlier.wrong {
-            let (is_passed, _) = grade_and_print(&earlier, &wrong.answer);
-            assert!(!is_passed, "{}:\n{}", earlier.id, wrong.answer);
+            if is_passed != is_right {
+                changed.push(format!("{}:\n{answer}\n{text}", earlier.id));
+            }
         }
     }
+    assert!(changed.is_empty(), "{}", changed.join("\n"));
 }
 
 /// Teachers' spreadsheets refer to columns by position, and a chapter's number selects the

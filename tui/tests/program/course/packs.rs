@@ -141,6 +141,18 @@ fn private_seeds_catch_answer_that_passes_public_seed() {
 }
 
 #[test]
+fn answer_does_not_count_for_a_task_that_is_newer_than_its_receipt() {
+    // This answer loses a record only with the timeouts of version 16.
+    let answer = "[[faults]]\nafter = 'p1 ack 5'\ncrash = 'b1'\n\
+                  [[faults]]\nat = '2.5s'\ncrash = 'b2'\n";
+    for (version, score) in [(15, 0), (16, 1)] {
+        let directory = Directory::empty();
+        directory.write("ann.receipt.toml", receipt(version, None, "07-two-crashes", answer));
+        assert_eq!(scores(&directory, "--course-version 15"), [score], "version {version}");
+    }
+}
+
+#[test]
 fn version_in_receipt_is_shown_but_not_trusted() {
     let directory = Directory::empty();
     directory.write(
