@@ -179,6 +179,8 @@ pub struct RunCounts {
     pub waits: u64,
     /// The runs among `doubts` that ended before the cluster had recovered.
     pub unrecovered: u64,
+    /// The runs among `doubts` whose only doubt is that their faults missed the records.
+    pub missed: u64,
     /// The runs that did little useful work, whether or not they failed. No list contains them.
     pub little_work: LittleWork,
     /// The runs whose recovery phase was complete.
@@ -202,6 +204,7 @@ impl RunCounts {
             repeats: self.repeats + other.repeats,
             waits: self.waits + other.waits,
             unrecovered: self.unrecovered + other.unrecovered,
+            missed: self.missed + other.missed,
             little_work: self.little_work.plus(other.little_work),
             recovered: self.recovered + other.recovered,
             stuck: self.stuck + other.stuck,
@@ -294,6 +297,7 @@ impl Batch {
             short_tails: u64::from(verdict.skips_tail),
             omitted: RunCounts {
                 unrecovered: verdict.is_unrecovered.into(),
+                missed: verdict.doubts_only_its_faults().into(),
                 little_work: LittleWork::from_run(&outcome.counts),
                 recovered: (verdict.recovery.status == RecoveryStatus::Complete).into(),
                 stuck: (verdict.recovery.status == RecoveryStatus::Stuck).into(),

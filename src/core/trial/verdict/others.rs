@@ -5,7 +5,7 @@ use super::{FailureKind, FailureReason, Verdict};
 use crate::event::counted;
 use crate::history::{CheckerResult, Severity, Validity};
 use crate::ids::Step;
-use crate::trial::batch::Batch;
+use crate::trial::batch::{Batch, RunCounts};
 use crate::trial::guarantee_totals::GuaranteeTotals;
 
 impl Verdict {
@@ -53,20 +53,30 @@ impl Verdict {
         let in_every_run = batch.not_tested.iter().filter(|(_, runs)| **runs == batch.seeds);
         verdict.not_tested = in_every_run.map(|(text, _)| text.clone()).collect();
         let runs = counted(batch.seeds, "run");
-        if let Some((seed, doubt)) = batch.doubts.first() {
-            let count = batch.run_counts().doubts;
-            verdict
-                .doubts
-                .push(format!("{count} of {runs} had no verdict (with seed {seed:#x}, {doubt})"));
-        }
         verdict.confirmed = vec![match batch.run_counts().losses {
             0 => format!("{runs} had no failure"),
             lossy => format!("{lossy} of {runs} lost acknowledged records, but no run failed"),
         }];
+        verdict.add_doubts_of_runs(batch);
         verdict.loss_label = (batch.run_counts().losses > 0).then_some(LOSS_ALLOWED);
         verdict.stall_label = (batch.run_counts().stuck > 0).then_some(STALL_ALLOWED);
         verdict.bugs_of_search = batch.omitted.harmful_bugs;
         verdict
+    }
+
+    /// Random faults miss the records in some runs, which leaves the evidence of the other runs
+    /// intact. Any other doubt about a run is a doubt about the search.
+    fn add_doubts_of_runs(&mut self, batch: &Batch) {
+        let Some((seed, doubt)) = batch.doubts.first() else { return };
+        let RunCounts { doubts, missed, .. } = batch.run_counts();
+        if missed == doubts && missed < batch.seeds {
+            let runs = counted(missed, "run");
+            self.confirmed.push(format!("but the faults missed the records in {runs}"));
+        } else {
+            let runs = counted(batch.seeds, "run");
+            self.doubts
+                .push(format!("{doubts} of {runs} had no verdict (with seed {seed:#x}, {doubt})"));
+        }
     }
 
     /// Combines the verdicts of the clusters in one test, each of which is given with its name.

@@ -44,6 +44,12 @@ impl Verdict {
         self.doubt_kinds.push(kind);
     }
 
+    /// Returns whether the run has doubts, all of which are about faults that missed the records.
+    pub(in crate::trial) fn doubts_only_its_faults(&self) -> bool {
+        let misses = self.doubt_kinds.iter().filter(|kind| **kind == Allowance::Unused).count();
+        misses > 0 && misses == self.doubts.len()
+    }
+
     /// Returns the kinds of problems that a test could allow to accept its failures or, if it has
     /// none, its doubts.
     #[doc(hidden)]

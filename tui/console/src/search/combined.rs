@@ -72,7 +72,8 @@ impl CombinedRuns {
         line.seeds = line.done.len() as u64;
         line.losses.retain(|loss| is_new(&loss.seed));
         line.refusing.retain(is_new);
-        line.doubts.retain(|(seed, _)| is_new(seed));
+        let repeated_doubts = line.doubts.extract_if(.., |(seed, _)| !is_new(seed)).count();
+        line.omitted.missed = line.omitted.missed.saturating_sub(repeated_doubts as u64);
         line.repeats.retain(|duplicates| is_new(&duplicates.seed));
         line.waits.retain(|wait| is_new(&wait.seed));
         // Two builds can disagree about a seed, and a passed run must not hide a failed one.

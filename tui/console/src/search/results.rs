@@ -237,6 +237,9 @@ pub(super) fn format_line_with(batch: &Batch, digests: &BTreeMap<u64, u64>) -> S
             object.insert("guarantees".to_owned(), json!(guarantees));
             object.insert("not_tested".to_owned(), json!(Verdict::from_batch(batch).not_tested));
         }
+        if batch.omitted.missed > 0 {
+            object.insert("missed".to_owned(), json!(batch.omitted.missed));
+        }
         let runs = batch.omitted.little_work;
         if runs != LittleWork::default() {
             let stored = json!([runs.sends, runs.transactions, runs.processing]);
@@ -301,6 +304,9 @@ struct ResultsLine {
     refusing: Vec<u64>,
     #[serde(default)]
     doubts: Vec<(u64, String)>,
+    /// The number of runs among `doubts` whose faults only missed the records.
+    #[serde(default)]
+    missed: u64,
     #[serde(default)]
     known: Vec<(String, u64, u64)>,
     #[serde(default)]
@@ -372,6 +378,7 @@ pub(super) fn read_line_with_digests(text: &str) -> Result<(Batch, Vec<StoredDig
         .map(|(seed, stored, read)| Duplicates { seed, stored, read })
         .collect();
     (batch.refusing, batch.doubts) = (line.refusing, line.doubts);
+    batch.omitted.missed = line.missed.min(batch.doubts.len() as u64);
     let details = batch
         .losses
         .iter_mut()

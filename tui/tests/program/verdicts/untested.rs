@@ -76,3 +76,23 @@ fn allowance_that_the_last_line_offers_gives_a_pass() {
         expect(&allowed, "run test.toml", "PASSED");
     }
 }
+
+#[test]
+fn search_has_a_verdict_unless_its_faults_miss_in_every_run() {
+    let chaos = "chaos = { from = '3s', every = '9s', lasts = ['1s', '2s'], kinds = ['pause'] }\n";
+    let directory = directory_with(&format!("{SHOP}{chaos}"));
+    let seeds_with = |status| {
+        let run = |seed| directory.run(&format!("run test.toml --seed {seed} --quiet")).0;
+        Vec::from_iter((0..8).filter(|seed| run(*seed) == status))
+    };
+    let missed = seeds_with(3);
+    assert!((1..8).contains(&missed.len()), "{missed:?}");
+
+    let search = "explore test.toml --seeds 0..8 --results test.jsonl";
+    for command in [search, "merge test.jsonl"] {
+        let printed = expect(&directory, command, "PASSED");
+        assert!(printed.contains(&format!("records in {} run", missed.len())), "{printed}");
+    }
+    let only_missed = format!("explore test.toml --seeds {}..{}", missed[0], missed[0] + 1);
+    expect(&directory, &only_missed, "NO VERDICT");
+}
