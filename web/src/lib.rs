@@ -62,7 +62,7 @@ pub extern "C" fn hash(seed: u64) -> u64 {
         return 0;
     };
     let mut recorder = Recorder::new(false);
-    run(&scenario, &RunOptions::of(seed), &mut |event, line| recorder.observe(event, line));
+    run(&scenario, &RunOptions::from_seed(seed), &mut |event, line| recorder.observe(event, line));
     recorder.hash()
 }
 
