@@ -327,9 +327,10 @@ fn session_replays_without_clients() {
     assert_eq!(saved.events[1..common], replayed.events[1..common]);
     assert_eq!(replayed.names().process(ProcessId::Client(2)), "tests");
 
+    // A session of `serve` stores no verdict on its applications.
     let (status, output_text) = run(&["check", &session]);
     assert!(
-        status == Some(0)
+        status == Some(3)
             && output_text
                 .lines()
                 .any(|line| line.starts_with("passed ") && line.contains("acks-all-durable")),
