@@ -22,7 +22,7 @@ pub struct Policy {
 impl Policy {
     /// Returns whether a failure affects the verdict.
     pub(super) fn covers(&self, failure: Failure) -> bool {
-        // Kafka does not promise to survive a power failure of all machines.
+        // Kafka does not guarantee durability if all machines lose power.
         failure != Failure::PowerLoss || !self.fail_on.is_empty() || self.named.contains(&failure)
     }
 
