@@ -32,8 +32,9 @@ pub fn pairs() -> Vec<Pair> {
 fn subject(name: String, scenarios: Vec<Scenario>) -> Subject {
     let attempt = move |seed: u64| {
         let scenario = scenarios.get(usize::try_from(seed % scenarios.len() as u64).ok()?)?;
-        let failures = Trial::new(scenario).keep_trace(false).run(seed).verdict.failures;
-        let violated = failures.iter().find(|failure| failure.is_violated_check())?;
+        let verdict = Trial::new(scenario).keep_trace(false).run(seed).verdict;
+        let violated =
+            verdict.failures().into_iter().find(|failure| failure.is_violated_check())?;
         Some(format!("{} in {} with seed {seed}", violated.check, scenario.name))
     };
     Subject { name, attempt: Box::new(attempt) }

@@ -79,8 +79,11 @@ pub fn pairs() -> Vec<Pair> {
 fn subject(name: &str, text: &str) -> Subject {
     let scenario = Scenario::read(text, "settings.toml").unwrap_or_else(|error| panic!("{error}"));
     let attempt = move |seed| {
-        let failures = Trial::new(&scenario).keep_trace(false).run(seed).verdict.failures;
-        let failure = failures.iter().find(|failure| !failure.kind.is_error_in_test())?;
+        let verdict = Trial::new(&scenario).keep_trace(false).run(seed).verdict;
+        // Damage to records would also occur without the wrong setting.
+        let failure = verdict.failures().into_iter().find(|failure| {
+            !failure.kind.is_error_in_test() && failure.kind != tribunal::FailureKind::Damage
+        })?;
         Some(format!("{} with seed {seed}", failure.check))
     };
     Subject { name: name.to_owned(), attempt: Box::new(attempt) }

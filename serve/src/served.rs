@@ -8,7 +8,7 @@ use tribunal_core::live::{ClusterDefinition, Live};
 use tribunal_core::scenario::{Document, Scenario};
 use tribunal_core::time::Duration;
 use tribunal_core::trial::diagnosis::Diagnosis;
-use tribunal_core::trial::verdict::{FailureKind, FailureReason, Requirements, Verdict};
+use tribunal_core::trial::verdict::{FailureKind, Finding, Requirements, Verdict};
 
 use crate::application::MonitoredHost;
 use crate::control::{
@@ -220,11 +220,7 @@ impl Served {
     pub fn verdict_with(&self, requirements: Requirements) -> Verdict {
         self.on_cluster(move |cluster| cluster.verdict(&requirements)).unwrap_or_else(|reason| {
             let mut verdict = Verdict::default();
-            verdict.fail_first(FailureReason::new(
-                "cluster",
-                FailureKind::Incomplete,
-                reason.message,
-            ));
+            verdict.fail_first(Finding::new("cluster", FailureKind::Incomplete, reason.message));
             verdict
         })
     }
@@ -324,7 +320,7 @@ impl ServedCluster {
         self.control.observations().borrow_mut().applications.discard_late_faults();
         let mut verdict = self.control.verdict(&self.live, requirements);
         // A test that ignores the error from `inject` has not tested that fault.
-        self.rejected.iter().for_each(|fault| verdict.add_missed_fault(fault, requirements));
+        self.rejected.iter().for_each(|fault| verdict.add_missed_fault(fault));
         self.live.set_verdict(Some(verdict.to_stored()));
         verdict
     }

@@ -63,6 +63,6 @@ pub use trial::batch::{Batch, Failure, FailureKind, run_seeds};
 #[doc(inline)]
 pub use trial::explore::Plan;
 #[doc(inline)]
-pub use trial::verdict::{FailureReason, Verdict, VerdictStatus};
+pub use trial::verdict::{Finding, Verdict, VerdictStatus};
 #[doc(inline)]
 pub use trial::{Outcome, Simulation, Trial, run};

@@ -3,14 +3,14 @@
 #[doc(no_inline)]
 pub use std::time::Duration;
 
+#[doc(inline)]
+pub use crate::check::{Harm, Harm as Allowance};
 #[doc(no_inline)]
 pub use crate::check::{Record, RunState};
 #[doc(inline)]
 pub use crate::config::{GroupProtocol, IsolationLevel};
 #[doc(no_inline)]
 pub use crate::event::Acks;
-#[doc(inline)]
-pub use crate::scenario::Allowance;
 #[doc(no_inline)]
 pub use crate::scenario::{ChaosKind, Commit, FaultModel, Scenario};
 #[doc(no_inline)]

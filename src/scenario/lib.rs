@@ -75,7 +75,6 @@ pub use embedded::{
 pub use error::ScenarioError;
 pub use format::schema::schema;
 pub use migration::current_setting_name;
-pub use model::allowance::Allowance;
 #[doc(hidden)]
 pub use model::fault_model::FailureTimeouts;
 pub use model::fault_model::{FaultModel, FaultModelError};

@@ -18,7 +18,7 @@ use crate::check::client_summary::applications::Applications;
 use crate::ids::{Incarnation, ProcessId};
 use crate::scenario::Scenario;
 use crate::time::Duration;
-use crate::trial::verdict::{FailureKind, FailureReason, Verdict};
+use crate::trial::verdict::{FailureKind, Finding, Verdict};
 
 /// The time that a request or a response travels if no fault delays it.
 const LATENCY: Duration = Duration::from_millis(1);
@@ -332,14 +332,14 @@ impl Definitions {
         {
             // The verdict treats a dependency as a service that never used Kafka, so its failure
             // needs different wording.
-            let is_unused = |failure: &&mut FailureReason| {
-                failure.kind == FailureKind::NothingTested && failure.subject == *name
+            let is_unused = |failure: &&mut Finding| {
+                failure.kind == FailureKind::NothingTested && failure.about == *name
             };
-            for failure in verdict.failures.iter_mut().filter(is_unused) {
+            for failure in verdict.problems_mut().filter(is_unused) {
                 let summary =
                     format!("the dependency `{name}` executed no request, so nothing was tested");
-                *failure = FailureReason::new(failure.check, FailureKind::NothingTested, summary)
-                    .with_subject(name);
+                *failure =
+                    Finding::new(failure.check, FailureKind::NothingTested, summary).about(name);
             }
             if checks.is_empty() {
                 verdict.not_tested.push(format!(
@@ -350,13 +350,15 @@ impl Definitions {
                 let error = catch_unwind(AssertUnwindSafe(|| check(state, topics)))
                     .unwrap_or_else(|panic| Some(panic_message(&*panic)));
                 let failure = |error| {
-                    FailureReason::new(
+                    Finding::new(
                         STATE_CHECK,
                         FailureKind::WrongState,
                         format!("the state of `{name}` is wrong: {error}"),
                     )
                 };
-                verdict.failures.extend(error.map(|error| failure(error).with_subject(name)));
+                if let Some(error) = error {
+                    verdict.add(failure(error).about(name));
+                }
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Runs a scenario with services for one or more seeds and checks what happened to the records.
 //!
-//! The [`Verdict`] applies both the rules of `tribunal test` and the rules of any other run of a
+//! The verdict applies both the rules of `tribunal test` and the rules of any other run of a
 //! scenario.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,13 +13,14 @@ use super::dependency::{Definitions, Topics};
 use super::host::{self, Programs, ServiceExit, ServiceRun};
 use super::program::ProgramExit;
 use super::{Env, Service, ServiceReturn};
+use crate::check::Harm;
 use crate::check::client_summary::applications::{Applications, Findings};
 use crate::check::{ClientSummary, CustomCheck, CustomCheckSet};
 use crate::client::service::{SENDS_PER_CLIENT, ServiceSetup};
 use crate::event::{ClientFact, ConnectionNumber, Event, Fact, WorldFact};
 use crate::ids::{ProcessId, SendId};
 use crate::scenario::internal::{Effect, Fault, Selector};
-use crate::scenario::{Allowance, Role, Scenario, ServiceSpec};
+use crate::scenario::{Role, Scenario, ServiceSpec};
 use crate::sim::host::RunOptions;
 use crate::time::{Duration, Instant};
 use crate::trace::Recorder;
@@ -28,7 +29,7 @@ use crate::trial::batch::{Batch, Failure, FailureKind};
 use crate::trial::diagnosis::Diagnosis;
 use crate::trial::explore::seed_range;
 use crate::trial::explore::{Plan, explore};
-use crate::trial::verdict::{FailureReason, Requirements, ServiceCode, Verdict};
+use crate::trial::verdict::{Finding, Requirements, ServiceCode};
 use crate::trial::{Outcome, test_output};
 
 /// The default time that services are given to finish their work after the scenario ends.
@@ -162,7 +163,7 @@ impl ServiceTrial {
     /// Allows a kind of problem that would otherwise fail the test, in the same way as
     /// `tribunal test --allow`.
     ///
-    /// [`Allowance::NAMES`] lists the valid names. If `reprocessed` is allowed,
+    /// [`Harm::ALLOW_NAMES`] lists the valid names. If `reprocessed` is allowed,
     /// [`ServiceTrial::each`] accepts several output records for one input record.
     ///
     /// # Panics
@@ -170,8 +171,8 @@ impl ServiceTrial {
     /// Panics if `problem` is not a valid name.
     #[must_use]
     pub fn allow(self, problem: &str) -> Self {
-        let Some(problem) = Allowance::from_name(problem) else {
-            panic!("cannot allow `{problem}`: expected one of {}", Allowance::NAMES.join(", "));
+        let Some(problem) = Harm::from_allow_name(problem) else {
+            panic!("cannot allow `{problem}`: expected one of {}", Harm::ALLOW_NAMES.join(", "));
         };
         Self { requirements: self.requirements.allow(problem), ..self }
     }
@@ -319,7 +320,7 @@ impl ServiceTrial {
     /// Returns a failure for each function whose service the scenario does not declare, if faults
     /// target another service. The function would run without any of these faults, which is
     /// probably the result of a misspelled name.
-    fn undeclared(&self, scenario: &Scenario) -> Vec<FailureReason> {
+    fn undeclared(&self, scenario: &Scenario) -> Vec<Finding> {
         let is_target = |service: &&ServiceSpec| {
             scenario.faults.iter().any(|fault| targets_service(fault, service))
         };
@@ -333,21 +334,20 @@ impl ServiceTrial {
                  instead; correct the name or declare the service",
                 target.setup.name
             );
-            FailureReason::new(SERVICE_CHECK, FailureKind::UndeclaredService, summary)
-                .with_subject(name)
+            Finding::new(SERVICE_CHECK, FailureKind::UndeclaredService, summary).about(name)
         };
         undeclared.map(failure).collect()
     }
 
     /// Returns the text to append to a failure that is easy to misread in a test of services.
-    fn hint(&self, failure: &FailureReason) -> &'static str {
+    fn hint(&self, failure: &Finding) -> &'static str {
         let is_one_of_several = self.services.len() > 1
-            && self.services.iter().any(|service| service.name == failure.subject);
+            && self.services.iter().any(|service| service.name == failure.about);
         match failure.allowance() {
-            Some(Allowance::Unread) => {
+            Some(Harm::Unread) => {
                 "; a record counts as unread until its group has committed the record's offset"
             }
-            Some(Allowance::Idle) if is_one_of_several => {
+            Some(Harm::Idle) if is_one_of_several => {
                 "; if the service is a standby, call `allow(\"idle\")`"
             }
             _ => "",
@@ -416,11 +416,11 @@ impl ServiceTrial {
         );
         // A service that has failed leaves its work unfinished, so its failure is the cause of the
         // others.
-        verdict.failures.retain(|idle| {
-            idle.allowance() != Some(Allowance::Idle)
-                || exited.iter().all(|it| it.subject != idle.subject)
+        verdict.dismiss(|idle| {
+            idle.allowance() == Some(Harm::Idle)
+                && exited.iter().any(|exit| exit.about == idle.about)
         });
-        for failure in &mut verdict.failures {
+        for failure in verdict.problems_mut() {
             let hint = self.hint(failure);
             failure.detail += hint;
         }
@@ -433,7 +433,9 @@ impl ServiceTrial {
                 &mut verdict,
             );
         }
-        verdict.failures.splice(0..0, self.undeclared(original).into_iter().chain(exited));
+        for failure in self.undeclared(original).into_iter().chain(exited).rev() {
+            verdict.fail_first(failure);
+        }
         if let Some(name) = stuck {
             // The run was abandoned partway, so every other failure could be an effect of the
             // missing events.
@@ -441,18 +443,18 @@ impl ServiceTrial {
                 "`{name}` ran for 10 s without yielding, which blocks the whole simulation; look \
                  for a busy loop, or for a thread that sleeps or waits for a lock or a channel"
             );
-            verdict.failures = vec![
-                FailureReason::new(SERVICE_CHECK, FailureKind::ServiceStuck, summary)
-                    .with_subject(&name),
-            ];
+            verdict.dismiss(|_| true);
+            verdict.fail_first(
+                Finding::new(SERVICE_CHECK, FailureKind::ServiceStuck, summary).about(&name),
+            );
         }
-        let failure = |reason: &FailureReason| {
+        let failure = |reason: &Finding| {
             (
                 Failure { seed, check: reason.check, detail: reason.detail.clone() },
                 reason.kind.clone(),
             )
         };
-        let (failures, failure_kinds) = verdict.failures.iter().map(failure).unzip();
+        let (failures, failure_kinds) = verdict.failures().into_iter().map(failure).unzip();
         // The outcome has no scenario, because the scenario alone cannot reproduce the run without
         // the service functions.
         let outcome = Outcome {
@@ -481,7 +483,7 @@ impl ServiceTrial {
             let file = test_output::file(caller, &format!("{}-{seed}", scenario.name), "trace");
             let Some(file) = file.filter(|file| trace.write(file).is_ok()) else { continue };
             for failure in batch.failures.iter_mut().filter(|failure| failure.seed == seed) {
-                let reason = verdict.failures.iter().find(|reason| {
+                let reason = verdict.failures().into_iter().find(|reason| {
                     reason.check == failure.check && reason.detail == failure.detail
                 });
                 failure.detail += &format!(
@@ -512,9 +514,9 @@ fn collect_outcomes(seeds: Range<u64>, run_seed: &(dyn Fn(u64) -> ServiceOutcome
     let (mut batch, mut printed) = (Batch::default(), BTreeSet::new());
     explore(&Plan::from_seeds(seeds.clone()), run_seed, |_, run_result| {
         // A batch holds no verdicts, so these notes would otherwise be lost.
-        let Verdict { warnings, doubts, .. } = &run_result.outcome.verdict;
-        for warning in warnings.iter().chain(doubts) {
-            if printed.len() < WARNINGS_MAX && printed.insert(warning.clone()) {
+        let verdict = &run_result.outcome.verdict;
+        for warning in verdict.warnings.iter().map(String::as_str).chain(verdict.doubts()) {
+            if printed.len() < WARNINGS_MAX && printed.insert(warning.to_owned()) {
                 // Unlike the output of `eprintln!`, this line is shown even if the test passes.
                 writeln!(std::io::stderr(), "tribunal: warning: {warning}").ok();
             }
@@ -574,7 +576,7 @@ impl ProducerNumbers {
 
 /// Returns the failure for a service that panicked or returned an error. Returning normally is not
 /// a failure, because the service may have finished its work.
-fn exit_failure(exited: &ServiceExit, client_summary: &ClientSummary) -> Option<FailureReason> {
+fn exit_failure(exited: &ServiceExit, client_summary: &ClientSummary) -> Option<Finding> {
     let ServiceExit { service, at, exit } = exited;
     let (kind, summary) = match exit {
         ProgramExit::Returned => return None,
@@ -587,7 +589,7 @@ fn exit_failure(exited: &ServiceExit, client_summary: &ClientSummary) -> Option<
     };
     let step =
         client_summary.activity.halts.iter().find(|halt| halt.at == *at).map(|halt| halt.step);
-    Some(FailureReason::new(SERVICE_CHECK, kind, summary).with_subject(service).at(step))
+    Some(Finding::new(SERVICE_CHECK, kind, summary).about(service).at(step))
 }
 
 /// Returns a warning if this build lacks a compiler flag that services need for determinism. The

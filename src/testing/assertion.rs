@@ -62,7 +62,8 @@ impl Subject<'_> {
             let counts = batch.run_counts();
             let is_occasional =
                 (1..batch.seeds).contains(&counts.doubts) && counts.unrecovered == 0;
-            for detail in verdict.doubts.iter().skip(is_occasional.into()).cloned() {
+            for detail in verdict.doubts().into_iter().skip(is_occasional.into()).map(str::to_owned)
+            {
                 batch.add_failure(
                     Failure { seed: first, check: "doubts", detail },
                     FailureKind::NothingTested,

@@ -150,10 +150,12 @@ impl TraceStream {
         let (started, ended) = boundary_events(first, self.count, self.last, run);
         let mut out = ContainerWriter::create(path, KIND, &super::revision::writer())?;
         let mut head = Vec::new();
+        let cut = self.is_closed.then(|| crate::attachments::Attachment::Cut.to_source(&[]));
         self.sources
             .iter()
             .chain(&self.attachments)
             .chain(&self.verdict)
+            .chain(&cut)
             .map(|source| (source.file.clone(), source.line))
             .collect::<Vec<_>>()
             .put(&mut head);

@@ -33,3 +33,10 @@ pub use sampling::{first_or_all, is_thorough, quick_or, sample};
 pub use server::Server;
 pub use tools::{report_skipped, skips_without};
 pub use waiting::{TIMEOUT, wait_for};
+
+/// Returns the names of the violated checks that fail a run.
+#[must_use]
+pub fn violated_checks(outcome: &tribunal::Outcome) -> Vec<&'static str> {
+    let failures = outcome.verdict.failures().into_iter();
+    failures.filter(|failure| failure.is_violated_check()).map(|failure| failure.check).collect()
+}

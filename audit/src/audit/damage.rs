@@ -2,7 +2,7 @@
 
 use tribunal_console::problem::Problem;
 use tribunal_core::check::client_summary::ClientSummary;
-use tribunal_core::check::{CheckId, ClientRole, Impact, ImpactKind};
+use tribunal_core::check::{CheckId, ClientRole, Harm, Impact};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::sorted::SortedSet;
 use tribunal_core::time::{Duration, Instant};
@@ -72,21 +72,19 @@ impl Damage {
             let clients = impact.clients.iter();
             let clients =
                 clients.filter(|client| (client.role == ClientRole::Producer) == is_producer);
-            let wait = clients.map(|client| client.amount(ImpactKind::Wait)).max();
+            let wait = clients.map(|client| client.amount(Harm::Wait)).max();
             Duration(wait.unwrap_or(0)).as_millis()
         };
         match self {
             Self::NoRecovery => 0,
-            Self::Lost => impact.total(ImpactKind::Lost) + impact.total(ImpactKind::Dropped),
+            Self::Lost => impact.total(Harm::Lost) + impact.total(Harm::Dropped),
             // The load begins when every group is reading, so only a failure makes a group start late.
-            Self::Skipped => {
-                impact.total(ImpactKind::NeverProcessed) + impact.total(ImpactKind::BeforeStart)
-            }
-            Self::FailedSends => impact.total(ImpactKind::FailedSends),
-            Self::Duplicated => impact.total(ImpactKind::Duplicated),
+            Self::Skipped => impact.total(Harm::Skipped) + impact.total(Harm::BeforeStart),
+            Self::FailedSends => impact.total(Harm::FailedSends),
+            Self::Duplicated => impact.total(Harm::Duplicated),
             Self::WriteStall => longest_wait(true),
             Self::ReadStall => longest_wait(false),
-            Self::Reprocessed => impact.total(ImpactKind::Reprocessed),
+            Self::Reprocessed => impact.total(Harm::Reprocessed),
         }
     }
 
@@ -171,8 +169,7 @@ impl Measurement {
 fn lossy_topics(scenario: &Scenario, impact: &Impact) -> SortedSet<String> {
     let has_lost = |name: &str| {
         let producer = impact.client(name, true);
-        producer
-            .is_some_and(|own| own.amount(ImpactKind::Lost) + own.amount(ImpactKind::Dropped) > 0)
+        producer.is_some_and(|own| own.amount(Harm::Lost) + own.amount(Harm::Dropped) > 0)
     };
     let producers = scenario.producers.iter().map(|producer| &producer.setup);
     producers.filter(|setup| has_lost(&setup.name)).map(|setup| setup.topic.clone()).collect()

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use tribunal::check::Harm;
 use tribunal::config::IsolationLevel;
-use tribunal::scenario::Allowance;
 use tribunal::{
     Acks, Commit, ConsumerBuilder, ProducerBuilder, Record, RunState, Scenario, ScenarioBuilder,
     TopicBuilder,
@@ -125,7 +125,7 @@ pub const PROPERTIES: &[Property] = &[
                 })
                 .producer("p1", "orders", load)
                 .consumer("c1", |c| c.assign(["orders-0"]).read_from_earliest())
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-reads-survive-elections", is_received_stored),
     },
@@ -201,7 +201,7 @@ pub const PROPERTIES: &[Property] = &[
                 .producer("p1", "orders", load)
                 .consumer("c1", |c| billing(c).processing_time(ms(20)).commit(commit))
                 .consumer("c2", |c| billing(c).processing_time(ms(20)).commit(commit))
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-at-least-once", is_all_processed),
     },
@@ -215,7 +215,7 @@ pub const PROPERTIES: &[Property] = &[
                 .producer("p1", "orders", |p| patient(p).send(ms(3000), "a", "1"))
                 .consumer("c1", |c| billing(c).processing_time(ms(200)).commit(commit))
                 .consumer("c2", |c| billing(c).processing_time(ms(200)).commit(commit))
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.always("p-at-most-once", |run| is_unique(run.processed("orders"))),
     },
@@ -233,7 +233,7 @@ pub const PROPERTIES: &[Property] = &[
                         .max_poll_records(10)
                         .toml(&processing)
                 })
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-worker-thread", is_all_processed),
     },
@@ -248,7 +248,7 @@ pub const PROPERTIES: &[Property] = &[
                 .consumer("c1", |c| {
                     billing(c).commit(Commit::AfterProcessing).config("auto.offset.reset", reset)
                 })
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-offset-reset", is_all_processed),
     },
@@ -260,7 +260,7 @@ pub const PROPERTIES: &[Property] = &[
                 .server_config("log.retention.check.interval.ms", 200)
                 .producer("p1", "orders", load)
                 .consumer("c1", |c| billing(c).commit(Commit::AfterProcessing))
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-retention-outlasts-outage", is_all_processed),
     },
@@ -349,7 +349,7 @@ pub const PROPERTIES: &[Property] = &[
                 .server_config("log.cleaner.backoff.ms", 200)
                 .producer("p1", "orders", load)
                 .consumer("c1", |c| billing(c).commit(Commit::AfterProcessing))
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-every-update-seen", is_all_processed),
     },

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use tribunal::check::Harm;
 use tribunal::config::IsolationLevel;
-use tribunal::scenario::Allowance;
 use tribunal::{
     Acks, Commit, ConsumerBuilder, ProducerBuilder, Record, RunState, Scenario, ScenarioBuilder,
     TopicBuilder,
@@ -88,7 +88,7 @@ fn cleaned(configure: impl FnOnce(TopicBuilder) -> TopicBuilder) -> ScenarioBuil
         .topic(ORDERS, |topic| configure(durable(topic).segment_time(ms(500))))
         .producer("till", ORDERS, |till| load(till).during(ms(1500)..ms(8000)))
         .consumer("c1", |consumer| member(consumer).commit(Commit::AfterProcessing))
-        .allow(Allowance::Skipped)
+        .allow(Harm::Skipped)
 }
 
 fn is_unique<T: Ord>(mut items: impl Iterator<Item = T>) -> bool {
@@ -161,7 +161,7 @@ pub const PROPERTIES: &[Property] = &[
                 })
                 .producer("till", ORDERS, load)
                 .consumer("c1", member)
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-received-records-survive", all_received_are_stored),
     },
@@ -278,7 +278,7 @@ pub const PROPERTIES: &[Property] = &[
                     Commit::BeforeProcessing
                 })
             })
-            .allow(Allowance::Skipped)
+            .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-group-processes-all", all_processed),
     },
@@ -294,7 +294,7 @@ pub const PROPERTIES: &[Property] = &[
                     Commit::AfterEachRecord
                 })
             })
-            .allow(Allowance::Skipped)
+            .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-group-never-reprocesses", none_reprocessed),
     },
@@ -309,7 +309,7 @@ pub const PROPERTIES: &[Property] = &[
                         .commit(Commit::Auto)
                         .worker_thread(!twin)
                 })
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-worker-processes-all", all_processed),
     },
@@ -324,7 +324,7 @@ pub const PROPERTIES: &[Property] = &[
                         .commit(Commit::AfterProcessing)
                         .config("auto.offset.reset", reset)
                 })
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-new-group-processes-all", all_processed),
     },
@@ -343,7 +343,7 @@ pub const PROPERTIES: &[Property] = &[
                 .topic(ORDERS, durable)
                 .producer("till", ORDERS, load)
                 .consumer("c1", |consumer| member(consumer).commit(Commit::BeforeProcessing))
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-commits-survive", none_reprocessed),
     },

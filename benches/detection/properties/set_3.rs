@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use tribunal::check::Harm;
 use tribunal::config::IsolationLevel;
-use tribunal::scenario::Allowance;
 use tribunal::{
     Acks, Commit, ConsumerBuilder, ProducerBuilder, Record, RunState, Scenario, ScenarioBuilder,
     TopicBuilder,
@@ -154,7 +154,7 @@ pub const PROPERTIES: &[Property] = &[
                     .unclean_leader_election(!twin)
             })
             .consumer("c1", member)
-            .allow(Allowance::Skipped)
+            .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-reads-survive", reads_are_stored),
     },
@@ -249,9 +249,7 @@ pub const PROPERTIES: &[Property] = &[
         name: "commit-per-record-never-reprocesses",
         scenario: |twin| {
             let commit = if twin { Commit::BeforeProcessing } else { Commit::AfterEachRecord };
-            with_topic(replicated)
-                .consumer("c1", |c| member(c).commit(commit))
-                .allow(Allowance::Skipped)
+            with_topic(replicated).consumer("c1", |c| member(c).commit(commit)).allow(Harm::Skipped)
         },
         state: |trial| {
             trial.at_end("p-processed-once", |run| distinct(run.processed(IN).map(Record::number)))
@@ -266,7 +264,7 @@ pub const PROPERTIES: &[Property] = &[
                 .consumer("c1", |c| {
                     member(c).processing_time(ms(50)).commit(Commit::Auto).worker_thread(!twin)
                 })
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-worker-complete", all_processed),
     },
@@ -279,7 +277,7 @@ pub const PROPERTIES: &[Property] = &[
                 .consumer("c1", |c| {
                     member(c).commit(Commit::AfterProcessing).config("auto.offset.reset", reset)
                 })
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-subscriber-complete", all_processed),
     },
@@ -296,7 +294,7 @@ pub const PROPERTIES: &[Property] = &[
             })
             .server_config("log.retention.check.interval.ms", 250)
             .consumer("c1", member)
-            .allow(Allowance::Skipped)
+            .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-read-before-deletion", all_processed),
     },
@@ -358,7 +356,7 @@ pub const PROPERTIES: &[Property] = &[
                 .server_config("min.insync.replicas", if twin { 2 } else { 1 })
                 .consumer("c1", |c| member(c).commit(Commit::BeforeProcessing))
                 .consumer("c2", |c| member(c).commit(Commit::BeforeProcessing))
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| {
             trial.at_end("p-commits-survive", |run| distinct(run.processed(IN).map(Record::number)))

@@ -5,8 +5,8 @@ use super::Property;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use tribunal::check::Harm;
 use tribunal::config::IsolationLevel;
-use tribunal::scenario::Allowance;
 use tribunal::{
     Acks, Commit, ConsumerBuilder, ProducerBuilder, Record, RunState, Scenario, ScenarioBuilder,
     TopicBuilder,
@@ -157,7 +157,7 @@ pub const PROPERTIES: &[Property] = &[
                 })
                 .producer("p1", ORDERS, load)
                 .consumer("c1", |c| c.assign(["orders-0"]).read_from_earliest())
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-no-phantom-reads", received_are_stored),
     },
@@ -276,9 +276,7 @@ pub const PROPERTIES: &[Property] = &[
                     .config("auto.commit.interval.ms", 200)
                     .processing_time(ms(50))
             };
-            shop(1, load)
-                .consumer("c1", |c| automatic(c).worker_thread(!twin))
-                .allow(Allowance::Skipped)
+            shop(1, load).consumer("c1", |c| automatic(c).worker_thread(!twin)).allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-worker-processes-all", all_processed),
     },
@@ -293,10 +291,7 @@ pub const PROPERTIES: &[Property] = &[
                     Commit::AfterEachRecord
                 })
             };
-            shop(2, late_load)
-                .consumer("c1", define)
-                .consumer("c2", define)
-                .allow(Allowance::Skipped)
+            shop(2, late_load).consumer("c1", define).consumer("c2", define).allow(Harm::Skipped)
         },
         state: |trial| {
             trial.always("p-charged-at-most-once", |run| {
@@ -316,7 +311,7 @@ pub const PROPERTIES: &[Property] = &[
                 .topic(ORDERS, durable)
                 .producer("p1", ORDERS, load)
                 .consumer("c1", |c| member(c).commit(Commit::BeforeProcessing))
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| {
             trial.always("p-commits-survive", |run| {
@@ -333,7 +328,7 @@ pub const PROPERTIES: &[Property] = &[
                 .consumer("c1", |c| {
                     member(c).commit(Commit::AfterProcessing).config("auto.offset.reset", reset)
                 })
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-new-group-reads-all", all_processed),
     },
@@ -349,10 +344,7 @@ pub const PROPERTIES: &[Property] = &[
                     Commit::BeforeProcessing
                 })
             };
-            shop(2, late_load)
-                .consumer("c1", define)
-                .consumer("c2", define)
-                .allow(Allowance::Skipped)
+            shop(2, late_load).consumer("c1", define).consumer("c2", define).allow(Harm::Skipped)
         },
         state: |trial| {
             trial.always("p-handover-keeps-order", |run| in_key_order(run.processed(ORDERS)))
@@ -384,7 +376,7 @@ pub const PROPERTIES: &[Property] = &[
         scenario: |twin| {
             let commit = if twin { Commit::AfterProcessing } else { Commit::Auto };
             pipeline(|c| c.commit(commit).writes_to(INVOICES, |p| retrying(p).linger(ms(30))))
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-every-order-invoiced", all_invoiced),
     },
@@ -411,7 +403,7 @@ pub const PROPERTIES: &[Property] = &[
                 })
                 .producer("p1", ORDERS, late_load)
                 .consumer("c1", |c| member(c).commit(Commit::AfterProcessing))
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-read-before-retention", all_processed),
     },
@@ -431,7 +423,7 @@ pub const PROPERTIES: &[Property] = &[
                 .topic(ORDERS, |t| changelog(t).config("min.compaction.lag.ms", lag.as_millis()))
                 .producer("p1", ORDERS, |p| late_load(p).keys(2))
                 .consumer("c1", |c| member(c).commit(Commit::AfterProcessing))
-                .allow(Allowance::Skipped)
+                .allow(Harm::Skipped)
         },
         state: |trial| trial.at_end("p-sees-every-update", all_processed),
     },

@@ -5,7 +5,7 @@ use tribunal_core::event::keys::one_line;
 use tribunal_core::event::{ClientFact, Event, Fact, GroupFact, WorldFact};
 use tribunal_core::trace::Trace;
 use tribunal_core::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
-use tribunal_core::trial::verdict::{FailureKind, FailureReason, Verdict};
+use tribunal_core::trial::verdict::{FailureKind, Finding, Verdict};
 
 use crate::learn::grade::{GoalFailure, incident};
 
@@ -20,7 +20,7 @@ pub(super) fn explain(trace: Option<&Trace>, report: &str) -> GoalFailure {
 }
 
 /// Describes a failure. The detail of a crash includes the last line that the program printed.
-fn describe(failure: &FailureReason) -> String {
+fn describe(failure: &Finding) -> String {
     let is_crash = failure.kind == FailureKind::ApplicationFailed;
     one_line(if is_crash { failure.detail.as_str() } else { failure.summary.as_str() }).into_owned()
 }
@@ -28,7 +28,7 @@ fn describe(failure: &FailureReason) -> String {
 fn from_trace(trace: &Trace) -> Option<GoalFailure> {
     let scenario = scenario_from_trace(trace).ok()?;
     let (verdict, checks, clients) = Verdict::from_trace(&scenario, trace);
-    let found = describe(verdict.failures.first()?);
+    let found = describe(verdict.failures().first()?);
     let mut failure = GoalFailure { found, ..GoalFailure::default() };
     let diagnosis = Diagnosis::from_evaluation(&scenario, trace, (&verdict, &checks, &clients));
     // The diagnosis of an application omits what its test allows, and starts with the worst incident.
@@ -44,7 +44,7 @@ fn from_trace(trace: &Trace) -> Option<GoalFailure> {
         let cause = interrupted_retries(trace, incident);
         failure.notes = vec![cause.unwrap_or_else(|| one_line(incident.cause()).into_owned())];
     }
-    for other in verdict.failures.iter().skip(1) {
+    for other in verdict.failures().into_iter().skip(1) {
         failure.found.extend(["\n", &describe(other)]);
     }
     Some(failure)

@@ -12,8 +12,8 @@ pub(crate) use stops::StopRule;
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
-use tribunal_core::check::CheckId;
 use tribunal_core::check::{self, Status};
+use tribunal_core::check::{CheckId, Harm};
 use tribunal_core::choice::Randomness;
 use tribunal_core::guide::Guide;
 use tribunal_core::ids::{ProcessId, Step};
@@ -26,7 +26,7 @@ use tribunal_core::trace::Trace;
 use tribunal_core::trace::narration::fault::event_text;
 use tribunal_core::trial::Outcome;
 use tribunal_core::trial::explore::{Plan, explore};
-use tribunal_core::trial::verdict::{Allowance, FailureKind, FailureReason};
+use tribunal_core::trial::verdict::{FailureKind, Finding};
 
 use super::answer::{AnswerSource, StudentAnswer};
 use super::exercise::{Exercise, ExpectedValue, Goal, built_in_scenario, read_scenario};
@@ -532,6 +532,7 @@ pub(super) fn scenario(
         expect: expect.clone(),
     }];
     scenario.expect = expect;
+    scenario.allowed.clear();
     Ok(scenario)
 }
 
@@ -599,8 +600,8 @@ pub(super) fn first_violation<'a>(
     scenario: &Scenario,
     outcome: &Outcome,
 ) -> Option<GoalViolation<'a>> {
-    let failures = &outcome.verdict.failures;
-    let failed = |names: &'a [String], predicate: fn(&FailureReason) -> bool| {
+    let failures = outcome.verdict.failures();
+    let failed = |names: &'a [String], predicate: fn(&Finding) -> bool| {
         names.iter().find(|name| {
             failures.iter().any(|failure| failure.check == *name && predicate(failure))
         })
@@ -609,7 +610,7 @@ pub(super) fn first_violation<'a>(
     let from_check = |name: &'a String, text| {
         Some(GoalViolation { text, check_name: Some(name), evidence: EvidenceSource::Check(name) })
     };
-    if let Some(name) = failed(&goal.holds, FailureReason::is_violated_check) {
+    if let Some(name) = failed(&goal.holds, Finding::is_violated_check) {
         return from_check(name, detail(name).to_owned());
     }
     // A check that was never exercised does not count as passed. For example, with acks=0 no
@@ -626,16 +627,20 @@ pub(super) fn first_violation<'a>(
     // guarantee by keeping the faults from firing, by skipping records or by leaving a partition
     // without a leader.
     let evasion = || {
-        let is_evasion = |failure: &&FailureReason| {
-            matches!(
-                failure.allowance(),
-                Some(Allowance::Unused | Allowance::Skipped | Allowance::Leaderless)
-            ) || failure.kind == FailureKind::ServiceWithoutFunction
+        let is_evasion = |failure: &&Finding| {
+            failure.allowance() == Some(Harm::Unused)
+                || matches!(
+                    failure.kind,
+                    FailureKind::SkippedRecords
+                        | FailureKind::NoLeader
+                        | FailureKind::ServiceWithoutFunction
+                )
         };
         // An answer can make an admin command unnecessary, for example by creating the partitions
         // in advance.
         let failure = failures
             .iter()
+            .copied()
             .filter(|failure| failure.kind != FailureKind::AdminRejected)
             .find(is_evasion)
             .filter(|_| goal.violated.is_empty())?;

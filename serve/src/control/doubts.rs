@@ -1,10 +1,11 @@
 //! Finds the tests that pass without testing the application, and the failures that the cluster
 //! cannot be sure of.
 
+use tribunal_core::check::Harm;
 use tribunal_core::event::ApiKey;
 use tribunal_core::ids::ProcessId;
 use tribunal_core::live::Live;
-use tribunal_core::trial::verdict::{Allowance, FailureKind, Requirements, Verdict};
+use tribunal_core::trial::verdict::{FailureKind, Requirements, Verdict};
 
 use super::ClusterControl;
 
@@ -24,7 +25,7 @@ impl ClusterControl {
                 && fired.hit.sender.instance.is_none()
         };
         if !self.monitor.shared.supervisor.borrow().instances.is_empty()
-            || requirements.allows(Allowance::Unused)
+            || requirements.allows(Harm::Unused)
         {
             return;
         }
@@ -51,7 +52,7 @@ impl ClusterControl {
             } else {
                 continue;
             };
-            verdict.add_doubt(Allowance::Unused, doubt);
+            verdict.add_doubt(Harm::Unused, doubt);
         }
     }
 
@@ -62,7 +63,7 @@ impl ClusterControl {
         live: &Live,
         requirements: &Requirements,
     ) {
-        if requirements.allows(Allowance::Unread) {
+        if requirements.allows(Harm::Unread) {
             return;
         }
         let (inputs, groups) = (requirements.input_topics(), self.groups());
@@ -77,7 +78,7 @@ impl ClusterControl {
                      after a restart",
                     group.id
                 );
-                verdict.add_doubt(Allowance::Unread, doubt);
+                verdict.add_doubt(Harm::Unread, doubt);
             }
         }
         let activity = self.observations().borrow().applications.summary().activity;
@@ -86,7 +87,7 @@ impl ClusterControl {
             && activity.fired.is_empty()
         {
             verdict.add_doubt(
-                Allowance::Unread,
+                Harm::Unread,
                 "the time limit tested little, because no group read a record and no fault fired"
                     .to_owned(),
             );
@@ -106,22 +107,16 @@ impl ClusterControl {
         let findings = observations.applications.findings(live.names());
         let is_down =
             live.servers().all(|(server, is_up)| !is_up || !matches!(server, ProcessId::Broker(_)));
-        let required: Vec<_> = verdict
-            .requirements
-            .iter()
-            .filter_map(|requirement| requirement.failure.clone())
-            .collect();
+        let required = super::verdict::failed_requirements(verdict);
         if findings.clients == 0 && is_down {
             let is_untested = |kind: &FailureKind| {
                 matches!(kind, FailureKind::NothingTested | FailureKind::FaultNotFired)
             };
-            let count = verdict.failures.len();
-            verdict
-                .failures
-                .retain(|failure| !is_untested(&failure.kind) || required.contains(failure));
-            if verdict.failures.len() < count && !requirements.allows(Allowance::Idle) {
+            let count = verdict.failures().len();
+            verdict.dismiss(|failure| is_untested(&failure.kind) && !required.contains(failure));
+            if verdict.failures().len() < count && !requirements.allows(Harm::Idle) {
                 verdict.add_doubt(
-                    Allowance::Idle,
+                    Harm::Idle,
                     "every broker is down, so the cluster cannot see whether a client tried to \
                      connect"
                         .to_owned(),
@@ -131,8 +126,8 @@ impl ClusterControl {
             && !observations.applications.summary().activity.affected_messages.is_empty()
         {
             // The verdict already has a doubt about the records that were not stored.
-            verdict.failures.retain(|failure| {
-                failure.kind != FailureKind::NothingTested || required.contains(failure)
+            verdict.dismiss(|failure| {
+                failure.kind == FailureKind::NothingTested && !required.contains(failure)
             });
         }
     }

@@ -1,10 +1,11 @@
 //! Evaluates what the clients of a served cluster have done so far.
 
+use tribunal_core::check::Harm;
 use tribunal_core::ids::TopicPartition;
 use tribunal_core::live::Live;
 use tribunal_core::scenario::internal::Effect;
 use tribunal_core::time::Duration;
-use tribunal_core::trial::verdict::{Allowance, FailureKind, FailureReason, Requirements, Verdict};
+use tribunal_core::trial::verdict::{FailureKind, Finding, Requirements, Standing, Verdict};
 
 use super::{ClusterControl, session_timeout};
 use crate::instances::{Fatal, Problems};
@@ -79,18 +80,14 @@ impl ClusterControl {
         // the application.
         for (number, spec) in injected().filter(|(_, spec)| spec.action.effect == Effect::Restart) {
             let restart = text(number, &spec.text);
-            verdict.failures.retain(|failure| {
-                failure.kind != FailureKind::FaultNotFired || failure.subject != restart
+            verdict.dismiss(|failure| {
+                failure.kind == FailureKind::FaultNotFired && failure.about == restart
             });
         }
         for fault in self.reverted_faults.iter().filter_map(|number| self.fault_texts.get(number)) {
-            verdict.add_unfired_fault(
-                fault,
-                "ended before the application connected",
-                requirements,
-            );
+            verdict.add_unfired_fault(fault, "ended before the application connected");
         }
-        self.add_outages(&mut verdict, requirements);
+        self.add_outages(&mut verdict);
         self.add_outage_doubts(&mut verdict, live, requirements);
         self.add_instance_problems(&mut verdict);
         let unreplicated =
@@ -108,43 +105,37 @@ impl ClusterControl {
     #[allow(clippy::needless_pass_by_value, reason = "the signature is stable")]
     pub fn fixture_verdict(&self, live: &Live, requirements: Requirements) -> Verdict {
         let has_instances = self.monitor.shared.outages.borrow().ignores_other_clients;
-        let may_be_idle = (live.fault_specs().is_empty() && !has_instances)
-            || requirements.allows(Allowance::Idle);
-        let mut verdict = self.verdict(
-            live,
-            &requirements.clone().allow(Allowance::Unread).allow(Allowance::Scattered),
-        );
+        let may_be_idle =
+            (live.fault_specs().is_empty() && !has_instances) || requirements.allows(Harm::Idle);
+        let mut verdict =
+            self.verdict(live, &requirements.clone().allow(Harm::Unread).allow(Harm::Scattered));
         self.add_fixture_doubts(&mut verdict, live, &requirements);
         if may_be_idle {
             // A requirement that had no records to compare is still a failure.
-            let required: Vec<_> = verdict
-                .requirements
-                .iter()
-                .filter_map(|requirement| requirement.failure.as_ref())
-                .collect();
-            let idle = verdict.failures.extract_if(.., |it| {
-                it.kind == FailureKind::NothingTested && !required.contains(&&*it)
-            });
-            verdict.allowed.extend(idle);
+            let required = failed_requirements(&verdict);
+            for failure in verdict.problems_mut() {
+                if failure.kind == FailureKind::NothingTested && !required.contains(failure) {
+                    failure.standing = Standing::Allowed;
+                }
+            }
         }
         self.excuse_provoked_errors(&mut verdict, live, &requirements);
         verdict
     }
 
     /// Adds a failure for each outage that hit no client, unless the outage is optional.
-    fn add_outages(&self, verdict: &mut Verdict, requirements: &Requirements) {
+    fn add_outages(&self, verdict: &mut Verdict) {
         for report in self.outage_reports() {
             let subject = format!("outage {}", report.name);
             if report.is_optional {
                 // Another outage may have discarded the request that this one was meant to affect.
-                verdict.failures.retain(|failure| {
-                    failure.allowance() != Some(Allowance::Unused) || failure.subject != subject
+                verdict.dismiss(|failure| {
+                    failure.allowance() == Some(Harm::Unused) && failure.about == subject
                 });
             } else if report.hit.is_none() {
                 verdict.add_unfired_fault(
                     &subject,
                     report.text.trim_start_matches(&report.name).trim_start(),
-                    requirements,
                 );
             }
         }
@@ -162,8 +153,8 @@ impl ClusterControl {
         for failure in first.into_iter().rev() {
             let summary = format!("{} {}", failure.instance, failure.exit);
 
-            let reason = FailureReason::new("command", FailureKind::ApplicationFailed, &summary)
-                .with_subject(&failure.instance);
+            let reason = Finding::new("command", FailureKind::ApplicationFailed, &summary)
+                .about(&failure.instance);
             verdict.fail_first(
                 reason
                     .with_detail(failure.with_last_line(&format!("{summary} at {}", failure.at)))
@@ -171,7 +162,7 @@ impl ClusterControl {
             );
         }
         if let Some(Fatal::Setup(reason) | Fatal::Unsupported(reason)) = &problems.fatal {
-            verdict.fail_first(FailureReason::new("command", FailureKind::Incomplete, reason));
+            verdict.fail_first(Finding::new("command", FailureKind::Incomplete, reason));
         }
     }
 
@@ -183,13 +174,11 @@ impl ClusterControl {
         let (texts, lost) = &mut self.reported;
         // Each test states its own requirements and outages, so their failures are new even if an
         // earlier test had the same ones.
-        let is_own = |failure: &FailureReason| {
-            verdict.requirements.iter().any(|it| it.failure.as_ref() == Some(failure))
-                || unfired.contains(&failure.subject)
-        };
-        verdict.failures.retain(|failure| texts.insert(failure.detail.clone()) || is_own(failure));
-        texts.extend(verdict.allowed.iter().map(|failure| failure.detail.clone()));
-        verdict.doubts.retain(|doubt| texts.insert(doubt.clone()));
+        let required = failed_requirements(verdict);
+        verdict.forget(|finding| {
+            let is_own = required.contains(finding) || unfired.contains(&finding.about);
+            !(texts.insert(finding.detail.clone()) || is_own || finding.standing.is_accepted())
+        });
         verdict.lost_records =
             verdict.lost_records.saturating_sub(std::mem::replace(lost, verdict.lost_records));
         self.fired_outages.clear();
@@ -200,4 +189,9 @@ impl ClusterControl {
         outages.ignores_other_clients &=
             self.monitor.shared.supervisor.borrow().has_active_instance();
     }
+}
+
+/// Returns the failures of the requirements that a test has stated.
+pub(super) fn failed_requirements(verdict: &Verdict) -> Vec<Finding> {
+    verdict.requirements.iter().filter_map(|requirement| requirement.failure.clone()).collect()
 }

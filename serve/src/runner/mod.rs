@@ -20,13 +20,14 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration as Wait;
 
+use tribunal_core::check::Harm;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::live::external_clients::Gateway;
 use tribunal_core::live::{ClusterDefinition, Live};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::{Duration, Instant, Timestamp};
 use tribunal_core::trial::diagnosis::{Diagnosis, IncidentKind, Trigger};
-use tribunal_core::trial::verdict::{Allowance, FailureKind, FailureReason, Requirements, Verdict};
+use tribunal_core::trial::verdict::{FailureKind, Finding, Requirements, Verdict};
 
 use crate::application::{MonitoredHost, TopicRecords, diagnose};
 use crate::control::ClusterControl;
@@ -66,7 +67,7 @@ pub struct TestPlan {
     pub user: Authentication,
     /// The response faults, in the syntax of the scenario key `response`.
     pub response_faults: Vec<String>,
-    pub allow: Vec<Allowance>,
+    pub allow: Vec<Harm>,
     pub count: Vec<ExpectedCount>,
     pub each: Vec<ExpectedPairs>,
     pub within: Option<Wait>,
@@ -101,7 +102,7 @@ struct RunFacts {
     seed: u64,
     end: ApplicationExit,
     elapsed: Wait,
-    failure: Option<FailureReason>,
+    failure: Option<Finding>,
     /// Whether the test has outages of which none hit the application.
     has_missed_outages: bool,
     supervision: Option<Supervision>,
@@ -274,7 +275,7 @@ impl TestPlan {
         let summary =
             if is_interrupted { "the test was interrupted" } else { "the application failed" };
         let failure = (!end.is_success())
-            .then(|| FailureReason::new("command", FailureKind::ApplicationFailed, summary));
+            .then(|| Finding::new("command", FailureKind::ApplicationFailed, summary));
         self.evaluate(
             under,
             cluster,
@@ -324,10 +325,10 @@ impl TestPlan {
             .as_mut()
             .and_then(|it| std::mem::take(&mut it.amendments).apply(&mut verdict));
         if has_missed_outages
-            && verdict.failures.is_empty()
-            && !self.allow.contains(&Allowance::Unused)
+            && verdict.failures().is_empty()
+            && !self.allow.contains(&Harm::Unused)
         {
-            verdict.add_doubt(Allowance::Unused, "no outage hit the application".to_owned());
+            verdict.add_doubt(Harm::Unused, "no outage hit the application".to_owned());
         }
         verdict.warnings.extend(notes);
         let connected =
@@ -346,7 +347,7 @@ impl TestPlan {
         if self.is_strict {
             verdict = verdict.strict();
         }
-        verdict.doubts.extend(hang);
+        hang.into_iter().for_each(|doubt| verdict.add_doubt(Harm::Unmet, doubt));
         let (findings, account) =
             (observations.applications.findings(live.names()), observations.applications.summary());
         let needs_diagnosis = diagnoses && !verdict.is_passed();
@@ -380,7 +381,7 @@ impl TestPlan {
                     | IncidentKind::StalledWrites
             )
         };
-        let has_failure = |kind| verdict.failures.iter().any(|failure| failure.kind == kind);
+        let has_failure = |kind| verdict.failures().into_iter().any(|failure| failure.kind == kind);
         let has_other_cause = has_failure(FailureKind::ApplicationFailed)
             || diagnosis
                 .incidents
@@ -399,11 +400,7 @@ impl TestPlan {
         }
         // The comparison with a baseline knows only records, so the diagnosis supplies the step.
         let step = diagnosis.incidents.first().and_then(|incident| incident.steps().pop());
-        verdict
-            .failures
-            .iter_mut()
-            .filter(|it| it.check == "baseline")
-            .for_each(|it| it.step = step);
+        verdict.problems_mut().filter(|it| it.check == "baseline").for_each(|it| it.step = step);
         let report = report::TestReport {
             verdict: &verdict,
             diagnosis,

@@ -1,8 +1,9 @@
 //! Combines the results of a test that uses two clusters.
 
 use serde_json::{Map, Value, json};
-use tribunal_core::scenario::{Allowance, Scenario};
-use tribunal_core::{FailureKind, FailureReason, Verdict};
+use tribunal_core::check::Harm;
+use tribunal_core::scenario::Scenario;
+use tribunal_core::{FailureKind, Finding, Verdict};
 
 use super::ClusterVerdict;
 
@@ -12,7 +13,7 @@ pub fn combine_verdicts(
     pair: &[Scenario; 2],
     results: &[ClusterVerdict],
     is_link_used: bool,
-    allow: &[Allowance],
+    allow: &[Harm],
     seed: u64,
 ) -> ClusterVerdict {
     let named = || pair.iter().map(|scenario| &scenario.name).zip(results);
@@ -25,14 +26,14 @@ pub fn combine_verdicts(
             "no application used the link between the clusters, so the fault on that link tested \
              nothing (a client of {west} uses the link if its client.id starts with `{east}-`)"
         );
-        verdict.failures.push(FailureReason::new("faults", FailureKind::FaultNotFired, summary));
+        verdict.add(Finding::new("faults", FailureKind::FaultNotFired, summary));
         verdict.allow(allow);
     }
     let each: Map<String, Value> =
         named().map(|(name, result)| (name.clone(), result.json.clone())).collect();
     let reasons: Vec<&str> =
-        verdict.failures.iter().map(|failure| failure.summary.as_str()).collect();
-    let (met, whole) = (verdict.failures.is_empty(), crate::json::of_verdict(&verdict));
+        verdict.failures().into_iter().map(|failure| failure.summary.as_str()).collect();
+    let (met, whole) = (verdict.failures().is_empty(), crate::json::of_verdict(&verdict));
     let json =
         json!({ "met": met, "verdict": whole, "seed": seed, "reasons": reasons, "clusters": each });
     let mut rows = String::new();

@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tribunal_core::check::ClientSummary;
+use tribunal_core::check::Harm;
 use tribunal_core::event::counted;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::trial::diagnosis::Diagnosis;
 use tribunal_core::trial::diagnosis::{Incident, Trigger};
-use tribunal_core::trial::verdict::{Allowance, FailureKind, FailureReason, Requirement, Verdict};
+use tribunal_core::trial::verdict::{FailureKind, Finding, Requirement, Verdict};
 
 use super::Supervision;
 use super::process::ApplicationExit;
@@ -37,11 +38,11 @@ pub(super) struct TestReport<'a> {
 
 impl TestReport<'_> {
     /// Returns the problems of one kind, whether or not the test allows them.
-    fn problems(&self, kind: Allowance) -> impl Iterator<Item = &FailureReason> {
+    fn problems(&self, kind: Harm) -> impl Iterator<Item = &Finding> {
         self.verdict
-            .failures
-            .iter()
-            .chain(&self.verdict.allowed)
+            .failures()
+            .into_iter()
+            .chain(self.verdict.allowed())
             .filter(move |problem| problem.allowance() == Some(kind))
     }
 
@@ -115,7 +116,7 @@ impl TestReport<'_> {
         {
             row("read", &format!("group {group}: {lag}"));
         }
-        for problem in self.problems(Allowance::Skipped).take(LISTED_MAX) {
+        for problem in self.problems(Harm::Skipped).take(LISTED_MAX) {
             row("skipped", &problem.detail);
         }
         for ((group, partition), count) in unread.iter().take(LISTED_MAX) {
@@ -147,7 +148,7 @@ impl TestReport<'_> {
         for (label, times) in self.rejections.iter().take(LISTED_MAX) {
             row("rejected", &format!("{label} ({times}×)"));
         }
-        for problem in self.problems(Allowance::Unused) {
+        for problem in self.problems(Harm::Unused) {
             row("unused", &problem.detail);
         }
         let shares = self.client_summary.share_groups.iter().flat_map(|group| {
@@ -188,11 +189,11 @@ impl TestReport<'_> {
 
     fn shows_row(&self, name: &str) -> bool {
         let is_allowed =
-            |problem: &FailureReason| problem.allowance().is_some_and(|it| it.name() == name);
+            |problem: &Finding| problem.allowance().and_then(Harm::allow_name) == Some(name);
         let is_detail = matches!(name, "written" | "read" | "cluster" | "errors" | "not tested")
             || (name == "outage"
                 && self.explained().is_some_and(|it| it.trigger != Trigger::NotConfirmed));
-        !(self.is_brief() && (is_detail || self.verdict.allowed.iter().any(is_allowed)))
+        !(self.is_brief() && (is_detail || self.verdict.allowed().into_iter().any(is_allowed)))
     }
 
     /// Returns the incident that explains the verdict. The JSON has all incidents.
@@ -206,13 +207,13 @@ impl TestReport<'_> {
     fn explained(&self) -> Option<&Incident> {
         // The records that a stuck or failing process leaves behind say nothing about the cause.
         let is_about_records =
-            |it: &FailureReason| !matches!(it.check, "client-library" | "crash-loop" | "input");
-        let is_explained = self.verdict.failures.first().is_some_and(is_about_records)
+            |it: &Finding| !matches!(it.check, "client-library" | "crash-loop" | "input");
+        let is_explained = self.verdict.failures().first().copied().is_some_and(is_about_records)
             || self
                 .verdict
                 .possible_allowances()
                 .iter()
-                .any(|it| matches!(it, Allowance::Lost | Allowance::Skipped));
+                .any(|it| matches!(it, Harm::Lost | Harm::Skipped));
         self.diagnosis.incidents.first().filter(|_| is_explained)
     }
 
@@ -222,18 +223,20 @@ impl TestReport<'_> {
             .verdict
             .possible_allowances()
             .iter()
-            .filter(|kind| {
-                !(self.is_brief() && matches!(kind, Allowance::Idle | Allowance::Reprocessed))
-            })
-            .map(|kind| format!("--allow {}", kind.name()))
+            .filter(|kind| !(self.is_brief() && matches!(kind, Harm::Idle | Harm::Reprocessed)))
+            .filter_map(|harm| Some(format!("--allow {}", harm.allow_name()?)))
             .collect();
-        let has_exited = |failure: &FailureReason| {
+        let has_exited = |failure: &Finding| {
             failure.check == "command"
                 && failure.kind == FailureKind::ApplicationFailed
-                && !failure.subject.is_empty()
+                && !failure.about.is_empty()
         };
         options.extend(
-            self.verdict.failures.iter().any(has_exited).then(|| "--restart-on-failure".to_owned()),
+            self.verdict
+                .failures()
+                .into_iter()
+                .any(has_exited)
+                .then(|| "--restart-on-failure".to_owned()),
         );
         options.extend(self.supervision.iter().filter_map(|it| it.option.clone()));
         options
@@ -256,8 +259,8 @@ impl TestReport<'_> {
             findings.slowest.iter().map(|(group, wait)| (group, wait.0)).collect();
         let reasons = self
             .verdict
-            .failures
-            .iter()
+            .failures()
+            .into_iter()
             .filter(|failure| failure.kind != FailureKind::ApplicationFailed);
         let expected =
             self.verdict.requirements.iter().map(|Requirement { description, failure, .. }| {
@@ -268,7 +271,7 @@ impl TestReport<'_> {
                 })
             });
         json!({
-            "met": self.verdict.failures.is_empty(),
+            "met": self.verdict.failures().is_empty(),
             "verdict": json::of_verdict(self.verdict),
             "diagnosis": json::diagnosis_json(&self.diagnosis),
             "summary": json::client_summary_json(&self.client_summary),
@@ -296,8 +299,8 @@ impl TestReport<'_> {
             "longest_read_us": slowest,
             "errors": errors.collect::<Vec<_>>(),
             "expected": expected.collect::<Vec<_>>(),
-            "unused_faults": self.problems(Allowance::Unused)
-                .map(|problem| &problem.subject)
+            "unused_faults": self.problems(Harm::Unused)
+                .map(|problem| &problem.about)
                 .collect::<Vec<_>>(),
             "refused": self.rejections,
             "notes": self.verdict.warnings,

@@ -53,6 +53,7 @@ mod group;
 #[doc(hidden)]
 pub mod group_failure;
 mod guarantees;
+mod harm;
 pub(crate) mod impact;
 mod known_kafka_bug;
 mod list;
@@ -84,7 +85,8 @@ pub use excuse::{Excuse, ExcuseReason};
 pub use final_read::RecordAccount;
 pub use group::idle_time::{IdleTime, RebalanceProtocol};
 pub use guarantees::{ClientStart, Guarantees, ProcessingGuarantees};
-pub use impact::{ClientImpact, ClientRole, Impact, ImpactEntry, ImpactKind, ImpactRank};
+pub use harm::Harm;
+pub use impact::{ClientImpact, ClientRole, Impact, ImpactEntry, ImpactRank};
 pub use known_kafka_bug::KnownKafkaBug;
 pub use list::{CLAIMS, CheckId};
 pub use records::{CommittedOffset, Record, Transaction};
@@ -93,7 +95,7 @@ pub use records::{Evidence, Fate, PROBE_KEY, PropertyNote};
 pub use report::{CheckReport, OpenQuestion};
 pub use shared::run_state::{CommittedRecord, RunState};
 pub use tolerances::{Deadline, Tolerances};
-pub use violation::{Harm, Subject, Violation};
+pub use violation::{Subject, Violation};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CheckInfo {

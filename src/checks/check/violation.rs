@@ -5,60 +5,10 @@ use std::ops::Range;
 use super::clients::sends::Reordering;
 use super::excuse::Excuse;
 use super::shared::disruptions::Dependencies;
-use super::{CheckId, KnownKafkaBug, LogPosition, ViolationKind};
+use super::{KnownKafkaBug, LogPosition, ViolationKind};
 use tribunal_model::event::{GroupId, TransactionalId};
 use tribunal_model::ids::{Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::time::Instant;
-
-/// The kinds of thing that can go wrong in a run, starting with the most harmful.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum Harm {
-    /// Acknowledged or committed records were lost.
-    Lost,
-    /// Records that were sent with `acks=0` were lost.
-    Dropped,
-    /// Consumers moved past records without receiving or without processing them.
-    Skipped,
-    Duplicated,
-    Reordered,
-    /// An in-sync replica lacks a committed record.
-    Diverged,
-    /// Another invariant or a custom property does not hold.
-    Inconsistent,
-    Reprocessed,
-    /// A partition, a group, a transaction or a client made no progress.
-    Stalled,
-    ClientError,
-    /// The run did not do or test what was asked.
-    Unmet,
-}
-
-impl Harm {
-    /// Returns the harm as it appears in JSON.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Lost => "lost",
-            Self::Dropped => "dropped",
-            Self::Skipped => "skipped",
-            Self::Duplicated => "duplicated",
-            Self::Reordered => "reordered",
-            Self::Diverged => "diverged",
-            Self::Inconsistent => "inconsistent",
-            Self::Reprocessed => "reprocessed",
-            Self::Stalled => "stalled",
-            Self::ClientError => "client-error",
-            Self::Unmet => "unmet",
-        }
-    }
-
-    /// Returns the harm that a violation of a built-in or custom check shows.
-    #[must_use]
-    pub fn from_check(name: &str) -> Self {
-        CheckId::from_name(name).map_or(Self::Inconsistent, CheckId::harm)
-    }
-}
 
 /// The parts of a cluster that a violation concerns. A field is `None` if it does not apply.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

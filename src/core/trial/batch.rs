@@ -6,13 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeBounds;
 
 use super::guarantee_totals::{CountsByGuarantee, GuaranteeTotals};
-use super::verdict::RecoveryStatus;
-use super::verdict::{Allowance, FailureReason};
+use super::verdict::{Finding, RecoveryStatus};
 use super::{Outcome, Trial};
 use crate::check::CheckId;
 use crate::check::Harm;
+use crate::check::RecordAccount;
 use crate::check::{Counts, KnownKafkaBug, Status};
-use crate::check::{ImpactKind, RecordAccount};
 use crate::coverage::{CoveragePoint, MARKS};
 use crate::scenario::Scenario;
 use crate::sorted::StableSort;
@@ -134,9 +133,8 @@ pub struct Batch {
     /// The seed and the first entry of [`Verdict::doubts`](crate::Verdict::doubts) for each run
     /// that has any, sorted by seed.
     pub doubts: Vec<(u64, String)>,
-    /// The runs that lost an acknowledged record but still passed, sorted by seed. A loss is not a
-    /// failure if the configuration does not guarantee durability or if the scenario expects the
-    /// loss.
+    /// The runs that lost an acknowledged record which the scenario allows or expects, sorted by
+    /// seed.
     pub losses: Vec<Loss>,
     /// The seeds for which a send or another client call failed or never received a response.
     pub refusing: Vec<u64>,
@@ -229,13 +227,9 @@ impl Batch {
         let Outcome { seed, verdict, .. } = outcome;
         let seed = *seed;
         let (untested, failures): (Vec<_>, Vec<_>) =
-            verdict.failures.iter().partition(|failure| failure.depends_on_seed);
-        let is_loss_failure = |failure: &&FailureReason| {
-            failure.check == ANY_LOSS
-                || verdict.guarantee(failure.check).is_some_and(|it| it.harm == Harm::Lost)
-                || failure.allowance() == Some(Allowance::Lost)
-        };
-        let has_loss = verdict.lost_records > 0 && !failures.iter().any(is_loss_failure);
+            verdict.failures().into_iter().partition(|failure| failure.depends_on_seed);
+        let has_loss =
+            verdict.lost_records > 0 && failures.iter().all(|failure| failure.harm != Harm::Lost);
         let losses = has_loss
             .then(|| Loss { seed, records: verdict.lost_records, detail: describe_loss(outcome) })
             .into_iter()
@@ -246,10 +240,9 @@ impl Batch {
         let known_bugs: BTreeSet<_> =
             verdict.violations.iter().filter_map(crate::check::Violation::known_bug).collect();
         let impact = verdict.impact();
-        let is_rejecting =
-            impact.total(ImpactKind::FailedSends) + impact.total(ImpactKind::FailedCalls) > 0;
-        let stored = impact.total(ImpactKind::Duplicated);
-        let read = impact.total(ImpactKind::Reprocessed);
+        let is_rejecting = impact.total(Harm::FailedSends) + impact.total(Harm::FailedCalls) > 0;
+        let stored = impact.total(Harm::Duplicated);
+        let read = impact.total(Harm::Reprocessed);
         let waits = impact.entries().into_iter().filter(|entry| entry.kind.is_time());
         let longest = waits.max_by_key(|entry| entry.amount);
         let mut batch = Self {
@@ -265,7 +258,12 @@ impl Batch {
                 .map(|it| ((it.check, it.kind.clone(), it.detail.clone()), 1))
                 .collect(),
             not_tested: verdict.not_tested.iter().map(|text| (text.clone(), 1)).collect(),
-            doubts: verdict.doubts.first().map(|doubt| (seed, doubt.clone())).into_iter().collect(),
+            doubts: verdict
+                .doubts()
+                .first()
+                .map(|doubt| (seed, (*doubt).to_owned()))
+                .into_iter()
+                .collect(),
             losses,
             refusing: is_rejecting.then_some(seed).into_iter().collect(),
             repeats: (stored + read > 0)
@@ -296,7 +294,7 @@ impl Batch {
             counts: outcome.counts,
             short_tails: u64::from(verdict.skips_tail),
             omitted: RunCounts {
-                unrecovered: verdict.is_unrecovered.into(),
+                unrecovered: verdict.is_unrecovered().into(),
                 missed: verdict.doubts_only_its_faults().into(),
                 little_work: LittleWork::from_run(&outcome.counts),
                 recovered: (verdict.recovery.status == RecoveryStatus::Complete).into(),
@@ -309,7 +307,7 @@ impl Batch {
             batch.omitted.harmful_bugs.add(bug, (seed, 1));
         }
         GuaranteeTotals::from_run(&verdict.recovery.guarantees, true).store_in(&mut batch);
-        for FailureReason { check, kind, detail, .. } in failures {
+        for Finding { check, kind, detail, .. } in failures {
             batch.add_failure(Failure { seed, check, detail: detail.clone() }, kind.clone());
         }
         batch
@@ -449,6 +447,29 @@ impl Batch {
         self.refusing.sort_unstable();
         self.repeats.stable_sort_by_key(|duplicates| duplicates.seed);
         self.waits.stable_sort_by_key(|wait| wait.seed);
+    }
+
+    /// Removes the failures that a run would not have had if its scenario had allowed `harms`.
+    #[doc(hidden)]
+    pub fn allow(&mut self, harms: &[Harm]) {
+        let all =
+            self.failures_with_kinds().map(|(failure, kind)| (failure.clone(), kind.cloned()));
+        let all = Vec::from_iter(all);
+        self.failures.clear();
+        self.failure_kinds.clear();
+        for (failure, kind) in all {
+            let Some(kind) = kind else {
+                self.failures.push(failure);
+                continue;
+            };
+            let harm = Finding::new(failure.check, kind.clone(), "").allowance();
+            if harm.is_none_or(|harm| !harms.contains(&harm)) {
+                self.add_failure(failure, kind);
+            }
+        }
+        let seeds = BTreeSet::from_iter(self.failures.iter().map(|failure| failure.seed));
+        self.lengths.retain(|seed, _| seeds.contains(seed));
+        self.failed = seeds.len() as u64;
     }
 
     /// Returns the coverage points that no run reached.

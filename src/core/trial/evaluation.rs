@@ -124,10 +124,12 @@ impl EndedRun<'_> {
 /// Returns whether the recovery phase has revealed something that decides the verdict or its label.
 fn shows_more(whole: &Verdict, scripted: &Verdict) -> bool {
     let only_in = |one: &Verdict, other: &Verdict| -> Vec<FailureKind> {
-        let own = one.failures.iter().filter(|it| {
-            other.failures.iter().all(|known| known.check != it.check || known.kind != it.kind)
+        let known = other.failures();
+        let mut own = one.failures();
+        own.retain(|own| {
+            known.iter().all(|known| known.check != own.check || known.kind != own.kind)
         });
-        own.map(|failure| failure.kind.clone()).collect()
+        own.into_iter().map(|failure| failure.kind.clone()).collect()
     };
     let known_bugs = |verdict: &Verdict| {
         verdict.excused().iter().filter(|(reason, _)| reason.known_bug().is_some()).count()
@@ -137,7 +139,7 @@ fn shows_more(whole: &Verdict, scripted: &Verdict) -> bool {
     let is_news = |kind: &FailureKind| {
         !(kind.is_error_in_test() || (is_stuck && *kind == FailureKind::SkippedRecords))
     };
-    whole.is_unrecovered
+    whole.is_unrecovered()
         || whole.lost_records != scripted.lost_records
         || known_bugs(whole) > known_bugs(scripted)
         || only_in(whole, scripted).iter().any(is_news)
@@ -193,6 +195,16 @@ impl Verdict {
         trace: &Trace,
     ) -> (Self, Vec<CheckResult>, ClientSummary) {
         let scenario = &scenario.for_seed(trace.run().map_or(scenario.seed, |run| run.seed));
+        let (verdict, checks, client_summary) = Self::from_events(scenario, trace);
+        (verdict.for_recording(scenario, trace), checks, client_summary)
+    }
+
+    /// Like [`Verdict::from_trace`], but evaluates no application and no stored verdict.
+    pub(super) fn from_events(
+        scenario: &Scenario,
+        trace: &Trace,
+    ) -> (Self, Vec<CheckResult>, ClientSummary) {
+        let scenario = &scenario.for_seed(trace.run().map_or(scenario.seed, |run| run.seed));
         let mut checks = scenario.checks();
         checks.enable_client_summary();
         let notes = checked_notes(trace);
@@ -212,7 +224,7 @@ impl Verdict {
         recovery.notes = notes;
         recovery.complete_results(&mut results.report.results);
         let evidence = evidence(scenario, &results, &recovery);
-        let verdict = Self::from_run(&evidence).for_recording(&evidence, trace);
+        let verdict = Self::from_run(&evidence);
         (verdict, results.report.results, results.client_summary)
     }
 }

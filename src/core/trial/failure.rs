@@ -9,7 +9,7 @@ use super::diagnosis::report::Report;
 use super::diagnosis::{Diagnosis, Experiments, Rerun};
 use super::shrink::with_failed_property;
 use super::{Outcome, test_output};
-use crate::check::{KnownKafkaBug, check_info};
+use crate::check::{Harm, KnownKafkaBug, check_info};
 use crate::escape::shown;
 use crate::scenario::Scenario;
 
@@ -89,8 +89,12 @@ impl TestFailure {
     pub fn with_replay(mut self, run: &dyn Fn(&Scenario) -> Outcome) -> Self {
         let Details { failure, scenario, command, diagnosis, known_bug, .. } = &mut *self.0;
         let mut outcome = run(scenario);
-        let reason =
-            outcome.verdict.failures.iter().find(|reason| reason.check == failure.check).cloned();
+        let reason = outcome
+            .verdict
+            .failures()
+            .into_iter()
+            .find(|reason| reason.check == failure.check)
+            .cloned();
         match &reason {
             Some(reason) => failure.detail.clone_from(&reason.detail),
             None => {
@@ -119,8 +123,7 @@ impl TestFailure {
         if let Some(trace) = outcome.trace.as_mut().filter(|_| is_property) {
             outcome
                 .verdict
-                .failures
-                .retain(|it| it.check == failure.check || !it.kind.is_error_in_test());
+                .dismiss(|other| other.check != failure.check && other.kind.is_error_in_test());
             trace.sources.push(outcome.verdict.to_stored());
         }
         let step = reason.and_then(|reason| reason.step).or(outcome
@@ -180,6 +183,10 @@ impl fmt::Display for TestFailure {
             let name = bug.scenario_name().trim_start_matches("found/");
             incident +=
                 &format!("\nTo accept this known Kafka bug, call `accept_known_bug({name:?})`.\n");
+        }
+        if let Some(harm) = Harm::from_allow_name(failure.check) {
+            incident +=
+                &format!("\nIf this is intended, call `allow(Harm::{harm:?})` on the scenario.\n");
         }
         // The replay command must not end the message, to which proptest appends a period.
         if let Some(introduction) = introduction {

@@ -9,7 +9,7 @@ use std::fmt;
 
 use super::batch::{Batch, Failure, FailureKind};
 use super::search::grouped;
-use super::verdict::FailureReason;
+use super::verdict::Finding;
 use crate::event::counted;
 use crate::scenario::internal::Weakness;
 use crate::time::Duration;
@@ -162,7 +162,7 @@ impl GuaranteeTotals {
     }
 
     /// Returns a failure for each requirement that no run has tested.
-    pub(super) fn failures(&self) -> Vec<FailureReason> {
+    pub(super) fn failures(&self) -> Vec<Finding> {
         let untested =
             self.counts.required().flat_map(|(it, counts)| self.untested(it, counts.runs));
         untested
@@ -205,16 +205,10 @@ impl GuaranteeTotals {
     }
 }
 
-pub(super) fn untested_failure(
-    name: &'static str,
-    requirement: &str,
-    reason: &str,
-) -> FailureReason {
+pub(super) fn untested_failure(name: &'static str, requirement: &str, reason: &str) -> Finding {
     let summary = format!("{requirement} was not tested");
     let detail = format!("{summary}: {reason}");
-    FailureReason::new(name, FailureKind::NothingTested, summary)
-        .with_detail(detail)
-        .with_subject(requirement)
+    Finding::new(name, FailureKind::NothingTested, summary).with_detail(detail).about(requirement)
 }
 
 pub(super) fn stress_noun(guarantee: Guarantee) -> Option<&'static str> {
@@ -277,9 +271,7 @@ impl Batch {
     /// Adds a failure for each requirement that no run has tested, unless the batch has failed.
     pub(super) fn require_evidence(&mut self) {
         let Some(&seed) = self.done.first().filter(|_| self.failed == 0) else { return };
-        for FailureReason { check, kind, detail, .. } in
-            GuaranteeTotals::from_batch(self).failures()
-        {
+        for Finding { check, kind, detail, .. } in GuaranteeTotals::from_batch(self).failures() {
             self.add_failure(Failure { seed, check, detail }, kind);
             self.failed = 1;
         }

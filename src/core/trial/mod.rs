@@ -45,13 +45,12 @@ pub(crate) mod whole_test;
 use crate::check::{CheckResult, Checks, ClientSummary, Counts, IdleTime, Status};
 use crate::coverage::CoveragePoint;
 use crate::event::Event;
-use crate::scenario::internal::nearest_expectation;
-use crate::scenario::{Expectation, Scenario};
+use crate::scenario::Scenario;
 use crate::sim::host::RunSummary;
 use crate::trace::Trace;
 use evaluation::EndedRun;
 use tribunal_checks::internal::RunResults;
-use verdict::{Recovery, ServiceCode, Verdict};
+use verdict::{FailureKind, Recovery, ServiceCode, Standing, Verdict};
 
 pub use failure::TestFailure;
 pub use options::{Services, Trial};
@@ -186,32 +185,17 @@ impl Outcome {
     /// Sets the verdict and the fields that repeat parts of it.
     #[doc(hidden)]
     pub fn with_verdict(self, verdict: Verdict) -> Self {
-        let not_binding = verdict
-            .failures
-            .iter()
-            .filter(|it| !it.is_binding && it.kind != verdict::FailureKind::Undecided);
-        let not_binding = not_binding.map(|failure| {
-            format!(
-                "{}, but {}, so this counts as a failure only with --strict",
-                failure.summary, verdict.non_fatal_reason
-            )
-        });
-        Self {
-            met: verdict.met(),
-            warnings: verdict.all_warnings().cloned().chain(not_binding).collect(),
-            verdict,
-            ..self
+        let mut warnings = Vec::from_iter(verdict.all_warnings().cloned());
+        for failure in verdict.failures() {
+            if failure.standing == Standing::Undecided && failure.kind != FailureKind::Undecided {
+                let (summary, reason) = (&failure.summary, verdict.why_not_binding());
+                warnings.push(format!(
+                    "{summary}, but {reason}, so this counts as a failure only with --strict"
+                ));
+            }
         }
+        Self { met: verdict.met(), warnings, verdict, ..self }
     }
-}
-
-/// Returns whether the check results and counters meet the scenario's expectation. The result is
-/// never `None`, because the requirements apply with any settings. This function compares only the
-/// checks and counters. Use [`Verdict::from_run`] to apply all rules.
-#[must_use]
-pub fn evaluate(scenario: &Scenario, checks: &[CheckResult], counts: &Counts) -> Option<bool> {
-    let expectation = verdict::expectation::for_run(scenario, checks, counts);
-    Some(is_met(&expectation, checks) && count_mismatches(scenario, counts).is_empty())
 }
 
 /// Returns a message such as `elections is 3, expected <= 2` for each counter that does not meet
@@ -219,29 +203,6 @@ pub fn evaluate(scenario: &Scenario, checks: &[CheckResult], counts: &Counts) ->
 #[must_use]
 pub fn count_mismatches(scenario: &Scenario, counts: &Counts) -> Vec<String> {
     verdict::expectation::unmet_counts(scenario, counts).map(|(_, detail)| detail).collect()
-}
-
-/// Returns the violations that the scenario does not expect. `tribunal explore` counts any run with
-/// such a violation as failed.
-pub fn failures<'a>(
-    scenario: &Scenario,
-    checks: &'a [CheckResult],
-) -> impl Iterator<Item = &'a CheckResult> {
-    let allowed = nearest_expectation(scenario).allowed_violations();
-    checks
-        .iter()
-        .filter(move |check| check.decides && is_violated(check) && !allowed.contains(check.name))
-}
-
-/// Returns whether every expected violation occurred and no unexpected violation affects the
-/// verdict.
-fn is_met(expectation: &Expectation, checks: &[CheckResult]) -> bool {
-    let occurred =
-        |name: &String| checks.iter().any(|check| check.name == name && is_violated(check));
-    let allowed = expectation.allowed_violations();
-    let holds =
-        |check: &CheckResult| !check.decides || !is_violated(check) || allowed.contains(check.name);
-    expectation.violated.iter().all(occurred) && checks.iter().all(holds)
 }
 
 fn is_violated(check: &CheckResult) -> bool {

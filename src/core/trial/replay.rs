@@ -6,7 +6,9 @@ use super::options::scripted_trial;
 use super::reporting::scenario_digest;
 use super::verdict::{RULES, Verdict};
 use crate::check::CLAIMS;
-use crate::scenario::internal::{following, with_added_faults, with_options, with_requirements};
+use crate::scenario::internal::{
+    following, with_added_faults, with_allowed, with_options, with_requirements,
+};
 use crate::scenario::{Scenario, ScenarioError};
 use crate::trace::fingerprint::{Fingerprint, RunDigest};
 use crate::trace::internal::RunReference;
@@ -20,6 +22,7 @@ pub fn scenario_for(run: &RunReference, named: Scenario) -> Result<Scenario, Sce
         scenario = with_added_faults(&scenario);
     }
     scenario = with_requirements(&scenario, &run.requirements)?;
+    scenario = with_allowed(&scenario, &run.allowed)?;
     scenario = with_options(&scenario, &run.settings, &run.faults, &run.choices, run.randomness)?;
     if run.fingerprint.is_some() {
         scenario = following(&scenario, run.finding().and_then(failure_named));

@@ -119,8 +119,8 @@ impl Outcome {
     pub fn failure_detail(&self, name: &str) -> Option<&str> {
         let failure = self
             .verdict
-            .failures
-            .iter()
+            .failures()
+            .into_iter()
             .find(|failure| failure.check == name && !failure.depends_on_seed);
         let violation = self.check(name).filter(|check| is_violated(check));
         violation

@@ -102,7 +102,7 @@ pub(super) fn damage(outcome: &Outcome) -> BTreeSet<Harm> {
         BTreeSet::from_iter(outcome.verdict.findings().iter().map(|finding| finding.harm));
     harms.extend((outcome.lost_records > 0).then_some(Harm::Lost));
     harms.extend((outcome.stored_again > 0).then_some(Harm::Duplicated));
-    harms.retain(|harm| *harm <= Harm::Reordered || *harm == Harm::Reprocessed);
+    harms.retain(|harm| *harm <= Harm::Scattered || *harm == Harm::Reprocessed);
     harms
 }
 

@@ -155,9 +155,11 @@ impl ScenarioBuilder {
         self.with(|keys| keys.set_nested("expect", "holds", vec![check]))
     }
 
-    /// Accepts a kind of problem that would otherwise fail the run, such as skipped records.
-    pub fn allow(self, problem: crate::Allowance) -> Self {
-        self.with(|keys| keys.set_nested("expect", "allow", vec![problem.name()]))
+    /// Accepts a harm that would otherwise fail the run, such as skipped records. If no test can allow
+    /// the harm, [`build`](Self::build) returns an error.
+    pub fn allow(self, harm: tribunal_checks::check::Harm) -> Self {
+        let name = harm.allow_name().unwrap_or(harm.name());
+        self.with(|keys| keys.set_nested("expect", "allow", vec![name]))
     }
 
     /// Accepts violations of a built-in check, such as `processed-at-least-once`.

@@ -163,6 +163,21 @@ pub fn with_requirements(scenario: &Scenario, texts: &[String]) -> Result<Scenar
     scenario.with_top_level_key("require", texts.into())
 }
 
+/// Returns a scenario that also allows the harms that `--allow` names.
+pub fn with_allowed(scenario: &Scenario, names: &[String]) -> Result<Scenario, ScenarioError> {
+    let own = scenario.allowed.iter().filter_map(|harm| harm.allow_name());
+    let mut all = Vec::from_iter(own.map(str::to_owned));
+    for name in names {
+        if !all.contains(name) {
+            all.push(name.clone());
+        }
+    }
+    if all.len() == scenario.allowed.len() {
+        return Ok(scenario.clone());
+    }
+    scenario.with_top_level_key("allow", all.into())
+}
+
 /// Validates the argument of `--fault`, and returns its table.
 fn fault_keys(text: &str, scope: &NamesInScope) -> ParseResult<Document> {
     let inline = format!("{{{text}}}");

@@ -78,7 +78,7 @@ impl Scenario {
         copy_edited! {
             name kind story fixed_by sources duration profile luck heal_time cluster variants network geography disk
             topics admin admin_commands producers consumers services security clocks chaos spares_single_copies strategy expect rules
-            guide no_effect notes releases repairs simulates_idle_time counted_producers tokens required invalid_setting
+            guide no_effect notes releases repairs simulates_idle_time counted_producers tokens required allowed invalid_setting
         }
         new
     }

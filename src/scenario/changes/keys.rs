@@ -62,7 +62,7 @@ fn expect_table(expectation: &Expectation) -> Document {
     table.set_list("may-violate", may_violate.clone());
     table.set_list("holds", holds);
     table.set_list("custom", custom);
-    table.set_list("allow", allow.iter().map(|problem| problem.name()).collect());
+    table.set_list("allow", allow.iter().filter_map(|harm| harm.allow_name()).collect());
     for count in counts {
         table.edit_table("counts", |counts| counts.set(&count.count, count.expected()));
     }

@@ -11,6 +11,7 @@ use crate::migration::LAST_EDITION;
 use crate::parser::expect::CHECKS;
 use crate::parser::guide::GUIDE;
 use crate::parser::lesson::LESSON;
+use tribunal_checks::check::Harm;
 use tribunal_model::config::{Owner, Variants};
 use tribunal_model::ids::{BrokerId, BrokerSet};
 use tribunal_model::internal::Repair;
@@ -24,7 +25,7 @@ pub(crate) const NAME: Shape = Shape::Text;
 const TIMES: Shape = Shape::Pair(&Shape::Time);
 const COUNTS: &str = "The expected counts, such as { elections = \"<= 2\" }.";
 const CHECK_NAMES: Shape = Shape::List(&Shape::Keywords(CHECKS));
-const ALLOWANCES: Shape = Shape::List(&Shape::Keywords(&crate::Allowance::NAMES));
+const ALLOWANCES: Shape = Shape::List(&Shape::Keywords(&Harm::ALLOW_NAMES));
 const ALLOW: &str = "The kinds of problems that do not fail the run.";
 const HOLDS: &str = "The checks that must pass even though the settings do not guarantee them.";
 
@@ -103,6 +104,12 @@ pub(crate) const SCENARIO: TableSpec = TableSpec {
             Shape::List(&Shape::Text),
             "The guarantees that must hold whatever the configuration allows, such as \
              \"order-per-key\" or \"retained,period=7d,topic=orders\".",
+        ),
+        optional(
+            "allow",
+            ALLOWANCES,
+            "The harms that do not fail any run of the scenario, such as \"lost\". The key `allow` \
+             in `[expect]` or in an alternative applies only there.",
         ),
         optional(
             "profile",

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::model::allowance::Allowance;
 use crate::parser::client_names::COUNT_MAX;
 use crate::value::{Literal, Table, as_integer};
+use tribunal_checks::check::Harm;
 
 const FORMER_NAMES: &str = "former-names";
 const USER_KEYS: [(&str, &str); 2] = [("may", "acls"), ("may-not", "deny-acls")];
@@ -65,7 +65,7 @@ pub(super) fn current_settings(
 }
 
 fn current_allowance(name: &str) -> Option<&'static str> {
-    Allowance::from_stored_name(name).map(Allowance::name).filter(|current| *current != name)
+    Harm::from_stored_name(name)?.allow_name().filter(|current| *current != name)
 }
 
 /// Renames the entries of `allow` in the `expect` table of a scenario or of an alternative.

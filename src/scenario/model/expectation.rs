@@ -6,6 +6,7 @@
 
 use crate::internal::has_added_faults;
 use crate::{Expectation, RuleBlock, Scenario};
+use tribunal_checks::check::Harm;
 
 /// Returns whether the scenario's author has written an expectation for exactly this run.
 #[must_use]
@@ -27,4 +28,10 @@ pub fn nearest_expectation(scenario: &Scenario) -> &Expectation {
     let applies = |rule: &&RuleBlock| rule.set.iter().all(is_in_effect);
     let alternative = scenario.rules.iter().filter(applies).max_by_key(|rule| rule.set.len());
     alternative.map_or(&scenario.expect, |rule| &rule.expect)
+}
+
+/// Returns the harms that a scenario allows by name for its current settings.
+#[must_use]
+pub fn allowed_harms(scenario: &Scenario) -> Vec<Harm> {
+    [scenario.allowed.as_slice(), &nearest_expectation(scenario).allow].concat()
 }

@@ -1,7 +1,6 @@
 //! The data types of a parsed scenario, and the logic that determines when its faults fire and
 //! which guarantees the checks enforce.
 
-pub(super) mod allowance;
 mod client_plan;
 pub(super) mod data_loss;
 pub(super) mod expectation;

@@ -4,6 +4,7 @@
 //! recovers. With the default timeouts, no sum exceeds the default `heal-time`.
 
 use crate::Scenario;
+use crate::internal::allowed_harms;
 use crate::migration::recorded::Behavior;
 use crate::model::data_loss;
 use crate::model::expectation::nearest_expectation;
@@ -95,7 +96,7 @@ impl Scenario {
 }
 
 fn damage_bounds(scenario: &Scenario) -> DamageBounds {
-    let allows_skips = nearest_expectation(scenario).allow.contains(&crate::Allowance::Skipped);
+    let allows_skips = allowed_harms(scenario).contains(&Harm::Skipped);
     let mut bounds = DamageBounds { allows_skips, ..DamageBounds::default() };
     for (process, config) in scenario.all_producers() {
         bounds.retries.insert(process, config.retries);

@@ -3,7 +3,6 @@
 use crate::fault::Fault;
 use std::collections::BTreeSet;
 
-use crate::model::allowance::Allowance;
 use crate::model::faults::Chaos;
 use crate::model::geography::Geography;
 use crate::model::guide_model::GuideStepSpec;
@@ -11,6 +10,7 @@ use crate::model::releases::MixedReleases;
 use crate::model::security_model::{Security, TokenSpec};
 use crate::model::strategy::SearchStrategy;
 use crate::origin::Origin;
+use tribunal_checks::check::Harm;
 use tribunal_checks::internal::RequiredGuarantee;
 use tribunal_kafka::client::admin::AdminSetup;
 use tribunal_kafka::client::assignor::{Assign, assign};
@@ -111,6 +111,8 @@ pub struct Scenario {
     pub vary: Vec<Vary>,
     /// The guarantees in `require`.
     pub required: Vec<RequiredGuarantee>,
+    /// The harms that the top-level key `allow` accepts, whichever expectation applies.
+    pub allowed: Vec<Harm>,
     /// The expected result when no settings are overridden.
     pub expect: Expectation,
     /// The scenario's `[[rules]]` entries, each of which defines alternative settings and their
@@ -320,6 +322,8 @@ pub struct ConsumerSpec {
     /// The ID of the `[[consumers]]` table, if the table uses `count` to define several consumers.
     pub crew: Option<String>,
     pub promise: ProcessingGuarantee,
+    /// Whether the user has chosen where the consumer starts, with `from` or a reset policy.
+    pub states_start: bool,
 }
 
 /// A custom program that a test runs in the simulation.
@@ -365,7 +369,7 @@ pub struct Expectation {
     pub holds: Vec<String>,
     pub counts: Vec<CountSpec>,
     /// The kinds of problems that do not fail the run.
-    pub allow: Vec<Allowance>,
+    pub allow: Vec<Harm>,
     /// Whether the file states this expectation. The value is false only if the file has no
     /// `[expect]` table.
     pub is_stated: bool,

@@ -73,7 +73,7 @@ impl ClientParser<'_, '_> {
         } = OVERRIDES.group(self.settings_for(Owner::Consumer, member))?;
         let overlay = TableOverlay::new(&CONSUMER, Some(table), "", &instance_id)?;
         let client_release = overlay.get("kafka", release)?;
-        let (mut config, auto_commit) =
+        let (mut config, auto_commit, states_reset) =
             self.consumer_config(table, member, kafkas, client_release)?;
         let writes = |table: Option<&ValidatedTable<'_>>, settings: Vec<KeyValue<'_>>| {
             self.writes(table, settings, scope, (&member.name, client_release))
@@ -128,7 +128,12 @@ impl ClientParser<'_, '_> {
         commands.extend(stop.map(|at| (at, Command::Consume(ConsumerCommand::Close))));
         let guarantee =
             guarantee.unwrap_or_else(|| default_guarantee(&application, &config, &commands));
-        let from = match overlay.get("from", |item| start_from(item, &inputs))? {
+        let from = overlay.get("from", |item| start_from(item, &inputs))?;
+        let mut share_settings = share.iter().flat_map(|share| &share.group_config);
+        let states_start = from.is_some()
+            || states_reset
+            || share_settings.any(|(key, _)| key == "share.auto.offset.reset");
+        let from = match from {
             Some(from) => from,
             None => Self::default_start(table, &config, &inputs, &name)?,
         };
@@ -154,6 +159,7 @@ impl ClientParser<'_, '_> {
             commands,
             crew: member.table_id.clone(),
             promise: guarantee,
+            states_start,
         };
         if table.get_or("disabled", false, KeyItem::boolean)? {
             consumer.disable(scope.end);
@@ -161,14 +167,15 @@ impl ClientParser<'_, '_> {
         Ok(consumer)
     }
 
-    /// Returns the consumer's configuration, and whether it sets `enable.auto.commit` explicitly.
+    /// Returns the consumer's configuration, the source of its `enable.auto.commit`, and whether it
+    /// sets `auto.offset.reset`.
     fn consumer_config(
         &mut self,
         table: &ValidatedTable<'_>,
         member: &TableMember<'_>,
         settings: Vec<KeyValue<'_>>,
         client_release: Option<Release>,
-    ) -> ParseResult<(ConsumerConfig, AutoCommitSource)> {
+    ) -> ParseResult<(ConsumerConfig, AutoCommitSource, bool)> {
         let mut config = ConsumerConfig::of(self.profile);
         for (key, value) in self.defaults(Owner::Consumer, client_release) {
             config.set(key, value).expect("a test verifies that every release default is valid");
@@ -240,7 +247,7 @@ impl ClientParser<'_, '_> {
         } else {
             AutoCommitSource::Default
         };
-        Ok((config, auto_commit))
+        Ok((config, auto_commit, configured.has("auto.offset.reset")))
     }
 
     /// Returns the initial position of a consumer that does not set `from`. Group members start at

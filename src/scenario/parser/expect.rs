@@ -7,10 +7,10 @@ use crate::changes::settings::KeyValue;
 use crate::error::ParseResult;
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::tables::{EXPECT, RULE};
-use crate::model::allowance::Allowance;
 use crate::model::types::{Expectation, RuleBlock, Scenario};
 use crate::parser::counts::counts;
 use tribunal_checks::check::CLAIMS;
+use tribunal_checks::check::Harm;
 
 /// The names of the checks that an expectation can list.
 #[doc(hidden)]
@@ -115,6 +115,12 @@ pub(crate) fn rules<'a>(root: &ValidatedTable<'a>) -> ParseResult<Vec<RuleTable<
     Ok(rules)
 }
 
+/// Reads the key `allow` of the root, of `[expect]` or of an alternative.
+pub(super) fn allowed(table: &ValidatedTable<'_>) -> ParseResult<Vec<Harm>> {
+    let names = table.get_or("allow", Vec::new(), KeyItem::items)?;
+    Ok(names.iter().filter_map(|name| Harm::from_allow_name(name.raw_text())).collect())
+}
+
 fn parse_check_lists(table: &ValidatedTable<'_>) -> ParseResult<Expectation> {
     let list = |key: &str| table.get_or(key, Vec::new(), KeyItem::items);
     let violated = list("violated")?;
@@ -139,7 +145,6 @@ fn parse_check_lists(table: &ValidatedTable<'_>) -> ParseResult<Expectation> {
     let texts =
         |items: Vec<KeyItem<'_>>| items.iter().map(|item| item.raw_text().to_owned()).collect();
     let (violated, may_violate, holds) = (texts(violated), texts(may_violate), texts(holds));
-    let allow =
-        list("allow")?.iter().filter_map(|item| Allowance::from_name(item.raw_text())).collect();
+    let allow = allowed(table)?;
     Ok(Expectation { violated, may_violate, holds, counts: counts(table)?, allow, is_stated: true })
 }

@@ -363,6 +363,7 @@ fn assemble(
     let releases = releases(root, &scope, settings)?;
     let (release, mixed) = (cluster.release, &releases);
     let required = super::require::requirements(root)?;
+    let allowed = super::expect::allowed(root)?;
     let repairs = super::cluster::repairs(root, settings)?;
     let mut client_parser = ClientParser {
         root,
@@ -422,6 +423,7 @@ fn assemble(
         pins: Vec::new(),
         vary: Vec::new(),
         required,
+        allowed,
         expect,
         rules: Vec::new(),
         guide: Vec::new(),

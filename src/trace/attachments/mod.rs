@@ -32,6 +32,8 @@ pub enum Attachment {
     AddedFaults,
     /// The name of the check or rule whose finding the run follows.
     FollowedCheck,
+    /// Marks a trace that lacks the later events of its session.
+    Cut,
     Notes(NoteKind),
 }
 
@@ -42,6 +44,7 @@ impl Attachment {
             Self::Recovery => 2,
             Self::AddedFaults => 3,
             Self::FollowedCheck => 4,
+            Self::Cut => 5,
             Self::Notes(kind) => kind.tag(),
         }
     }
@@ -53,6 +56,7 @@ impl Attachment {
             Self::Verdict => "stored verdict",
             Self::Recovery => "result of the recovery phase",
             Self::AddedFaults | Self::FollowedCheck => "options of the run",
+            Self::Cut => "mark of an incomplete trace",
             Self::Notes(kind) => kind.name(),
         }
     }

@@ -23,7 +23,7 @@ pub(super) fn line_of(attachment: Attachment) -> Option<u32> {
         Attachment::FollowedCheck => Some(u32::MAX - 1),
         Attachment::Recovery => Some(u32::MAX - 2),
         Attachment::Notes(NoteKind::Waits) => Some(u32::MAX - 3),
-        Attachment::Notes(_) => None,
+        Attachment::Cut | Attachment::Notes(_) => None,
     }
 }
 

@@ -23,7 +23,7 @@ pub struct RunOption {
 }
 
 /// The options in the order in which commands and links list them.
-pub const ALL: [RunOption; 7] = [SEED, REQUIRE, SET, FAULT, CHOOSE, RANDOMNESS, FINGERPRINT];
+pub const ALL: [RunOption; 8] = [SEED, REQUIRE, ALLOW, SET, FAULT, CHOOSE, RANDOMNESS, FINGERPRINT];
 
 /// Returns the option that has this name.
 #[must_use]
@@ -54,6 +54,18 @@ pub const REQUIRE: RunOption = RunOption {
         Ok(())
     },
     write: |run| run.requirements.clone(),
+};
+
+pub const ALLOW: RunOption = RunOption {
+    name: "allow",
+    value_name: "HARM",
+    help: "Accept this kind of harm, unless a required guarantee forbids it",
+    changes_scenario: false,
+    read: |run, value| {
+        run.allowed.push(value.to_owned());
+        Ok(())
+    },
+    write: |run| run.allowed.clone(),
 };
 
 pub const SET: RunOption = RunOption {

@@ -39,6 +39,8 @@ pub struct RunReference {
     /// The seed, or `None` for the seed of the scenario.
     pub seed: Option<u64>,
     pub requirements: Vec<String>,
+    /// The names of the harms that `--allow` accepts.
+    pub allowed: Vec<String>,
     pub settings: Vec<(String, String)>,
     /// The added faults as the user wrote them, because their spelling is part of the trace hash.
     pub faults: Vec<String>,
@@ -174,6 +176,7 @@ impl RunReference {
         let baseline = Self {
             seed: self.seed,
             requirements: self.requirements.clone(),
+            allowed: self.allowed.clone(),
             randomness: self.randomness,
             ..Self::new(&self.scenario)
         };

@@ -9,6 +9,7 @@ use std::ops::Range;
 use super::{DuplicateRecord, EventTime};
 use tribunal_model::event::{Acks, ClientFact, Event, RecordFacts};
 use tribunal_model::ids::{Digest, LeaderEpoch, Offset, ProcessId, SendId, Step, TopicPartition};
+use tribunal_model::record::digest;
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Instant, Timestamp};
 
@@ -26,6 +27,8 @@ pub struct TrackedSend {
     pub partition: TopicPartition,
     pub acks: Acks,
     pub digest: Digest,
+    /// The digest of the key alone, if the record has one.
+    pub key: Option<Digest>,
     pub sent: EventTime,
     /// The event at which the send succeeded or failed, or its producer terminated.
     pub ended: Option<EventTime>,
@@ -87,6 +90,7 @@ impl Sends {
                     partition,
                     acks,
                     digest: record.digest,
+                    key: record.key.as_deref().map(|key| digest(Some(key), None)),
                     sent: event.into(),
                     ended: None,
                     is_acknowledged: false,

@@ -1,5 +1,6 @@
 //! Tests that a running group must read new topics and partitions from their beginning.
 
+use tribunal::check::Harm;
 use tribunal::{FailureKind, Verdict};
 use tribunal_tests::run_text;
 
@@ -32,17 +33,19 @@ fn skipping_start_of_new_partition_fails() {
         );
         let verdict = verdict(&consumer, partition, from);
         assert!(
-            verdict.failures.iter().any(|it| it.kind == FailureKind::SkippedRecords),
+            verdict.failures().into_iter().any(|it| it.kind == FailureKind::SkippedRecords),
             "{pattern}, {partition}: {verdict}"
         );
     }
 }
 
 #[test]
-fn later_subscription_may_start_at_end() {
+fn later_subscription_is_a_late_start() {
     let consumers = r#"{ id = "a", group = "g", topics = ["notes-a"] }, { id = "b", group = "g", topics = ["notes-b"], start = "6s" }"#;
-    let verdict = verdict(consumers, "notes-b-0", 4);
-    assert!(verdict.failures.is_empty() && verdict.skipped_records == 0, "{verdict}");
+    let mut verdict = verdict(consumers, "notes-b-0", 4);
+    let harms = Vec::from_iter(verdict.failures().iter().map(|failure| failure.harm));
+    assert_eq!((harms, verdict.impact().total(Harm::Skipped)), (vec![Harm::BeforeStart], 0));
+    verdict.allow(&[Harm::Skipped]);
     // The group finds the second partition only during the recovery phase.
     assert!(verdict.is_passed() && verdict.recovery.after_run.as_millis() > 1_000, "{verdict}");
 }

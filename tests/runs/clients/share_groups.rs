@@ -64,7 +64,7 @@ fn group(outcome: &Outcome) -> &ShareGroupSummary {
 }
 
 fn failures(outcome: &Outcome) -> String {
-    format!("{:?}", outcome.verdict.failures)
+    format!("{:?}", outcome.verdict.failures())
 }
 
 #[test]
@@ -72,14 +72,14 @@ fn each_record_is_delivered_once_without_faults() {
     let outcome = run("", &[EARLIEST, "count = 2"]);
     assert_eq!(deliveries(&outcome), ["0-7:1"]);
     assert_eq!((group(&outcome).accepted, group(&outcome).lines()), (8, Vec::new()));
-    assert!(outcome.verdict.failures.is_empty(), "{}", failures(&outcome));
+    assert!(outcome.verdict.failures().is_empty(), "{}", failures(&outcome));
 }
 
 #[test]
 fn new_group_starts_at_end_of_log_by_default() {
     let outcome = run("", &[r#"start = "5s""#]);
     assert_eq!(deliveries(&outcome), [""; 0]);
-    assert_eq!(outcome.verdict.doubts, ["share group workers received no record"]);
+    assert_eq!(outcome.verdict.doubts(), ["share group workers received no record"]);
 }
 
 #[test]
@@ -94,7 +94,12 @@ faults = [{{ at = '7s', cut = [['p1'], ['b1', 'b2', 'b3']], heal-after = '30s' }
         ));
         let outcome = Trial::new(&scenario).with_client_summary().run(1);
         assert_eq!(deliveries(&outcome), [""; 0]);
-        assert_eq!(!outcome.verdict.doubts.is_empty(), has_doubt, "{:?}", outcome.verdict.doubts);
+        assert_eq!(
+            !outcome.verdict.doubts().is_empty(),
+            has_doubt,
+            "{:?}",
+            outcome.verdict.doubts()
+        );
     }
 }
 

@@ -102,12 +102,7 @@ fn broker_0_can_lead_crash_and_restart_in_multi_region_cluster() {
         .iter()
         .filter(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
     assert_eq!(names(crashes.map(|event| event.process)), "b0");
-    assert_eq!(
-        tribunal::trial::failures(&scenario, &outcome.checks)
-            .map(|check| check.name)
-            .collect::<Vec<_>>(),
-        [""; 0]
-    );
+    assert_eq!(tribunal_tests::violated_checks(&outcome), [""; 0]);
 }
 
 #[test]

@@ -27,7 +27,7 @@ fn with_commands(commands: &[&str], acks: &str) -> Outcome {
         commands.join(", ")
     );
     let outcome = run_text(&text, 1);
-    assert!(outcome.verdict.failures.is_empty(), "{:?}", outcome.verdict);
+    assert!(outcome.verdict.failures().is_empty(), "{:?}", outcome.verdict);
     assert_eq!(outcome.counts.reads, outcome.counts.sends, "a quota delays records but loses none");
     outcome
 }

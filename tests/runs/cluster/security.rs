@@ -33,7 +33,7 @@ fn scenario(extra: &str, settings: &[(&str, &str)]) -> Scenario {
 fn run(extra: &str, settings: &[(&str, &str)]) -> Outcome {
     let scenario = scenario(extra, settings);
     let outcome = Trial::new(&scenario).run(1);
-    let failures: Vec<_> = tribunal::trial::failures(&scenario, &outcome.checks).collect();
+    let failures = tribunal_tests::violated_checks(&outcome);
     assert!(failures.is_empty(), "{failures:#?}");
     outcome
 }

@@ -21,8 +21,10 @@ fn without_stored_fix(text: &str) -> String {
     text.split_inclusive('\n').filter(|line| !line.starts_with("fix = ")).collect()
 }
 
+/// Allows duplicates and disorder, which would otherwise precede the incident of a test.
 fn first_incident(text: &str, budget: u64) -> Option<Incident> {
-    let scenario = parse_valid(text);
+    let allowed = ["duplicates", "reordered", "scattered", "stuck"].map(str::to_owned);
+    let scenario = tribunal_scenario::internal::with_allowed(&parse_valid(text), &allowed).ok()?;
     let diagnosis = Diagnosis::from_seed(&scenario, scenario.seed);
     let mut incident = diagnosis.incidents.first()?.clone();
     Experiments::new(&scenario, &diagnosis, budget).test(&mut incident);

@@ -91,10 +91,7 @@ fn broker_halts_when_its_disk_is_full_and_recovers_with_more_space() {
         first(|fact| matches!(fact, Fact::World(WorldFact::ProcessHalted { .. }))),
         Some(full)
     );
-    assert_eq!(
-        tribunal::trial::failures(&parse_valid(&filling_disk("")), &outcome.checks).count(),
-        0
-    );
+    assert_eq!(tribunal_tests::violated_checks(&outcome).len(), 0);
     assert_eq!(outcome.lost_records, 0);
 }
 

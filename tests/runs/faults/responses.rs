@@ -352,7 +352,7 @@ fn injected_unknown_member_id_removes_member() {
             "{protocol} {api}: reassigned after {assigned:?}"
         );
         assert_eq!(
-            tribunal::trial::failures(&scenario, &outcome.checks).count(),
+            tribunal_tests::violated_checks(&outcome).len(),
             0,
             "{protocol} {api}: {:?}",
             outcome.checks

@@ -41,7 +41,7 @@ fn record_is_deleted_by_first_retention_check_after_a_week() {
         [7 * DAY + 30; 3]
     );
     assert!(
-        outcome.verdict.failures.is_empty() && outcome.events().len() < 20_000,
+        outcome.verdict.failures().is_empty() && outcome.events().len() < 20_000,
         "{}",
         outcome.events().len()
     );

@@ -12,7 +12,7 @@ fn input(name: &str) -> String {
 
 fn run(text: &str, seed: u64) -> Outcome {
     let outcome = run_text(text, seed);
-    assert!(outcome.verdict.failures.is_empty(), "seed {seed}: {}\n{text}", outcome.verdict);
+    assert!(outcome.verdict.failures().is_empty(), "seed {seed}: {}\n{text}", outcome.verdict);
     outcome
 }
 
@@ -221,7 +221,7 @@ fn controller_enforces_constraints_between_topic_keys() {
            'set topic t max.compaction.lag.ms=5' }]";
     assert_eq!(
         [text.replace("lag.ms=5", "lag.ms=7"), text]
-            .map(|text| run_text(&text, 1).verdict.failures.len()),
+            .map(|text| run_text(&text, 1).verdict.failures().len()),
         [0, 1]
     );
 }

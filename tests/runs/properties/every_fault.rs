@@ -53,7 +53,7 @@ fn safe_configuration_survives_each_kind_unless_it_deletes_records() {
     for &kind in first_or_all(ChaosKind::ALL) {
         let needs_sync = matches!(kind, ChaosKind::SyncFails | ChaosKind::SyncLies);
         let flush = if needs_sync { 1 } else { i64::MAX };
-        let shop = Scenario::builder("safe").min_insync_replicas(2).allow(Allowance::Skipped)
+        let shop = Scenario::builder("safe").min_insync_replicas(2).allow(Harm::Skipped)
             .controllers(if kind == ChaosKind::Voter { 3 } else { 1 })
             .server_config("offsets.topic.num.partitions", 1)
             .toml("users = [{ name = '*', acls = ['read,write topic orders', 'read group billing'] }]")

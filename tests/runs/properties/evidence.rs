@@ -40,7 +40,7 @@ fn missing_evidence_fails_the_run_and_says_what_to_add() {
         ("stored-once,topic=ride", "", "", "`ride`"),
     ] {
         let verdict = verdict(requirement, tables, settings);
-        let failure = verdict.failures.first().expect("the run fails");
+        let failure = *verdict.failures().first().expect("the run fails");
         assert_eq!(verdict.status(), VerdictStatus::Failed, "{requirement}");
         assert!(failure.kind.is_error_in_test() && failure.detail.contains(advice), "{verdict}");
     }
@@ -61,7 +61,7 @@ fn run_skips_ahead_to_the_cleanup() {
     ] {
         let [wrong, right] = [wrong, right].map(|settings| verdict(requirement, "", settings));
         assert!(
-            wrong.failures.iter().any(|it| matches!(it.kind, FailureKind::Violation(_))),
+            wrong.failures().iter().any(|it| matches!(it.kind, FailureKind::Violation(_))),
             "{wrong}"
         );
         assert!(right.is_passed(), "{right}");
@@ -113,7 +113,7 @@ fn topic_that_is_subscribed_later_must_be_processed() {
             );
             let verdict = verdict("at-least-once", &consumer, "");
             let is_violated =
-                verdict.failures.iter().any(tribunal::FailureReason::is_violated_check);
+                verdict.failures().into_iter().any(tribunal::Finding::is_violated_check);
             assert_eq!((verdict.is_passed(), is_violated), (holds, !holds), "{command}: {verdict}");
         }
     }
@@ -139,7 +139,7 @@ send = [{ at = '2s', value = 'other' }, { at = '6s', key = 'k', value = 'same' }
     let line = lines.first().expect("the guarantee has a line");
     assert_eq!(line.text, "a record was stored twice", "{verdict}");
     let cab = verdict.impact().client("cab", true).expect("the producer has sent a record");
-    assert_eq!(cab.amount(tribunal::check::ImpactKind::Duplicated), 1);
+    assert_eq!(cab.amount(Harm::Duplicated), 1);
 }
 
 #[test]
@@ -244,8 +244,9 @@ fn pass_names_the_setting_that_other_faults_can_exploit() {
 fn guarantee_does_not_depend_on_the_wait_of_another() {
     let jump = "faults = [{ at = '5s', clock-jump = { process = 'b1', by = '30min' } }]";
     let both = "acknowledged-records-survive', 'nothing-deleted-early";
-    let failed =
-        |settings| Vec::from_iter(verdict(both, jump, settings).failures.iter().map(|it| it.check));
+    let failed = |settings| {
+        Vec::from_iter(verdict(both, jump, settings).failures().iter().map(|it| it.check))
+    };
     assert_eq!(failed(""), ["nothing-deleted-early"]);
     assert_eq!(failed("topic.rides.retention.ms=1200000").len(), 2);
 }
@@ -315,7 +316,7 @@ fn weak_properties() -> TestResult {
     let trial =
         Trial::new(&shop).at_end("misspelled", survive("til")).at_end("correct", survive("till"));
     trial.cases(1).check_random(&FaultModel::default().overlap(1))?;
-    let lossy = city(ISOLATION, "producer.cab.acks=1");
+    let lossy = city(&format!("allow = ['lost']\n{ISOLATION}"), "producer.cab.acks=1");
     Trial::new(&lossy)
         .at_end("circular", |run| run.stored("rides").all(|it| run.times_stored(it) > 0))
         .check()?;

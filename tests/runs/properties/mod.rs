@@ -20,7 +20,7 @@ use tribunal::prelude::*;
 /// Returns a short scenario with the `fast` profile and one producer.
 fn shop(configure: fn(ProducerBuilder) -> ProducerBuilder) -> Scenario {
     let shop = Scenario::builder("shop")
-        .toml("profile = 'fast'")
+        .toml("profile = 'fast'\nallow = ['duplicates', 'reordered']")
         .duration(Duration::from_secs(5))
         .topic("orders", |topic| topic.replication_factor(3).min_insync_replicas(2))
         .producer("till", "orders", |till| configure(till.records_per_second(20).keys(2)));

@@ -91,7 +91,7 @@ fn partition_without_a_live_replica_has_no_verdict() -> TestResult {
     let wiped = one_record().fault(|fault| {
         fault.at(ms(2_000)).replace_disk("b1").replace_disk("b2").replace_disk("b3")
     });
-    let wiped = wiped.allow(Allowance::Leaderless).build()?;
+    let wiped = wiped.allow(Harm::Leaderless).build()?;
     let trial = durable(&wiped);
     let mut cluster = trial.start(1);
     assert!(panic_message(|| cluster.settle()).contains("did not settle"));
@@ -102,7 +102,7 @@ fn partition_without_a_live_replica_has_no_verdict() -> TestResult {
         [("'b2', 'b3'", VerdictStatus::Passed), ("'b1', 'b2', 'b3'", VerdictStatus::NoVerdict)]
     {
         let down = one_record().toml(&format!("faults = [{{ at = '2s', crash = [{brokers}] }}]"));
-        let verdict = durable(&down.allow(Allowance::Leaderless).build()?).run(1).verdict;
+        let verdict = durable(&down.allow(Harm::Leaderless).build()?).run(1).verdict;
         assert_eq!(verdict.status(), status, "{verdict}");
     }
     Ok(())

@@ -9,6 +9,7 @@ use super::panic_message;
 
 fn idle_shop(acks: Acks) -> Scenario {
     let shop = Scenario::builder("shop")
+        .toml("allow = ['duplicates', 'reordered']")
         .topic("orders", |topic| topic.replication_factor(3).min_insync_replicas(2));
     shop.producer("till", "orders", |till| till.acks(acks)).build().expect("the scenario is valid")
 }

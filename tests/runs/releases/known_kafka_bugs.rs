@@ -71,7 +71,13 @@ fn summary_reports_record_skipped_by_late_share_state_initialization() {
         summary.contains("1 record skipped when a leader applied share.auto.offset.reset again"),
         "{summary}"
     );
-    assert_eq!((outcome.verdict.skipped_records, outcome.verdict.failures.len()), (1, 1));
+    assert_eq!(
+        (
+            outcome.verdict.impact().total(tribunal::check::Harm::Skipped),
+            outcome.verdict.failures().len()
+        ),
+        (1, 1)
+    );
 }
 
 /// The first five sends are one second apart, so only the first one times out. The producer resends

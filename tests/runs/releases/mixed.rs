@@ -64,7 +64,7 @@ fn upgrade_can_be_rolled_back_without_loss() {
         ["b1 4.3", "b2 4.3", "b3 4.3", "k1 4.3", "k2 4.3", "k3 4.3", "b3 3.6", "b1 3.6"]
     );
     assert!(
-        outcome.verdict.failures.is_empty() && outcome.counts.acked > 250,
+        outcome.verdict.failures().is_empty() && outcome.counts.acked > 250,
         "{:?}",
         outcome.verdict
     );
@@ -131,7 +131,7 @@ fn old_transactional_client_works_with_new_cluster_under_faults() {
     for seed in 0..5 {
         let outcome = Trial::new(&scenario).keep_trace(false).run(seed);
         assert!(
-            outcome.verdict.failures.is_empty() && outcome.counts.acked > 100,
+            outcome.verdict.failures().is_empty() && outcome.counts.acked > 100,
             "seed {seed}: {:?}",
             outcome.verdict
         );

@@ -112,5 +112,5 @@ fn power_failure_of_last_in_sync_replica_is_not_blamed_on_the_election() {
             && explanation.contains("min.insync.replicas=2"),
         "{explanation}"
     );
-    assert!(outcome.verdict.doubts.is_empty(), "{}", outcome.verdict);
+    assert!(outcome.verdict.doubts().is_empty(), "{}", outcome.verdict);
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal::Scenario;
-use tribunal::check::{ClientImpact, ClientRole, ImpactKind};
+use tribunal::check::{ClientImpact, ClientRole, Harm};
 use tribunal::error::ErrorCode;
 use tribunal::event::{BatchFacts, ClientFact, Event, Fact, LogFact, Names};
 use tribunal::ids::{Digest, Offset, TopicPartition};
@@ -161,7 +161,7 @@ impl Sends {
 
 fn producer_counts(client: &ClientImpact) -> [u64; 6] {
     let [failed, lost, duplicated, reordered] =
-        [ImpactKind::FailedSends, ImpactKind::Lost, ImpactKind::Duplicated, ImpactKind::Reordered]
+        [Harm::FailedSends, Harm::Lost, Harm::Duplicated, Harm::Reordered]
             .map(|kind| client.amount(kind));
     [client.sent, client.completed, failed, lost, duplicated, reordered]
 }
@@ -179,9 +179,9 @@ fn count_group(history: &History, members: &[&str], owed: &BTreeSet<StoredRecord
 }
 
 fn group_counts(client: &ClientImpact) -> [u64; 3] {
-    let missed = [ImpactKind::NeverProcessed, ImpactKind::BeforeStart, ImpactKind::Unfinished];
+    let missed = [Harm::Skipped, Harm::BeforeStart, Harm::Unread];
     let missed = missed.into_iter().map(|kind| client.amount(kind)).sum();
-    [client.completed, missed, client.amount(ImpactKind::Reprocessed)]
+    [client.completed, missed, client.amount(Harm::Reprocessed)]
 }
 
 #[test]

@@ -295,16 +295,7 @@ fn combined_broker_and_controller_fail_together() {
     assert!(outcome.counts.quorum_elections >= 2, "a new quorum leader is elected after the crash");
     assert_eq!((outcome.counts.sends, outcome.counts.acked + outcome.counts.unknown), (150, 150));
     assert_eq!((outcome.counts.shutdowns, outcome.counts.unclean_elections), (1, 0));
-    let violated: Vec<_> = trial::failures(
-        &Scenario::read(
-            "name = \"x\"\nduration = \"1s\"\nprofile = \"fast\"\n[cluster]\nbrokers = 1\n",
-            "x",
-        )
-        .expect("the scenario is valid"),
-        &outcome.checks,
-    )
-    .map(|check| (check.name, check.detail.clone()))
-    .collect();
+    let violated = tribunal_tests::violated_checks(&outcome);
     assert!(violated.is_empty(), "{violated:?}");
 }
 

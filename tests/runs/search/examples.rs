@@ -58,7 +58,7 @@ fn report(scenario: &Scenario, guarantee: &str) -> Option<Report> {
     let diagnosis = Diagnosis::from_outcome(scenario, &outcome);
     let incident = diagnosis.for_check(guarantee);
     let cause = incident.and_then(|incident| Some(incident.mechanism.as_ref()?.rule));
-    let failures = &outcome.verdict.failures;
+    let failures = &outcome.verdict.failures();
     let mut steps = incident.map(Incident::steps).unwrap_or_default();
     steps.extend(failures.iter().filter(|it| it.check == guarantee).filter_map(|it| it.step));
     Some(Report {

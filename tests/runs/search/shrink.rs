@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use tribunal::check::ImpactKind;
+use tribunal::check::Harm;
 use tribunal::check::client_summary::ProducerSummary;
 use tribunal::choice::Randomness;
 use tribunal::trial::shrink::{Goal, ShrinkError, Shrunk, shrink, shrink_with_jobs};
@@ -107,7 +107,7 @@ fn is_violated(outcome: &Outcome, check: &str) -> bool {
 fn longest_wait(scenario: &Scenario) -> Duration {
     let verdict = Trial::new(scenario).run(scenario.seed).verdict;
     let impact = verdict.impact();
-    Duration(impact.total(ImpactKind::Wait).max(impact.total(ImpactKind::Lag)))
+    Duration(impact.total(Harm::Wait).max(impact.total(Harm::Lag)))
 }
 
 /// A single broker that receives one record.

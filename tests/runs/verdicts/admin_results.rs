@@ -18,7 +18,7 @@ fn verdict(keys: &str) -> Verdict {
     let outcome = tribunal::run(&scenario, 1);
     let (saved, ..) =
         Verdict::from_trace(&scenario, outcome.trace.as_ref().expect("the trace is kept"));
-    assert_eq!(saved.failures, outcome.verdict.failures);
+    assert_eq!(saved.failures(), outcome.verdict.failures());
     outcome.verdict
 }
 
@@ -41,7 +41,7 @@ fn command_without_effect_does_not_pass() {
             [admin("0s", command), format!("faults = [{{ at = '1s', admin = '{command}' }}]")]
         {
             assert_eq!(
-                verdict(&keys).failures.first().map(|failure| &failure.kind),
+                verdict(&keys).failures().first().map(|failure| &failure.kind),
                 expected.as_ref(),
                 "{keys}"
             );
@@ -65,9 +65,9 @@ fn expectation_decides_status_of_rejection() {
 fn active_fault_turns_only_valid_command_into_warning() {
     let fault = "faults = [{ at = '1s', pause = 'k1', resume-after = '200ms' }]";
     let disturbed = verdict(&(admin("1.1s", EXISTING_TOPIC) + fault));
-    assert_eq!((disturbed.failures.len(), disturbed.warnings.len()), (0, 1), "{disturbed}");
+    assert_eq!((disturbed.failures().len(), disturbed.warnings.len()), (0, 1), "{disturbed}");
     for keys in [admin("2s", EXISTING_TOPIC), admin("1.1s", INVALID_QUOTA)] {
-        assert_eq!(verdict(&(keys + fault)).failures.len(), 1);
+        assert_eq!(verdict(&(keys + fault)).failures().len(), 1);
     }
 }
 
@@ -79,7 +79,7 @@ fn command_lost_in_crash_does_not_take_later_result() {
         faults = [{{ at = '1.001s', crash = 'admin', restart-after = '100ms' }}]"
     ));
     assert!(
-        verdict.failures.iter().any(|failure| failure.summary.contains("at 2.000s")),
+        verdict.failures().into_iter().any(|failure| failure.summary.contains("at 2.000s")),
         "{verdict}"
     );
     assert!(verdict.not_tested.iter().any(|text| text.contains("at 1.000s")), "{verdict}");

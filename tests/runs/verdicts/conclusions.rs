@@ -45,14 +45,17 @@ fn stuck_group_fails_whatever_the_other_group_is_called() {
 fn last_line_names_excused_violations() {
     assert_eq!(
         conclusion(&text_of("wrong-bug-named")),
-        "STALL ALLOWED: nothing that the scenario requires was violated. A known Kafka bug \
-         harmed a client (found/group-downgrade). Some work stays stuck"
+        "FAILED: no member of group g reads payments-1. A known Kafka bug harmed a client \
+         (found/group-downgrade). If this is intended, add --allow stuck"
     );
 }
 
 #[test]
 fn strict_verdict_fails_for_known_bug() {
-    let strict = run(&parse_valid(&text_of("wrong-bug-named"))).verdict.strict();
+    let mut verdict = run(&parse_valid(&text_of("wrong-bug-named"))).verdict;
+    verdict.allow(&[tribunal::check::Harm::Stalled]);
+    assert!(verdict.is_passed(), "{verdict}");
+    let strict = verdict.strict();
     assert_eq!(strict.status(), VerdictStatus::Failed);
     assert!(strict.conclusion().starts_with("FAILED: --strict accepts no harm"), "{strict}");
 }
@@ -65,8 +68,7 @@ fn last_line_never_starts_with_passed_after_loss() {
     );
     let verdict = run(&unexpecting("06-lost-ack")).verdict;
     assert!(
-        verdict.is_passed()
-            && verdict.conclusion().starts_with("LOSS ALLOWED: 1 acknowledged record was lost"),
+        verdict.conclusion().starts_with("FAILED: 1 acknowledged record was lost"),
         "{verdict}"
     );
 }
@@ -119,7 +121,7 @@ fn attempts_to_hide_a_violation_still_fail() {
         assert!(
             checks
                 .split(' ')
-                .all(|check| verdict.failures.iter().any(|failure| failure.check == check)),
+                .all(|check| verdict.failures().into_iter().any(|failure| failure.check == check)),
             "{file:?}: {verdict}"
         );
     }

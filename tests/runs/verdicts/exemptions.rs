@@ -151,7 +151,7 @@ fn leader_with_the_earlier_records_must_not_accept_a_later_batch_first() {
     let blames_bug = |it: &Violation| {
         it.excuse.as_ref().is_some_and(|it| it.reason == KnownKafkaBug::AnyFirstSequence.into())
     };
-    assert!(outcome.verdict.failures.is_empty(), "{}", outcome.verdict);
+    assert!(failed_checks(&outcome).is_empty(), "{}", outcome.verdict);
     assert!(outcome.verdict.violations.iter().any(blames_bug));
     let after = violations_after(scenario.checks(), &outcome, |event| {
         match &event.fact {

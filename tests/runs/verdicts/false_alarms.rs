@@ -200,7 +200,7 @@ fn unclean_election_explains_loss_of_the_more_recent_record() {
         tribunal_tests::parse_valid(include_str!("../../data/counterexamples/deposed-leader.toml"));
     let verdict = tribunal::run(&scenario, 0).verdict;
     assert!(
-        verdict.failures.is_empty()
+        verdict.failures().iter().all(|failure| failure.check == "lost")
             && verdict.violations.iter().any(|violation| violation.kind.0 == "overwritten"),
         "{verdict}"
     );
@@ -218,7 +218,7 @@ fn recommended_search_passes_until_the_producer_uses_acks_1() {
     let weak = safe
         .with_settings(&[("producer.shop.acks".to_owned(), "1".to_owned())])
         .expect("the setting is valid");
-    let fails = |scenario, seed| !tribunal::run(scenario, seed).verdict.failures.is_empty();
+    let fails = |scenario, seed| !tribunal::run(scenario, seed).verdict.failures().is_empty();
     let seed = (0..20).find(|seed| fails(&weak, *seed)).expect("a run loses records");
     assert!(!fails(&safe, seed));
 }
@@ -227,7 +227,7 @@ fn recommended_search_passes_until_the_producer_uses_acks_1() {
 #[track_caller]
 fn passing(name: &str) -> Outcome {
     let outcome = super::run(&super::exempt(name));
-    assert!(outcome.verdict.failures.is_empty(), "{}", outcome.verdict);
+    assert!(outcome.verdict.failures().is_empty(), "{}", outcome.verdict);
     outcome
 }
 
@@ -273,14 +273,15 @@ fn share_group_may_be_idle_if_the_seed_omits_its_producer() {
     let scenario = tribunal_tests::parse_valid(&super::text_of("shares"));
     assert_eq!(scenario.omissions(9_000_009).clients, ["p3"]);
     let verdict = tribunal::run(&scenario, 9_000_009).verdict;
-    assert!(verdict.failures.is_empty() && verdict.doubts.is_empty(), "{verdict}");
+    assert!(verdict.failures().is_empty() && verdict.doubts().is_empty(), "{verdict}");
 }
 
 #[test]
 fn known_bug_excuses_the_checks_of_a_leaderless_partition_but_not_the_run() {
     let bug = KnownKafkaBug::RemovedEligibleReplica;
     let verdict = super::run(&super::unexpecting(bug.scenario_name())).verdict;
-    assert!(verdict.failures.iter().all(|failure| failure.check == "leaderless"), "{verdict}");
+    let checks = Vec::from_iter(verdict.failures().iter().map(|failure| failure.check));
+    assert_eq!(checks, ["leaderless", "stuck"], "{verdict}");
     assert!(verdict.excused().into_iter().any(|(reason, _)| reason == bug.into()), "{verdict}");
 }
 

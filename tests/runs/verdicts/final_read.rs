@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use tribunal::Scenario;
-use tribunal::check::{Checks, ExcuseReason, ImpactKind, Status};
+use tribunal::check::{Checks, ExcuseReason, Harm, Status};
 use tribunal::error::ErrorCode;
 use tribunal::event::{
     ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, ReadRecord, TransactionCall,
@@ -239,7 +239,7 @@ fn acknowledged_records_are_stored_once_and_unchanged() {
     run.without(&[0]).fails("missing-record");
     assert_eq!(run.without(&[0]).line(), "5 acknowledged: 4 stored, 1 lost");
     let impact = final_impact(&run.without(&[0]).checks()).impact;
-    assert_eq!(impact.total(ImpactKind::Lost), 1, "only the final read shows this loss");
+    assert_eq!(impact.total(Harm::Lost), 1, "only the final read shows this loss");
     let copied = run.with_copy(1, 99);
     copied.fails("duplicate");
     copied

@@ -71,7 +71,7 @@ fn stuck_group_never_passes() {
 }
 
 #[test]
-fn accepted_stall_is_never_called_passed() {
+fn predicted_stall_is_as_expected() {
     let fixed = text_of("c9")
         .replace("sync-timer = \"off\"", "")
         .replace("[\"converges\"]", "[]")
@@ -160,15 +160,4 @@ fn planted_bug_leads_the_diagnosis() {
         }
     }
     println!("# {failed} runs with a planted bug failed");
-}
-
-#[test]
-fn strict_run_with_an_allowed_loss_says_how_to_require_durability() {
-    let hint = |scenario| {
-        let verdict = run(&scenario).verdict.strict();
-        assert!(verdict.is_passed(), "{verdict}");
-        verdict.conclusion().contains("add --require acknowledged-records-survive")
-    };
-    assert!(hint(super::unexpecting("06-lost-ack")));
-    assert!(!hint(scenario("06-lost-ack")));
 }

@@ -18,6 +18,7 @@ mod near_misses;
 mod new_violations;
 mod obligations;
 mod pattern_acls;
+mod policy;
 mod recovery;
 mod unrelated_changes;
 mod valid_scenarios;
@@ -59,8 +60,8 @@ fn run(scenario: &Scenario) -> Outcome {
 fn failed_checks(outcome: &Outcome) -> Vec<&'static str> {
     outcome
         .verdict
-        .failures
-        .iter()
+        .failures()
+        .into_iter()
         .filter(|failure| failure.is_violated_check())
         .map(|failure| failure.check)
         .collect()

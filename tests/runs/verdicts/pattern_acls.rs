@@ -23,7 +23,7 @@ fn scenario(protocol: &str, duration: &str, extra: &str) -> Scenario {
 
 fn passing_run(scenario: &Scenario) -> Outcome {
     let outcome = tribunal::run(scenario, 1);
-    assert!(outcome.verdict.failures.is_empty(), "{}", outcome.verdict);
+    assert!(outcome.verdict.failures().is_empty(), "{}", outcome.verdict);
     outcome
 }
 

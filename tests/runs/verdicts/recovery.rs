@@ -129,8 +129,8 @@ fn pipeline_that_never_commits_is_stuck() {
 #[test]
 fn only_a_matching_expectation_accepts_a_stall() {
     for (expect, label) in [
-        ("allow = ['unread']", "STALL ALLOWED"),
-        ("may-violate = ['recovery-completes']", "STALL ALLOWED"),
+        ("allow = ['unread']", "PASSED"),
+        ("may-violate = ['recovery-completes']", "PASSED"),
         ("violated = ['recovery-completes']", "AS EXPECTED"),
         ("counts = { processed = '= 1' }", "AS EXPECTED"),
         ("allow = ['idle', 'open', 'leaderless']", "FAILED"),
@@ -156,7 +156,7 @@ fn temporary_faults_end_and_permanent_faults_stay() {
     let outcome = assert_result(&temporary, RecoveryStatus::Complete, "PASSED");
     assert!(outcome.verdict.recovery.after_run < Duration::from_secs(15));
     assert_result(&crashes("2.3s", ""), RecoveryStatus::Stuck, "NO VERDICT");
-    assert_result(&crashes("2.9s", ""), RecoveryStatus::Stuck, "STALL ALLOWED");
+    assert_result(&crashes("2.9s", ""), RecoveryStatus::Stuck, "PASSED");
     let unrelated = shop(CRASHES, "faults = [{ at = '1.9s', crash = 'b3' }]");
     assert_result(&unrelated, RecoveryStatus::Stuck, "FAILED");
 }
@@ -360,6 +360,6 @@ fn clock_beyond_the_timestamp_limit_is_a_permanent_fault() {
             ),
         )
     };
-    assert_result(&skewed("61min"), RecoveryStatus::Stuck, "STALL ALLOWED");
+    assert_result(&skewed("61min"), RecoveryStatus::Stuck, "PASSED");
     assert_result(&skewed("59min"), RecoveryStatus::Complete, "PASSED");
 }

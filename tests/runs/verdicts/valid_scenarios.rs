@@ -37,7 +37,7 @@ fn is_damaged_by_loss(outcome: &Outcome) -> bool {
     let is_stuck = failed_checks(outcome).contains(&"transactions-complete");
     let is_effect =
         |check| EFFECTS_OF_LOSS.contains(&check) || (is_stuck && check == "recovery-completes");
-    has_loss && verdict.failures.iter().all(|failure| is_effect(failure.check))
+    has_loss && verdict.failures().into_iter().all(|failure| is_effect(failure.check))
 }
 
 /// Returns whether a broker stopped for good before the share state topic was created, which then
@@ -48,7 +48,7 @@ fn lacks_broker_for_share_state(scenario: &tribunal::Scenario, outcome: &Outcome
     let has_permanent_fault = scenario.faults.iter().any(|fault| fault.lasts.is_none());
     is_unavailable
         && has_permanent_fault
-        && outcome.verdict.failures.iter().all(|failure| failure.check == "share-completes")
+        && outcome.verdict.failures().into_iter().all(|failure| failure.check == "share-completes")
 }
 
 #[test]
@@ -59,7 +59,7 @@ fn valid_scenarios_raise_no_false_alarm() {
         let text = Generator::scenario(case);
         let scenario = parse_valid(&text);
         let outcome = Trial::new(&scenario).keep_trace(false).with_client_summary().run(case);
-        let failure = outcome.verdict.failures.first().map(|failure| &failure.detail);
+        let failure = outcome.verdict.failures().first().map(|failure| &failure.detail);
         match outcome.verdict.status() {
             VerdictStatus::Passed => continue,
             VerdictStatus::Failed

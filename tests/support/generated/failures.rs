@@ -147,7 +147,7 @@ fn failing_seed(scenario: &Scenario, guarantee: &str, mut seeds: Range<u64>) -> 
 
 /// Returns the kind of violation with which a guarantee fails a run.
 pub fn violation(outcome: &Outcome, guarantee: &str) -> Option<FailureKind> {
-    let own = outcome.verdict.failures.iter().filter(|failure| failure.check == guarantee);
+    let own = outcome.verdict.failures().into_iter().filter(|failure| failure.check == guarantee);
     own.map(|failure| failure.kind.clone()).find(|kind| matches!(kind, FailureKind::Violation(_)))
 }
 

@@ -95,7 +95,7 @@ impl ReplayNotice {
             scenario_digest(scenario).with_seed(outcome.seed) != expected.scenario;
         let fails = |name| {
             outcome.failure_detail(name).is_some()
-                || outcome.verdict.failures.iter().any(|it| it.check == name)
+                || outcome.verdict.failures().into_iter().any(|it| it.check == name)
         };
         let failure = named_failure(expected).map(|name| (name, fails(name)));
         let differs = match (failure, expected.run.matches(digest)) {

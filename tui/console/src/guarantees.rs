@@ -1,13 +1,15 @@
-//! The option `--require`, and the text and the stored form of the required guarantees.
+//! The options `--require` and `--allow`, and the text and the stored form of the required guarantees.
 
 use std::collections::BTreeMap;
 
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use serde::{Deserialize, Serialize};
+use tribunal_core::check::Harm;
 use tribunal_core::internal::{
     Guarantee, GuaranteeCounts, GuaranteeLine, GuaranteeStatus, GuaranteeTotals,
 };
 use tribunal_core::time::Duration;
-use tribunal_core::trace::internal::run_options::REQUIRE;
+use tribunal_core::trace::internal::run_options::{ALLOW, REQUIRE};
 
 use crate::run::page::{Page, Rank};
 use crate::run::printer::Color;
@@ -16,6 +18,37 @@ use crate::run::printer::Color;
 pub struct RequireOption {
     #[arg(long = REQUIRE.name, value_name = REQUIRE.value_name, help = REQUIRE.help)]
     pub requirements: Vec<String>,
+    #[command(flatten)]
+    pub allow: AllowOption,
+}
+
+#[derive(clap::Args, Clone, Debug, Default)]
+pub struct AllowOption {
+    #[arg(
+        long = ALLOW.name,
+        value_name = ALLOW.value_name,
+        help = ALLOW.help,
+        value_delimiter = ',',
+        value_parser = harm_parser()
+    )]
+    pub harms: Vec<Harm>,
+}
+
+impl AllowOption {
+    #[must_use]
+    pub fn names(&self) -> Vec<String> {
+        self.harms.iter().filter_map(|harm| harm.allow_name()).map(str::to_owned).collect()
+    }
+}
+
+/// Returns the parser for `--allow`, which lists the harms in `--help`.
+#[must_use]
+pub fn harm_parser() -> impl TypedValueParser<Value = Harm> {
+    let values = Harm::ALLOW_NAMES.map(|name| {
+        PossibleValue::new(name).help(Harm::from_allow_name(name).map_or("", Harm::description))
+    });
+    PossibleValuesParser::new(values)
+        .try_map(|name| Harm::from_allow_name(&name).ok_or("unknown harm"))
 }
 
 /// Returns the output of `tribunal --list guarantees`.

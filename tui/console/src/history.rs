@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::{files, output, shutdown, source};
 use serde_json::{Value, json};
 use tribunal_core::Verdict;
-use tribunal_core::check::Guarantees;
+use tribunal_core::check::{Guarantees, Harm};
 use tribunal_core::event::Event;
 use tribunal_core::event::counted;
 use tribunal_core::history::{
@@ -35,17 +35,24 @@ pub fn is_history(path: &Path) -> bool {
 }
 
 /// Checks a history. If the file is malformed, the operations before the error are still checked.
-pub fn check(path: &Path, options: CheckerOptions, as_json: bool) -> Result<ExitVerdict, Problem> {
+pub fn check(
+    path: &Path,
+    options: CheckerOptions,
+    allowed: &[Harm],
+    as_json: bool,
+) -> Result<ExitVerdict, Problem> {
     let open = || File::open(path).map_err(|error| Problem::cannot_read(path, error));
     let ParsedHistory { history, error } = match source::built_in(path) {
         Some(bytes) => History::read(bytes),
         None => History::read(open()?),
     };
     let evaluation = history::evaluate(&history, options);
+    let mut verdict = Verdict::from_history(&evaluation);
+    verdict.allow(allowed);
     if as_json {
-        output::line(&evaluation_json(path, &evaluation, error.as_ref()).to_string())?;
+        output::line(&evaluation_json(path, &evaluation, &verdict, error.as_ref()).to_string())?;
     } else {
-        print(&history, &evaluation, error.as_ref())?;
+        print(&history, &evaluation, &verdict, error.as_ref())?;
     }
     match error {
         Some(error) => {
@@ -55,16 +62,17 @@ pub fn check(path: &Path, options: CheckerOptions, as_json: bool) -> Result<Exit
                 help,
             ))
         }
-        None => Ok((&Verdict::from_history(&evaluation)).into()),
+        None => Ok((&verdict).into()),
     }
 }
 
 fn print(
     history: &History,
     evaluation: &CheckerResult,
+    verdict: &Verdict,
     error: Option<&HistoryError>,
 ) -> Result<(), Problem> {
-    for Anomaly { name, sentence, standing: status, count, examples } in &evaluation.anomalies {
+    for Anomaly { name, sentence, standing: status, count, examples, .. } in &evaluation.anomalies {
         let (label, reason) = status_label(status);
         output::line(&format!("{label:<14} {name}: {sentence}"))?;
         for example in examples {
@@ -106,7 +114,7 @@ fn print(
     );
     output::line(&match evaluation.validity {
         Validity::Valid | Validity::Invalid => {
-            format!("{} · {summary}", Verdict::from_history(evaluation).conclusion())
+            format!("{} · {summary}", verdict.conclusion())
         }
         Validity::Untested(reason) => format!("NOT TESTED: {reason} · {summary}"),
     })
@@ -120,7 +128,12 @@ fn status_label(status: &Severity) -> (&'static str, Option<&str>) {
     }
 }
 
-fn evaluation_json(path: &Path, evaluation: &CheckerResult, error: Option<&HistoryError>) -> Value {
+fn evaluation_json(
+    path: &Path,
+    evaluation: &CheckerResult,
+    verdict: &Verdict,
+    error: Option<&HistoryError>,
+) -> Value {
     let anomalies = evaluation.anomalies.iter().map(|anomaly| {
         let (label, reason) = status_label(&anomaly.standing);
         let status = if matches!(anomaly.standing, Severity::NotPromised(_)) {
@@ -152,7 +165,7 @@ fn evaluation_json(path: &Path, evaluation: &CheckerResult, error: Option<&Histo
         },
         "anomalies": anomalies.collect::<Vec<_>>(),
         "untested": evaluation.untested,
-        "verdict": super::verdict::json(&Verdict::from_history(evaluation)),
+        "verdict": super::verdict::json(verdict),
         "operations": counts.operations,
         "records": {
             "acknowledged": counts.acknowledged,

@@ -16,7 +16,7 @@ pub mod files;
 #[cfg(not(target_family = "wasm"))]
 pub mod fingerprint;
 #[cfg(not(target_family = "wasm"))]
-mod guarantees;
+pub mod guarantees;
 #[cfg(not(target_family = "wasm"))]
 pub mod history;
 #[doc(hidden)]

@@ -20,6 +20,7 @@ pub fn reference(options: &ScenarioOptions, option: &FingerprintOption) -> RunRe
     RunReference {
         fingerprint: option.fingerprint.clone(),
         requirements: option.required.requirements.clone(),
+        allowed: option.required.allow.names(),
         ..options.into()
     }
 }

@@ -17,18 +17,13 @@ use crate::run::printer::{Color, Printer};
 const CLIENTS_MAX: usize = 6;
 
 /// Returns the failures that a report must show before anything else. The report lists the violated
-/// checks further down, so the first of them comes first only if the exit status does not reveal
-/// it.
+/// checks further down.
 pub fn leading_problems(verdict: &Verdict) -> impl Iterator<Item = String> {
-    let violation =
-        verdict.failures.iter().find(|failure| failure.is_violated_check() && !failure.is_binding);
-    let leading = violation
-        .into_iter()
-        .chain(verdict.failures.iter().filter(|failure| !failure.is_violated_check()));
-    leading.map(|failure| match failure.is_violated_check() {
-        true => format!("{}: {}", failure.summary, escape_line(&failure.detail)),
-        false if failure.subject.is_empty() => escape_line(&failure.summary).into_owned(),
-        false => escape_line(&failure.detail).into_owned(),
+    let mut leading = verdict.failures();
+    leading.retain(|failure| !failure.is_violated_check());
+    leading.into_iter().map(|failure| {
+        let text = if failure.about.is_empty() { &failure.summary } else { &failure.detail };
+        escape_line(text).into_owned()
     })
 }
 
@@ -70,7 +65,7 @@ pub fn print_outcome(verdict: &Verdict) -> Result<(), Problem> {
 /// Adds the warnings and the parts that were not tested. A short report counts all but the first
 /// few, and the report of a failure needs no warning that it tested too little.
 pub(crate) fn add_warnings(page: &mut Page, verdict: &Verdict, is_short: bool) {
-    let has_failure = !verdict.failures.is_empty();
+    let has_failure = !verdict.failures().is_empty();
     let warnings = verdict.all_warnings().map(|text| (Color::Warning, "warning: ", text));
     let untested = verdict.not_tested.iter().filter(|_| !(is_short && has_failure));
     let mut notes = warnings.chain(untested.map(|text| (Color::Plain, "Not tested: ", text)));

@@ -4,6 +4,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use tribunal_console::guarantees::AllowOption;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{history, json, output, source, verdict};
 use tribunal_core::Verdict;
@@ -27,6 +28,8 @@ pub(crate) struct CheckTrace {
     /// Exit with status 1 if there is any failure, doubt or warning.
     #[arg(long)]
     strict: bool,
+    #[command(flatten)]
+    allow: AllowOption,
 }
 
 impl CheckTrace {
@@ -35,6 +38,7 @@ impl CheckTrace {
             return history::check(
                 &self.trace,
                 CheckerOptions { write_order: self.ww_deps },
+                &self.allow.harms,
                 self.json,
             );
         }
@@ -48,6 +52,7 @@ impl CheckTrace {
         source::reject_lab_trace(&trace)?;
         let scenario = source::scenario_from_trace(&trace)?;
         let (mut verdict, checks, client_summary) = Verdict::from_trace(&scenario, &trace);
+        verdict.allow(&self.allow.harms);
         if let Some(divergence) = &divergence {
             verdict.add_divergence(divergence.step, divergence.session.recorded_events());
         }

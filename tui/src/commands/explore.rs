@@ -14,6 +14,7 @@ use tribunal_console::search::run::{ReportOptions, SEEDS_MAX, SeedSearch};
 use tribunal_console::source::{Changes, find, seeds, shard};
 use tribunal_console::{output, shutdown};
 use tribunal_core::internal::{Guarantee, search_model};
+use tribunal_core::scenario::internal::with_allowed;
 use tribunal_core::scenario::internal::with_requirements;
 use tribunal_core::trace::internal::CommandLine;
 use tribunal_core::trial::explore::{Plan, Shard};
@@ -121,12 +122,15 @@ impl Explore {
             changes.settings =
                 search_settings(&self.scenario, &changes.settings, self.results.as_deref());
         }
-        let scenario = changes.apply(with_requirements(&find(&self.scenario)?, requirements)?)?;
+        let allowed = self.required.allow.names();
+        let scenario = with_requirements(&find(&self.scenario)?, requirements)?;
+        let scenario = changes.apply(with_allowed(&scenario, &allowed)?)?;
         if let Some(number) = self.case {
             return self.run_case(&scenario, number);
         }
         let required =
             requirements.iter().fold(CommandLine::default(), |line, it| line.option("require", it));
+        let required = allowed.iter().fold(required, |line, name| line.option("allow", name));
         let jobs = self
             .jobs
             .unwrap_or_else(|| {

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::json;
 use tribunal_console::fingerprint::ReplayNotice;
+use tribunal_console::guarantees::AllowOption;
 use tribunal_console::internal::{Failures, print_search};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
@@ -17,8 +18,12 @@ use tribunal_console::search::report::SearchReport;
 use tribunal_console::search::results::{batch_json_with, failure_json_with};
 use tribunal_console::search::run::ReportOptions;
 use tribunal_core::Verdict;
+use tribunal_core::check::Harm;
 use tribunal_core::event::counted;
-use tribunal_core::internal::add_cases;
+use tribunal_core::internal::{accepted_harms, add_cases};
+use tribunal_core::scenario::Scenario;
+use tribunal_core::trace::REVISION;
+use tribunal_core::trial::batch::{Batch, Failure, FailureKind};
 
 /// Combine the files written by `explore --results` or `test --results` on one or more machines,
 /// and report each kind of failure and any missing shards or seeds.
@@ -35,6 +40,8 @@ pub(crate) struct Merge {
     json: bool,
     #[command(flatten)]
     report: ReportOptions,
+    #[command(flatten)]
+    allow: AllowOption,
 }
 
 impl Merge {
@@ -53,7 +60,12 @@ impl Merge {
             return Err(Problem::new("none of the files contains results"));
         };
         let mut batch = runs.batch;
+        let scenario = stored_scenario(head);
+        if head.revision != Some(REVISION) {
+            add_damage_as_failures(&mut batch, scenario.as_ref());
+        }
         batch.sort();
+        batch.allow(&self.allow.harms);
         let rerun = head.rerun();
         let (commands, changed) =
             ReplayCommands::from_results(head, runs.identities, &batch, &mut notes);
@@ -61,12 +73,12 @@ impl Merge {
         let mut verdict = Verdict::from_batch(&batch);
         missing.sentences().into_iter().for_each(|sentence| verdict.add_missing_runs(sentence));
         verdict.warnings.clone_from(&notes);
-        if let Some(scenario) = stored_scenario(head) {
-            add_cases(&mut verdict, &scenario, None);
+        if let Some(scenario) = &scenario {
+            add_cases(&mut verdict, scenario, None);
         }
         let verdict = if self.report.strict { verdict.strict() } else { verdict };
         // A run that has changed since the search would be diagnosed wrongly.
-        let scenario = stored_scenario(head).filter(|_| changed.is_empty());
+        let scenario = scenario.filter(|_| changed.is_empty());
         let incident =
             scenario.as_ref().and_then(|scenario| SeedIncident::from_batch(scenario, &batch));
         if self.json {
@@ -184,5 +196,21 @@ impl Merge {
             ));
         }
         Ok(files)
+    }
+}
+
+/// Earlier revisions store a loss or a duplicate that the settings permit as a passing run.
+fn add_damage_as_failures(batch: &mut Batch, scenario: Option<&Scenario>) {
+    let accepted = scenario.map(accepted_harms).unwrap_or_default();
+    let mut failures = Vec::new();
+    for loss in batch.losses.iter().filter(|_| !accepted.contains(&Harm::Lost)) {
+        failures.push(Failure::new(loss.seed, "lost", &loss.detail));
+    }
+    for run in batch.repeats.iter().filter(|_| !accepted.contains(&Harm::Duplicated)) {
+        let detail = format!("the logs have {}", counted(run.stored, "duplicate"));
+        failures.extend((run.stored > 0).then(|| Failure::new(run.seed, "duplicates", detail)));
+    }
+    for failure in failures {
+        batch.add_failure(failure, FailureKind::Damage);
     }
 }

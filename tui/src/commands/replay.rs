@@ -5,12 +5,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 use tribunal_console::files::{CommandPaths, OutputKind};
+use tribunal_console::guarantees::AllowOption;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{output, source, verdict};
-use tribunal_core::Verdict;
 use tribunal_core::live::replay;
 use tribunal_core::trace::line::line;
 use tribunal_core::trace::revision;
+use tribunal_core::{FailureKind, Verdict};
 
 /// Replay a session of `serve` or `test` without its applications. The replay fails if an event
 /// differs from the recording, and otherwise has the verdict of the session.
@@ -24,6 +25,8 @@ pub(crate) struct ReplaySession {
     /// Exit with status 1 if there is any failure, doubt or warning.
     #[arg(long)]
     strict: bool,
+    #[command(flatten)]
+    allow: AllowOption,
 }
 
 impl ReplaySession {
@@ -43,6 +46,11 @@ impl ReplaySession {
             output::note(&format!("note: {}", revision::describe_origin(recorded_by)));
         }
         let (mut verdict, ..) = Verdict::from_trace(&source::scenario_from_trace(&trace)?, &trace);
+        verdict.allow(&self.allow.harms);
+        // A session without records still tests that its replay is exact.
+        if Verdict::from_stored(&trace).is_none() {
+            verdict.dismiss(|failure| failure.kind == FailureKind::NothingTested);
+        }
         if let Some(step) = difference {
             verdict.add_divergence(step, session.recorded_events());
         }
@@ -51,13 +59,7 @@ impl ReplaySession {
             "the replay produced the same {} events in {end} of simulated time",
             trace.events.len()
         );
-        if Verdict::from_stored(&trace).is_some() {
-            let verdict = verdict::strict_if(self.strict, verdict);
-            verdict::print_problems(&verdict)?;
-            output::line(&format!("{} ({reproduced})", verdict.conclusion()))?;
-            return Ok((&verdict).into());
-        }
-        let verdict = verdict::strict_if(self.strict, verdict.for_replay(reproduced));
+        let verdict = verdict::strict_if(self.strict, verdict);
         if let Some(event) = difference.and_then(|step| trace.event(step)) {
             output::line("The first event that differs from the recording:")?;
             output::line(&format!("  {}", line(event, &trace.names(), &trace.events).trim()))?;
@@ -72,7 +74,8 @@ impl ReplaySession {
                 output::escape_line(&recorded)
             ))?;
         }
-        output::line(&format!("{}.", verdict.conclusion()))?;
+        let reproduced = if difference.is_none() { format!(" ({reproduced})") } else { ".".into() };
+        output::line(&format!("{}{reproduced}", verdict.conclusion()))?;
         Ok((&verdict).into())
     }
 }

@@ -161,7 +161,7 @@ impl Run {
         // status.
         let is_unfired = |fault: &&FaultEffect| {
             fault.effect.was_missed
-                && outcome.verdict.failures.iter().any(|failure| failure.subject == fault.text)
+                && outcome.verdict.failures().into_iter().any(|failure| failure.about == fault.text)
         };
         if let Some(unfired) =
             outcome.summary.faults.iter().filter(|fault| !fault.is_random).find(is_unfired)

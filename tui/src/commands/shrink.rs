@@ -178,7 +178,7 @@ impl Shrink {
 /// Returns the first required guarantee that a run violates, unless a fingerprint names a finding.
 fn violated_requirement(scenario: &Scenario, verdict: &Verdict) -> Option<&'static str> {
     let is_violated = |name: &&str| {
-        verdict.failures.iter().any(|failure| {
+        verdict.failures().into_iter().any(|failure| {
             failure.check == *name && matches!(failure.kind, FailureKind::Violation(_))
         })
     };

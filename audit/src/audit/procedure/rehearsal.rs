@@ -3,7 +3,7 @@
 //! The rehearsal acts as an operator does: it runs a command, waits until the cluster is healthy
 //! again, and only then continues. The servers that a step adds are off until that step.
 
-use tribunal_core::check::{Checks, ImpactKind};
+use tribunal_core::check::{Checks, Harm};
 use tribunal_core::event::{ClientFact, Event, Fact, GroupId};
 use tribunal_core::ids::{BrokerId, ProcessId};
 use tribunal_core::scenario::internal::{Effect, NamedFault};
@@ -214,10 +214,10 @@ impl<'c> Rehearsal<'c> {
         let mut harms = Vec::new();
         for entry in impact.entries() {
             let clause = match entry.kind {
-                ImpactKind::Lost | ImpactKind::Dropped => "lost records",
-                ImpactKind::NeverProcessed => "skipped records",
-                ImpactKind::FailedSends => "failed to send records",
-                ImpactKind::Wait if entry.amount > self.max_pause.0 => "stopped making progress",
+                Harm::Lost | Harm::Dropped => "lost records",
+                Harm::Skipped => "skipped records",
+                Harm::FailedSends => "failed to send records",
+                Harm::Wait if entry.amount > self.max_pause.0 => "stopped making progress",
                 _ => continue,
             };
             let (role, name) = (entry.client.role.text(), &entry.client.name);

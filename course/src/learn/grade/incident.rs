@@ -19,7 +19,8 @@ pub(super) fn explain(
     scenario: &Scenario,
     outcome: &Outcome,
 ) {
-    let rejected = outcome.verdict.failures.iter().find(|it| it.kind == FailureKind::AdminRejected);
+    let rejected =
+        outcome.verdict.failures().into_iter().find(|it| it.kind == FailureKind::AdminRejected);
     if let (Some(rejected), EvidenceSource::Consumed(..)) = (rejected, evidence) {
         failure.found += &format!("\n{}", one_line(rejected.detail.as_str()));
     }

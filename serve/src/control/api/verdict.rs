@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use serde_json::json;
 use tribunal_core::Trace;
+use tribunal_core::check::Harm;
 use tribunal_core::escape::shown;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::ids::Step;
@@ -15,7 +16,7 @@ use tribunal_core::time::Duration;
 use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_core::trace::record_index::RecordIndex;
 use tribunal_core::trial::diagnosis::Diagnosis;
-use tribunal_core::trial::verdict::{Allowance, Requirements, Verdict, VerdictStatus};
+use tribunal_core::trial::verdict::{Requirements, Verdict, VerdictStatus};
 
 use super::ApiResult;
 use crate::application::diagnose;
@@ -87,7 +88,7 @@ impl VerdictRequest {
         let names: Vec<String> = verdict
             .possible_allowances()
             .iter()
-            .map(|kind| format!("\"{}\"", kind.name()))
+            .filter_map(|harm| Some(format!("\"{}\"", harm.allow_name()?)))
             .collect();
         let advice = if names.is_empty() {
             String::new()
@@ -113,10 +114,10 @@ impl VerdictRequest {
             let unknown = || {
                 invalid(format!(
                     "cannot allow `{name}`: expected one of {}",
-                    Allowance::NAMES.join(", ")
+                    Harm::ALLOW_NAMES.join(", ")
                 ))
             };
-            all = all.allow(Allowance::from_name(name).ok_or_else(unknown)?);
+            all = all.allow(Harm::from_allow_name(name).ok_or_else(unknown)?);
         }
         if let Some(TopicPair { from, .. }) = self.each.iter().find(|pair| pair.from == pair.to) {
             return Err(invalid(format!(
@@ -158,8 +159,8 @@ pub(crate) fn watch_command(trace: &str, verdict: &Verdict) -> String {
     // Without `--at`, the viewer opens at the election that lost a record, which shows more than
     // the step that sent the record.
     let sent = verdict
-        .failures
-        .iter()
+        .failures()
+        .into_iter()
         .find_map(|failure| failure.step)
         .filter(|_| verdict.lost_records == 0);
     let at = sent.map(|sent| acknowledgment_after(trace, sent).unwrap_or(sent).0);

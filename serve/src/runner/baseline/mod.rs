@@ -20,7 +20,7 @@ use tribunal_core::event::counted;
 use tribunal_core::record::digest;
 use tribunal_core::sorted::StableSort;
 use tribunal_core::trial::verdict::{
-    DifferenceKind, FailureKind, FailureReason, OutputDifference, Requirements,
+    DifferenceKind, FailureKind, Finding, OutputDifference, Requirements,
 };
 
 use crate::control::TopicRecord;
@@ -206,14 +206,14 @@ fn repetitions(
     topic: &str,
     comparison: Comparison<'_>,
     records: &[TopicRecord],
-) -> Option<FailureReason> {
+) -> Option<Finding> {
     let guarantee = Guarantee { is_exactly_once: true, is_ordered: false };
     let mut repeated = Comparison { guarantee, ..comparison }.differences(records);
     repeated.retain(|it| it.kind == DifferenceKind::Repeated);
     let summary = format!("{} in {topic}", counted(repeated.len(), "repeated output"));
     let detail = format!("{summary}: {}", repeated.first()?.text);
-    let reason = FailureReason::new("baseline", FailureKind::DuplicateOutput, summary);
-    Some(reason.with_detail(detail).with_subject(topic))
+    let reason = Finding::new("baseline", FailureKind::DuplicateOutput, summary);
+    Some(reason.with_detail(detail).about(topic))
 }
 
 fn classify(kind: DifferenceKind) -> (&'static str, FailureKind) {
@@ -226,7 +226,7 @@ fn classify(kind: DifferenceKind) -> (&'static str, FailureKind) {
     }
 }
 
-fn failure(topic: &str, first: &Difference, all: &[Difference]) -> FailureReason {
+fn failure(topic: &str, first: &Difference, all: &[Difference]) -> Finding {
     let words = Vec::from_iter(all.iter().map(|it| classify(it.kind).0));
     let counts = words
         .chunk_by(|a, b| a == b)
@@ -234,9 +234,7 @@ fn failure(topic: &str, first: &Difference, all: &[Difference]) -> FailureReason
     let summary =
         format!("{topic} differs from the baseline ({})", Vec::from_iter(counts).join(", "));
     let detail = format!("{summary}: {}", first.text);
-    FailureReason::new("baseline", classify(first.kind).1, summary)
-        .with_detail(detail)
-        .with_subject(topic)
+    Finding::new("baseline", classify(first.kind).1, summary).with_detail(detail).about(topic)
 }
 
 /// Returns what the diagnosis needs to find a difference among the events.

@@ -7,7 +7,7 @@ use tribunal_core::event::counted;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::narration::fault::FaultSentence;
-use tribunal_core::trial::verdict::{FailureKind, FailureReason, VerdictStatus};
+use tribunal_core::trial::verdict::{FailureKind, Finding, VerdictStatus};
 
 use super::{ActiveRun, Ending, Run, RunError, RunResult, rules};
 use crate::SetupError;
@@ -133,7 +133,7 @@ impl ActiveRun<'_> {
             _ => (ApplicationExit::Exited(Some(0)), None),
         };
         let failure = if let Some(summary) = abandoned {
-            Some(FailureReason::new("command", FailureKind::ApplicationFailed, summary))
+            Some(Finding::new("command", FailureKind::ApplicationFailed, summary))
         } else if let Some(failure) = self.process_failure() {
             Some(failure)
         } else {
@@ -150,7 +150,7 @@ impl ActiveRun<'_> {
                     .filter_map(|_| Some(("suspect", rules::suspect(&outages)?.to_owned()))),
             );
             problem.map(|problem| {
-                FailureReason::new(
+                Finding::new(
                     "verify",
                     FailureKind::ApplicationFailed,
                     format!("the --verify command {problem}"),

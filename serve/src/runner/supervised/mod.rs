@@ -420,7 +420,7 @@ impl ActiveRun<'_> {
         };
         let verdict = self.control.verdict(&self.live, &self.requirements(&records).0);
         if is_behind {
-            let is_complete = verdict.failures.is_empty() && self.test.verification.is_empty();
+            let is_complete = verdict.failures().is_empty() && self.test.verification.is_empty();
             return if is_complete { patience.incomplete } else { patience.behind };
         }
         let mut unmet =

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use tribunal_core::trial::verdict::FailureKind;
 
+use tribunal_core::check::Harm;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
-use tribunal_core::trial::verdict::{Allowance, VerdictStatus};
+use tribunal_core::trial::verdict::VerdictStatus;
 
 use super::{Purpose, Run, RunError, RunResult, SupervisedTest, TopicInput};
 use crate::SetupError;
@@ -30,7 +31,7 @@ impl SupervisedTest {
             command,
             timeout: self.plan.timeout,
             user: self.plan.user.clone(),
-            allow: vec![Allowance::Scattered],
+            allow: vec![Harm::Scattered],
             ..TestPlan::default()
         };
         let producer = Self {
@@ -46,9 +47,9 @@ impl SupervisedTest {
             ..Self::default()
         };
         let run = producer.run(&Run { scenario, ..Run::default() }, interrupt)?;
-        let problem = match run.result.verdict.failures.first() {
+        let problem = match run.result.verdict.failures().first() {
             Some(failure) if failure.kind == FailureKind::ApplicationFailed => {
-                Some(format!("{} ({} is that command)", failure.detail, failure.subject))
+                Some(format!("{} ({} is that command)", failure.detail, failure.about))
             }
             Some(failure) => Some(failure.detail.clone()),
             None if run.length >= PRODUCER_TIME_MAX => {
@@ -130,8 +131,7 @@ impl SupervisedTest {
     /// Returns whether the test writes input but has no means to notice that output is missing.
     #[must_use]
     pub fn lacks_expectation(&self) -> bool {
-        let accepts_gaps =
-            [Allowance::Lost, Allowance::Skipped, Allowance::Unread, Allowance::Idle];
+        let accepts_gaps = [Harm::Lost, Harm::Skipped, Harm::Unread, Harm::Idle];
         !self.inputs.is_empty()
             && !self.plan.requirements(&self.expected_values, Vec::new()).is_specific()
             && self.verification.is_empty()

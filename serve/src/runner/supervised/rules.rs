@@ -1,8 +1,9 @@
 //! The rules of a verdict that apply only if Tribunal starts the instances.
 
+use tribunal_core::check::Harm;
 use tribunal_core::ids::ProcessId;
 use tribunal_core::time::{Duration, Instant};
-use tribunal_core::trial::verdict::{Allowance, FailureKind, FailureReason, Requirements, Verdict};
+use tribunal_core::trial::verdict::{FailureKind, Finding, Requirements, Verdict};
 
 use super::{ActiveRun, ERRORS_MAX, Ending, Purpose, SupervisedTest};
 use crate::control::{Outage, OutageReport, ProtocolEvent};
@@ -25,24 +26,22 @@ impl Amendments {
     /// Returns the doubt about a client library, which even `--strict` does not hold against the
     /// application.
     pub fn apply(self, verdict: &mut Verdict) -> Option<String> {
-        self.doubts.into_iter().for_each(|doubt| verdict.add_doubt(Allowance::Idle, doubt));
-        let is_unfinished = |it: &FailureReason| {
+        self.doubts.into_iter().for_each(|doubt| verdict.add_doubt(Harm::Idle, doubt));
+        let is_unfinished = |it: &Finding| {
             matches!(it.kind, FailureKind::MissingOutput | FailureKind::WrongValues)
-                || matches!(it.allowance(), Some(Allowance::Unread | Allowance::Open))
+                || matches!(it.allowance(), Some(Harm::Unread | Harm::Open))
                 || it.check == "verify"
         };
-        match self.hang.filter(|_| verdict.failures.iter().any(is_unfinished)) {
+        match self.hang.filter(|_| verdict.failures().into_iter().any(is_unfinished)) {
             Some((hang, true)) => {
-                verdict.failures.retain(|failure| !is_unfinished(failure));
+                verdict.dismiss(is_unfinished);
                 // A blocked process cannot shut down either.
                 verdict.warnings.retain(|warning| !warning.contains("SIGTERM"));
                 return Some(hang);
             }
-            Some((hang, false)) => verdict.fail_first(FailureReason::new(
-                "client-library",
-                FailureKind::Incomplete,
-                hang,
-            )),
+            Some((hang, false)) => {
+                verdict.fail_first(Finding::new("client-library", FailureKind::Incomplete, hang));
+            }
             None => {}
         }
         None
@@ -51,12 +50,12 @@ impl Amendments {
 
 impl SupervisedTest {
     /// Returns the problems that the guarantee of a baseline accepts.
-    pub(super) fn implied_allowances(&self) -> Vec<Allowance> {
+    pub(super) fn implied_allowances(&self) -> Vec<Harm> {
         let Some(options) = &self.baseline_options else { return Vec::new() };
-        let duplicates = [Allowance::Duplicates, Allowance::Reprocessed]
+        let duplicates = [Harm::Duplicated, Harm::Reprocessed]
             .into_iter()
             .filter(|_| !options.guarantee.is_exactly_once);
-        let disorder = [Allowance::Reordered, Allowance::Scattered]
+        let disorder = [Harm::Reordered, Harm::Scattered]
             .into_iter()
             .filter(|_| !options.guarantee.is_ordered);
         duplicates.chain(disorder).collect()
@@ -75,7 +74,7 @@ impl ActiveRun<'_> {
                 self.control.observations().borrow().applications.findings(self.live.names());
             let is_little =
                 findings.unread.values().sum::<u64>() * 4 <= records.inputs.len() as u64;
-            allowed.extend((is_little || test.baseline.is_some()).then_some(Allowance::Unread));
+            allowed.extend((is_little || test.baseline.is_some()).then_some(Harm::Unread));
         }
         let stated = test.plan.requirements(&test.expected_values, Vec::new());
         let stated = allowed.into_iter().fold(stated, Requirements::allow);
@@ -98,8 +97,7 @@ impl ActiveRun<'_> {
         // A baseline has output, so a run without any fails the comparison.
         let is_checked = (has_output || requested.is_some())
             && requested.is_none_or(|_| !test.comparisons().is_empty());
-        let may_be_idle =
-            test.plan.allow.contains(&Allowance::Idle) && test.baseline_options.is_none();
+        let may_be_idle = test.plan.allow.contains(&Harm::Idle) && test.baseline_options.is_none();
         if !is_checked && test.verification.is_empty() && !may_be_idle && doubts.is_empty() {
             let reason = if has_output {
                 "every topic is ignored"
@@ -153,22 +151,22 @@ impl ActiveRun<'_> {
     }
 
     /// Returns the failure of a crash loop, or of a baseline that has not seen all of its input.
-    pub(super) fn process_failure(&self) -> Option<FailureReason> {
+    pub(super) fn process_failure(&self) -> Option<Finding> {
         if let Some(failure) = self.crash_loop() {
             let InstanceFailure { instance, exit, at, step, .. } = &failure;
             let summary = format!(
                 "{instance} is in a crash loop: it {exit} again at {at}, with no fault active"
             );
-            let reason = FailureReason::new("crash-loop", FailureKind::ApplicationFailed, &summary);
+            let reason = Finding::new("crash-loop", FailureKind::ApplicationFailed, &summary);
             let reason = reason.with_detail(failure.with_last_line(&summary));
-            return Some(reason.with_subject(instance).at(Some(*step)));
+            return Some(reason.about(instance).at(Some(*step)));
         }
         let is_baseline =
             matches!(self.test.purpose, Purpose::SlowBaseline | Purpose::FastBaseline);
         let has_input = self.feeds.iter().any(|feed| !feed.is_empty());
         if has_input && self.test.duration.is_some() && self.test.baseline_options.is_some() {
             let summary = "--duration ended the run before all input was written";
-            return Some(FailureReason::new("input", FailureKind::NothingTested, summary));
+            return Some(Finding::new("input", FailureKind::NothingTested, summary));
         }
         if !is_baseline || self.control.monitor.shared.supervisor.borrow().has_failed() {
             return None;
@@ -184,7 +182,7 @@ impl ActiveRun<'_> {
             let topic = self.test.inputs.iter().map(|input| &input.topic).find(is_unread)?;
             format!("the application read no record from {topic}")
         };
-        Some(FailureReason::new("input", FailureKind::NothingTested, summary))
+        Some(Finding::new("input", FailureKind::NothingTested, summary))
     }
 }
 

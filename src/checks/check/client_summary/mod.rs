@@ -86,6 +86,8 @@ pub struct ProducerSummary {
     /// The producer's acknowledged records that were lost. Deliberately deleted records do not
     /// count.
     pub lost: Vec<MissingRecords>,
+    /// The number of keys whose acknowledged records are in several partitions of a topic.
+    pub scattered_keys: u64,
     /// The number of failed sends, by error.
     pub failed: BTreeMap<ErrorCode, u64>,
     /// The number of sends with an unknown outcome, by last error.

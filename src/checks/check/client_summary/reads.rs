@@ -623,6 +623,11 @@ impl ConsumerProgress {
             PositionReason::NoCommit => Some(SkipCause::NoCommittedOffset),
         };
         progress.is_set_by_seek = cause.is_none();
+        // Without a group, `auto.offset.reset=latest` appears as a first position at the end.
+        let starts_at_end =
+            reason == PositionReason::End && late_start.is_some() && self.group.is_none();
+        let late_start = if starts_at_end { Some(SkipCause::BeforeStart) } else { late_start };
+        let cause = if starts_at_end { late_start } else { cause };
         if let Some(cause) = cause.filter(|_| offset > progress.max_position) {
             let log_start = state
                 .ledger

@@ -21,6 +21,8 @@ pub struct ShareGroupSummary {
     /// The number of records that were never delivered because a leader applied
     /// `share.auto.offset.reset` a second time.
     pub skipped: u64,
+    /// The number of records that the log still has, and that precede the start of the group.
+    pub before_start: u64,
     /// The number of records that were delivered again although their previous holder had not
     /// released them. An application may have processed these records twice.
     pub redelivered: u64,
@@ -88,6 +90,9 @@ pub(super) fn report(state: &SharedState) -> Vec<ShareGroupSummary> {
         let is_undelivered = |offset: &Offset| !outcomes.delivered.contains(*offset);
         summary.skipped +=
             outcomes.skipped.iter().filter(is_record).filter(is_undelivered).count() as u64;
+        let early =
+            state.index.surviving_offsets(*partition, ledger.highest_start, outcomes.first_start);
+        summary.before_start += early.filter(is_record).filter(is_undelivered).count() as u64;
         summary.redelivered += records(&outcomes.redelivered);
         summary.processed_twice += records(&outcomes.reprocessed);
         if !ledger.is_deleted {

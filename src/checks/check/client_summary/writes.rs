@@ -9,13 +9,16 @@ use super::losses::describe;
 use super::sends::SendTracker;
 use super::waits::Waits;
 use super::{ProducerSummary, Span, UnwritableTopic};
+use crate::check::PROBE_KEY;
 use crate::check::loss::{Loss, LossCause};
 use crate::check::shared::state::SharedState;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Acks, ClientFact, Event};
 use tribunal_model::ids::{ProcessId, TopicId, TopicPartition};
+use tribunal_model::record::digest;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Duration, Instant};
+use tribunal_trace::record_index::Sends;
 
 #[derive(Clone, Debug, Default)]
 struct ProducerStats {
@@ -232,6 +235,7 @@ impl WriteTracker {
                 latest: late.max_delay,
                 client: names.process(*process).into_owned(),
                 lost: lost.map(|(_, losses)| describe(losses, names)).collect(),
+                scattered_keys: scattered_keys(&index.sends, *process),
                 failed: stats.failed.clone(),
                 unknown: stats.unknown.clone(),
                 behind_timeouts: stats.timeout_causes.clone(),
@@ -246,6 +250,20 @@ impl WriteTracker {
         };
         self.producers.iter().map(summarize).collect()
     }
+}
+
+/// Returns the number of keys whose acknowledged records a producer wrote to several partitions.
+fn scattered_keys(sends: &Sends, producer: ProcessId) -> u64 {
+    let probe = digest(Some(PROBE_KEY.as_bytes()), None);
+    let mut destinations = Vec::new();
+    for send in sends.acknowledged().filter(|send| send.producer == producer) {
+        destinations.extend(send.key.filter(|key| *key != probe).map(|key| (key, send.partition)));
+    }
+    destinations.sort_unstable();
+    destinations.dedup();
+    let keys = destinations
+        .chunk_by(|(key, one), (next_key, other)| key == next_key && one.topic == other.topic);
+    keys.filter(|partitions| partitions.len() > 1).count() as u64
 }
 
 /// Returns whether a producer reports this error when it receives no response from the broker.

@@ -216,7 +216,8 @@ impl Consumer<'_> {
                 !is_replaced && subscription.has(|progress| progress.received.contains(offset));
             let is_compacted = ledger.cleaned.contains(offset);
             let is_removed = is_compacted || offset < ledger.highest_start || ledger.is_deleted;
-            let is_early = is_removed && may_start_late && record.ack.time.at < *started;
+            let is_early =
+                is_removed && !is_compacted && may_start_late && record.ack.time.at < *started;
             let is_before_start = !is_received
                 && (is_early || late_start.is_some_and(|skipped| offset <= skipped.last));
             match consumption {

@@ -13,7 +13,7 @@ use super::records::{Presence, RecordComparison};
 use super::sends::{ClientSend, TransactionResult};
 use crate::check::list::Shared;
 use crate::check::transactions::log::TransactionStatus;
-use crate::check::{Checks, ClientRole, Impact, ImpactKind};
+use crate::check::{Checks, ClientRole, Harm, Impact};
 use tribunal_model::event::ApiKey;
 use tribunal_model::event::canonical::record_fields;
 use tribunal_model::ids::Offset;
@@ -237,7 +237,7 @@ pub fn final_impact(checks: &Checks) -> FinalImpact {
         } else if presence == Presence::Missing {
             // No event of a broker has revealed this loss.
             let producer = state.names.process(call.producer);
-            impact.client_mut(ClientRole::Producer, &producer).add(ImpactKind::Lost, 1);
+            impact.client_mut(ClientRole::Producer, &producer).add(Harm::Lost, 1);
         }
         let readers =
             readers.entry(partition).or_insert_with(|| subscriptions(account, partition, state));
@@ -247,7 +247,7 @@ pub fn final_impact(checks: &Checks) -> FinalImpact {
         let consumption = readers.iter().map(|reader| reader.consumption(offset, call.digest));
         counts.count_acknowledged(presence, consumption.chain(fetched).max());
     }
-    counts.dropped = impact.total(ImpactKind::Dropped);
+    counts.dropped = impact.total(Harm::Dropped);
     counts.unconfirmed = counts.unconfirmed.saturating_sub(counts.dropped);
     FinalImpact { impact, records: counts }
 }

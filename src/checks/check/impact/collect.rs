@@ -1,6 +1,6 @@
 //! Computes the impact from the record index and from the progress of the clients.
 
-use super::{ClientImpact, ClientRole, Impact, ImpactKind, MIN_WAIT};
+use super::{ClientImpact, ClientRole, Harm, Impact, MIN_WAIT};
 use crate::check::client_summary::{ConsumerSummary, POLL, ProducerSummary, ShareGroupSummary};
 use crate::check::final_read::count_consumption;
 use crate::check::recovery::scripted_results;
@@ -53,7 +53,7 @@ impl Checks {
                     Some(member) => impact.client_mut(ClientRole::Group, &member.group),
                     None => impact.client_mut(ClientRole::Consumer, &calls.client),
                 };
-                client.add(ImpactKind::FailedCalls, *count);
+                client.add(Harm::FailedCalls, *count);
             }
         }
         impact
@@ -74,16 +74,16 @@ impl Checks {
     fn producer(&self, process: ProcessId, summary: &ProducerSummary) -> ClientImpact {
         let mut client = ClientImpact::new(ClientRole::Producer, &summary.client);
         client.sent = summary.sends;
-        client.set(ImpactKind::Lost, summary.lost.iter().map(|lost| lost.records).sum());
-        client.set(ImpactKind::Dropped, summary.never_stored + summary.stored_and_lost);
+        client.set(Harm::Lost, summary.lost.iter().map(|lost| lost.records).sum());
+        client.set(Harm::Dropped, summary.never_stored + summary.stored_and_lost);
         let wait = self.client_summary.iter().map(|builder| builder.producer_wait(process));
-        client.set(ImpactKind::Wait, wait.max().unwrap_or_default().0);
+        client.set(Harm::Wait, wait.max().unwrap_or_default().0);
         // The events of a real client show its attempts, and not the results of its calls.
         if self.state.tolerances.clients.simulated.contains(&process) {
             // An application that aborts a transaction discards its unsent records on purpose.
             let errors = summary.failed.iter().chain(&summary.unknown);
             let errors = errors.filter(|(code, _)| **code != ErrorCode::TransactionAbortable);
-            client.set(ImpactKind::FailedSends, errors.map(|(_, count)| count).sum());
+            client.set(Harm::FailedSends, errors.map(|(_, count)| count).sum());
             // A record that the producer did not accept has no entry in the index.
             client.sent +=
                 self.client_summary.as_ref().map_or(0, |builder| builder.refused_sends(process));
@@ -102,13 +102,13 @@ impl Checks {
                 producer.unconfirmed += u64::from(send.acks == Acks::None);
             }
             if send.ended.is_none() && self.is_drained() {
-                harmed.push((send.producer, ImpactKind::Unfinished));
+                harmed.push((send.producer, Harm::Unread));
             }
         }
         let duplicates = index.duplicates(Step(u32::MAX));
-        harmed.extend(duplicates.map(|record| (record.send.producer, ImpactKind::Duplicated)));
+        harmed.extend(duplicates.map(|record| (record.send.producer, Harm::Duplicated)));
         let late = index.reordered().into_iter();
-        harmed.extend(late.map(|record| (record.send.producer, ImpactKind::Reordered)));
+        harmed.extend(late.map(|record| (record.send.producer, Harm::Reordered)));
         for (process, kind) in harmed.into_iter().filter(|(process, _)| is_simulated(*process)) {
             if let Some(producer) = producers.get_mut(&process) {
                 producer.add(kind, 1);
@@ -132,35 +132,32 @@ impl Checks {
             client.reports_processing = records.reports_processing;
             client.completed = records.completed;
             client.compacted = records.compacted;
-            client.set(ImpactKind::NeverProcessed, records.never_processed);
-            client.set(ImpactKind::Reprocessed, records.repeated);
-            client.set(ImpactKind::Unfinished, records.unfinished);
-            client.set(ImpactKind::BeforeStart, records.before_start);
+            client.set(Harm::Skipped, records.never_processed);
+            client.set(Harm::Reprocessed, records.repeated);
+            client.set(Harm::Unread, records.unfinished);
+            client.set(Harm::BeforeStart, records.before_start);
         } else {
             // Only the brokers' responses show what a group of real clients has received.
             client.completed = summary.received;
             for skipped in &summary.skipped {
-                let kind = if summary.is_late_start(skipped) {
-                    ImpactKind::BeforeStart
-                } else {
-                    ImpactKind::NeverProcessed
-                };
+                let kind =
+                    if summary.is_late_start(skipped) { Harm::BeforeStart } else { Harm::Skipped };
                 client.add(kind, skipped.records);
             }
         }
         if !self.is_drained() {
             // Without a recovery phase, only a record that has waited for a while is not in flight.
-            client.set(ImpactKind::Unfinished, summary.unread + summary.unread_after_stop);
+            client.set(Harm::Unread, summary.unread + summary.unread_after_stop);
         }
-        client.set(ImpactKind::FailedCalls, summary.failed_commits.values().sum());
+        client.set(Harm::FailedCalls, summary.failed_commits.values().sum());
         if let Some(builder) = &self.client_summary {
-            client.set(ImpactKind::Wait, builder.consumer_wait(summary, process, &self.state).0);
+            client.set(Harm::Wait, builder.consumer_wait(summary, process, &self.state).0);
         }
         // A stall delays records too, so only a longer lag is news.
         let stall = summary.without_reads.length.0;
         let lags = summary.lag.iter().map(|lag| lag.longest_wait.0);
         let lag = lags.max().filter(|lag| *lag >= stall + stall / 10 + MIN_WAIT.0);
-        client.set(ImpactKind::Lag, lag.unwrap_or(0));
+        client.set(Harm::Lag, lag.unwrap_or(0));
         client
     }
 }
@@ -169,8 +166,9 @@ fn share_group(summary: &ShareGroupSummary) -> ClientImpact {
     let mut client = ClientImpact::new(ClientRole::ShareGroup, &summary.name);
     client.reports_processing = true;
     client.completed = summary.accepted;
-    client.set(ImpactKind::NeverProcessed, summary.exhausted + summary.deleted + summary.skipped);
-    client.set(ImpactKind::Reprocessed, summary.processed_twice);
-    client.set(ImpactKind::Unfinished, summary.unacknowledged + summary.undelivered);
+    client.set(Harm::Skipped, summary.exhausted + summary.deleted + summary.skipped);
+    client.set(Harm::BeforeStart, summary.before_start);
+    client.set(Harm::Reprocessed, summary.processed_twice);
+    client.set(Harm::Unread, summary.unacknowledged + summary.undelivered);
     client
 }

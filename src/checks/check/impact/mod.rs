@@ -16,7 +16,8 @@ mod text;
 use std::cmp::Reverse;
 
 use crate::check::Harm;
-use tribunal_model::event::canonical::{record_fields, tagged_enum};
+use tribunal_model::error::StorageError;
+use tribunal_model::event::canonical::{Field, record_fields, tagged_enum};
 use tribunal_model::sorted::StableSort;
 use tribunal_model::time::Duration;
 
@@ -25,111 +26,45 @@ pub use text::seconds;
 /// The shortest wait that counts as harm.
 pub const MIN_WAIT: Duration = Duration::from_secs(1);
 
-/// A kind of harm. The kinds up to [`ImpactKind::Duplicated`] damage data permanently.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum ImpactKind {
-    /// Acknowledged records that the cluster no longer has.
-    Lost,
-    /// Records that were sent with `acks=0` and are missing.
-    Dropped,
-    /// Acknowledged records that a consumer has moved past, or that were removed, before it had
-    /// processed them.
-    NeverProcessed,
-    /// Records that were stored more often than they were sent.
-    Duplicated,
-    /// Records that are stored after a record that the same producer sent later.
-    Reordered,
-    /// Sends that ended with an error. The record of such a send may still be stored.
-    FailedSends,
-    /// Transactional calls, offset commits and polls that ended with an error.
-    FailedCalls,
-    /// The number of times that a consumer processed a record again, without having sought back.
-    Reprocessed,
-    /// The longest time for which a client had work in a partition but made no progress there, in
-    /// microseconds. The normal start of a client does not count.
-    Wait,
-    /// The longest time that a record waited for its consumer, in microseconds. The value is 0
-    /// unless it is well above the consumer's longest time without progress.
-    Lag,
-    /// Sends that never ended, and readable records that a consumer has yet to process.
-    Unfinished,
-    /// Records that a consumer did not process because they preceded its start.
-    BeforeStart,
+/// The harms that a client's line counts. A saved trace stores the position in this list.
+const STORED_HARMS: [Harm; 12] = [
+    Harm::Lost,
+    Harm::Dropped,
+    Harm::Skipped,
+    Harm::Duplicated,
+    Harm::Reordered,
+    Harm::FailedSends,
+    Harm::FailedCalls,
+    Harm::Reprocessed,
+    Harm::Wait,
+    Harm::Lag,
+    Harm::Unread,
+    Harm::BeforeStart,
+];
+
+/// A count or a time of one harm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Amount {
+    harm: Harm,
+    value: u64,
 }
 
-// Saved traces contain these tags.
-tagged_enum!(ImpactKind {
-    0 Lost, 1 Dropped, 2 NeverProcessed, 3 Duplicated, 4 Reordered, 5 FailedSends, 6 FailedCalls,
-    7 Reprocessed, 8 Wait, 9 Lag, 10 Unfinished, 11 BeforeStart,
-});
-
-impl ImpactKind {
-    pub const ALL: &[Self] = &[
-        Self::Lost,
-        Self::Dropped,
-        Self::NeverProcessed,
-        Self::Duplicated,
-        Self::Reordered,
-        Self::FailedSends,
-        Self::FailedCalls,
-        Self::Reprocessed,
-        Self::Wait,
-        Self::Lag,
-        Self::Unfinished,
-        Self::BeforeStart,
-    ];
-
-    /// Returns the name in JSON and on the command line.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Lost => "lost",
-            Self::Dropped => "dropped",
-            Self::NeverProcessed => "never-processed",
-            Self::Duplicated => "duplicated",
-            Self::Reordered => "reordered",
-            Self::FailedSends => "failed-sends",
-            Self::FailedCalls => "failed-calls",
-            Self::Reprocessed => "reprocessed",
-            Self::Wait => "wait",
-            Self::Lag => "lag",
-            Self::Unfinished => "unfinished",
-            Self::BeforeStart => "before-start",
-        }
+impl Field for Amount {
+    fn put(&self, out: &mut Vec<u8>) {
+        let position = (0_u8..).zip(STORED_HARMS).find(|(_, harm)| *harm == self.harm);
+        position.expect("a client's line counts only these harms").0.put(out);
+        self.value.put(out);
     }
 
-    /// Returns the kind that counts the records of a finding with this harm.
-    #[must_use]
-    pub fn from_harm(harm: Harm) -> Option<Self> {
-        match harm {
-            Harm::Lost => Some(Self::Lost),
-            Harm::Dropped => Some(Self::Dropped),
-            Harm::Skipped => Some(Self::NeverProcessed),
-            Harm::Duplicated => Some(Self::Duplicated),
-            Harm::Reordered => Some(Self::Reordered),
-            Harm::Reprocessed => Some(Self::Reprocessed),
-            _ => None,
-        }
-    }
-
-    /// Returns whether an amount of this kind is a time in microseconds instead of a count.
-    #[must_use]
-    pub fn is_time(self) -> bool {
-        matches!(self, Self::Wait | Self::Lag)
-    }
-
-    /// Returns whether the scenario may well intend this result, as with a consumer that starts at
-    /// the end of the log or that is shut down.
-    #[must_use]
-    pub fn is_minor(self) -> bool {
-        self >= Self::Unfinished
+    fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
+        let harm = STORED_HARMS.get(usize::from(u8::take(input)?)).copied();
+        Ok(Self { harm: harm.unwrap_or(Harm::Unread), value: u64::take(input)? })
     }
 }
 
 /// The position of a harm in the order of [`Impact::entries`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ImpactRank(ImpactKind, Reverse<u64>);
+pub struct ImpactRank(Harm, Reverse<u64>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
@@ -176,7 +111,7 @@ pub struct ClientImpact {
     /// The part of the records that were never processed which compaction has removed.
     pub compacted: u64,
     /// The amounts above 0, ordered by kind.
-    amounts: Vec<(ImpactKind, u64)>,
+    amounts: Vec<Amount>,
 }
 
 record_fields!(ClientImpact {
@@ -205,26 +140,30 @@ impl ClientImpact {
     }
 
     #[must_use]
-    pub fn amount(&self, kind: ImpactKind) -> u64 {
-        self.amounts.iter().find(|(own, _)| *own == kind).map_or(0, |(_, amount)| *amount)
+    pub fn amount(&self, kind: Harm) -> u64 {
+        self.amounts.iter().find(|amount| amount.harm == kind).map_or(0, |amount| amount.value)
     }
 
-    pub(in crate::check) fn set(&mut self, kind: ImpactKind, amount: u64) {
-        self.amounts.retain(|(own, _)| *own != kind);
+    pub(in crate::check) fn set(&mut self, kind: Harm, amount: u64) {
+        self.amounts.retain(|own| own.harm != kind);
         let least = if kind.is_time() { MIN_WAIT.0 } else { 1 };
         if amount >= least {
-            let index = self.amounts.partition_point(|(own, _)| *own < kind);
-            self.amounts.insert(index, (kind, amount));
+            let index = self.amounts.partition_point(|own| own.harm < kind);
+            self.amounts.insert(index, Amount { harm: kind, value: amount });
         }
     }
 
-    pub(in crate::check) fn add(&mut self, kind: ImpactKind, count: u64) {
+    pub(in crate::check) fn add(&mut self, kind: Harm, count: u64) {
         self.set(kind, self.amount(kind) + count);
     }
 
     /// Returns the client's harms, ordered by kind.
     pub fn entries(&self) -> impl Iterator<Item = ImpactEntry<'_>> {
-        self.amounts.iter().map(|&(kind, amount)| ImpactEntry { client: self, kind, amount })
+        self.amounts.iter().map(|own| ImpactEntry {
+            client: self,
+            kind: own.harm,
+            amount: own.value,
+        })
     }
 }
 
@@ -233,8 +172,8 @@ impl ClientImpact {
 #[non_exhaustive]
 pub struct ImpactEntry<'a> {
     pub client: &'a ClientImpact,
-    pub kind: ImpactKind,
-    /// A count or, if [`ImpactKind::is_time`], a time in microseconds.
+    pub kind: Harm,
+    /// A count or, if [`Harm::is_time`], a time in microseconds.
     pub amount: u64,
 }
 
@@ -246,36 +185,36 @@ impl ImpactEntry<'_> {
         let Self { client, kind, amount } = *self;
         let delay = match kind {
             // The next commit replaces one that has failed.
-            ImpactKind::FailedCalls if client.role != ClientRole::Producer => {
+            Harm::FailedCalls if client.role != ClientRole::Producer => {
                 amount.saturating_mul(MIN_WAIT.0 / 10)
             }
-            ImpactKind::Reordered | ImpactKind::FailedSends | ImpactKind::FailedCalls => {
+            Harm::Reordered | Harm::FailedSends | Harm::FailedCalls => {
                 amount.saturating_mul(10 * MIN_WAIT.0)
             }
-            ImpactKind::Reprocessed => amount.saturating_mul(MIN_WAIT.0),
-            ImpactKind::Wait => amount,
+            Harm::Reprocessed => amount.saturating_mul(MIN_WAIT.0),
+            Harm::Wait => amount,
             // A consumer that lags still makes progress.
-            ImpactKind::Lag => amount / 4,
+            Harm::Lag => amount / 4,
             _ => return ImpactRank(kind, Reverse(amount)),
         };
-        ImpactRank(ImpactKind::Wait, Reverse(delay))
+        ImpactRank(Harm::Wait, Reverse(delay))
     }
 
     /// Returns the name with which a user selects the entry, such as `workers:wait`.
     #[must_use]
     pub fn name(&self) -> String {
-        format!("{}:{}", self.client.name, self.kind.name())
+        format!("{}:{}", self.client.name, self.kind.client_name().unwrap_or_default())
     }
 }
 
 /// The harm that a run did to each client.
 ///
 /// ```
-/// use tribunal::check::ImpactKind;
+/// use tribunal::check::Harm;
 ///
 /// let scenario = tribunal::Scenario::embedded("06-lost-ack").expect("the lesson exists")?;
 /// let verdict = tribunal::run(&scenario, scenario.seed).verdict;
-/// assert_eq!(verdict.impact().total(ImpactKind::Lost), 1);
+/// assert_eq!(verdict.impact().total(Harm::Lost), 1);
 /// assert_eq!(verdict.impact().entries()[0].name(), "shop:lost");
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
@@ -301,13 +240,15 @@ impl Impact {
     #[must_use]
     pub fn find(&self, name: &str) -> Option<ImpactEntry<'_>> {
         self.entries().into_iter().find(|entry| {
-            entry.name() == name || entry.client.name == name || entry.kind.name() == name
+            entry.name() == name
+                || entry.client.name == name
+                || entry.kind.client_name() == Some(name)
         })
     }
 
     /// Returns the sum of a count over all clients, or the longest of a time.
     #[must_use]
-    pub fn total(&self, kind: ImpactKind) -> u64 {
+    pub fn total(&self, kind: Harm) -> u64 {
         let amounts = self.clients.iter().map(|client| client.amount(kind));
         if kind.is_time() { amounts.max().unwrap_or(0) } else { amounts.sum() }
     }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{ClientImpact, ClientRole, Impact, ImpactEntry, ImpactKind};
+use super::{ClientImpact, ClientRole, Harm, Impact, ImpactEntry};
 use tribunal_model::event::counted;
 use tribunal_model::event::keys::escaped;
 use tribunal_model::sorted::StableSort;
@@ -22,7 +22,7 @@ pub fn seconds(time: Duration) -> String {
     }
 }
 
-impl ImpactKind {
+impl Harm {
     /// Formats an amount as a number or as a time.
     #[must_use]
     pub fn format(self, amount: u64) -> String {
@@ -47,20 +47,21 @@ impl ClientImpact {
 
     /// Returns the name of an entry in a comparison, such as `Lost records of shop`.
     #[must_use]
-    pub fn measure(&self, kind: ImpactKind) -> String {
+    pub fn measure(&self, kind: Harm) -> String {
         let (name, verb) = (&self.name, self.verb());
         match kind {
-            ImpactKind::Lost | ImpactKind::Dropped => format!("Lost records of {name}"),
-            ImpactKind::NeverProcessed => format!("Records that {name} never {verb}"),
-            ImpactKind::Duplicated => format!("Duplicate records of {name}"),
-            ImpactKind::Reordered => format!("Reordered records of {name}"),
-            ImpactKind::FailedSends => format!("Failed sends of {name}"),
-            ImpactKind::FailedCalls => format!("Failed calls of {name}"),
-            ImpactKind::Reprocessed => format!("Records that {name} {verb} again"),
-            ImpactKind::Wait => format!("Longest wait of {name}"),
-            ImpactKind::Lag => format!("Longest lag of {name}"),
-            ImpactKind::Unfinished => format!("Unfinished records of {name}"),
-            ImpactKind::BeforeStart => format!("Records before the start of {name}"),
+            Harm::Lost | Harm::Dropped => format!("Lost records of {name}"),
+            Harm::Skipped => format!("Records that {name} never {verb}"),
+            Harm::Duplicated => format!("Duplicate records of {name}"),
+            Harm::Reordered => format!("Reordered records of {name}"),
+            Harm::FailedSends => format!("Failed sends of {name}"),
+            Harm::FailedCalls => format!("Failed calls of {name}"),
+            Harm::Reprocessed => format!("Records that {name} {verb} again"),
+            Harm::Wait => format!("Longest wait of {name}"),
+            Harm::Lag => format!("Longest lag of {name}"),
+            Harm::Unread => format!("Unfinished records of {name}"),
+            Harm::BeforeStart => format!("Records before the start of {name}"),
+            _ => format!("{} of {name}", kind.name()),
         }
     }
 }
@@ -82,20 +83,21 @@ impl fmt::Display for ClientImpact {
             self.entries().partition(|entry| entry.kind.is_time());
         for ImpactEntry { kind, amount, .. } in counts.into_iter().chain(times) {
             match kind {
-                ImpactKind::Lost => write!(f, ", {amount} lost"),
-                ImpactKind::Dropped if self.unconfirmed > 0 => write!(f, ", {amount} lost"),
-                ImpactKind::Dropped => write!(f, ", {amount} lost with acks=0"),
-                ImpactKind::NeverProcessed => write!(f, ", {amount} never {verb}"),
-                ImpactKind::Duplicated => write!(f, ", {amount} stored twice"),
-                ImpactKind::Reordered => write!(f, ", {amount} reordered"),
-                ImpactKind::FailedSends => write!(f, ", {amount} failed"),
-                ImpactKind::FailedCalls => write!(f, ", {}", counted(amount, "failed call")),
-                ImpactKind::Reprocessed => write!(f, ", {amount} {verb} again"),
-                ImpactKind::Unfinished if is_producer => write!(f, ", {amount} still pending"),
-                ImpactKind::Unfinished => write!(f, ", {amount} not yet {verb}"),
-                ImpactKind::BeforeStart => write!(f, ", {amount} before its start"),
-                ImpactKind::Wait => write!(f, "; no progress for {}", kind.format(amount)),
-                ImpactKind::Lag => write!(f, "; up to {} behind", kind.format(amount)),
+                Harm::Lost => write!(f, ", {amount} lost"),
+                Harm::Dropped if self.unconfirmed > 0 => write!(f, ", {amount} lost"),
+                Harm::Dropped => write!(f, ", {amount} lost with acks=0"),
+                Harm::Skipped => write!(f, ", {amount} never {verb}"),
+                Harm::Duplicated => write!(f, ", {amount} stored twice"),
+                Harm::Reordered => write!(f, ", {amount} reordered"),
+                Harm::FailedSends => write!(f, ", {amount} failed"),
+                Harm::FailedCalls => write!(f, ", {}", counted(amount, "failed call")),
+                Harm::Reprocessed => write!(f, ", {amount} {verb} again"),
+                Harm::Unread if is_producer => write!(f, ", {amount} still pending"),
+                Harm::Unread => write!(f, ", {amount} not yet {verb}"),
+                Harm::BeforeStart => write!(f, ", {amount} before its start"),
+                Harm::Wait => write!(f, "; no progress for {}", kind.format(amount)),
+                Harm::Lag => write!(f, "; up to {} behind", kind.format(amount)),
+                _ => write!(f, ", {amount} {}", kind.name()),
             }?;
         }
         Ok(())
@@ -110,25 +112,26 @@ impl fmt::Display for ImpactEntry<'_> {
         let records = counted(amount, "record");
         let were = if amount == 1 { "was" } else { "were" };
         match kind {
-            ImpactKind::Lost => {
+            Harm::Lost => {
                 write!(f, "{} of {name} {were} lost", counted(amount, "acknowledged record"))
             }
-            ImpactKind::Dropped => write!(f, "{records} that {name} sent with acks=0 {were} lost"),
-            ImpactKind::NeverProcessed => write!(f, "the {label} never {verb} {records}"),
-            ImpactKind::Duplicated => write!(f, "{records} of {name} {were} stored twice"),
-            ImpactKind::Reordered => write!(f, "{records} of {name} {were} stored out of order"),
-            ImpactKind::FailedSends => write!(f, "{} of {name} failed", counted(amount, "send")),
-            ImpactKind::FailedCalls => {
+            Harm::Dropped => write!(f, "{records} that {name} sent with acks=0 {were} lost"),
+            Harm::Skipped => write!(f, "the {label} never {verb} {records}"),
+            Harm::Duplicated => write!(f, "{records} of {name} {were} stored twice"),
+            Harm::Reordered => write!(f, "{records} of {name} {were} stored out of order"),
+            Harm::FailedSends => write!(f, "{} of {name} failed", counted(amount, "send")),
+            Harm::FailedCalls => {
                 write!(f, "{} of the {label} failed", counted(amount, "call"))
             }
-            ImpactKind::Reprocessed => write!(f, "the {label} {verb} {records} again"),
-            ImpactKind::Wait => write!(f, "the {label} paused for {}", kind.format(amount)),
-            ImpactKind::Lag => write!(f, "the {label} fell {} behind", kind.format(amount)),
-            ImpactKind::Unfinished if client.role == ClientRole::Producer => {
+            Harm::Reprocessed => write!(f, "the {label} {verb} {records} again"),
+            Harm::Wait => write!(f, "the {label} paused for {}", kind.format(amount)),
+            Harm::Lag => write!(f, "the {label} fell {} behind", kind.format(amount)),
+            Harm::Unread if client.role == ClientRole::Producer => {
                 write!(f, "{} of {name} never ended", counted(amount, "send"))
             }
-            ImpactKind::Unfinished => write!(f, "the {label} had not yet {verb} {records}"),
-            ImpactKind::BeforeStart => write!(f, "{records} preceded the start of the {label}"),
+            Harm::Unread => write!(f, "the {label} had not yet {verb} {records}"),
+            Harm::BeforeStart => write!(f, "{records} preceded the start of the {label}"),
+            _ => write!(f, "the {label} has {amount} {}", kind.name()),
         }
     }
 }

@@ -129,7 +129,7 @@ impl Loss {
     }
 
     /// Describes the cause and its time in one clause, for the client summary.
-    pub(in crate::check) fn summary(&self, names: &Names) -> String {
+    pub fn summary(&self, names: &Names) -> String {
         let (leader, at, acks) = (self.new_leader(names), self.time.at, self.first.acks.text());
         let old_leader = self
             .first

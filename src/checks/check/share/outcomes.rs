@@ -11,6 +11,8 @@ use tribunal_model::sorted::SortedMap;
 /// them.
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Outcomes {
+    /// The offset at which `share.auto.offset.reset` first started the group.
+    pub(in crate::check) first_start: Offset,
     pub(in crate::check) delivered: Ranges,
     /// The offsets that were delivered but are neither acknowledged nor archived. The value is
     /// `true` if the last holder released the record, which shows that it did not process the

@@ -209,6 +209,9 @@ impl ObservedSharePartition {
                 .for_each(|offset| _ = stored_at_load.insert(offset));
         }
         terminal.iter().for_each(|offset| _ = self.unconfirmed.remove(&offset));
+        if self.start.is_none() && self.stored_start.is_none() {
+            self.outcomes.first_start = start;
+        }
         if let (Some(previous), None) = (self.start, self.stored_start) {
             (previous.0..start.0)
                 .for_each(|offset| _ = self.outcomes.skipped.insert(Offset(offset)));

@@ -2,6 +2,7 @@
 //! have occurred.
 
 use super::policy::{ANOMALIES, Policy, Severity, WRITE_CYCLE, WRITE_CYCLE_REALTIME};
+use crate::check::Harm;
 use crate::history::Key;
 use crate::sorted::StableSort;
 
@@ -16,6 +17,8 @@ pub struct Anomaly {
     /// A one-sentence description of the anomaly.
     pub sentence: &'static str,
     pub standing: Severity,
+    /// The damage to records, if only the configuration of the run excuses the anomaly.
+    pub damage: Option<Harm>,
     pub count: u64,
     /// Descriptions of the first few occurrences.
     pub examples: Vec<String>,
@@ -62,6 +65,7 @@ impl<'h> Findings<'h> {
             self.found.push(Anomaly {
                 name: anomaly,
                 sentence: description,
+                damage: self.policy.damage(anomaly, &severity),
                 standing: severity,
                 count: 0,
                 examples: Vec::new(),

@@ -2,6 +2,7 @@
 //!
 //! Source: `allowed-error-types` in Jepsen's `kafka.clj`.
 
+use crate::check::Harm;
 use crate::history::{Function, History, Key};
 
 /// A kind of anomaly.
@@ -155,6 +156,19 @@ impl<'h> Policy<'h> {
         let is_subscribing =
             history.operations.iter().any(|operation| operation.function == Function::Subscribe);
         Self { history, is_subscribing, uses_write_order }
+    }
+
+    /// Returns the damage that an anomaly shows, if the configuration of the run permits the anomaly.
+    pub(super) fn damage(&self, anomaly: &str, severity: &Severity) -> Option<Harm> {
+        let Severity::NotPromised(reason) = severity else { return None };
+        // The annotations for one setting share their reason.
+        let mut related = self.history.unpromised.iter().filter(|allowed| allowed.why == *reason);
+        match anomaly {
+            _ if related.any(|allowed| allowed.anomaly == LOST_WRITE) => Some(Harm::Lost),
+            DUPLICATE => Some(Harm::Duplicated),
+            NONMONOTONIC_SEND | INT_NONMONOTONIC_SEND => Some(Harm::Reordered),
+            _ => None,
+        }
     }
 
     /// Classifies an anomaly found in the partition `key`. For a dependency cycle, `key` is `None`.

@@ -6,7 +6,7 @@ use super::rules::CauseRule;
 use super::run::before;
 use super::waits::{Work, longest_reason};
 use super::{Incident, IncidentKind, Mechanism};
-use crate::check::ImpactKind;
+use crate::check::Harm;
 use crate::error::ErrorCode;
 use crate::event::{ClientFact, Event, Fact};
 use crate::sorted::SortedMap;
@@ -58,7 +58,7 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
                     code
                 )
             });
-        let impact_kind = Some(ImpactKind::FailedCalls);
+        let impact_kind = Some(Harm::FailedCalls);
         found.extend(incidents.map(|incident| Incident {
             impact_kind,
             is_of_producer: false,

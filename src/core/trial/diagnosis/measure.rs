@@ -12,7 +12,7 @@ use super::period::{MIN_WAIT, Period};
 use super::run::{Run, seconds};
 use super::transactions::MIN_OPEN;
 use super::{Incident, IncidentKind, symptoms};
-use crate::check::{ClientImpact, Harm, Impact, ImpactEntry, ImpactKind};
+use crate::check::{ClientImpact, Harm, Impact, ImpactEntry};
 use crate::ids::ProcessId;
 use crate::scenario::Scenario;
 use crate::time::Duration;
@@ -65,7 +65,7 @@ impl Measurement {
         Self::for_entry(client, *kind, [*amount, left])
     }
 
-    pub(super) fn for_entry(client: &ClientImpact, kind: ImpactKind, values: [u64; 2]) -> Self {
+    pub(super) fn for_entry(client: &ClientImpact, kind: Harm, values: [u64; 2]) -> Self {
         let [before, after] = values;
         let (name, is_time) = (client.measure(kind), kind.is_time());
         Self { name, is_time, before, after, shortest: MIN_WAIT, is_violation: false }
@@ -152,7 +152,7 @@ impl Measure {
 
     /// Returns the client and the kind of the entry that is the measure, if any. A rebalance is only
     /// one of the causes of a group's wait.
-    pub fn entry(&self) -> Option<(&ClientImpact, ImpactKind)> {
+    pub fn entry(&self) -> Option<(&ClientImpact, Harm)> {
         let (client, kind) = self.incident.entry.as_ref()?;
         (!self.is_limited && self.incident.kind != IncidentKind::Rebalances)
             .then_some((client, *kind))
@@ -230,7 +230,7 @@ impl Measure {
     fn read_entry(
         &self,
         impact: &Impact,
-        (own, kind): (&ClientImpact, ImpactKind),
+        (own, kind): (&ClientImpact, Harm),
         groups: &[&String],
     ) -> u64 {
         let is_own = |client: &&ClientImpact| {
@@ -238,18 +238,18 @@ impl Measure {
         };
         // A lag that has become a stall is not gone.
         let amount = |client: &ClientImpact| match kind {
-            ImpactKind::Lag => client.amount(kind).max(client.amount(ImpactKind::Wait)),
+            Harm::Lag => client.amount(kind).max(client.amount(Harm::Wait)),
             _ => client.amount(kind),
         };
         self.combine(impact.clients.iter().filter(is_own).map(amount))
     }
 
     /// Returns the kind of harm that a violation does to clients, if the incident is such a violation.
-    fn harm_of_violation(&self, run: &Run<'_>) -> Option<ImpactKind> {
+    fn harm_of_violation(&self, run: &Run<'_>) -> Option<Harm> {
         let check =
             self.incident.check.filter(|_| self.incident.kind == IncidentKind::Violation)?;
         let finding = run.findings.iter().find(|finding| finding.checks.contains(&check))?;
-        ImpactKind::from_harm(finding.harm)
+        finding.harm.client_name().map(|_| finding.harm)
     }
 
     fn read_violation(&self, run: &Run<'_>, check: &'static str) -> Reading {

@@ -62,9 +62,7 @@ use super::claims::{Checker, Claim, Counted};
 pub use super::remedies::Remedy;
 use super::verdict::{Finding, Recovery, Standing, Verdict};
 use super::{Outcome, Trial};
-use crate::check::{
-    ClientImpact, ClientRole, Impact, ImpactEntry, ImpactKind, RecordAccount, Subject,
-};
+use crate::check::{ClientImpact, ClientRole, Harm, Impact, ImpactEntry, RecordAccount, Subject};
 use crate::event::{Event, Fact, FaultFact, Names};
 use crate::ids::Step;
 use crate::scenario::Scenario;
@@ -200,8 +198,7 @@ impl Diagnosis {
         let own = self.incidents.iter().find(|incident| incident.explains(entry));
         // The work that a client left unfinished has the same cause as its other harm.
         own.or_else(|| {
-            let mut related =
-                self.incidents.iter().filter(|_| entry.kind == ImpactKind::Unfinished);
+            let mut related = self.incidents.iter().filter(|_| entry.kind == Harm::Unread);
             related.find(|incident| incident.subject == entry.client.name)
         })
     }
@@ -373,17 +370,17 @@ impl IncidentKind {
     }
 
     /// Returns the kind of harm to a client that such an incident usually explains.
-    fn impact_kind(self) -> Option<ImpactKind> {
+    fn impact_kind(self) -> Option<Harm> {
         Some(match self {
-            Self::Lost => ImpactKind::Lost,
-            Self::Skipped => ImpactKind::NeverProcessed,
-            Self::Duplicated => ImpactKind::Duplicated,
-            Self::Reordered => ImpactKind::Reordered,
-            Self::Reprocessed => ImpactKind::Reprocessed,
-            Self::FailedSends => ImpactKind::FailedSends,
-            Self::Unread => ImpactKind::Unfinished,
-            Self::StalledWrites | Self::StalledReads | Self::Rebalances => ImpactKind::Wait,
-            Self::Lag => ImpactKind::Lag,
+            Self::Lost => Harm::Lost,
+            Self::Skipped => Harm::Skipped,
+            Self::Duplicated => Harm::Duplicated,
+            Self::Reordered => Harm::Reordered,
+            Self::Reprocessed => Harm::Reprocessed,
+            Self::FailedSends => Harm::FailedSends,
+            Self::Unread => Harm::Unread,
+            Self::StalledWrites | Self::StalledReads | Self::Rebalances => Harm::Wait,
+            Self::Lag => Harm::Lag,
             _ => return None,
         })
     }
@@ -444,10 +441,10 @@ pub struct Incident {
     /// The indexes of the findings that the incident explains.
     findings: Vec<usize>,
     /// The kind of harm to the subject, and whether the subject is a producer.
-    impact_kind: Option<ImpactKind>,
+    impact_kind: Option<Harm>,
     is_of_producer: bool,
     /// The entry of the run's impact that the incident explains.
-    entry: Option<(ClientImpact, ImpactKind)>,
+    entry: Option<(ClientImpact, Harm)>,
     /// What the subject waited for, if the incident is a wait.
     work: Option<waits::Work>,
     /// The affected partitions and offsets.

@@ -6,7 +6,7 @@ use super::period::MIN_WAIT;
 use super::rules::CauseRule;
 use super::run::{Run, seconds};
 use super::{Incident, IncidentKind};
-use crate::check::{ClientImpact, ClientRole, Harm, Impact, ImpactEntry, ImpactKind};
+use crate::check::{ClientImpact, ClientRole, Harm, Impact, ImpactEntry};
 use crate::scenario::Scenario;
 use crate::sorted::SortedSet;
 use crate::time::Duration;
@@ -63,7 +63,7 @@ impl Observation {
         let failing = run
             .findings
             .iter()
-            .filter(|finding| finding.standing < Standing::Expected && finding.harm != Harm::Unmet);
+            .filter(|finding| finding.standing < Standing::Expected && !finding.is_about_test());
         Self {
             harm: measure.read(&run),
             failures: failing.flat_map(|finding| finding.checks.clone()).collect(),
@@ -76,13 +76,12 @@ impl Observation {
     /// Returns whether a remedy has removed at least a quarter of the harm, and the clients still work.
     pub fn is_better_than(&self, baseline: &Self, incident: &Incident) -> bool {
         let has_stopped = baseline.impact.clients.iter().any(|earlier| {
-            let lost = earlier.amount(ImpactKind::Lost) + earlier.amount(ImpactKind::Dropped);
+            let lost = earlier.amount(Harm::Lost) + earlier.amount(Harm::Dropped);
             let now = self.counterpart(earlier);
             earlier.completed > lost && now.is_some_and(|now| now.completed == 0)
         });
         // A send that is still pending at the end has not been saved.
-        let [pending, earlier] =
-            [self, baseline].map(|run| run.impact.total(ImpactKind::Unfinished));
+        let [pending, earlier] = [self, baseline].map(|run| run.impact.total(Harm::Unread));
         let is_hanging = incident.kind == IncidentKind::FailedSends && pending > earlier;
         let is_newly_stuck = self.is_stuck && !baseline.is_stuck;
         // Fewer or shorter rebalances are no gain if the group waits longer.
@@ -105,7 +104,7 @@ impl Observation {
         };
         match entry.kind {
             // A lag is listed only if it exceeds the longest wait.
-            ImpactKind::Lag => amount(ImpactKind::Lag).max(amount(ImpactKind::Wait)),
+            Harm::Lag => amount(Harm::Lag).max(amount(Harm::Wait)),
             kind => amount(kind),
         }
     }
@@ -163,9 +162,7 @@ pub(super) fn side_effect(
         let is_serious = match incident.entry(&before.impact) {
             Some(own) => entry.rank() <= own.rank(),
             // A violation matters more than anything but damaged data.
-            None => {
-                incident.kind != IncidentKind::Violation || entry.kind <= ImpactKind::NeverProcessed
-            }
+            None => incident.kind != IncidentKind::Violation || entry.kind <= Harm::Skipped,
         };
         return Some(SideEffect {
             text: format!("in a rerun, {entry}"),
@@ -178,7 +175,7 @@ pub(super) fn side_effect(
         && (incident.has_rule(CauseRule::MaxBlock)
             || incident.has_rule(CauseRule::DeliveryTimeout))
         && !incident.has_rule(CauseRule::ProducerQueue);
-    let wait = Duration(after.impact.total(ImpactKind::Wait));
+    let wait = Duration(after.impact.total(Harm::Wait));
     (is_timeout && wait >= MIN_WAIT).then(|| SideEffect {
         text: format!("a client still waits for {}", seconds(wait)),
         is_serious: true,

@@ -32,10 +32,9 @@ pub(super) fn incidents(run: &Run<'_>, others: &[Incident]) -> Vec<Incident> {
             first.findings.push(index);
             continue;
         }
-        let steps =
-            evidence.steps.iter().copied().chain(
-                run.verdict.failures.iter().find(|it| it.check == check).and_then(|it| it.step),
-            );
+        let steps = evidence.steps.iter().copied().chain(
+            run.verdict.failures().into_iter().find(|it| it.check == check).and_then(|it| it.step),
+        );
         let events = Vec::from_iter(steps.filter_map(|step| event_at(run.events, step)));
         let at = events.last().map_or(run.end, |last| last.at);
         let mut incident = Incident {

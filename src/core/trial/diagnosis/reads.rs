@@ -9,7 +9,7 @@ use super::run::{Run, after, before, is_end, within};
 use super::statement::{Statement, count_among, setting};
 use super::waits::{Work, explain};
 use super::{Incident, IncidentKind, Mechanism, causes, placement, retention};
-use crate::check::ImpactKind;
+use crate::check::Harm;
 use crate::check::client_summary::SkipCause;
 use crate::client::application::CommitMode;
 use crate::error::ErrorCode;
@@ -484,8 +484,7 @@ pub(super) fn skips(group: &Group<'_>) -> Vec<Incident> {
             cases.incidents(IncidentKind::Skipped, &group.summary.name, unread, |count| {
                 statement!("{label} skipped {records}", label, records = count.of(noun))
             });
-        let impact_kind =
-            Some(if is_minor { ImpactKind::BeforeStart } else { ImpactKind::NeverProcessed });
+        let impact_kind = Some(if is_minor { Harm::BeforeStart } else { Harm::Skipped });
         found.extend(incidents.map(|incident| Incident { is_minor, impact_kind, ..incident }));
     }
     found.extend(unprocessed(group).incidents(

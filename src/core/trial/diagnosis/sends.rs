@@ -8,7 +8,7 @@ use super::run::{Run, after, before, within};
 use super::statement::{Name, percentage, setting, time_setting};
 use super::waits::{Work, explain, longest_reason, queueing};
 use super::{Incident, IncidentKind, Mechanism, causes, retention, stalls, symptoms, transactions};
-use crate::check::{CheckId, Harm, ImpactKind};
+use crate::check::{CheckId, Harm};
 use crate::error::ErrorCode;
 use crate::event::{
     ClientFact, ControllerFact, Event, Fact, LogFact, NetworkFact, ReplicaFact, event_at,
@@ -25,7 +25,7 @@ use crate::trial::verdict::Standing;
 /// attempt instead.
 pub(super) fn failures(run: &Run<'_>) -> Vec<Incident> {
     let mut cases = SortedMap::<(ProcessId, ErrorCode), Cases>::new();
-    let has_failures = run.verdict.impact().total(ImpactKind::FailedSends) > 0;
+    let has_failures = run.verdict.impact().total(Harm::FailedSends) > 0;
     for (partition, events) in run.index.sends.iter().filter(|_| has_failures) {
         let mut origins = SortedMap::new();
         for event in events {
@@ -572,7 +572,7 @@ pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
     });
     let failing = Vec::from_iter(failing.map(|it| symptoms::deciding_subject(run, it)));
     let impact = run.verdict.impact();
-    if impact.total(ImpactKind::Duplicated) + impact.total(ImpactKind::Reordered) == 0 {
+    if impact.total(Harm::Duplicated) + impact.total(Harm::Reordered) == 0 {
         return Vec::new();
     }
     let index = RecordIndex::from_events(run.events);

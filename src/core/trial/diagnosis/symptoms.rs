@@ -12,7 +12,7 @@ use super::{
     read_stalls, reads, rebalances, repetitions, retention, sends, shares, stalls, transactions,
     waits,
 };
-use crate::check::{CheckId, Harm, ImpactKind, Subject, Violation};
+use crate::check::{CheckId, Harm, Subject, Violation};
 use crate::config::Variants;
 use crate::event::event_at;
 use crate::ids::Offset;
@@ -92,7 +92,7 @@ pub(super) fn incidents(run: &Run<'_>, only: Option<IncidentKind>) -> Vec<Incide
         let severity @ (class, ..) = severity(incident);
         let class = match entry {
             Some(entry) if entry.kind.is_minor() => 3,
-            Some(entry) => u8::from(entry.kind > ImpactKind::Duplicated),
+            Some(entry) => u8::from(entry.kind > Harm::Duplicated),
             // Data can also be damaged while no client uses it.
             None if class == 0 && incident.kind != Kind::Violation => 0,
             None => 2 + u8::from(incident.is_minor),
@@ -151,10 +151,10 @@ pub(super) fn attach_entry(run: &Run<'_>, incident: &mut Incident) {
     let client = run.verdict.impact().client(&incident.subject, incident.is_of_producer);
     let Some((client, kind)) = client.zip(incident.impact_kind) else { return };
     let alternative = match kind {
-        ImpactKind::Lost => ImpactKind::Dropped,
-        ImpactKind::Lag => ImpactKind::Wait,
+        Harm::Lost => Harm::Dropped,
+        Harm::Lag => Harm::Wait,
         // A late start is a skip if the group has missed every record.
-        ImpactKind::BeforeStart => ImpactKind::NeverProcessed,
+        Harm::BeforeStart => Harm::Skipped,
         _ => kind,
     };
     let kind = [kind, alternative].into_iter().find(|kind| client.amount(*kind) > 0);
@@ -250,11 +250,12 @@ fn explains(run: &Run<'_>, incident: &Incident, finding: &Finding) -> bool {
             return (kind != Kind::Lost || incident.record.is_none())
                 && finding.step.is_some_and(|step| incident.steps().contains(&step));
         }
-        (Harm::Skipped, Kind::Skipped)
+        (Harm::Skipped | Harm::BeforeStart, Kind::Skipped)
         | (Harm::Duplicated, Kind::Duplicated)
         | (Harm::Reordered, Kind::Reordered)
         | (Harm::Reprocessed, Kind::Reprocessed) => true,
-        (Harm::Stalled, Kind::NoLeader) if violation.is_none() => {
+        (Harm::Scattered, Kind::Scattered | Kind::Reordered) => return true,
+        (Harm::Leaderless, Kind::NoLeader) => {
             return incident.period.to == run.end
                 && run.summary.health.leaderless.contains(&incident.subject);
         }

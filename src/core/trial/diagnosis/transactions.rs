@@ -10,7 +10,7 @@ use super::rules::CauseRule;
 use super::run::{Run, after, before, fraction, is_end, within};
 use super::waits::{Work, explain, longest_reason};
 use super::{Incident, IncidentKind, Mechanism, causes};
-use crate::check::{ImpactKind, Violation};
+use crate::check::{Harm, Violation};
 use crate::config::IsolationLevel;
 use crate::error::ErrorCode;
 use crate::event::{
@@ -459,7 +459,7 @@ pub(super) fn failed_calls(run: &Run<'_>) -> Vec<Incident> {
         let incidents = cases.incidents(IncidentKind::FailedSends, &name, failed, |count| {
             statement!("{calls} of {name} failed", calls = count.of("transactional call"), name)
         });
-        let impact_kind = Some(ImpactKind::FailedCalls);
+        let impact_kind = Some(Harm::FailedCalls);
         found.extend(incidents.map(|incident| Incident { impact_kind, ..incident }));
     }
     found

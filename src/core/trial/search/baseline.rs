@@ -60,10 +60,11 @@ impl Baseline {
         let is_flaw =
             |kind: &FailureKind, depends_on_seed: bool| kind.is_error_in_test() && !depends_on_seed;
         let flaws = verdict
-            .failures
-            .iter()
+            .failures()
+            .into_iter()
             .filter(|failure| is_flaw(&failure.kind, failure.depends_on_seed));
-        let flaw = flaws.map(|failure| &failure.summary).chain(&verdict.doubts).next().cloned();
+        let flaws = flaws.map(|failure| failure.summary.as_str());
+        let flaw = flaws.chain(verdict.doubts()).next().map(str::to_owned);
         let flaw = flaw
             .or((run.outcome.counts.acked == 0).then(|| "no record was acknowledged".to_owned()));
         Ok(Self { setup, menu, steps, totals, flaw })

@@ -15,8 +15,7 @@ pub struct SearchTotals {
     pub failed: u64,
     /// The number of runs that had no violation but did not settle.
     pub unsettled: u64,
-    /// The number of runs that lost acknowledged records without failing, because the configuration
-    /// allows the loss.
+    /// The number of runs that lost acknowledged records which the scenario allows.
     pub losses: u64,
     /// The number of runs with an excused, expected or advisory violation of each check.
     pub tolerated: BTreeMap<String, u64>,
@@ -66,7 +65,8 @@ impl SearchTotals {
         }
         let (has_failed, violations) = (!failed.is_empty(), &outcome.verdict.violations);
         let is_undecided = (!is_settled && violations.is_empty()) || run.undecided().is_some();
-        let unexercised = outcome.verdict.failures.iter().filter(|failure| failure.depends_on_seed);
+        let unexercised =
+            outcome.verdict.failures().into_iter().filter(|failure| failure.depends_on_seed);
         self.add(&Self {
             runs: 1,
             events: outcome.summary.events,
@@ -156,7 +156,8 @@ impl SearchTotals {
                  ({tolerated})"
             ),
             losses => format!(
-                "LOSS ALLOWED: no failure in {covered}, but {} of them lost acknowledged records",
+                "PASSED: no failure in {covered}, but {} of them lost acknowledged records, which is \
+                 allowed",
                 grouped(losses)
             ),
         }

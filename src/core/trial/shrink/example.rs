@@ -17,7 +17,7 @@ use crate::trial::Trial;
 use crate::trial::remedies::Remedy;
 use crate::trial::replay::failure_named;
 use crate::trial::verdict::guarantees::requires;
-use crate::trial::verdict::{FailureReason, Finding, Standing};
+use crate::trial::verdict::{Finding, Standing};
 use tribunal_checks::internal::Guarantee;
 
 /// A small scenario that has the same failure as a full run.
@@ -148,8 +148,8 @@ impl Example {
                 expect.violated.push(check.name.to_owned());
             }
         }
-        let failures = run(&expect).verdict.failures;
-        expect.allow = failures.iter().filter_map(FailureReason::allowance).collect();
+        let verdict = run(&expect).verdict;
+        expect.allow = verdict.failures().into_iter().filter_map(Finding::allowance).collect();
         expect.allow.sort_unstable();
         expect.allow.dedup();
         expect.is_stated = !(expect.allow.is_empty() && expect.violated.is_empty());
@@ -165,7 +165,7 @@ impl Example {
 /// An error in the test is skipped, because a smaller scenario would test even less.
 #[must_use]
 pub fn failure_to_shrink(scenario: &Scenario, findings: &[Finding]) -> Option<&'static str> {
-    let harmful = || findings.iter().filter(|finding| finding.harm != Harm::Unmet);
+    let harmful = || findings.iter().filter(|finding| !finding.is_about_test());
     let followed = internal::followed_check(scenario)
         .filter(|check| harmful().any(|finding| finding.checks.contains(check)));
     followed.or_else(|| {
@@ -222,12 +222,15 @@ fn size(keys: &Document, evidence: &Evidence, runs: u64) -> Size {
 fn harm_words(harm: Harm, check: &str) -> (String, String) {
     let (noun, effect) = match (harm, Guarantee::from_name(check)) {
         (Harm::Lost | Harm::Dropped, _) => ("lost-record", "lose a record"),
-        (Harm::Skipped, _) => ("skipped-record", "skip a record"),
+        (Harm::Skipped | Harm::BeforeStart, _) => ("skipped-record", "skip a record"),
         (Harm::Duplicated, _) => ("duplicate-record", "store a record twice"),
         (Harm::Reordered, _) => ("reordered-records", "reorder records"),
         (Harm::Reprocessed, _) => ("reprocessed-record", "process a record twice"),
         (Harm::Diverged, _) => ("diverged-replica", "make a replica diverge"),
-        (Harm::Stalled, _) => ("stall", "stall the cluster or a client"),
+        (Harm::Scattered, _) => ("moved-key", "write a key to two partitions"),
+        (Harm::Stalled | Harm::Leaderless | Harm::Open | Harm::Unread, _) => {
+            ("stall", "stall the cluster or a client")
+        }
         (Harm::ClientError, _) => ("client-error", "make a client fail"),
         (_, Some(Guarantee::CommitsNeverGoBack)) => ("rewound-commit", "lower a committed offset"),
         (_, Some(Guarantee::OutputExactlyOnce)) => ("aborted-input", "process an aborted record"),

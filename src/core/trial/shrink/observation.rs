@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Goal;
-use crate::check::{Harm, ImpactKind, KnownKafkaBug, Status};
+use crate::check::{Harm, KnownKafkaBug, Status};
 use crate::event::{ClientFact, Event, Fact, event_at};
 use crate::scenario::Scenario;
 use crate::sim::host::{RunOptions, RunSummary, Session};
@@ -104,12 +104,12 @@ impl Observation {
         };
         let traced = outcome.all_events().last().map_or(0, |last| u64::from(last.step.0));
         let fails_check =
-            verdict.failures.iter().any(|failure| Some(failure.check) == goal.check());
+            verdict.failures().into_iter().any(|failure| Some(failure.check) == goal.check());
         Self {
             is_repaired: signature.is_none() && !fails_check,
             is_passed: verdict.is_passed(),
             signature,
-            failures: verdict.failures.iter().map(|failure| failure.check).collect(),
+            failures: verdict.failures().into_iter().map(|failure| failure.check).collect(),
             cost: traced.max(summary.events + recovery_events),
             explanation: Arc::new(explanation),
             ..Self::from_summary(scenario, summary)
@@ -169,8 +169,11 @@ impl Explanation {
         let diagnosis = Diagnosis::from_outcome(scenario, outcome);
         let incident = goal.incident(harm, &diagnosis);
         let events = outcome.all_events();
-        let failure =
-            outcome.verdict.failures.iter().find(|failure| Some(failure.check) == goal.check());
+        let failure = outcome
+            .verdict
+            .failures()
+            .into_iter()
+            .find(|failure| Some(failure.check) == goal.check());
         let mut steps = incident.map(Incident::steps).unwrap_or_default();
         steps.extend(failure.and_then(|failure| failure.step));
         steps.sort_unstable();
@@ -202,7 +205,7 @@ impl Explanation {
 impl Goal {
     fn signature(&self, outcome: &Outcome) -> Option<Signature> {
         let findings = outcome.verdict.findings();
-        let mut failures = outcome.verdict.failures.iter();
+        let mut failures = outcome.verdict.failures().into_iter();
         // A run that has not tested the check does not violate it.
         let failure = failures.find(|failure| {
             Some(failure.check) == self.check() && !failure.kind.is_error_in_test()
@@ -221,7 +224,7 @@ impl Goal {
             Self::Twice => first_damage(&[Harm::Duplicated, Harm::Reprocessed]),
             Self::Waited(length) => {
                 let impact = outcome.verdict.impact();
-                let longest = impact.total(ImpactKind::Wait).max(impact.total(ImpactKind::Lag));
+                let longest = impact.total(Harm::Wait).max(impact.total(Harm::Lag));
                 (longest > 0 && longest >= length.0).then(|| signature(Harm::Stalled))
             }
             Self::Violated(name) => {

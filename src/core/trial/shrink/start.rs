@@ -10,7 +10,7 @@ use crate::scenario::internal::{self, resolve, seed_literal, set_expectation, wi
 use crate::scenario::{Document, Expectation, Literal, Scenario};
 use crate::trace::REVISION;
 use crate::trial::batch::COUNTS;
-use crate::trial::verdict::expectation::{allowances, for_file};
+use crate::trial::verdict::expectation::{drop_counts, for_file};
 
 /// The tables that mean the same whether they are empty or missing.
 const OPTIONAL_TABLES: [&str; 4] = ["config", "variants", "network", "disk"];
@@ -128,13 +128,12 @@ fn keep_requirements_of(goal: &Goal, scenario: &Scenario, keys: &mut Document) {
 /// checks apply only if an expectation lists them, so a second result lists the goal's check.
 fn expectations(goal: &Goal, scenario: &Scenario) -> Vec<Expectation> {
     let mut own = for_file(scenario);
-    own.allow = allowances(&own);
-    own.allow.sort_unstable();
-    own.allow.dedup();
     let is_goal = |check: &str| Some(check) == goal.check();
     own.holds.retain(|check| is_goal(check));
     own.may_violate.extend(own.violated.extract_if(.., |check| !is_goal(check)));
-    own.counts.retain(|_| is_goal(COUNTS));
+    if !is_goal(COUNTS) {
+        drop_counts(&mut own);
+    }
     own.is_stated = false;
     own.is_stated = own != Expectation::default();
     let mut expectations = vec![own.clone()];

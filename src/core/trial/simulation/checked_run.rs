@@ -15,7 +15,7 @@ use crate::trial::Outcome;
 use crate::trial::evaluation::EndedRun;
 use crate::trial::options::CheckSource;
 use crate::trial::shrink::Schedule;
-use crate::trial::verdict::{FailureKind, FailureReason};
+use crate::trial::verdict::{FailureKind, Finding};
 use tribunal_checks::internal::recovery_state;
 use tribunal_scenario::internal::Effect;
 use tribunal_sim::internal::end_now;
@@ -44,16 +44,16 @@ pub(in crate::trial) struct FinishedRun {
 }
 
 impl FinishedRun {
-    pub fn undecided(&self) -> Option<&FailureReason> {
-        self.outcome.verdict.failures.iter().find(|it| it.kind == FailureKind::Undecided)
+    pub fn undecided(&self) -> Option<&Finding> {
+        self.outcome.verdict.failures().into_iter().find(|it| it.kind == FailureKind::Undecided)
     }
 
     /// Returns the failures of this run, without those that only the test as a whole can decide.
-    pub fn violations(&self) -> impl Iterator<Item = &FailureReason> {
+    pub fn violations(&self) -> impl Iterator<Item = &Finding> {
         self.outcome
             .verdict
-            .failures
-            .iter()
+            .failures()
+            .into_iter()
             .filter(|failure| !failure.depends_on_seed && !failure.kind.is_error_in_test())
     }
 }
@@ -61,10 +61,7 @@ impl FinishedRun {
 impl<'a> CheckedRun<'a> {
     pub fn new(setup: Arc<RunSetup>, source: Option<&'a dyn CheckSource>) -> Self {
         let mut checks = setup.scenario.checks();
-        // Without consumers, the checks find everything that the client summary would.
-        if !setup.scenario.consumers.is_empty() {
-            checks.enable_client_summary();
-        }
+        checks.enable_client_summary();
         let custom = source.map(CheckSource::new_checks).unwrap_or_default();
         let history = custom.fork().is_none().then(Vec::new);
         Self {

@@ -76,7 +76,7 @@ pub(in crate::trial) fn conclude(
     if !is_settled {
         let mut verdict = std::mem::take(&mut outcome.verdict);
         for name in source.final_properties() {
-            if verdict.failures.iter().all(|failure| failure.check != name) {
+            if verdict.failures().into_iter().all(|failure| failure.check != name) {
                 verdict.add_undecided(name, "the cluster did not settle");
             }
         }

@@ -54,7 +54,7 @@ pub(super) fn require_evidence(
     scenario: &dyn Fn() -> Scenario,
 ) -> Result<(), TestFailure> {
     let outcome = &run.outcome;
-    let mut failures = Vec::from_iter(&outcome.verdict.failures);
+    let mut failures = outcome.verdict.failures();
     for check in outcome.checks.iter().map(|check| check.name).chain(["records"]) {
         let untested =
             failures.iter().find(|it| it.check == check && it.kind == FailureKind::NothingTested);
@@ -76,7 +76,7 @@ pub(super) fn require_evidence(
         report_damage(&damage(outcome));
     }
     let has_properties = outcome.checks.len() > crate::check::CLAIMS.len();
-    if has_properties && outcome.verdict.failures.is_empty() {
+    if has_properties && outcome.verdict.failures().is_empty() {
         report_limits(outcome.verdict.not_tested.iter().cloned());
         report_weaknesses(outcome.verdict.guarantees.weaknesses.values());
     }

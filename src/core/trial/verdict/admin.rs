@@ -5,8 +5,8 @@
 //! response finds that its topic already exists. An error that a fault may have caused is therefore
 //! only a warning.
 
-use super::reason::FAULTS;
-use super::{FailureKind, FailureReason, Verdict, faults};
+use super::kind::FAULTS;
+use super::{FailureKind, Finding, Verdict, faults};
 use crate::check::client_summary::Activity;
 use crate::client::admin::Admin;
 use crate::config::nearest;
@@ -58,7 +58,7 @@ impl Verdict {
         for Submission { command, name, .. } in &submissions {
             if let Some((name, reason)) = name.as_ref().zip(unknown_quota_entity(command, scenario))
             {
-                self.failures.push(FailureReason::new(
+                self.add(Finding::new(
                     FAULTS,
                     FailureKind::UnknownClient,
                     format!("{name} {reason}"),
@@ -123,9 +123,8 @@ impl Verdict {
             if is_invalid_command(code) || !may_be_disturbed(at, result.at, faults, activity) {
                 let reason = rejecting_setting(result.api, code).unwrap_or_default();
                 let summary = format!("{name} was rejected with {code}{reason}");
-                self.failures.push(
-                    FailureReason::new(FAULTS, FailureKind::AdminRejected, summary)
-                        .at(Some(result.step)),
+                self.add(
+                    Finding::new(FAULTS, FailureKind::AdminRejected, summary).at(Some(result.step)),
                 );
             } else if !expects_violation {
                 self.warnings

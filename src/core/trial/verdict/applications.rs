@@ -4,13 +4,13 @@
 //! need. Every acknowledged record must be stored exactly once and in order, and must be consumed.
 //! Every transaction must complete.
 
-use super::reason::{RECORDS, TOPICS};
-use super::{Allowance, FailureKind, FailureReason, Requirements, Verdict, faults, test_gaps};
+use super::kind::{RECORDS, TOPICS};
+use super::{FailureKind, Finding, Requirements, Standing, Verdict, faults, test_gaps};
 use crate::check::client_summary::applications::{Applications, Findings};
-use crate::check::{ClientSummary, Counts};
+use crate::check::{ClientSummary, Counts, Harm};
 use crate::event::{FaultIndex, counted};
 use crate::scenario::Scenario;
-use crate::scenario::internal::{Effect, Fault, nearest_expectation};
+use crate::scenario::internal::{Effect, Fault, allowed_harms};
 use crate::sim::report::FaultEffect;
 use crate::trace::Names;
 
@@ -65,6 +65,7 @@ impl Verdict {
         let (findings, client_summary) = (applications.findings(names), applications.summary());
         let mut verdict = Self {
             subject: scenario.map(|scenario| scenario.name.clone()).unwrap_or_default(),
+            names: names.clone(),
             ..Self::default()
         };
         if findings.clients == 0 {
@@ -73,11 +74,7 @@ impl Verdict {
                 "the application never connected to {}, so nothing was tested",
                 evidence.address
             );
-            verdict.failures.push(FailureReason::new(
-                "command",
-                FailureKind::NothingTested,
-                summary,
-            ));
+            verdict.add(Finding::new("command", FailureKind::NothingTested, summary));
         } else if !client_summary
             .activity
             .active
@@ -86,32 +83,30 @@ impl Verdict {
         {
             let summary =
                 "the application neither produced nor consumed a record, so nothing was tested";
-            verdict.failures.push(FailureReason::new(RECORDS, FailureKind::NothingTested, summary));
+            verdict.add(Finding::new(RECORDS, FailureKind::NothingTested, summary));
         }
         if evidence.is_cut_short {
             let summary = "the run was too long to be checked completely, because its trace \
                            reached the size limit";
-            verdict.failures.push(FailureReason::new(RECORDS, FailureKind::Incomplete, summary));
+            verdict.add(Finding::new(RECORDS, FailureKind::Incomplete, summary));
         }
         verdict.recovery.impact = applications.impact();
-        verdict.add_records(&client_summary);
+        verdict.add_damage(&client_summary, &[]);
         verdict.add_expired_tokens(&client_summary);
         verdict.add_leaderless(&client_summary);
-        let scenario_allowances = scenario.into_iter().flat_map(|scenario| &scenario.expect.allow);
-        let allowed: Vec<Allowance> =
-            scenario_allowances.chain(&requirements.allowed).copied().collect();
+        let mut allowed = scenario.map(allowed_harms).unwrap_or_default();
+        allowed.extend(&requirements.allowed);
+        verdict.allow(&allowed);
         verdict.add_findings(&findings);
         verdict.add_admin_faults(scenario, evidence.faults, &client_summary.activity);
         verdict.add_unused_faults(evidence, &findings, &client_summary);
         if let Some(scenario) = scenario {
             verdict.add_scenario(scenario, applications.checks().counts(), names);
-            verdict.add_unenforced_guarantees(scenario, &allowed);
+            verdict.enforce_guarantees(scenario);
         }
         verdict.add_requirements(requirements, (applications, names, &findings), &allowed);
-        verdict.allow(&allowed);
         verdict.add_test_gaps(
             test_gaps::for_applications(scenario, &findings, &client_summary),
-            &allowed,
             requirements.is_specific(),
         );
         if findings.never_stored > 0 {
@@ -125,19 +120,14 @@ impl Verdict {
                 "the application sent {} that no broker stored",
                 counted(findings.never_stored, "record")
             );
-            verdict.add_test_gaps(vec![(Allowance::Lost, gap)], &allowed, is_covered);
+            verdict.add_test_gaps(vec![(Harm::Lost, gap)], is_covered);
         }
         // The requirements describe the records, so they cannot show that a fault was useful.
-        verdict.add_test_gaps(
-            test_gaps::for_late_faults(&client_summary.activity),
-            &allowed,
-            false,
-        );
+        verdict.add_test_gaps(test_gaps::for_late_faults(&client_summary.activity), false);
         verdict.add_test_gaps(
             scenario
                 .map(|it| test_gaps::for_faults(it, &client_summary.activity))
                 .unwrap_or_default(),
-            &allowed,
             false,
         );
         verdict.add_confirmations(&findings, &client_summary);
@@ -145,24 +135,21 @@ impl Verdict {
     }
 
     /// Adds a failure for a fault that a session rejected because its target matched no process.
-    pub fn add_missed_fault(&mut self, fault: &str, requirements: &Requirements) {
-        self.failures.push(faults::unused_fault_failure(
+    pub fn add_missed_fault(&mut self, fault: &str) {
+        self.add(faults::unused_fault_failure(
             fault,
             FailureKind::FaultMissed,
             "matched no process",
         ));
-        self.allow(&requirements.allowed);
     }
 
     /// Adds a failure for a fault that a session never injected because its condition did not
     /// occur. The clause `reason` has the fault as its subject.
-    pub fn add_unfired_fault(&mut self, fault: &str, reason: &str, requirements: &Requirements) {
-        self.failures.push(faults::unused_fault_failure(fault, FailureKind::FaultNotFired, reason));
-        self.allow(&requirements.allowed);
+    pub fn add_unfired_fault(&mut self, fault: &str, reason: &str) {
+        self.add(faults::unused_fault_failure(fault, FailureKind::FaultNotFired, reason));
     }
 
-    /// Adds the rules for the records of services to the verdict on their run. In a test with
-    /// services, every failure is binding.
+    /// Adds the rules for the records of services to the verdict on their run.
     #[doc(hidden)]
     pub fn add_service_records(
         &mut self,
@@ -170,33 +157,24 @@ impl Verdict {
         (applications, names, findings): (&Applications, &Names, &Findings),
         requirements: &Requirements,
     ) {
-        let scenario_allowances = &nearest_expectation(scenario).allow;
-        let allowed: Vec<Allowance> =
-            scenario_allowances.iter().chain(&requirements.allowed).copied().collect();
+        let mut allowed = allowed_harms(scenario);
+        allowed.extend(&requirements.allowed);
+        self.allow(&requirements.allowed);
         // An error in the test explains the other failures, so it stays first. The records come
         // next, and then the checks.
-        let is_setup_error =
-            |failure: &FailureReason| failure.kind.is_error_in_test() && !failure.depends_on_seed;
-        let (setup_errors, others) =
-            std::mem::take(&mut self.failures).into_iter().partition::<Vec<_>, _>(is_setup_error);
-        self.failures = setup_errors;
+        let is_later =
+            |finding: &mut Finding| !finding.kind.is_error_in_test() || finding.depends_on_seed;
+        let later = Vec::from_iter(self.detected.extract_if(.., is_later));
         self.add_findings(findings);
         self.add_requirements(requirements, (applications, names, findings), &allowed);
-        self.failures.extend(others);
-        self.allow(&allowed);
-        self.failures.iter_mut().for_each(|failure| failure.is_binding = true);
+        self.detected.extend(later);
 
         let client_summary = applications.summary();
         self.add_test_gaps(
             test_gaps::for_topics(&client_summary.activity),
-            &allowed,
             requirements.is_specific(),
         );
-        self.add_test_gaps(
-            test_gaps::for_faults(scenario, &client_summary.activity),
-            &allowed,
-            false,
-        );
+        self.add_test_gaps(test_gaps::for_faults(scenario, &client_summary.activity), false);
         let empty = scenario
             .topics
             .iter()
@@ -206,7 +184,7 @@ impl Verdict {
         self.add_confirmations(findings, &client_summary);
     }
 
-    fn add_findings(&mut self, findings: &Findings) {
+    pub(super) fn add_findings(&mut self, findings: &Findings) {
         for (check, summary) in findings.problems() {
             let examples = findings.examples.get(check).map(Vec::as_slice).unwrap_or_default();
             let records: Vec<&str> =
@@ -217,10 +195,9 @@ impl Verdict {
                 format!(", starting with {}", records.join(", "))
             };
             let detail = format!("{summary} ({}){records}", findings.details(check).join("; "));
-            let failure =
-                FailureReason::new(check, FailureKind::Violation(check.to_owned()), summary)
-                    .with_detail(detail);
-            self.failures.push(failure.at(examples.first().and_then(|record| record.step)));
+            let failure = Finding::new(check, FailureKind::Violation(check.to_owned()), summary)
+                .with_detail(detail);
+            self.add(failure.at(examples.first().and_then(|record| record.step)));
         }
         self.not_tested.extend(
             findings.unjudged.iter().map(|(group, reason)| format!("group {group}: {reason}")),
@@ -231,13 +208,16 @@ impl Verdict {
         &mut self,
         requirements: &Requirements,
         (applications, names, findings): (&Applications, &Names, &Findings),
-        allowed: &[Allowance],
+        allowed: &[Harm],
     ) {
         self.expected_records = Some(requirements.expected_records(allowed));
-        self.allowed.extend_from_slice(&requirements.accepted);
+        for difference in &requirements.accepted {
+            self.detected.push(Finding { standing: Standing::Allowed, ..difference.clone() });
+        }
         self.requirements = requirements.evaluate(applications, names, findings, allowed);
-        self.failures
-            .extend(self.requirements.iter().filter_map(|requirement| requirement.failure.clone()));
+        let failures =
+            self.requirements.iter().filter_map(|requirement| requirement.failure.clone());
+        self.detected.extend(failures);
     }
 
     /// Adds a failure for each fault that could not affect the application. Unlike a simulated
@@ -286,20 +266,17 @@ impl Verdict {
             });
             // A misspelled name or a missing target is more specific than the other reasons.
             let general = faults::failure(index, fault, &client_summary.activity);
-            self.failures.extend(
-                general
-                    .clone()
-                    .filter(|it| it.kind != FailureKind::FaultNotFired)
-                    .or(unused)
-                    .or(general),
-            );
+            let specific = general.clone().filter(|own| own.kind != FailureKind::FaultNotFired);
+            if let Some(failure) = specific.or(unused).or(general) {
+                self.add(failure);
+            }
         }
         let has_random = findings
             .struck
             .iter()
             .any(|fault| *fault >= FaultIndex::FIRST_RANDOM && is_in_time(fault));
         if evidence.scenario.is_some_and(|scenario| scenario.chaos.is_some()) && !has_random {
-            self.failures.push(faults::unused_fault_failure(
+            self.add(faults::unused_fault_failure(
                 "[chaos]",
                 FailureKind::FaultNotFired,
                 NOT_FIRED,
@@ -316,10 +293,7 @@ impl Verdict {
             .filter(|topic| names.topics().all(|(_, name)| name != topic.name))
         {
             let summary = format!("topic `{}` was never created", topic.name);
-            self.failures.push(
-                FailureReason::new(TOPICS, FailureKind::UnknownTopic, summary)
-                    .with_subject(&topic.name),
-            );
+            self.add(Finding::new(TOPICS, FailureKind::UnknownTopic, summary).about(&topic.name));
         }
         if !scenario.admin_commands.is_empty() {
             self.not_tested.push(
@@ -346,27 +320,26 @@ impl Verdict {
     /// Lists what the run has shown. A property is listed only if records exercised it and no
     /// allowed problem contradicts it.
     fn add_confirmations(&mut self, findings: &Findings, client_summary: &ClientSummary) {
-        let holds = |problem: Allowance| {
-            self.allowed.iter().all(|failure| failure.allowance() != Some(problem))
-        };
+        let allowed = self.allowed();
+        let holds = |harm: Harm| allowed.iter().all(|problem| problem.allowance() != Some(harm));
         let has_written = findings.written > 0;
         let has_read = client_summary.readers.iter().any(|consumer| consumer.received > 0)
             && findings.groups > findings.unjudged.len();
         let clauses = [
             (
-                has_written && holds(Allowance::Lost),
+                has_written && holds(Harm::Lost),
                 format!("{} acknowledged and none lost", counted(findings.written, "record")),
             ),
-            (has_written && holds(Allowance::Duplicates), "no send was stored twice".to_owned()),
-            (has_written && holds(Allowance::Reordered), "no record was reordered".to_owned()),
+            (has_written && holds(Harm::Duplicated), "no send was stored twice".to_owned()),
+            (has_written && holds(Harm::Reordered), "no record was reordered".to_owned()),
             (
-                has_read && holds(Allowance::Unread) && holds(Allowance::Skipped),
+                has_read && holds(Harm::Unread) && holds(Harm::Skipped),
                 "the consumer groups read every record".to_owned(),
             ),
             (
                 client_summary.share_groups.iter().any(|group| group.accepted > 0)
-                    && holds(Allowance::Unread)
-                    && holds(Allowance::Skipped),
+                    && holds(Harm::Unread)
+                    && holds(Harm::Skipped),
                 "the share groups acknowledged every record after their start offsets".to_owned(),
             ),
         ];

@@ -1,14 +1,10 @@
 //! Writes the last line of a result.
 //!
-//! Invariant: the line is true when it is read alone. It begins with what decides the verdict, it
-//! never starts with `PASSED` if records were lost, and it states every kind of damage to data. It
-//! names no built-in check.
+//! Invariant: the line is true when it is read alone. It begins with what decides the verdict, and
+//! states every kind of damage to data. It names no built-in check.
 
-use super::reason::{LEADERLESS, SKIPPED};
-use super::{Allowance, FailureKind, FailureReason, Standing, Verdict, VerdictStatus};
-use crate::check::{
-    ExcuseReason, Harm, ImpactEntry, ImpactKind, KnownKafkaBug, Violation, check_info,
-};
+use super::{FailureKind, Finding, RecoveryStatus, Standing, Verdict, VerdictStatus};
+use crate::check::{ExcuseReason, Harm, ImpactEntry, KnownKafkaBug, Violation, check_info};
 use crate::event::counted;
 use crate::event::keys::escaped;
 use crate::trace::narration::capitalized;
@@ -20,9 +16,8 @@ const HARMS_MAX: usize = 2;
 const VIOLATIONS_MAX: usize = 3;
 
 impl Verdict {
-    /// Returns the result in one line. The line starts with `PASSED`, `FAILED` or `NO VERDICT`. If
-    /// a run passed although it lost records, the line starts with `AS EXPECTED`, `LOSS ALLOWED` or
-    /// `KNOWN BUG` instead. If its work is stuck, it starts with `AS EXPECTED` or `STALL ALLOWED`.
+    /// Returns the result in one line. The line starts with `PASSED`, `FAILED` or `NO VERDICT`, or with
+    /// `AS EXPECTED` if the run passed and its scenario predicts its harm.
     #[must_use]
     pub fn conclusion(&self) -> String {
         let (label, text) = self.conclusion_parts();
@@ -36,8 +31,8 @@ impl Verdict {
             VerdictStatus::Passed => self.confirmed_clauses(&mut stated),
             _ => self.problems(&mut stated),
         };
-        if status == VerdictStatus::NoVerdict && self.failures.is_empty() {
-            clauses.extend(self.doubts.iter().cloned());
+        if status == VerdictStatus::NoVerdict && self.failures().is_empty() {
+            clauses.extend(self.doubts().into_iter().map(str::to_owned));
         }
         if clauses.is_empty() {
             clauses.clone_from(&self.confirmed);
@@ -48,23 +43,29 @@ impl Verdict {
             sentences.extend(self.causes.iter().map(|cause| format!("Also, {cause}")));
         }
         let mut others = self.unstated_harm(&stated);
-        if others.first().is_some_and(|entry| entry.kind == ImpactKind::Lost) {
+        if others.first().is_some_and(|entry| entry.kind == Harm::Lost) {
             // Several producers can have lost records.
             others.remove(0);
             sentences.extend(lost_clause(self.lost_records));
         }
         sentences.extend(harm_sentences(&others));
+        if others.iter().any(|entry| self.outlasts_run(entry)) {
+            sentences.push("That time includes the recovery phase".to_owned());
+        }
         sentences.extend(self.notes(status));
-        let label = self
-            .loss_label
-            .or((self.lost_records > 0).then_some(LOSS_ALLOWED))
-            .or(self.stall_label)
-            .filter(|_| status == VerdictStatus::Passed);
-        (label.unwrap_or(status.label()), escaped(sentences.join(". ").as_bytes()))
+        let is_expected = status == VerdictStatus::Passed && self.is_predicted();
+        let label = if is_expected { "AS EXPECTED" } else { status.label() };
+        (label, escaped(sentences.join(". ").as_bytes()))
+    }
+
+    /// Returns whether the scenario predicts a finding, or what the run achieves despite its stuck work.
+    fn is_predicted(&self) -> bool {
+        self.detected.iter().any(|finding| finding.standing == Standing::Expected)
+            || (self.recovery.status == RecoveryStatus::Stuck && self.policy.has_predictions)
     }
 
     /// Returns the largest harms of the kinds that the line has not stated yet.
-    fn unstated_harm(&self, stated: &[ImpactKind]) -> Vec<ImpactEntry<'_>> {
+    fn unstated_harm(&self, stated: &[Harm]) -> Vec<ImpactEntry<'_>> {
         let mut kinds = stated.to_vec();
         let mut entries = self.impact().entries();
         entries.retain(|entry| {
@@ -76,18 +77,21 @@ impl Verdict {
         let mut count = stated.len();
         entries.retain(|entry| {
             count += 1;
-            count <= HARMS_MAX || entry.kind <= ImpactKind::Duplicated
+            count <= HARMS_MAX || entry.kind <= Harm::Duplicated
         });
         entries
+    }
+
+    fn outlasts_run(&self, entry: &ImpactEntry<'_>) -> bool {
+        let is_time = matches!(entry.kind, Harm::Wait | Harm::Lag);
+        is_time && self.run_time.is_some_and(|run_time| entry.amount > run_time.0)
     }
 
     /// Returns the sentences that end the line.
     fn notes(&self, status: VerdictStatus) -> Vec<String> {
         let mut notes = Vec::new();
         if status == VerdictStatus::NoVerdict {
-            let has_reason = !self.failures.is_empty() || self.doubts.is_empty();
-            let reason = format!("This is no failure, because {}", self.non_fatal_reason);
-            notes.extend(self.advice.clone().or(has_reason.then_some(reason)));
+            notes.extend(self.reason_without_verdict());
         }
         let bugs =
             Vec::from_iter(self.harmful_bugs().into_iter().map(KnownKafkaBug::scenario_name));
@@ -96,31 +100,51 @@ impl Verdict {
             [bug] => notes.push(format!("A known Kafka bug harmed a client ({bug})")),
             bugs => notes.push(format!("Known Kafka bugs harmed clients ({})", bugs.join(", "))),
         }
-        if status != VerdictStatus::Passed {
-            return notes;
+        if status == VerdictStatus::Failed {
+            notes.extend(self.allowance_advice());
         }
-        if self.stall_label.is_some() {
+        if status == VerdictStatus::Passed && self.recovery.status == RecoveryStatus::Stuck {
             notes.push("Some work stays stuck".to_owned());
-        }
-        let is_scenario = !self.subject.is_empty() && self.expected_records.is_none();
-        let names_loss =
-            self.listed_checks.iter().any(|check| Harm::from_check(check) == Harm::Lost);
-        if self.is_strict && is_scenario && !names_loss && self.lost_records > 0 {
-            notes.push(REQUIRE_DURABILITY.to_owned());
         }
         notes
     }
 
-    /// Returns the clauses of a pass, and adds the kinds of harm that they state to `stated`.
-    fn confirmed_clauses(&self, stated: &mut Vec<ImpactKind>) -> Vec<String> {
-        if self.lost_records > 0 {
-            stated.push(ImpactKind::Lost);
+    /// Says what a run must add to get a verdict, or else why its failure does not count.
+    fn reason_without_verdict(&self) -> Option<String> {
+        let is_scenario = self.non_fatal_reason.is_empty() && self.recovery.is_tested();
+        let advice = self.missing_test_advice().filter(|_| is_scenario);
+        let reason = format!("This is no failure, because {}", self.why_not_binding());
+        advice.or((!self.failures().is_empty()).then_some(reason))
+    }
+
+    /// Returns a clause that says why the flaws of a test do not fail its run.
+    pub(in crate::trial) fn why_not_binding(&self) -> String {
+        match self.non_fatal_reason.as_str() {
+            "" => format!("{} has no [expect] table", self.subject),
+            reason => reason.to_owned(),
         }
+    }
+
+    /// Says how to allow the harm of a failure, if that would be enough. The report of an
+    /// application's test has a separate line for that.
+    fn allowance_advice(&self) -> Option<String> {
+        let mut options = Vec::new();
+        for failure in self.failures() {
+            let harm = failure.allowance().filter(|_| !failure.is_about_test())?;
+            options.push(format!("--allow {}", harm.allow_name()?));
+        }
+        let options = distinct(options.into_iter()).join(" ");
+        self.expected_records.is_none().then(|| format!("If this is intended, add {options}"))
+    }
+
+    /// Returns the clauses of a pass, and adds the kinds of harm that they state to `stated`.
+    fn confirmed_clauses(&self, stated: &mut Vec<Harm>) -> Vec<String> {
         if !self.confirmed.is_empty() {
+            stated.extend((self.lost_records > 0).then_some(Harm::Lost));
             return vec![self.confirmed.join(", ")];
         }
-        if let Some(check) = self.expected_checks.first() {
-            let violation = self.describe_harm(Harm::from_check(check), check, stated);
+        if let Some(finding) = self.expected_violation() {
+            let violation = self.describe_harm(finding.harm, finding.check, stated);
             return vec![format!("{violation}, as {} expects", self.subject)];
         }
         let is_broken =
@@ -131,11 +155,14 @@ impl Verdict {
         };
         let impact = self.impact();
         vec![match impact.entries().first() {
-            Some(largest) if largest.kind < ImpactKind::Wait => {
+            Some(largest) if largest.kind < Harm::Wait => {
                 stated.push(largest.kind);
-                format!("{result}, but {largest}")
+                let is_compacted =
+                    largest.kind == Harm::Skipped && largest.amount == largest.client.compacted;
+                let reason = if is_compacted { ", which compaction had removed" } else { "" };
+                format!("{result}, but {largest}{reason}")
             }
-            _ if impact.total(ImpactKind::Dropped) == 0
+            _ if impact.total(Harm::Dropped) == 0
                 && impact.clients.iter().any(|client| client.completed > 0) =>
             {
                 "no record was lost".to_owned()
@@ -144,19 +171,23 @@ impl Verdict {
         }]
     }
 
+    pub(super) fn expected_violation(&self) -> Option<&Finding> {
+        let mut violations = self.detected.iter().filter(|finding| finding.is_violated_check);
+        violations.find(|finding| finding.standing == Standing::Expected)
+    }
+
     /// Describes a violation by its harm to the clients, or else by what the check has seen.
-    fn describe_harm(&self, harm: Harm, check: &str, stated: &mut Vec<ImpactKind>) -> String {
-        let Some(kind) = ImpactKind::from_harm(harm) else { return describe_failure(check) };
+    fn describe_harm(&self, harm: Harm, check: &str, stated: &mut Vec<Harm>) -> String {
         if let Some(clause) = lost_clause(self.lost_records).filter(|_| harm == Harm::Lost) {
-            stated.push(kind);
+            stated.push(harm);
             return clause;
         }
         // With several harmed clients, the largest harm need not be the one that a check reports.
         let entries = self.impact().entries();
-        let mut similar = entries.iter().filter(|entry| entry.kind == kind);
+        let mut similar = entries.iter().filter(|entry| entry.kind == harm);
         match (similar.next(), similar.next()) {
             (Some(only), None) => {
-                stated.push(kind);
+                stated.push(harm);
                 only.to_string()
             }
             _ => describe_failure(check),
@@ -167,25 +198,17 @@ impl Verdict {
     /// and for a known Kafka bug that has harmed a client.
     #[must_use]
     pub fn strict(mut self) -> Self {
-        let fail = |summary: String| FailureReason::new("strict", FailureKind::Incomplete, summary);
-        self.failures.extend(self.doubts.iter().cloned().map(fail));
-        if self.failures.is_empty() && self.is_replayed_loss {
-            self.failures.push(fail(format!(
-                "--strict does not accept this, because {}",
-                self.non_fatal_reason
-            )));
-        }
-        if self.failures.is_empty() && !self.harmful_bugs().is_empty() {
-            self.failures.push(fail("--strict accepts no harm from a known bug".to_owned()));
-        }
-        if self.failures.is_empty() && !self.warnings.is_empty() {
-            self.failures.push(fail(format!(
-                "the run has {}, which --strict does not accept",
-                counted(self.warnings.len(), "warning")
-            )));
-        }
-        self.failures.iter_mut().for_each(|failure| failure.is_binding = true);
-        self.is_strict = true;
+        self.problems_mut().for_each(|finding| finding.standing = Standing::Fails);
+        let warnings = counted(self.warnings.len(), "warning");
+        let summary = match () {
+            () if !self.is_passed() => return self,
+            () if !self.harmful_bugs().is_empty() => {
+                "--strict accepts no harm from a known bug".to_owned()
+            }
+            () if self.warnings.is_empty() => return self,
+            () => format!("the run has {warnings}, which --strict does not accept"),
+        };
+        self.fail_first(Finding::new("strict", FailureKind::Incomplete, summary));
         self
     }
 
@@ -193,9 +216,9 @@ impl Verdict {
     #[must_use]
     pub fn excused(&self) -> Vec<(ExcuseReason, Vec<&Violation>)> {
         let mut by_reason = std::collections::BTreeMap::<_, Vec<_>>::new();
-        for violation in
-            self.violations.iter().filter(|violation| !self.listed_checks.contains(violation.check))
-        {
+        // A test of applications accepts only what it allows, so no excuse applies.
+        let violations = self.violations.iter().filter(|_| !self.is_stored);
+        for violation in violations.filter(|violation| !self.policy.names(violation.check)) {
             if let Some(excuse) = &violation.excuse {
                 by_reason.entry(excuse.reason).or_default().push(violation);
             }
@@ -205,19 +228,18 @@ impl Verdict {
 
     /// Returns the clauses for the failures, starting with a data loss, and adds the kinds of harm
     /// that they state to `stated`.
-    fn problems(&self, stated: &mut Vec<ImpactKind>) -> Vec<String> {
+    fn problems(&self, stated: &mut Vec<Harm>) -> Vec<String> {
         let mut findings = self.ranked_findings();
         findings.retain(|finding| finding.records > 0 || !self.is_stored);
         findings.retain(|finding| finding.standing < Standing::Expected);
-        let (violations, others): (Vec<_>, Vec<_>) =
-            self.failures.iter().partition(|failure| failure.is_violated_check);
+        let failures = self.failures();
+        let (violations, others): (Vec<&Finding>, Vec<_>) =
+            failures.iter().copied().partition(|failure| failure.is_violated_check);
         let mut clauses = Vec::new();
-        let is_loss_reported =
-            others.iter().any(|other| other.allowance() == Some(Allowance::Lost));
         // Unless something else fails the run, a loss is its most important result.
-        if self.failures.is_empty() || is_loss_reported {
-            stated.extend((self.lost_records > 0).then_some(ImpactKind::Lost));
-            clauses.extend(lost_clause(self.lost_records).filter(|_| !is_loss_reported));
+        if failures.is_empty() {
+            stated.extend((self.lost_records > 0).then_some(Harm::Lost));
+            clauses.extend(lost_clause(self.lost_records));
         }
         // Several checks often see one finding, which is described once.
         let is_violated = |check: &&str| violations.iter().any(|failure| failure.check == *check);
@@ -234,16 +256,19 @@ impl Verdict {
         let mut clauses = distinct(clauses.into_iter());
         clauses.truncate(VIOLATIONS_MAX);
         for other in others {
-            match other.allowance() {
-                Some(Allowance::Skipped) if stated.contains(&ImpactKind::NeverProcessed) => {
-                    continue;
-                }
-                Some(Allowance::Skipped) => stated.push(ImpactKind::NeverProcessed),
-                Some(Allowance::Duplicates) => stated.push(ImpactKind::Duplicated),
-                Some(Allowance::Reordered) => stated.push(ImpactKind::Reordered),
-                _ => {}
+            let is_counted = other.allowance().is_some() && other.harm.is_damage();
+            if is_counted && other.harm == Harm::Skipped && stated.contains(&other.harm) {
+                continue;
             }
-            clauses.push(other.summary.clone());
+            // Several losses are stated together.
+            let total = match other.harm {
+                _ if other.kind != FailureKind::Damage => None,
+                Harm::Lost => lost_clause(self.lost_records),
+                Harm::Dropped => self.impact().find("dropped").map(|entry| entry.to_string()),
+                _ => None,
+            };
+            stated.extend(is_counted.then_some(other.harm));
+            clauses.push(total.unwrap_or_else(|| other.summary.clone()));
         }
         distinct(clauses.into_iter())
     }
@@ -264,11 +289,17 @@ fn harm_sentences(entries: &[ImpactEntry<'_>]) -> Vec<String> {
 /// Returns a clause that says what it means to fail a check, a guarantee or a rule.
 #[must_use]
 pub fn describe_failure(check: &str) -> String {
-    match check {
-        SKIPPED => "a group skipped records".to_owned(),
-        LEADERLESS => "a partition has no leader".to_owned(),
-        _ => describe_violation(check),
-    }
+    let clause = match Harm::from_allow_name(check) {
+        Some(Harm::Lost) => "records were lost",
+        Some(Harm::Skipped) => "a group skipped records",
+        Some(Harm::Duplicated) => "records were stored twice",
+        Some(Harm::Reordered) => "records were stored out of order",
+        Some(Harm::Scattered) => "one key was written to several partitions",
+        Some(Harm::Stalled) => "work is stuck",
+        Some(Harm::Leaderless) => "a partition has no leader",
+        _ => return describe_violation(check),
+    };
+    clause.to_owned()
 }
 
 fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
@@ -280,14 +311,6 @@ fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
     }
     found
 }
-
-const REQUIRE_DURABILITY: &str =
-    "To fail for such a loss, add --require acknowledged-records-survive";
-
-pub(super) const STALL_ALLOWED: &str = "STALL ALLOWED";
-
-/// The label of a passing result whose configuration does not guarantee the lost records.
-pub(super) const LOSS_ALLOWED: &str = "LOSS ALLOWED";
 
 pub(super) fn lost_clause(records: u64) -> Option<String> {
     match records {

@@ -1,34 +1,26 @@
-//! Applies a scenario's expectation to one run.
+//! Translates a scenario's keys and options into the rules of the policy.
 
-use super::{Allowance, FailureKind, RunEvidence, Verdict};
-use crate::check::{CheckId, CheckResult, Counts};
+use super::kind::RECOVERY_COMPLETES;
+use super::policy::{Policy, Selector};
+use super::{FailureKind, RunEvidence, Standing};
+use crate::check::{CheckId, CheckResult, Counts, Harm};
 use crate::scenario::internal::{
-    demands_predictions, followed_check, has_added_faults, nearest_expectation, with_expectation,
+    allowed_harms, demands_predictions, has_added_faults, nearest_expectation, with_expectation,
 };
 use crate::scenario::{Comparison, CountSpec, Expectation, Scenario, ScenarioError};
 use crate::trial::is_violated;
-use tribunal_checks::internal::{Debtor, Explanation, StuckWork};
-
-/// The checks that report skipped records. A scenario that expects one of these checks to be
-/// violated also expects the skip.
-const SKIP_CHECKS: [&str; 3] =
-    [CheckId::ProcessedAtLeastOnce.name(), CheckId::NoPollSkip.name(), CheckId::Healthy.name()];
+use tribunal_checks::internal::Debtor;
 
 /// The counters of consumed records. A scenario that sets an upper limit for one of them states how
 /// many records are skipped.
 const CONSUMED_COUNTS: [&str; 2] = ["processed", "reads"];
 
-/// Returns the expectation by which a run is evaluated, including the allowances that it implies.
+/// Returns the expectation by which a run is evaluated.
 ///
 /// If an option has changed the run, only the predictions that came true remain. An unrelated
 /// setting therefore leaves the verdict as it was, and a fix has to meet only the requirements.
-pub(in crate::trial) fn for_run(
-    scenario: &Scenario,
-    checks: &[CheckResult],
-    counts: &Counts,
-) -> Expectation {
-    let written = nearest_expectation(scenario);
-    let mut expectation = Expectation { allow: allowances(written), ..written.clone() };
+pub(super) fn for_run(scenario: &Scenario, checks: &[CheckResult], counts: &Counts) -> Expectation {
+    let mut expectation = nearest_expectation(scenario).clone();
     if demands_predictions(scenario) {
         return expectation;
     }
@@ -46,15 +38,20 @@ pub(in crate::trial) fn for_run(
 /// has no options, so the table must not demand a prediction that was written for another run.
 pub(in crate::trial) fn for_file(scenario: &Scenario) -> Expectation {
     let mut expectation = nearest_expectation(scenario).clone();
-    let has_predictions = !expectation.violated.is_empty() || !expectation.counts.is_empty();
-    if has_predictions && !demands_predictions(scenario) {
-        expectation.allow = allowances(&expectation);
-        expectation.allow.sort_unstable();
-        expectation.allow.dedup();
+    if has_predictions(&expectation) && !demands_predictions(scenario) {
         expectation.may_violate.append(&mut expectation.violated);
-        expectation.counts.clear();
+        drop_counts(&mut expectation);
     }
     expectation
+}
+
+/// Removes the expected counts, but keeps allowing the skips that they predict.
+pub(in crate::trial) fn drop_counts(expectation: &mut Expectation) {
+    let predicts_skips = expectation.counts.iter().any(limits_consumption);
+    if predicts_skips && !expectation.allow.contains(&Harm::Skipped) {
+        expectation.allow.push(Harm::Skipped);
+    }
+    expectation.counts.clear();
 }
 
 /// Returns a scenario whose text alone has the runs and the requirements of `scenario`.
@@ -64,94 +61,144 @@ pub fn self_contained(scenario: &Scenario) -> Result<Scenario, ScenarioError> {
     if saved.expect == expectation { Ok(saved) } else { with_expectation(&saved, &expectation) }
 }
 
-impl Verdict {
-    /// Decides which failures fail the run. `applied` is the result of [`for_run`].
-    pub(super) fn bind_failures(&mut self, scenario: &Scenario, applied: &Expectation) {
-        self.followed_check = followed_check(scenario);
-        // A search fails for any failure, so the replay of its finding does too.
-        let is_replay = self.failures.iter().any(|it| Some(it.check) == self.followed_check);
+pub(super) fn has_predictions(expectation: &Expectation) -> bool {
+    !expectation.violated.is_empty() || !expectation.counts.is_empty()
+}
+
+/// Returns whether an option has kept a prediction from coming true. `applied` is the result of
+/// [`for_run`].
+pub(super) fn prevents_prediction(scenario: &Scenario, applied: &Expectation) -> bool {
+    let written = nearest_expectation(scenario);
+    applied.violated != written.violated || applied.counts != written.counts
+}
+
+impl Policy {
+    /// Returns the policy for a run. `applied` is the result of [`for_run`]. If `is_binding`, every
+    /// flaw of the test fails the run.
+    pub(super) fn for_run(
+        evidence: &RunEvidence<'_>,
+        applied: &Expectation,
+        is_binding: bool,
+    ) -> Self {
+        let scenario = evidence.scenario;
+        let written = nearest_expectation(scenario);
+        let mut policy = Self::default();
+        policy.has_predictions = has_predictions(applied);
+        if !is_binding && *written == Expectation::default() {
+            policy.add(Selector::TestError, Standing::Undecided);
+        }
         // A fix can also prevent the events that a trigger or a required check depends on. The run
         // then lacks evidence, but contradicts nothing.
+        if !is_binding && prevents_prediction(scenario, applied) {
+            policy.add(Selector::Kind(FailureKind::NothingTested), Standing::Undecided);
+            policy.add(Selector::Kind(FailureKind::FaultNotFired), Standing::Undecided);
+        }
+        policy.allow_stated_starts(scenario);
+        policy.allow_stalls(evidence, applied);
+        for harm in allowed_harms(scenario) {
+            policy.add(Selector::Harm(harm), Standing::Allowed);
+        }
+        if predicts_unread(written, evidence.counts) {
+            policy.add(Selector::Harm(Harm::Skipped), Standing::Allowed);
+        }
+        let required = scenario.required.iter().map(|required| required.name.to_owned());
+        for check in scenario.listed_checks().into_iter().chain(required) {
+            policy.add(Selector::Check(check), Standing::Fails);
+        }
+        for check in applied.allowed_violations() {
+            policy.accept_check(check, Standing::Allowed);
+        }
+        for check in &applied.violated {
+            policy.accept_check(check.clone(), Standing::Expected);
+        }
+        policy
+    }
+
+    /// Accepts the violations of a check, and the harm that they show.
+    fn accept_check(&mut self, check: String, standing: Standing) {
+        for harm in harms_of(&check) {
+            self.add(Selector::Harm(harm), standing);
+        }
+        self.add(Selector::Check(check), standing);
+    }
+
+    /// Allows a consumer or a group to start late if the user has said where each member starts.
+    fn allow_stated_starts(&mut self, scenario: &Scenario) {
+        for is_stated in [true, false] {
+            for consumer in scenario.consumers.iter().filter(|spec| spec.states_start == is_stated)
+            {
+                // A share group has one policy, which any member can state.
+                if is_stated || consumer.setup.share.is_none() {
+                    let standing = if is_stated { Standing::Note } else { Standing::Fails };
+                    self.add(Selector::Start(super::damage::reader_name(consumer)), standing);
+                }
+            }
+        }
+    }
+
+    /// Adds the rules for work that is never done.
+    fn allow_stalls(&mut self, evidence: &RunEvidence<'_>, applied: &Expectation) {
+        let RunEvidence { scenario, counts, recovery, .. } = *evidence;
         let written = nearest_expectation(scenario);
-        let prevents_prediction =
-            applied.violated != written.violated || applied.counts != written.counts;
-        for failure in &mut self.failures {
-            let lacks_evidence = prevents_prediction
-                && matches!(failure.kind, FailureKind::NothingTested | FailureKind::FaultNotFired);
-            let is_harm = failure.is_violated_check
-                || matches!(failure.kind, FailureKind::SkippedRecords | FailureKind::NoLeader);
-            failure.is_binding = is_replay || (!lacks_evidence && is_binding(scenario, is_harm));
+        let allowed = [allowed_harms(scenario).as_slice(), &scenario.expect.allow].concat();
+        let accepted = written.allowed_violations();
+        let allows_all = accepted.contains(RECOVERY_COMPLETES)
+            || accepted.contains(CheckId::Converges.name())
+            || (allowed.contains(&Harm::Leaderless) && !recovery.has_all_leaders);
+        for (debtor, harm) in [
+            (Debtor::Cluster, Harm::Open),
+            (Debtor::Producer, Harm::Idle),
+            (Debtor::Consumer, Harm::Unread),
+        ] {
+            if allows_all || allowed.contains(&harm) {
+                self.add(Selector::Stuck(debtor), Standing::Allowed);
+            }
         }
-        if !prevents_prediction && self.recovery.is_tested() {
-            self.advice = self.missing_test_advice();
+        if predicts_unread(written, counts) {
+            self.add(Selector::Stuck(Debtor::Consumer), Standing::Expected);
         }
-        self.non_fatal_reason = if prevents_prediction {
-            format!("the options prevent what {} predicts", self.subject)
-        } else {
-            format!("{} has no [expect] table", self.subject)
-        };
+        // Each of these says what the clients achieve despite the scenario's own permanent fault.
+        let blocked = Selector::Kind(FailureKind::Blocked);
+        let is_own = !has_added_faults(scenario);
+        if is_own && has_predictions(applied) {
+            self.add(blocked, Standing::Expected);
+        } else if is_own && allowed.contains(&Harm::Unread) {
+            self.add(blocked, Standing::Allowed);
+        }
     }
 }
 
-/// Returns whether a violated check, or another failure, contradicts what a scenario expects.
-#[doc(hidden)]
-pub fn is_binding(scenario: &Scenario, is_check: bool) -> bool {
-    is_check || *nearest_expectation(scenario) != Expectation::default()
+/// Returns the harms that a scenario accepts by expecting or allowing the violation of a check.
+fn harms_of(check: &str) -> Vec<Harm> {
+    match (CheckId::from_name(check), Harm::from_check(check)) {
+        (Some(CheckId::Healthy), _) => vec![Harm::Skipped],
+        (Some(CheckId::Converges), harm) => vec![harm, Harm::Leaderless],
+        (_, harm) if harm.is_damage() || harm == Harm::Stalled => vec![harm],
+        _ => Vec::new(),
+    }
 }
 
-/// Returns the problems that an expectation allows, either by name or because it expects their
-/// consequences.
-pub(in crate::trial) fn allowances(expectation: &Expectation) -> Vec<Allowance> {
-    let allowed_violations = expectation.allowed_violations();
-    let expects_skip = SKIP_CHECKS.iter().any(|check| allowed_violations.contains(*check))
-        || expectation.counts.iter().any(limits_consumption);
-    let implied = [
-        expects_skip.then_some(Allowance::Skipped),
-        allowed_violations.contains(CheckId::Converges.name()).then_some(Allowance::Leaderless),
-    ];
-    expectation.allow.iter().copied().chain(implied.into_iter().flatten()).collect()
+/// Returns the harms that a scenario accepts, by name or through a check.
+#[must_use]
+pub fn accepted_harms(scenario: &Scenario) -> Vec<Harm> {
+    let mut harms = allowed_harms(scenario);
+    for check in nearest_expectation(scenario).allowed_violations() {
+        harms.extend(harms_of(&check));
+    }
+    harms
+}
+
+/// Returns whether an expected count rules out that every acknowledged record is consumed.
+fn predicts_unread(expectation: &Expectation, counts: &Counts) -> bool {
+    let mut all_consumed = *counts;
+    all_consumed.processed = counts.acked;
+    all_consumed.reads = counts.acked;
+    expectation.counts.iter().any(|count| limits_consumption(count) && !count.is_met(&all_consumed))
 }
 
 fn limits_consumption(count: &CountSpec) -> bool {
     CONSUMED_COUNTS.contains(&count.count.as_str())
         && matches!(count.comparison, Comparison::Less | Comparison::AtMost | Comparison::Equal)
-}
-
-/// Returns whether a scenario allows or predicts that some work is never done. `applied` is the
-/// result of [`for_run`].
-pub(super) fn tolerates_stall(
-    evidence: &RunEvidence<'_>,
-    applied: &Expectation,
-    work: &StuckWork,
-) -> bool {
-    let RunEvidence { scenario, counts, recovery, .. } = *evidence;
-    let written = nearest_expectation(scenario);
-    let allows = |kind| written.allow.contains(&kind) || scenario.expect.allow.contains(&kind);
-    let predicts_unread = |count: &CountSpec| {
-        let mut all_consumed = *counts;
-        all_consumed.processed = counts.acked;
-        all_consumed.reads = counts.acked;
-        limits_consumption(count) && !count.is_met(&all_consumed)
-    };
-    // Each of these says what the clients achieve despite a permanent fault.
-    let is_predicted =
-        !applied.violated.is_empty() || !applied.counts.is_empty() || allows(Allowance::Unread);
-    let allowed = written.allowed_violations();
-    [CheckId::RecoveryCompletes, CheckId::Converges].iter().any(|it| allowed.contains(it.name()))
-        || (allows(Allowance::Leaderless) && !recovery.has_all_leaders)
-        || (work.explanation == Explanation::PermanentFault
-            && is_predicted
-            && !has_added_faults(scenario))
-        || match work.debtor {
-            // The clients' work shows whether the cluster can do without a blocked server.
-            Debtor::Cluster => {
-                allows(Allowance::Open) || work.explanation == Explanation::PermanentFault
-            }
-            Debtor::Producer => allows(Allowance::Idle),
-            Debtor::Consumer => {
-                allows(Allowance::Unread) || written.counts.iter().any(predicts_unread)
-            }
-        }
 }
 
 /// Returns the name and a description of each counter in `counts` that does not meet the

@@ -1,7 +1,7 @@
 //! Finds the scripted faults that tested nothing.
 
-use super::reason::FAULTS;
-use super::{FailureKind, FailureReason, Verdict};
+use super::kind::FAULTS;
+use super::{FailureKind, Finding, Verdict};
 use crate::check::ClientSummary;
 use crate::check::client_summary::Activity;
 use crate::config::nearest;
@@ -35,17 +35,13 @@ impl Verdict {
 
 /// Returns a failure for a fault that tested nothing. The clause `reason` has the fault as its
 /// subject.
-pub(super) fn unused_fault_failure(fault: &str, kind: FailureKind, reason: &str) -> FailureReason {
-    FailureReason::new(FAULTS, kind, format!("the fault `{fault}` {reason}")).with_subject(fault)
+pub(super) fn unused_fault_failure(fault: &str, kind: FailureKind, reason: &str) -> Finding {
+    Finding::new(FAULTS, kind, format!("the fault `{fault}` {reason}")).about(fault)
 }
 
 /// Returns a failure if a fault never fired, matched no process or names a group that no client
 /// used.
-pub(super) fn failure(
-    index: FaultIndex,
-    fault: &Fault,
-    activity: &Activity,
-) -> Option<FailureReason> {
+pub(super) fn failure(index: FaultIndex, fault: &Fault, activity: &Activity) -> Option<Finding> {
     let fail = |kind, reason: &str| Some(unused_fault_failure(&fault.text, kind, reason));
     if let Some(reason) = unknown_group(fault, activity) {
         return fail(FailureKind::UnknownGroup, &reason);

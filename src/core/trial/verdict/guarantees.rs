@@ -2,8 +2,8 @@
 //!
 //! Invariant: a requirement that was not tested fails the run, whatever the scenario expects.
 
-use super::{Allowance, FailureKind, FailureReason, Verdict, VerdictStatus, describe_failure};
-use crate::check::ImpactKind;
+use super::{FailureKind, Finding, Selector, Standing, Verdict, VerdictStatus, describe_failure};
+use crate::check::Harm;
 use crate::event::counted;
 use crate::scenario::Scenario;
 use crate::scenario::internal::{Weakness, weakness};
@@ -29,20 +29,6 @@ pub(in crate::trial) fn with_workload(settings: &[(String, String)]) -> String {
 #[must_use]
 pub fn guarantee_lines(verdict: &Verdict) -> Vec<GuaranteeLine> {
     let mut lines = verdict.guarantees.lines();
-    let compacted = verdict.impact().clients.iter().map(|client| client.compacted).max();
-    let is_exempt = |line: &&mut GuaranteeLine| {
-        line.status == GuaranteeStatus::Holds
-            && [Guarantee::AtLeastOnce.name(), Guarantee::OutputExactlyOnce.name()]
-                .contains(&line.name)
-    };
-    if let Some(count @ 1..) = compacted {
-        for line in lines.iter_mut().filter(is_exempt) {
-            line.text += &format!(
-                "; it exempts the {} that compaction removed unread",
-                counted(count, "record")
-            );
-        }
-    }
     // What held in a run that tested too little is no evidence.
     if verdict.status() == VerdictStatus::NoVerdict {
         for line in &mut lines {
@@ -56,7 +42,7 @@ pub fn guarantee_lines(verdict: &Verdict) -> Vec<GuaranteeLine> {
 /// guarantee that no seed has tested.
 #[must_use]
 pub fn needs_cases(verdict: &Verdict) -> bool {
-    verdict.failures.iter().all(|failure| failure.kind == FailureKind::NothingTested)
+    verdict.failures().into_iter().all(|failure| failure.kind == FailureKind::NothingTested)
 }
 
 /// Completes the verdict on a search's seeds with its aimed cases, if it has any. A guarantee with
@@ -64,8 +50,8 @@ pub fn needs_cases(verdict: &Verdict) -> bool {
 pub fn add_cases(verdict: &mut Verdict, scenario: &Scenario, cases: Option<&CaseReport>) {
     if let Some((check, finding)) = cases.and_then(|cases| cases.failure.as_ref()) {
         let kind = FailureKind::Violation((*check).to_owned());
-        let failure = FailureReason::new(check, kind, describe_failure(check));
-        verdict.failures.retain(|untested| untested.check != *check);
+        let failure = Finding::new(check, kind, describe_failure(check));
+        verdict.dismiss(|untested| untested.check == *check);
         verdict.fail_first(failure.with_detail(finding.detail.clone()));
         let CaseReport { runs, workload, .. } = cases.cloned().unwrap_or_default();
         let text = format!("violated in aimed case {runs}{}", with_workload(&workload));
@@ -77,12 +63,15 @@ pub fn add_cases(verdict: &mut Verdict, scenario: &Scenario, cases: Option<&Case
             .add_missing_runs(format!("the search was interrupted after {runs} with aimed faults"));
     } else if let Some(count @ 1..) = cases.map(|cases| cases.unsettled) {
         let runs = counted(count, "run");
-        verdict.doubts.push(format!("the cluster did not settle in {runs} with aimed faults"));
-    } else if let Some(cases) = cases.filter(|_| verdict.loss_label.is_none()) {
+        verdict.add_doubt(
+            Harm::Unmet,
+            format!("the cluster did not settle in {runs} with aimed faults"),
+        );
+    } else if let Some(cases) = cases {
         let clause = format!("nor did {} with aimed faults", counted(cases.runs, "run"));
         verdict.confirmed.insert(verdict.confirmed.len().min(1), clause);
     }
-    let has_failed = !verdict.failures.is_empty();
+    let has_failed = !verdict.failures().is_empty();
     for weakness in weaknesses(scenario) {
         let Weakness { guarantee, ref requirement, ref setting, .. } = weakness;
         let amendment = if has_failed {
@@ -93,7 +82,7 @@ pub fn add_cases(verdict: &mut Verdict, scenario: &Scenario, cases: Option<&Case
             continue;
         } else {
             let reason = unattacked(&weakness);
-            verdict.failures.push(untested_failure(guarantee.name(), requirement, &reason));
+            verdict.add(untested_failure(guarantee.name(), requirement, &reason));
             (GuaranteeStatus::NotTested, format!("not tested: {reason}"))
         };
         verdict.guarantees.amendments.entry(guarantee).or_insert(amendment);
@@ -112,10 +101,10 @@ impl Verdict {
     pub(super) fn add_guarantees(&mut self, scenario: &Scenario, results: &[GuaranteeResult]) {
         self.guarantees = GuaranteeTotals::from_run(results, false);
         // The records of the other producers say nothing about those that were never accepted.
-        let clients = self.recovery.impact.clients.iter().filter(|_| !results.is_empty());
-        for client in clients.filter(|client| client.completed == 0) {
-            if client.sent > 0 && client.amount(ImpactKind::FailedSends) == client.sent {
-                self.doubts.push(format!("every send of {} failed", client.name));
+        let clients = if results.is_empty() { Vec::new() } else { self.impact().clients.clone() };
+        for client in clients.iter().filter(|client| client.completed == 0) {
+            if client.sent > 0 && client.amount(Harm::FailedSends) == client.sent {
+                self.add_doubt(Harm::Unmet, format!("every send of {} failed", client.name));
             }
         }
         for result in results {
@@ -123,9 +112,9 @@ impl Verdict {
             match result.status {
                 GuaranteeStatus::Violated => self.evidence.push(result.evidence.clone()),
                 GuaranteeStatus::Undecided => {
-                    self.failures.push(FailureReason { kind: FailureKind::Undecided, ..failure() });
+                    self.detected.push(Finding { kind: FailureKind::Undecided, ..failure() });
                 }
-                GuaranteeStatus::NotTested => self.failures.push(failure().depending_on_seed()),
+                GuaranteeStatus::NotTested => self.detected.push(failure().depending_on_seed()),
                 GuaranteeStatus::Holds => self.add_limits(scenario, result),
             }
         }
@@ -163,23 +152,25 @@ impl Verdict {
         }
     }
 
-    /// Fails a test of applications for each requirement that its own rules do not enforce.
-    pub(super) fn add_unenforced_guarantees(&mut self, scenario: &Scenario, allowed: &[Allowance]) {
+    /// Forbids the harms that a test of applications requires to be absent, and fails the test for
+    /// each requirement that its rules cannot enforce.
+    pub(super) fn enforce_guarantees(&mut self, scenario: &Scenario) {
         for required in &scenario.required {
-            let rules: &[Allowance] = match required.guarantee {
+            let harms: &[Harm] = match required.guarantee {
                 _ if *required != RequiredGuarantee::new(required.guarantee) => &[],
-                Guarantee::AcknowledgedRecordsSurvive => &[Allowance::Lost],
-                Guarantee::StoredOnce => &[Allowance::Duplicates],
-                Guarantee::OrderPerKey => &[Allowance::Reordered],
-                Guarantee::AtLeastOnce => &[Allowance::Unread, Allowance::Skipped],
+                Guarantee::AcknowledgedRecordsSurvive => &[Harm::Lost],
+                Guarantee::StoredOnce => &[Harm::Duplicated],
+                Guarantee::OrderPerKey => &[Harm::Reordered, Harm::Scattered],
+                Guarantee::AtLeastOnce => &[Harm::Unread, Harm::Skipped],
                 _ => &[],
             };
-            if rules.is_empty() {
+            for harm in harms {
+                self.apply(Selector::Harm(*harm), Standing::Fails);
+            }
+            if harms.is_empty() {
                 let reason =
                     "it applies only to simulated clients; use --guarantee, --expect or --verify";
-                self.failures.push(untested_failure(required.name, &required.to_string(), reason));
-            } else if rules.iter().any(|rule| allowed.contains(rule)) {
-                self.not_tested.push(format!("{required}, because the test allows its violation"));
+                self.add(untested_failure(required.name, &required.to_string(), reason));
             }
         }
     }

@@ -7,7 +7,7 @@
 //! Tests: `tests/runs/verdicts/known_bugs.rs`.
 
 use super::{RecoveryStatus, Verdict};
-use crate::check::{Harm, ImpactKind, KnownKafkaBug, Violation, check_info};
+use crate::check::{Harm, KnownKafkaBug, Violation, check_info};
 
 /// The runs of a search in which each known bug has harmed a client.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -58,13 +58,19 @@ impl Verdict {
         is_stuck || kinds.any(|kind| clients().any(|client| client.amount(*kind) > 0))
     }
 
+    /// Returns whether a violation can have led to all damage of a kind.
+    pub(super) fn can_cause(&self, violation: &Violation, damage: Harm) -> bool {
+        let effects = effects(Harm::from_check(violation.check), violation.subject.group.is_some());
+        effects.contains(&damage) && !self.has_other_excuse(damage, violation)
+    }
+
     /// Returns whether other reasons than that of `bug` explain all damage of a kind, as `acks=1`
     /// explains lost records.
-    fn has_other_excuse(&self, kind: ImpactKind, bug: &Violation) -> bool {
+    fn has_other_excuse(&self, kind: Harm, bug: &Violation) -> bool {
         let reports = |check: &str| match kind {
-            ImpactKind::Lost => matches!(check, "acks-all-durable" | "any-ack-durable"),
-            ImpactKind::Duplicated => Harm::from_check(check) == Harm::Duplicated,
-            ImpactKind::Reordered => Harm::from_check(check) == Harm::Reordered,
+            Harm::Lost => matches!(check, "acks-all-durable" | "any-ack-durable"),
+            Harm::Duplicated => Harm::from_check(check) == Harm::Duplicated,
+            Harm::Reordered => Harm::from_check(check) == Harm::Reordered,
             _ => false,
         };
         let is_explained = |damage: &Violation| match &damage.excuse {
@@ -77,17 +83,16 @@ impl Verdict {
 }
 
 /// Returns the kinds of harm to a client that can follow from a violation.
-fn effects(harm: Harm, is_about_group: bool) -> &'static [ImpactKind] {
-    use ImpactKind as Kind;
+fn effects(harm: Harm, is_about_group: bool) -> &'static [Harm] {
     match harm {
-        Harm::Stalled => &[Kind::Wait, Kind::Lag, Kind::Unfinished, Kind::FailedSends],
-        Harm::ClientError => &[Kind::FailedSends, Kind::FailedCalls],
-        Harm::Duplicated => &[Kind::Duplicated],
-        Harm::Skipped => &[Kind::NeverProcessed, Kind::BeforeStart],
-        Harm::Reprocessed => &[Kind::Reprocessed, Kind::Duplicated],
-        Harm::Diverged => &[Kind::Lost, Kind::NeverProcessed],
-        _ if is_about_group => &[Kind::NeverProcessed, Kind::Reprocessed],
-        Harm::Lost | Harm::Dropped => &[Kind::Lost, Kind::Dropped],
-        _ => &[Kind::Lost, Kind::Duplicated, Kind::Reordered, Kind::FailedSends],
+        Harm::Stalled => &[Harm::Wait, Harm::Lag, Harm::Unread, Harm::FailedSends],
+        Harm::ClientError => &[Harm::FailedSends, Harm::FailedCalls],
+        Harm::Duplicated => &[Harm::Duplicated],
+        Harm::Skipped => &[Harm::Skipped, Harm::BeforeStart],
+        Harm::Reprocessed => &[Harm::Reprocessed, Harm::Duplicated],
+        Harm::Diverged => &[Harm::Lost, Harm::Skipped],
+        _ if is_about_group => &[Harm::Skipped, Harm::Reprocessed],
+        Harm::Lost | Harm::Dropped => &[Harm::Lost, Harm::Dropped],
+        _ => &[Harm::Lost, Harm::Duplicated, Harm::Reordered, Harm::FailedSends],
     }
 }

@@ -4,40 +4,44 @@
 //! `replay`, `learn`, services, `Served` and the `testing` module. The front ends only collect the
 //! evidence and print the verdict, so they cannot disagree.
 //!
-//! Invariant: a run passes only if it tested what its scenario describes. A fault that never fired
-//! is therefore a failure, like a violated check.
+//! Detectors report each thing that went wrong as a [`Finding`], whatever the user expects. The
+//! policy then gives each finding its [`Standing`], and the worst standing is the result.
 //!
-//! | module | rules |
+//! Invariant: a run passes only if it tested what its scenario describes, and if the user has
+//! allowed all damage to its records.
+//!
+//! | module | job |
 //! |---|---|
-//! | `scenario` | the checks and counts in `[expect]`, the scenario's topics and its services |
-//! | `expectation` | the requirements and predictions that apply after `--set` or `--fault` |
-//! | `faults` | faults that tested nothing |
-//! | `admin` | admin commands that were rejected or that name no client |
-//! | `records` | skipped records, partitions without a leader and expired tokens |
-//! | `recovery` | work that was stuck or unfinished after the recovery phase |
-//! | `guarantees` | required guarantees that lack evidence |
-//! | `applications` | the records of external applications and services, and the [`Requirements`] of their tests |
-//! | `test_gaps` | signs that a run tested less than its author intended |
-//! | `findings` | the ordered list of everything that these rules and the checks report |
-//! | `known_bugs` | known Kafka bugs that harmed a client |
-//! | `conclusion` | the last line of a result |
-//! | `others` | searches, replayed sessions and Jepsen histories |
+//! | `policy`, `expectation` | decide the standing of a finding, by the scenario's keys and options |
+//! | `scenario` | detects violated checks, wrong predictions, and missing topics and services |
+//! | `damage` | detects lost, skipped, duplicated and reordered records |
+//! | `recovery` | detects work that was stuck or unfinished after the recovery phase |
+//! | `faults`, `admin`, `test_gaps` | detect that a run tested less than its author intended |
+//! | `guarantees` | detects required guarantees that lack evidence |
+//! | `applications` | evaluates external applications and services, and their [`Requirements`] |
+//! | `others` | evaluates searches and Jepsen histories |
+//! | `grouping` | combines the findings that show the same damage |
+//! | `known_bugs` | finds the known Kafka bugs that harmed a client |
+//! | `conclusion` | writes the last line of a result |
 
 mod admin;
 mod applications;
 mod conclusion;
+mod damage;
 mod differences;
 pub(crate) mod expectation;
 mod faults;
-mod findings;
+mod finding;
+mod grouping;
 pub(crate) mod guarantees;
 mod hidden_gaps;
+mod kind;
 mod known_bugs;
 mod others;
 mod outcome;
+mod policy;
 mod properties;
-mod reason;
-mod records;
+pub(crate) mod recording;
 mod recovery;
 mod requirements;
 mod scenario;
@@ -46,21 +50,22 @@ mod test_gaps;
 
 use std::fmt;
 
-use crate::check::{ClientSummary, Impact, RecordAccount, Violation};
+use crate::check::{Harm, Impact, RecordAccount, Violation};
 use crate::event::Names;
 use crate::event::keys::escaped;
+use crate::sorted::StableSort;
+use crate::time::Duration;
 pub(crate) use conclusion::describe_failure;
 use conclusion::lost_clause;
+use policy::{Policy, Selector};
 
-pub use crate::scenario::Allowance;
 pub use applications::ApplicationEvidence;
 #[doc(hidden)]
 pub use differences::{DifferenceKind, OutputDifference};
-pub use expectation::is_binding;
-pub use findings::{Finding, Standing};
+pub use finding::{Finding, Standing};
+pub use kind::{FailureKind, RULES};
 #[doc(hidden)]
 pub use known_bugs::HarmfulBugs;
-pub use reason::{FailureKind, FailureReason, RULES};
 pub use recovery::{Recovery, RecoveryStatus};
 pub use requirements::{Requirement, Requirements};
 pub use scenario::{RunEvidence, ServiceCode};
@@ -112,16 +117,15 @@ impl VerdictStatus {
 ///     .build()?;
 /// let verdict = tribunal::run(&scenario, 1).verdict;
 /// assert!(!verdict.is_passed());
-/// assert_eq!(verdict.failures[0].kind, FailureKind::FaultNotFired);
+/// assert_eq!(verdict.failures()[0].kind, FailureKind::FaultNotFired);
 /// # Ok::<(), tribunal::ScenarioError>(())
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Verdict {
-    /// The reasons why the run did not pass, starting with the most important.
-    pub failures: Vec<FailureReason>,
-    /// The problems that occurred but that the test allows.
-    pub allowed: Vec<FailureReason>,
+    /// What each detector has reported, before the reports of the same damage are combined.
+    detected: Vec<Finding>,
+    policy: Policy,
     /// Facts that do not fail the run but may be errors, such as a setting that has no effect.
     pub warnings: Vec<String>,
     /// The settings that Kafka rejects, and that the scenario accepts with `invalid-settings`.
@@ -130,51 +134,28 @@ pub struct Verdict {
     pub invalid_settings: Vec<String>,
     /// The parts of the test that the run did not exercise or that cannot be evaluated.
     pub not_tested: Vec<String>,
-    /// The signs that the run tested less than intended, such as a consumer that stopped early. If
-    /// a run has doubts but no failure, the result is `NO VERDICT`.
-    pub doubts: Vec<String>,
-    /// The kinds of problems that a test can allow to dismiss the doubts.
-    doubt_kinds: Vec<Allowance>,
     /// The result of the recovery phase.
     pub recovery: Recovery,
     pub(in crate::trial) guarantees: super::guarantee_totals::GuaranteeTotals,
     /// The outcome of the records, if the verdict is that of a run or a trace.
     pub records: Option<RecordAccount>,
-    /// The label that replaces `PASSED` because work is stuck.
-    stall_label: Option<&'static str>,
-    /// Whether a doubt concerns work that was not done.
-    pub(super) is_unrecovered: bool,
     /// The results of the optional [`Requirements`] of an application test.
     pub requirements: Vec<Requirement>,
     /// The records that an application test expects, or `None` for any other run.
     pub(super) expected_records: Option<requirements::ExpectedRecords>,
     /// The number of acknowledged records that were lost, whether or not a guarantee covers them.
     pub lost_records: u64,
-    /// The number of acknowledged records that consumer groups skipped after they had started.
-    pub skipped_records: u64,
-    /// The number of duplicate records in the logs, whether or not a guarantee covers them.
-    pub duplicate_records: u64,
     /// Whether the run ended one second after its random faults (`tail = "short"`).
     pub skips_tail: bool,
     /// Every distinct violation of a built-in check, including the excused and the expected
     /// violations.
     pub violations: Vec<Violation>,
-    /// The checks that the expectation names, for which no excuse applies.
-    listed_checks: std::collections::BTreeSet<String>,
-    /// The checks that the scenario expects to be violated.
-    expected_checks: Vec<String>,
-    /// The lost, skipped and reprocessed records, before any check or rule has classified them.
-    damage: Vec<Finding>,
     /// What the violated properties have reported.
     pub(super) evidence: Vec<crate::check::Evidence>,
     /// Whether the verdict is that of a test, which has not evaluated `violations`.
     is_stored: bool,
     /// The known bugs that have harmed a client, if the verdict is that of a search.
     bugs_of_search: HarmfulBugs,
-    /// Whether [`Verdict::strict`] has been applied.
-    is_strict: bool,
-    /// The label that replaces `PASSED` because records were lost.
-    loss_label: Option<&'static str>,
     /// The names of the run's topics and processes, which the subjects of the violations refer to.
     pub names: Names,
     /// The clauses that the conclusion lists if the run passed. Without any, it describes the impact.
@@ -182,15 +163,12 @@ pub struct Verdict {
     /// The clauses that the conclusion adds if the run did not pass, because they name a likely
     /// cause.
     causes: Vec<String>,
+    /// The scenario's duration, if a recovery phase has followed it.
+    run_time: Option<Duration>,
     /// The name of the scenario, as it appears in the conclusion.
     subject: String,
     /// A clause that explains why the failures that are not binding do not fail the run.
     pub(super) non_fatal_reason: String,
-    /// What the scenario must add, if the run has tested too little.
-    advice: Option<String>,
-    /// Whether the run is the replay of a session that lost records. Only the test that recorded
-    /// the session knows whether that loss is allowed.
-    is_replayed_loss: bool,
     /// The check or rule whose finding a replay command names.
     followed_check: Option<&'static str>,
 }
@@ -198,12 +176,77 @@ pub struct Verdict {
 impl Verdict {
     #[must_use]
     pub fn status(&self) -> VerdictStatus {
-        match self.findings().first().map(|finding| finding.standing) {
+        match self.detected.iter().map(|finding| finding.standing).min() {
             Some(Standing::Fails) => VerdictStatus::Failed,
             Some(Standing::Undecided) => VerdictStatus::NoVerdict,
-            _ if self.is_replayed_loss => VerdictStatus::NoVerdict,
             _ => VerdictStatus::Passed,
         }
+    }
+
+    /// Returns the reasons why the run did not pass, apart from its doubts. Each check appears once,
+    /// and the most important reason comes first.
+    #[must_use]
+    pub fn failures(&self) -> Vec<&Finding> {
+        // Only `--strict` turns a doubt into a failure.
+        let mut failures = self.listed(&|finding| match finding.standing {
+            Standing::Fails => true,
+            Standing::Undecided => !finding.kind.is_doubt(),
+            _ => false,
+        });
+        failures.stable_sort_by_key(|failure| failure.standing);
+        failures
+    }
+
+    /// Returns the problems that would have failed the run if the user had not allowed them.
+    #[must_use]
+    pub fn allowed(&self) -> Vec<&Finding> {
+        self.listed(&|finding| {
+            finding.standing.is_accepted()
+                && Policy::default().decide(finding) == Standing::Fails
+                && !(finding.is_violated_check && finding.violation.is_some())
+        })
+    }
+
+    /// Returns the signs that the run tested less than intended, such as a consumer that stopped
+    /// early. If a run has doubts but no failure, the result is `NO VERDICT`.
+    #[must_use]
+    pub fn doubts(&self) -> Vec<&str> {
+        self.open_doubts().map(|doubt| doubt.summary.as_str()).collect()
+    }
+
+    fn open_doubts(&self) -> impl Iterator<Item = &Finding> {
+        let doubts = self.detected.iter().filter(|finding| finding.kind.is_doubt());
+        doubts.filter(|doubt| !doubt.standing.is_accepted())
+    }
+
+    /// Selects findings, with only the main violation of each check. Damage is listed once, and only
+    /// if no check or rule reports it.
+    fn listed(&self, is_wanted: &dyn Fn(&Finding) -> bool) -> Vec<&Finding> {
+        let rank = |finding: &Finding| {
+            let violation = finding.violation.as_ref();
+            violation.map(|main| (main.excuse.is_some(), main.known_bug().is_none()))
+        };
+        let mut listed = Vec::<&Finding>::new();
+        for finding in self.detected.iter().filter(|finding| is_wanted(finding)) {
+            let is_repeatable = finding.violation.is_some() || finding.kind == FailureKind::Damage;
+            let same = listed.iter_mut().find(|known| {
+                let is_alike = known.violation.is_some() || known.kind == finding.kind;
+                is_repeatable && is_alike && known.check == finding.check
+            });
+            match same {
+                Some(known) if rank(finding) < rank(known) => *known = finding,
+                Some(_) => {}
+                None => listed.push(finding),
+            }
+        }
+        let others = listed.iter().filter(|finding| finding.kind != FailureKind::Damage);
+        let others = others.filter(|finding| !finding.kind.is_doubt());
+        let reported = Vec::from_iter(others.filter_map(|finding| finding.harm.allowed_as()));
+        listed.retain(|finding| {
+            let is_reported = finding.allowance().is_some_and(|harm| reported.contains(&harm));
+            finding.kind != FailureKind::Damage || !is_reported
+        });
+        listed
     }
 
     /// Returns what the run did to each client, whether or not a guarantee covers that harm. The
@@ -223,7 +266,7 @@ impl Verdict {
     /// [doubts](Verdict::doubts).
     #[must_use]
     pub fn met(&self) -> Option<bool> {
-        let is_met = self.failures.is_empty() && !self.is_replayed_loss;
+        let is_met = self.failures().is_empty();
         (is_met || self.status() == VerdictStatus::Failed).then_some(is_met)
     }
 
@@ -233,18 +276,51 @@ impl Verdict {
         self.warnings.iter().chain(&self.invalid_settings)
     }
 
-    /// Adds a failure that only the front end can observe, such as an application that exited with
-    /// an error. The failure is listed first.
-    pub fn fail_first(&mut self, failure: FailureReason) {
-        self.failures.insert(0, failure);
+    /// Adds a finding with the standing that the policy gives it.
+    pub fn add(&mut self, finding: Finding) {
+        self.detected.push(Finding { standing: self.policy.decide(&finding), ..finding });
     }
 
-    /// Moves the failures of the allowed kinds to [`Verdict::allowed`].
-    pub fn allow(&mut self, allowances: &[Allowance]) {
-        let is_allowed = |failure: &mut FailureReason| {
-            failure.allowance().is_some_and(|kind| allowances.contains(&kind))
-        };
-        self.allowed.extend(self.failures.extract_if(.., is_allowed));
+    /// Adds a failure that only the front end can observe, such as an application that exited with
+    /// an error. The failure is listed first, and no rule can accept it.
+    pub fn fail_first(&mut self, failure: Finding) {
+        self.detected.insert(0, failure);
+    }
+
+    /// Accepts the findings with these harms, unless they violate a check or a guarantee.
+    pub fn allow(&mut self, harms: &[Harm]) {
+        for harm in harms {
+            self.apply(Selector::Harm(*harm), Standing::Allowed);
+        }
+    }
+
+    /// Adds a rule to the policy, and applies it to the findings so far.
+    fn apply(&mut self, selector: Selector, standing: Standing) {
+        for finding in self.detected.iter_mut().filter(|finding| selector.matches(finding)) {
+            finding.standing = standing;
+        }
+        self.policy.add(selector, standing);
+    }
+
+    /// Returns the findings that keep the run from passing, for a front end that knows more about
+    /// them than the events show.
+    #[doc(hidden)]
+    pub fn problems_mut(&mut self) -> impl Iterator<Item = &mut Finding> {
+        self.detected.iter_mut().filter(|finding| !finding.standing.is_accepted())
+    }
+
+    /// Removes the failures that a front end knows to be untrue or secondary. Doubts remain.
+    #[doc(hidden)]
+    pub fn dismiss(&mut self, mut is_dismissed: impl FnMut(&Finding) -> bool) {
+        self.detected.retain(|finding| {
+            finding.standing.is_accepted() || finding.kind.is_doubt() || !is_dismissed(finding)
+        });
+    }
+
+    /// Removes the findings that an earlier verdict on the same cluster has reported.
+    #[doc(hidden)]
+    pub fn forget(&mut self, is_known: impl FnMut(&mut Finding) -> bool) {
+        self.detected.extract_if(.., is_known).for_each(drop);
     }
 }
 
@@ -255,19 +331,14 @@ impl fmt::Display for Verdict {
         f.write_str(&self.conclusion())?;
         // A problem is labeled with the name that allows it, because some checks keep a former name
         // for programs.
-        let label = |failure: &FailureReason| {
-            Allowance::from_stored_name(failure.check).map_or(failure.check, Allowance::name)
+        let label = |failure: &Finding| {
+            let harm = Harm::from_stored_name(failure.check);
+            harm.and_then(Harm::allow_name).unwrap_or(failure.check)
         };
-        let failures = self.failures.iter().map(|failure| (label(failure), &failure.detail));
+        let failures = self.failures().into_iter().map(|failure| (label(failure), &failure.detail));
         let warnings = self.all_warnings().map(|text| ("warning", text));
         let mut lines =
             failures.chain(warnings).chain(self.not_tested.iter().map(|text| ("not tested", text)));
         lines.try_for_each(|(label, text)| write!(f, "\n  {label}: {}", escaped(text.as_bytes())))
     }
-}
-
-/// Returns a clause such as `2 acknowledged records were lost`, or `None` if no record was lost.
-#[must_use]
-pub fn lost_records(client_summary: &ClientSummary) -> Option<String> {
-    lost_clause(client_summary.lost_records())
 }

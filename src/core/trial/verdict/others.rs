@@ -1,7 +1,7 @@
-//! The verdicts on searches, replayed sessions and Jepsen histories.
+//! The verdicts on searches and Jepsen histories.
 
-use super::conclusion::{LOSS_ALLOWED, STALL_ALLOWED};
-use super::{FailureKind, FailureReason, Verdict};
+use super::{FailureKind, Finding, Standing, Verdict};
+use crate::check::Harm;
 use crate::event::counted;
 use crate::history::{CheckerResult, Severity, Validity};
 use crate::ids::Step;
@@ -15,7 +15,7 @@ impl Verdict {
         let mut verdict =
             Self { guarantees: GuaranteeTotals::from_batch(batch), ..Self::default() };
         if batch.seeds == 0 && batch.failures.is_empty() {
-            verdict.failures.push(FailureReason::new(
+            verdict.add(Finding::new(
                 "seeds",
                 FailureKind::NothingTested,
                 "no seed was run, so nothing was tested",
@@ -29,7 +29,7 @@ impl Verdict {
                 .cloned()
                 .unwrap_or_else(|| FailureKind::Violation(failure.check.to_owned()));
             let summary = match &kind {
-                FailureKind::Violation(_) => {
+                FailureKind::Violation(_) | FailureKind::Damage | FailureKind::Stuck => {
                     format!("{} in {runs}", super::describe_failure(failure.check))
                 }
                 FailureKind::WrongCount(name) => format!("{runs} had a wrong count of {name}"),
@@ -41,13 +41,12 @@ impl Verdict {
                 | FailureKind::UnknownTopic => failure.detail.clone(),
                 _ => format!("in {runs}, {}", failure.detail),
             };
-            verdict.failures.push(
-                FailureReason::new(failure.check, kind, summary)
-                    .with_detail(failure.detail.clone()),
+            verdict.add(
+                Finding::new(failure.check, kind, summary).with_detail(failure.detail.clone()),
             );
         }
         let untested = verdict.guarantees.failures().into_iter();
-        verdict.failures.extend(
+        verdict.detected.extend(
             untested.filter(|it| batch.failures.iter().all(|known| known.check != it.check)),
         );
         let in_every_run = batch.not_tested.iter().filter(|(_, runs)| **runs == batch.seeds);
@@ -55,11 +54,14 @@ impl Verdict {
         let runs = counted(batch.seeds, "run");
         verdict.confirmed = vec![match batch.run_counts().losses {
             0 => format!("{runs} had no failure"),
-            lossy => format!("{lossy} of {runs} lost acknowledged records, but no run failed"),
+            lossy => format!("{lossy} of {runs} lost acknowledged records, which is allowed"),
         }];
         verdict.add_doubts_of_runs(batch);
-        verdict.loss_label = (batch.run_counts().losses > 0).then_some(LOSS_ALLOWED);
-        verdict.stall_label = (batch.run_counts().stuck > 0).then_some(STALL_ALLOWED);
+        if let stuck @ 1.. = batch.run_counts().stuck {
+            verdict
+                .confirmed
+                .push(format!("although work stays stuck in {}", counted(stuck, "run")));
+        }
         verdict.bugs_of_search = batch.omitted.harmful_bugs;
         verdict
     }
@@ -74,39 +76,37 @@ impl Verdict {
             self.confirmed.push(format!("but the faults missed the records in {runs}"));
         } else {
             let runs = counted(batch.seeds, "run");
-            self.doubts
-                .push(format!("{doubts} of {runs} had no verdict (with seed {seed:#x}, {doubt})"));
+            self.add_doubt(
+                Harm::Unmet,
+                format!("{doubts} of {runs} had no verdict (with seed {seed:#x}, {doubt})"),
+            );
         }
     }
 
     /// Combines the verdicts of the clusters in one test, each of which is given with its name.
     #[must_use]
     pub fn from_clusters<'a>(clusters: impl Iterator<Item = (&'a str, &'a Self)>) -> Self {
-        let failure = |(name, verdict): (&str, &Self)| {
-            let first = verdict.failures.first()?;
-            Some(FailureReason {
-                summary: format!("the test failed in cluster {name}"),
-                ..first.clone()
-            })
-        };
         let clusters: Vec<_> = clusters.collect();
         let lost =
             super::lost_clause(clusters.iter().map(|(_, verdict)| verdict.lost_records).sum());
-        let loss_label = lost.is_some().then_some(LOSS_ALLOWED);
         let confirmed = vec![lost.map_or_else(
             || "the test passed in both clusters".to_owned(),
             |lost| format!("{lost}, which the test allows"),
         )];
-        let gaps = clusters.iter().flat_map(|(name, verdict)| {
-            verdict.doubts.iter().map(move |gap| format!("in {name}, {gap}"))
-        });
-        Self {
-            doubts: gaps.collect(),
-            failures: clusters.into_iter().filter_map(failure).collect(),
-            confirmed,
-            loss_label,
-            ..Self::default()
+        let mut whole = Self { confirmed, ..Self::default() };
+        for (name, verdict) in clusters {
+            if let Some(first) = verdict.failures().first() {
+                let summary = format!("the test failed in cluster {name}");
+                let failure = Finding::new(first.check, first.kind.clone(), summary);
+                whole.add(
+                    failure.with_detail(first.detail.clone()).about(&first.about).at(first.step),
+                );
+            }
+            for doubt in verdict.doubts() {
+                whole.add_doubt(Harm::Unmet, format!("in {name}, {doubt}"));
+            }
         }
+        whole
     }
 
     /// Evaluates a history. The history checker is independent of the built-in checks, so that it
@@ -117,17 +117,19 @@ impl Verdict {
             Self { confirmed: vec!["the history is valid".to_owned()], ..Self::default() };
         for anomaly in &evaluation.anomalies {
             let kind = FailureKind::Violation(anomaly.name.to_owned());
-            let reason = FailureReason::new(anomaly.name, kind, "the history is invalid")
-                .with_detail(anomaly.sentence.to_owned());
-            if matches!(anomaly.standing, Severity::Bad) {
-                &mut verdict.failures
-            } else {
-                &mut verdict.allowed
-            }
-            .push(reason);
+            let invalid = Finding::new(anomaly.name, kind, "the history is invalid");
+            let finding = match (&anomaly.standing, anomaly.damage) {
+                (Severity::Bad, _) => invalid,
+                (_, Some(harm)) => {
+                    let check = harm.allow_name().unwrap_or(anomaly.name);
+                    Finding::new(check, FailureKind::Damage, super::describe_failure(check))
+                }
+                (_, None) => Finding { standing: Standing::Allowed, ..invalid },
+            };
+            verdict.detected.push(finding.with_detail(anomaly.sentence.to_owned()));
         }
         if let Validity::Untested(cause) = evaluation.validity {
-            verdict.failures.push(FailureReason::new("history", FailureKind::NothingTested, cause));
+            verdict.add(Finding::new("history", FailureKind::NothingTested, cause));
         }
         verdict.not_tested = evaluation.untested.iter().map(|name| (*name).to_owned()).collect();
         verdict
@@ -136,7 +138,7 @@ impl Verdict {
     /// Adds a failure because planned runs of a search are missing. `summary` says which runs are
     /// missing.
     pub fn add_missing_runs(&mut self, summary: String) {
-        self.failures.push(FailureReason::new("seeds", FailureKind::Incomplete, summary));
+        self.add(Finding::new("seeds", FailureKind::Incomplete, summary));
     }
 
     /// Adds a failure because the replay of a session differs from its recording at `step`. The
@@ -148,33 +150,10 @@ impl Verdict {
             "the replay differs from the session at step {matched}, so only {matched} of its \
              {recorded} can be checked"
         );
+        // The other findings do not describe the recorded session.
+        self.detected.clear();
         self.fail_first(
-            FailureReason::new("replay", FailureKind::ReplayDiverged, summary).at(Some(step)),
+            Finding::new("replay", FailureKind::ReplayDiverged, summary).at(Some(step)),
         );
-    }
-
-    /// Turns the verdict on a session's events into the verdict on its replay. The purpose of a
-    /// replay is to reproduce the events, including any failure, so only a divergence is binding.
-    #[must_use]
-    pub fn for_replay(mut self, confirmed: String) -> Self {
-        let is_divergence = |failure: &FailureReason| failure.kind == FailureKind::ReplayDiverged;
-        // After a divergence, the other failures do not describe the recorded session. A session
-        // without records is still replayed.
-        let has_diverged = self.failures.iter().any(is_divergence);
-        self.failures.retain(|failure| {
-            if has_diverged {
-                is_divergence(failure)
-            } else {
-                failure.kind != FailureKind::NothingTested
-            }
-        });
-        self.failures.iter_mut().for_each(|failure| failure.is_binding = has_diverged);
-        self.doubts.clear();
-        // `tribunal test` fails for any lost record, so the replay of such a session must not read
-        // as a pass.
-        self.is_replayed_loss = self.lost_records > 0;
-        self.confirmed = vec![confirmed.clone()];
-        self.non_fatal_reason = confirmed;
-        self
     }
 }

@@ -1,6 +1,6 @@
 //! The rules for a test's own properties.
 
-use super::{FailureKind, FailureReason, Verdict};
+use super::{FailureKind, Finding, Standing, Verdict};
 use crate::check::{Evidence, Fate, Harm, KnownKafkaBug, PropertyNote, Violation};
 
 impl Verdict {
@@ -20,10 +20,9 @@ _ => {}
     /// Replaces the result of a property that the run cannot decide.
     pub(in crate::trial) fn add_undecided(&mut self, check: &'static str, reason: &str) {
         let summary = format!("{check} cannot be decided, because {reason}");
-        let mut failure = FailureReason::new(check, FailureKind::Undecided, summary);
-        failure.is_binding = false;
-        self.failures.retain(|other| other.check != check);
-        self.failures.push(failure);
+        let failure = Finding::new(check, FailureKind::Undecided, summary);
+        self.dismiss(|other| other.check == check);
+        self.detected.push(Finding { standing: Standing::Undecided, ..failure });
     }
 
     pub(in crate::trial) fn evidence_for(&self, check: &str) -> Option<&Evidence> {
@@ -58,13 +57,25 @@ _ => {}
             })
     }
 
+    /// Accepts the violations that some of `bugs` have caused, and the harm that follows from them.
     pub(in crate::trial) fn accept(&mut self, bugs: &[KnownKafkaBug]) {
-        for failure in std::mem::take(&mut self.failures) {
-            if failure.is_violated_check && self.is_caused_by(failure.check, bugs) {
-                self.allowed.push(failure);
-            } else {
-                self.failures.push(failure);
+        let is_accepted =
+            |violation: &&Violation| violation.known_bug().is_some_and(|bug| bugs.contains(&bug));
+        let mut detected = self.detected.clone();
+        for finding in detected.iter_mut().filter(|finding| !finding.standing.is_accepted()) {
+            let mut accepted = self.violations.iter().filter(is_accepted);
+            let is_caused = match &finding.violation {
+                Some(violation) => is_accepted(&violation),
+                None if finding.is_violated_check => self.is_caused_by(finding.check, bugs),
+                None => {
+                    finding.kind.is_harm()
+                        && accepted.any(|violation| self.can_cause(violation, finding.harm))
+                }
+            };
+            if is_caused {
+                finding.standing = Standing::Allowed;
             }
         }
+        self.detected = detected;
     }
 }

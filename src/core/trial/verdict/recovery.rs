@@ -1,15 +1,16 @@
 //! The result of a run's recovery phase, and its effect on the verdict.
 //!
-//! Invariant: a run whose work is stuck never says `PASSED`, and one whose phase has reached its
-//! limit never passes.
+//! Invariant: a run whose work is stuck passes only if the user allows that, and one whose phase has
+//! reached its limit never passes.
 
 use std::fmt;
 
-use super::conclusion::STALL_ALLOWED;
-use super::expectation::tolerates_stall;
+use super::kind::{RECOVERY_COMPLETES, STUCK};
 use super::test_gaps::{TestGap, unfinished_work, unmet_replication};
-use super::{Allowance, RunEvidence, Verdict};
-use crate::check::{CheckId, CheckResult, Checks, Impact, ImpactKind, RecordAccount, Status};
+use super::{FailureKind, Finding, RunEvidence, Verdict};
+use crate::check::{
+    CheckId, CheckResult, Checks, ExcuseReason, Harm, Impact, RecordAccount, Status, Violation,
+};
 use crate::event::canonical::{Field, record_fields, tagged_enum};
 use crate::ids::ProcessId;
 use crate::scenario::internal::Selector;
@@ -18,13 +19,14 @@ use crate::sorted::StableSort;
 use crate::time::Duration;
 use crate::trace::Trace;
 use tribunal_checks::internal::{
-    Explanation, FinalImpact, GuaranteeResult, RunResults, StuckWork, final_impact,
+    Debtor, Explanation, FinalImpact, GuaranteeResult, RunResults, StuckWork, final_impact,
     guarantee_results, recovery_state,
 };
 use tribunal_model::internal::Note;
 use tribunal_trace::internal::{Attachment, write_notes};
 
-pub(super) const RECOVERY_COMPLETES: &str = CheckId::RecoveryCompletes.name();
+/// The rule of the doubts about work that was not done.
+const RECOVERY: &str = "recovery";
 
 /// How a recovery phase ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -73,7 +75,7 @@ pub struct Recovery {
     /// The work that no surviving client owed, each with the name of its allowance.
     gaps: Vec<(String, String)>,
     pub(super) has_all_leaders: bool,
-    records: RecordAccount,
+    pub(super) records: RecordAccount,
     pub(in crate::trial) impact: Impact,
     pub(in crate::trial) guarantees: Vec<GuaranteeResult>,
     /// The notes that the checks have seen and that belong to the events of the run's trace.
@@ -127,7 +129,7 @@ impl Recovery {
             unfinished_work(scenario, (&whole.client_summary, &impact), &whole.counts, true);
         gaps.retain(|_| status == RecoveryStatus::Complete);
         let unfinished = state.unfinished().map(|work| {
-            let entry = impact.find(ImpactKind::Unfinished.name());
+            let entry = impact.entries().into_iter().find(|entry| entry.kind == Harm::Unread);
             entry.map_or_else(|| work.to_owned(), |entry| entry.to_string())
         });
         let mut stuck = state.stuck().to_vec();
@@ -139,7 +141,10 @@ impl Recovery {
             stuck,
             unfinished,
             passed_checks,
-            gaps: gaps.into_iter().map(|(kind, gap)| (kind.name().to_owned(), gap)).collect(),
+            gaps: gaps
+                .into_iter()
+                .filter_map(|(harm, gap)| Some((harm.allow_name()?.to_owned(), gap)))
+                .collect(),
             impact,
             has_all_leaders: whole.client_summary.health.leaderless.is_empty(),
             records,
@@ -163,9 +168,8 @@ impl Recovery {
     }
 
     pub(super) fn gaps(&self) -> Vec<TestGap> {
-        let gap = |(kind, gap): &(String, String)| {
-            Some((Allowance::from_stored_name(kind)?, gap.clone()))
-        };
+        let gap =
+            |(kind, gap): &(String, String)| Some((Harm::from_stored_name(kind)?, gap.clone()));
         self.gaps.iter().filter_map(gap).collect()
     }
 
@@ -240,37 +244,57 @@ impl fmt::Display for Recovery {
 }
 
 impl Verdict {
-    /// Applies the result of the recovery phase. `applied` is the expectation for this run.
+    /// Reports the work that was not done, apart from the violations of `recovery-completes`.
+    /// `applied` is the expectation for this run.
     pub(super) fn add_recovery(&mut self, evidence: &RunEvidence<'_>, applied: &Expectation) {
-        let RunEvidence { scenario, recovery, .. } = *evidence;
-        self.records = Some(recovery.records);
+        let RunEvidence { scenario, recovery, violations, .. } = *evidence;
         if !recovery.is_tested() {
             return self.add_final_stall(evidence, applied);
         }
-        let first = |explanation| {
-            let mut stuck = recovery.stuck.iter().filter(|work| work.explanation == explanation);
-            stuck.find(|work| !tolerates_stall(evidence, applied, work))
-        };
-        if first(Explanation::None).is_none() && !self.listed_checks.contains(RECOVERY_COMPLETES) {
-            self.failures.retain(|failure| failure.check != RECOVERY_COMPLETES);
-        }
-        if let Some(StuckWork { detail, .. }) = first(Explanation::PermanentFault) {
-            self.doubts.push(format!("{detail}, and a fault or a denial never ends"));
-            self.is_unrecovered = true;
+        // A stall without an excuse already fails the check that has reported it.
+        let excused = violations.iter().filter(|violation| {
+            violation.excuse.as_ref().is_some_and(|excuse| {
+                !matches!(excuse.reason, ExcuseReason::ActiveFault | ExcuseReason::DeniedAccess)
+            })
+        });
+        let excused = excused
+            .filter(|violation| {
+                self.policy.decide(&Finding::from_violation(violation)).is_accepted()
+            })
+            .min_by_key(|violation| Harm::from_check(violation.check) != Harm::Stalled);
+        for StuckWork { debtor, detail, explanation } in &recovery.stuck {
+            let finding = match (explanation, excused) {
+                (Explanation::Reported, Some(violation)) => Finding {
+                    subject: violation.subject.clone(),
+                    violation: Some(violation.clone()),
+                    ..Finding::new(STUCK, FailureKind::Stuck, detail).at(violation.step)
+                },
+                // The clients' work shows whether the cluster can do without a blocked server.
+                (Explanation::PermanentFault, _) if *debtor != Debtor::Cluster => Finding {
+                    kind: FailureKind::Blocked,
+                    ..unrecovered(format!("{detail}, and a fault or a denial never ends"))
+                },
+                _ => continue,
+            };
+            if self.open_doubts().all(|doubt| doubt.kind != finding.kind) {
+                self.add(Finding { debtor: Some(*debtor), ..finding });
+            }
         }
         if let Some(detail) = &recovery.unfinished {
-            self.doubts.push(format!(
+            self.add(unrecovered(format!(
                 "the recovery phase reached its limit before the work was done: {detail}"
-            ));
-            self.is_unrecovered = true;
+            )));
         }
-        if recovery.status == RecoveryStatus::Stuck {
-            if scenario.consumers.iter().any(|it| it.setup.share.is_some()) {
-                self.causes.extend(unmet_replication(scenario));
-            }
-            let is_predicted = !applied.violated.is_empty() || !applied.counts.is_empty();
-            self.stall_label = Some(if is_predicted { "AS EXPECTED" } else { STALL_ALLOWED });
+        if recovery.status == RecoveryStatus::Stuck
+            && scenario.consumers.iter().any(|consumer| consumer.setup.share.is_some())
+        {
+            self.causes.extend(unmet_replication(scenario));
         }
+    }
+
+    /// Returns whether a doubt concerns work that was not done.
+    pub(in crate::trial) fn is_unrecovered(&self) -> bool {
+        self.open_doubts().any(|doubt| doubt.check == RECOVERY)
     }
 
     /// Adds a doubt if a run that cannot be continued ends during a stall that the scenario does not
@@ -278,7 +302,7 @@ impl Verdict {
     fn add_final_stall(&mut self, evidence: &RunEvidence<'_>, stated: &Expectation) {
         let RunEvidence { scenario, account: summary, names, .. } = *evidence;
         let is_leaderless = |partition| {
-            stated.allow.contains(&Allowance::Leaderless)
+            self.policy.allows(Harm::Leaderless)
                 && summary.health.leaderless.contains(&names.partition(partition))
         };
         // The counts say what the other clients must achieve without this one.
@@ -295,11 +319,27 @@ impl Verdict {
                 || it.subject.process.is_some_and(is_cut_off))
         });
         if let Some(stall) = stall {
-            self.doubts.push(format!(
+            self.add(unrecovered(format!(
                 "the run ends during a stall and has no recovery phase ({})",
                 stall.detail
-            ));
-            self.is_unrecovered = true;
+            )));
         }
+    }
+}
+
+fn unrecovered(doubt: String) -> Finding {
+    Finding { check: RECOVERY, ..Finding::doubt(Harm::Unmet, doubt) }
+}
+
+/// Returns the kind of process whose work is stuck, if the violation is that of `recovery-completes`.
+pub(super) fn debtor(scenario: &Scenario, violation: &Violation) -> Option<Debtor> {
+    let subject = &violation.subject;
+    let mut consumers = scenario.consumers.iter().map(|consumer| consumer.setup.process);
+    match subject.process {
+        _ if violation.check != RECOVERY_COMPLETES => None,
+        _ if subject.group.is_some() => Some(Debtor::Consumer),
+        Some(process) if consumers.any(|consumer| consumer == process) => Some(Debtor::Consumer),
+        Some(ProcessId::Client(_)) => Some(Debtor::Producer),
+        _ => Some(Debtor::Cluster),
     }
 }

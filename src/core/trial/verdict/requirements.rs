@@ -1,7 +1,8 @@
 //! The optional requirements of an application test, such as the number of records in a topic.
 
 use super::hidden_gaps::inputs_without_output;
-use super::{Allowance, FailureKind, FailureReason, OutputDifference};
+use super::{FailureKind, Finding, OutputDifference};
+use crate::check::Harm;
 use crate::check::client_summary::applications::{
     Applications, Contents, Findings, Mismatch, TopicRecords,
 };
@@ -19,12 +20,13 @@ const LISTED_MAX: usize = 3;
 /// checks.
 ///
 /// ```
-/// use tribunal::trial::verdict::{Allowance, Requirements};
+/// use tribunal::check::Harm;
+/// use tribunal::trial::verdict::Requirements;
 ///
 /// let requirements = Requirements::default()
 ///     .count("orders", 100)
 ///     .each("orders", "invoices")
-///     .allow(Allowance::Reprocessed);
+///     .allow(Harm::Reprocessed);
 /// # let _ = requirements;
 /// ```
 #[derive(Clone, Debug, Default)]
@@ -38,9 +40,9 @@ pub struct Requirements {
     compared: Vec<(String, Requirement)>,
     differences: Vec<OutputDifference>,
     /// The differences from the baseline that its guarantee accepts.
-    pub(super) accepted: Vec<FailureReason>,
+    pub(super) accepted: Vec<Finding>,
     within: Option<Duration>,
-    pub(super) allowed: Vec<Allowance>,
+    pub(super) allowed: Vec<Harm>,
 }
 
 #[derive(Clone, Debug)]
@@ -58,7 +60,7 @@ pub(in crate::trial) struct ExpectedRecords {
     pub counts: Vec<(String, u64)>,
     /// The input and output topics that are both in this cluster.
     pub pairs: Vec<(String, String)>,
-    pub allowed: Vec<Allowance>,
+    pub allowed: Vec<Harm>,
     pub differences: Vec<OutputDifference>,
 }
 
@@ -69,7 +71,7 @@ pub struct Requirement {
     /// A clause that states the requirement, such as `orders has 400 records`.
     pub description: String,
     /// The failure, or `None` if the requirement is met.
-    pub failure: Option<FailureReason>,
+    pub failure: Option<Finding>,
 }
 
 impl Requirements {
@@ -122,7 +124,7 @@ impl Requirements {
         mut self,
         topic: &str,
         description: String,
-        failure: Option<(FailureReason, OutputDifference)>,
+        failure: Option<(Finding, OutputDifference)>,
     ) -> Self {
         let (failure, difference) = failure.unzip();
         self.compared.push((topic.to_owned(), Requirement { description, failure }));
@@ -132,20 +134,20 @@ impl Requirements {
 
     /// Adds a difference from the baseline that is reported, but that does not fail the test.
     #[doc(hidden)]
-    pub fn accepted(mut self, difference: FailureReason) -> Self {
+    pub fn accepted(mut self, difference: Finding) -> Self {
         self.accepted.push(difference);
         self
     }
 
     /// Accepts a kind of problem that would otherwise fail the test.
-    pub fn allow(mut self, problem: Allowance) -> Self {
+    pub fn allow(mut self, problem: Harm) -> Self {
         self.allowed.push(problem);
         self
     }
 
     /// Returns whether a kind of problem has been passed to [`Requirements::allow`].
     #[must_use]
-    pub fn allows(&self, problem: Allowance) -> bool {
+    pub fn allows(&self, problem: Harm) -> bool {
         self.allowed.contains(&problem)
     }
 
@@ -185,7 +187,7 @@ impl Requirements {
         self.within
     }
 
-    pub(super) fn expected_records(&self, allowed: &[Allowance]) -> ExpectedRecords {
+    pub(super) fn expected_records(&self, allowed: &[Harm]) -> ExpectedRecords {
         let local = self.one_to_one.iter().filter(|each| each.other_cluster.is_none());
         let pairs = local.map(|each| (each.from.clone(), each.to.clone())).collect();
         ExpectedRecords {
@@ -201,10 +203,10 @@ impl Requirements {
         applications: &Applications,
         names: &Names,
         findings: &Findings,
-        allowed: &[Allowance],
+        allowed: &[Harm],
     ) -> Vec<Requirement> {
-        let allows_duplicates = allowed.contains(&Allowance::Reprocessed);
-        let duplicates = if allowed.contains(&Allowance::Duplicates) {
+        let allows_duplicates = allowed.contains(&Harm::Reprocessed);
+        let duplicates = if allowed.contains(&Harm::Duplicated) {
             applications.duplicate_positions()
         } else {
             Vec::new()
@@ -234,18 +236,14 @@ impl Requirements {
 
 /// Returns a failure if a topic never existed. A misspelled topic has no records, so it would
 /// otherwise match an empty expectation.
-fn unknown_topic(check: &'static str, topic: &str, names: &Names) -> Option<FailureReason> {
+fn unknown_topic(check: &'static str, topic: &str, names: &Names) -> Option<Finding> {
     let known = || names.topics().map(|(_, name)| name);
     known().all(|name| name != topic).then(|| {
         let hint = nearest(topic, known())
             .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
             .unwrap_or_default();
-        FailureReason::new(
-            check,
-            FailureKind::UnknownTopic,
-            format!("there is no topic `{topic}`{hint}"),
-        )
-        .with_subject(topic)
+        Finding::new(check, FailureKind::UnknownTopic, format!("there is no topic `{topic}`{hint}"))
+            .about(topic)
     })
 }
 
@@ -264,9 +262,9 @@ fn count(
             let summary = format!("{topic} has {} instead of {expected}", counted(found, "record"));
             let detail =
                 format!("expected {} in `{topic}`, but found {found}", counted(expected, "record"));
-            FailureReason::new("count", FailureKind::WrongCount(topic.to_owned()), summary)
+            Finding::new("count", FailureKind::WrongCount(topic.to_owned()), summary)
                 .with_detail(detail)
-                .with_subject(topic)
+                .about(topic)
         });
     Requirement {
         description: format!("{topic} has {}", counted(expected, "record")),
@@ -294,7 +292,7 @@ impl OneToOne {
             let reason =
                 if is_same { "is both the input and the output" } else { "has no records" };
             let summary = format!("{from} {reason}, so there is nothing to compare with {to}");
-            FailureReason::new("each", FailureKind::NothingTested, summary).with_subject(from)
+            Finding::new("each", FailureKind::NothingTested, summary).about(from)
         });
         let mismatch_failure = input.first_mismatch(&output, allows_duplicates).map(|mismatch| {
             let (kind, found) = describe_mismatch(&mismatch, from);
@@ -316,7 +314,7 @@ impl OneToOne {
             let step = applications
                 .last_sent(names, &self.to, &mismatch)
                 .or_else(|| applications.last_sent(names, from, &mismatch));
-            FailureReason::new("each", kind, summary).with_detail(detail).with_subject(&to).at(step)
+            Finding::new("each", kind, summary).with_detail(detail).about(&to).at(step)
         });
         let unknown_input =
             unknown_topic("each", from, names).filter(|_| self.other_cluster.is_none());
@@ -333,7 +331,7 @@ impl OneToOne {
         }
     }
 
-    fn hidden_gap(&self, applications: &Applications, names: &Names) -> Option<FailureReason> {
+    fn hidden_gap(&self, applications: &Applications, names: &Names) -> Option<Finding> {
         let Self { from, to, other_cluster: None } = self else { return None };
         let [inputs, outputs] = [from, to].map(|topic| applications.stored_records(names, topic));
         let missing = inputs_without_output(&inputs, &outputs);
@@ -345,7 +343,7 @@ impl OneToOne {
              has duplicates",
             counted(missing.len(), "record")
         );
-        Some(FailureReason::new("each", FailureKind::MissingOutput, summary).with_subject(to))
+        Some(Finding::new("each", FailureKind::MissingOutput, summary).about(to))
     }
 }
 
@@ -404,7 +402,7 @@ fn last_values(
             differences.iter().take(LISTED_MAX).map(String::as_str).collect::<Vec<_>>().join("; ");
         let omitted = differences.len().saturating_sub(LISTED_MAX);
         let omitted = if omitted > 0 { format!("; and {omitted} more") } else { String::new() };
-        FailureReason::new(
+        Finding::new(
             "expect",
             FailureKind::WrongValues,
             format!("the last values in {topic} are not as expected: {listed}{omitted}"),
@@ -413,7 +411,7 @@ fn last_values(
     // An empty expectation is met if tombstones have deleted every key, but not if nothing was ever
     // written.
     let empty = (applications.count(names, topic) == 0).then(|| {
-        FailureReason::new(
+        Finding::new(
             "expect",
             FailureKind::NothingTested,
             format!("{topic} has no records, so there are no values to compare"),
@@ -427,7 +425,7 @@ fn last_values(
         failure: unknown_topic("expect", topic, names)
             .or(mismatch_failure)
             .or(empty)
-            .map(|failure| failure.with_subject(topic)),
+            .map(|failure| failure.about(topic)),
     }
 }
 
@@ -462,8 +460,7 @@ fn within(limit: Duration, findings: &Findings) -> Requirement {
             )
         })
     };
-    let failure =
-        too_slow.map(|summary| FailureReason::new("within", FailureKind::TooSlow, summary));
+    let failure = too_slow.map(|summary| Finding::new("within", FailureKind::TooSlow, summary));
     Requirement { description: format!("no wait exceeded {}", seconds(limit)), failure }
 }
 

@@ -1,27 +1,24 @@
 //! The verdict on a run of a scenario, which compares the run with the scenario's description and
 //! its expected results.
 
-use super::Recovery;
-use super::conclusion::LOSS_ALLOWED;
-use super::expectation::{self, unmet_counts};
-use super::reason::{RECORDS, SERVICE, TOPICS};
+use super::expectation::{self, has_predictions, prevents_prediction, unmet_counts};
+use super::kind::{RECORDS, SERVICE, TOPICS};
 use super::{
-    FailureKind, FailureReason, Verdict, describe_failure, faults, lost_clause, test_gaps,
+    FailureKind, Finding, Policy, Recovery, Standing, Verdict, describe_failure, faults,
+    lost_clause, test_gaps,
 };
-use crate::check::CheckId;
 use crate::check::{
-    CheckResult, ClientSummary, Counts, Harm, OpenQuestion, Status, Violation, check_info,
+    CheckId, CheckResult, ClientSummary, Counts, Harm, OpenQuestion, Status, Violation, check_info,
 };
 use crate::ids::ProcessId;
+use crate::scenario::internal::followed_check;
 use crate::scenario::{Expectation, Scenario, Tail};
 use crate::sim::host::RunSummary;
 use crate::sorted::SortedSet;
 use crate::trace::Names;
 use crate::trial::batch::COUNTS;
-use crate::trial::{failures, is_violated};
+use crate::trial::is_violated;
 
-/// The name of the scenario that a served cluster records.
-const SESSION: &str = "session";
 /// The check that reports partitions without a leader, once the cluster has had time to recover.
 const CONVERGES: &str = CheckId::Converges.name();
 
@@ -67,24 +64,28 @@ impl Verdict {
             .map(|rule| format!(" (alternative `{}`)", rule.name))
             .unwrap_or_default();
         let expectation = &expectation::for_run(scenario, checks, evidence.counts);
-        let mut verdict =
-            Self { subject: format!("{}{alternative}", scenario.name), ..Self::default() };
-        (verdict.violations, verdict.names) =
-            (evidence.violations.to_vec(), evidence.names.clone());
-        verdict.listed_checks = scenario.listed_checks();
-        verdict.expected_checks.clone_from(&expectation.violated);
-        verdict.recovery = evidence.recovery.clone();
+        let has_services = matches!(evidence.services, ServiceCode::Provided([_, ..]));
+        let mut verdict = Self {
+            policy: Policy::for_run(evidence, expectation, has_services),
+            subject: format!("{}{alternative}", scenario.name),
+            violations: evidence.violations.to_vec(),
+            names: evidence.names.clone(),
+            recovery: evidence.recovery.clone(),
+            records: Some(evidence.recovery.records),
+            run_time: evidence.recovery.is_tested().then_some(scenario.duration),
+            followed_check: followed_check(scenario),
+            ..Self::default()
+        };
         verdict.add_services(evidence);
-        verdict.failures.extend(failures(scenario, checks).map(FailureReason::from_check));
+        verdict.add_violations(evidence);
+        verdict.add_damage(client_summary, &scenario.consumers);
         verdict.add_expectation(evidence, expectation);
-        verdict.failures.extend(
-            faults::indexed(&scenario.faults).filter_map(|(index, fault)| {
-                faults::failure(index, fault, &client_summary.activity)
-            }),
-        );
+        for (index, fault) in faults::indexed(&scenario.faults) {
+            if let Some(failure) = faults::failure(index, fault, &client_summary.activity) {
+                verdict.add(failure);
+            }
+        }
         verdict.add_admin_commands(scenario, &client_summary.activity);
-        verdict.add_records(client_summary);
-        verdict.add_manual_skips(scenario, client_summary);
         verdict.add_expired_tokens(client_summary);
         let regains_leaders = if evidence.recovery.is_tested() {
             evidence.recovery.has_all_leaders
@@ -101,37 +102,51 @@ impl Verdict {
         }
         // A check in `holds` is satisfied by a single record, so only a prediction says how much of
         // the workload must succeed.
-        let is_specific = !(expectation.violated.is_empty() && expectation.counts.is_empty());
+        let is_specific = has_predictions(expectation);
         verdict.add_workload(evidence, is_specific);
-        if scenario.name == SESSION && evidence.summary.is_none() {
-            let untested = "duplicated, reordered and unread records of external applications, \
-                            which only `tribunal test` evaluates";
-            verdict.not_tested.push(untested.to_owned());
-        }
         verdict.add_warnings(evidence);
-        verdict.allow(&expectation.allow);
         // The rules for applications cover the records of services.
-        if scenario.services.is_empty()
-            && !matches!(evidence.services, ServiceCode::Provided([_, ..]))
-        {
-            verdict.add_test_gaps(test_gaps::for_run(evidence), &expectation.allow, is_specific);
+        if scenario.services.is_empty() && !has_services {
+            verdict.add_test_gaps(test_gaps::for_run(evidence), is_specific);
         }
         verdict.add_recovery(evidence, expectation);
         verdict.add_late_faults(&scenario.faults, client_summary);
-
-        verdict.bind_failures(scenario, expectation);
         verdict.add_guarantees(scenario, &evidence.recovery.guarantees);
-        let loss = verdict.describe_loss(expectation);
-        verdict.loss_label = loss.as_ref().map(|(label, _)| *label);
-        verdict.confirmed.extend(loss.map(|(_, clause)| clause));
+
+        // A search fails for any failure, so the replay of its finding does too.
+        if verdict.failures().iter().any(|failure| Some(failure.check) == verdict.followed_check) {
+            let failures = verdict.problems_mut().filter(|finding| !finding.kind.is_doubt());
+            failures.for_each(|failure| failure.standing = Standing::Fails);
+        }
+        if prevents_prediction(scenario, expectation) {
+            verdict.non_fatal_reason =
+                format!("the options prevent what {} predicts", verdict.subject);
+        }
+        verdict.confirmed.extend(verdict.describe_loss());
         verdict
+    }
+
+    /// Adds the violations of the built-in checks, the custom checks and the required guarantees.
+    fn add_violations(&mut self, evidence: &RunEvidence<'_>) {
+        for violation in evidence.violations {
+            let debtor = super::recovery::debtor(evidence.scenario, violation);
+            self.add(Finding { debtor, ..Finding::from_violation(violation) });
+        }
+        let others = evidence.checks.iter().filter(|check| check_info(check.name).is_none());
+        for check in others.filter(|check| check.decides && is_violated(check)) {
+            let mut finding = Finding::from_check(check);
+            if let Some(result) = self.guarantee(check.name) {
+                finding.harm = result.harm;
+            }
+            self.add(finding);
+        }
     }
 
     /// Removes the failures that depend on the part of the run that a short tail omits.
     fn skip_tail(&mut self) {
         self.skips_tail = true;
-        self.failures.retain(|it| {
-            !matches!(it.kind, FailureKind::WrongCount(_) | FailureKind::FaultNotFired)
+        self.dismiss(|failure| {
+            matches!(failure.kind, FailureKind::WrongCount(_) | FailureKind::FaultNotFired)
         });
     }
 
@@ -141,7 +156,7 @@ impl Verdict {
         for name in
             expectation.holds.iter().filter(|name| checks.iter().all(|check| check.name != *name))
         {
-            self.doubts.push(format!(
+            self.add_doubt(Harm::Unmet, format!(
                 "the check {name} was not evaluated, because only the Rust test that defines it \
                  can do that"
             ));
@@ -153,11 +168,11 @@ impl Verdict {
                 let violation = describe_failure(name);
                 let summary =
                     format!("{subject} expects that {violation}, but that did not happen");
-                FailureReason::new(name, FailureKind::MissingViolation, summary)
+                Finding::new(name, FailureKind::MissingViolation, summary)
             } else if check.status == Status::NotExercised
                 && (is_listed(&expectation.holds) || check_info(name).is_none())
             {
-                FailureReason::new(
+                Finding::new(
                     name,
                     FailureKind::NothingTested,
                     format!("the run never exercised the check {name}"),
@@ -166,7 +181,7 @@ impl Verdict {
             } else {
                 continue;
             };
-            self.failures.push(failure.depending_on_seed());
+            self.add(failure.depending_on_seed());
         }
         self.add_counts(scenario, counts);
     }
@@ -175,8 +190,8 @@ impl Verdict {
     pub(super) fn add_counts(&mut self, scenario: &Scenario, counts: &Counts) {
         for (name, detail) in unmet_counts(scenario, counts) {
             let summary = format!("in {}, the count of {detail}", self.subject);
-            self.failures.push(
-                FailureReason::new(COUNTS, FailureKind::WrongCount(name.to_owned()), summary)
+            self.add(
+                Finding::new(COUNTS, FailureKind::WrongCount(name.to_owned()), summary)
                     .with_detail(detail),
             );
         }
@@ -200,9 +215,9 @@ impl Verdict {
             if is_specific {
                 self.warnings.push(summary);
             } else {
-                self.failures.push(
-                    FailureReason::new(TOPICS, FailureKind::UnknownTopic, summary)
-                        .with_subject(topic)
+                self.add(
+                    Finding::new(TOPICS, FailureKind::UnknownTopic, summary)
+                        .about(topic)
                         .depending_on_seed(),
                 );
             }
@@ -226,11 +241,12 @@ impl Verdict {
             let clients = &evidence.recovery.impact.clients;
             let is_late = clients.iter().any(|client| client.completed > 0);
             let when = if is_late { " before the recovery phase" } else { "" };
-            let summary =
-                format!("no record was acknowledged or read{when}, so nothing was tested");
-            self.failures.push(
-                FailureReason::new(RECORDS, FailureKind::NothingTested, summary)
-                    .depending_on_seed(),
+            let summary = match failed_sends(evidence.account).filter(|_| !is_late) {
+                Some(errors) => format!("every send failed ({errors}), so nothing was tested"),
+                None => format!("no record was acknowledged or read{when}, so nothing was tested"),
+            };
+            self.add(
+                Finding::new(RECORDS, FailureKind::NothingTested, summary).depending_on_seed(),
             );
         } else {
             self.not_tested.push(
@@ -251,9 +267,9 @@ impl Verdict {
             {
                 let name = names.process(halt.process);
                 let summary = format!("`{name}` stopped at {}, because {}", halt.at, halt.why);
-                self.failures.push(
-                    FailureReason::new(SERVICE, FailureKind::ServiceError, summary)
-                        .with_subject(&name)
+                self.add(
+                    Finding::new(SERVICE, FailureKind::ServiceError, summary)
+                        .about(&name)
                         .at(Some(halt.step)),
                 );
             }
@@ -284,7 +300,7 @@ impl Verdict {
                 ),
                 _ => continue,
             };
-            self.failures.push(FailureReason::new(SERVICE, kind, summary).with_subject(name));
+            self.add(Finding::new(SERVICE, kind, summary).about(name));
         }
     }
 
@@ -297,7 +313,7 @@ impl Verdict {
             .flat_map(|summary| &summary.faults)
             .filter(|fault| !fault.is_random && fault.effect.is_empty())
         {
-            if self.failures.iter().all(|failure| failure.subject != fault.text) {
+            if self.detected.iter().all(|finding| finding.about != fault.text) {
                 self.warnings.push(format!("this fault had no effect: {}", fault.text));
             }
         }
@@ -321,26 +337,23 @@ impl Verdict {
         );
     }
 
-    /// Returns the label and the clause that the conclusion uses if the run has no failure but has
-    /// lost records.
-    fn describe_loss(&self, expectation: &Expectation) -> Option<(&'static str, String)> {
-        let name = &self.subject;
-        let lost = lost_clause(self.lost_records)?;
-        let losses = || {
-            self.violations
-                .iter()
-                .filter(|violation| Harm::from_check(violation.check) == Harm::Lost)
-        };
-        let lists_loss =
-            |checks: &[String]| losses().any(|loss| checks.iter().any(|check| check == loss.check));
-        Some(if lists_loss(&expectation.violated) {
-            ("AS EXPECTED", format!("{lost}, as {name} expects"))
-        } else if lists_loss(&expectation.may_violate) {
-            (LOSS_ALLOWED, format!("{lost}, which {name} allows"))
-        } else if losses().any(|loss| loss.known_bug().is_some()) {
-            ("KNOWN BUG", lost)
-        } else {
-            (LOSS_ALLOWED, format!("{lost}, and the configuration of {name} allows this loss"))
-        })
+    /// Returns the clause that the conclusion uses if the run passes although it has lost records.
+    fn describe_loss(&self) -> Option<String> {
+        let (name, lost) = (&self.subject, lost_clause(self.lost_records)?);
+        let mut losses = self.detected.iter().filter(|finding| finding.harm == Harm::Lost);
+        if losses.any(|loss| loss.standing == Standing::Expected) {
+            return Some(format!("{lost}, as {name} expects"));
+        }
+        self.expected_violation().is_none().then(|| format!("{lost}, which {name} allows"))
     }
+}
+
+/// Lists the errors with which sends have failed, if there are any.
+fn failed_sends(summary: &ClientSummary) -> Option<String> {
+    let mut codes = SortedSet::new();
+    for producer in &summary.producers {
+        let errors = producer.behind_timeouts.keys().chain(producer.failed.keys());
+        codes.extend(errors.chain(producer.unknown.keys()).map(|code| code.name()));
+    }
+    (!codes.is_empty()).then(|| Vec::from_iter(codes).join(", "))
 }

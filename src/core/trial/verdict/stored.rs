@@ -6,60 +6,77 @@
 //! Invariant: the encoding is a stored format. A reader ignores trailing bytes, so new data can be
 //! appended, but no existing field may change.
 
-use super::conclusion::LOSS_ALLOWED;
 use super::requirements::ExpectedRecords;
-use super::{Allowance, FailureKind, FailureReason, Requirement, RunEvidence, Verdict};
+use super::{FailureKind, Finding, Requirement, Standing, Verdict};
+use crate::check::Harm;
 use crate::error::StorageError;
 use crate::event::canonical::{Field, record_fields};
-use crate::scenario::ConsumerSpec;
 use crate::trace::{Source, Trace};
 use tribunal_trace::internal::Attachment;
 
-/// Declares the fields of [`Verdict`] that are stored unchanged, in the order of their encoding.
-macro_rules! stored_fields {
-    ($($field:ident),*) => {
-        fn encode(verdict: &Verdict, out: &mut Vec<u8>) {
-            $(verdict.$field.put(out);)*
-            verdict.loss_label.is_some().put(out);
-            verdict.evidence.put(out);
-            if let Some(expected) = &verdict.expected_records {
-                expected.differences.put(out);
-            }
-            verdict.impact().put(out);
-        }
-
-        fn decode(input: &mut &[u8]) -> Result<Verdict, StorageError> {
-            let mut verdict = Verdict {
-                $($field: Field::take(input)?,)*
-                loss_label: bool::take(input)?.then_some(LOSS_ALLOWED),
-                evidence: if input.is_empty() { Vec::new() } else { Field::take(input)? },
-                ..Verdict::default()
-            };
-            if let Some(expected) = verdict.expected_records.as_mut().filter(|_| !input.is_empty()) {
-                expected.differences = Field::take(input)?;
-            }
-            if !input.is_empty() {
-                verdict.recovery.impact = Field::take(input)?;
-            }
-            Ok(verdict)
-        }
-    };
+fn encode(verdict: &Verdict, out: &mut Vec<u8>) {
+    let impact = verdict.impact();
+    Vec::from_iter(verdict.failures().into_iter().cloned()).put(out);
+    Vec::from_iter(verdict.allowed().into_iter().cloned()).put(out);
+    verdict.warnings.put(out);
+    verdict.not_tested.put(out);
+    Vec::from_iter(verdict.doubts().into_iter().map(str::to_owned)).put(out);
+    verdict.requirements.put(out);
+    verdict.expected_records.put(out);
+    verdict.lost_records.put(out);
+    (impact.total(Harm::Skipped), impact.total(Harm::Duplicated)).put(out);
+    verdict.confirmed.put(out);
+    verdict.causes.put(out);
+    verdict.subject.put(out);
+    (verdict.lost_records > 0).put(out);
+    verdict.evidence.put(out);
+    if let Some(expected) = &verdict.expected_records {
+        expected.differences.put(out);
+    }
+    impact.put(out);
 }
 
-stored_fields! {
-    failures, allowed, warnings, not_tested, doubts, requirements, expected_records, lost_records,
-    skipped_records, duplicate_records, confirmed, causes, subject
+fn decode(input: &mut &[u8]) -> Result<Verdict, StorageError> {
+    let mut verdict = Verdict { detected: Field::take(input)?, ..Verdict::default() };
+    for problem in Vec::<Finding>::take(input)? {
+        verdict.detected.push(Finding { standing: Standing::Allowed, ..problem });
+    }
+    verdict.warnings = Field::take(input)?;
+    verdict.not_tested = Field::take(input)?;
+    for doubt in Vec::<String>::take(input)? {
+        verdict.add_doubt(Harm::Unmet, doubt);
+    }
+    verdict.requirements = Field::take(input)?;
+    verdict.expected_records = Field::take(input)?;
+    verdict.lost_records = Field::take(input)?;
+    // The skipped and the duplicated records are part of the impact too.
+    <(u64, u64)>::take(input)?;
+    verdict.confirmed = Field::take(input)?;
+    verdict.causes = Field::take(input)?;
+    verdict.subject = Field::take(input)?;
+    // This flag only repeats whether records were lost.
+    bool::take(input)?;
+    if !input.is_empty() {
+        verdict.evidence = Field::take(input)?;
+    }
+    if let Some(expected) = verdict.expected_records.as_mut().filter(|_| !input.is_empty()) {
+        expected.differences = Field::take(input)?;
+    }
+    if !input.is_empty() {
+        verdict.recovery.impact = Field::take(input)?;
+    }
+    Ok(verdict)
 }
+
 record_fields!(Requirement { description, failure });
 
-impl Field for FailureReason {
+impl Field for Finding {
     fn put(&self, out: &mut Vec<u8>) {
         let value = match &self.kind {
             FailureKind::Violation(value) | FailureKind::WrongCount(value) => value.as_str(),
             _ => "",
         };
-        for text in
-            [self.check, self.kind.name(), value, &self.summary, &self.detail, &self.subject]
+        for text in [self.check, self.kind.name(), value, &self.summary, &self.detail, &self.about]
         {
             text.to_owned().put(out);
         }
@@ -76,7 +93,7 @@ impl Field for FailureReason {
         };
         // The name must be static, and the file may come from a release with other checks.
         let reason = Self::new(check.leak(), kind, text()?).with_detail(text()?);
-        Ok(reason.with_subject(&text()?).at(Field::take(input)?))
+        Ok(reason.about(&text()?).at(Field::take(input)?))
     }
 }
 
@@ -84,13 +101,14 @@ impl Field for ExpectedRecords {
     fn put(&self, out: &mut Vec<u8>) {
         self.counts.put(out);
         self.pairs.put(out);
-        Vec::from_iter(self.allowed.iter().map(|kind| kind.name().to_owned())).put(out);
+        Vec::from_iter(self.allowed.iter().filter_map(|harm| Some(harm.allow_name()?.to_owned())))
+            .put(out);
     }
 
     fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
         let (counts, pairs) = Field::take(input)?;
         let names = Vec::<String>::take(input)?;
-        let allowed = names.iter().filter_map(|name| Allowance::from_stored_name(name)).collect();
+        let allowed = names.iter().filter_map(|name| Harm::from_stored_name(name)).collect();
         Ok(Self { counts, pairs, allowed, differences: Vec::new() })
     }
 }
@@ -115,52 +133,5 @@ impl Verdict {
 
     pub(in crate::trial) fn decode_stored(trace: &Trace) -> Result<Option<Self>, StorageError> {
         Attachment::Verdict.read(trace).map(|bytes| decode(&mut bytes.as_slice())).transpose()
-    }
-
-    /// Turns the verdict on a trace's events into the verdict on the run that recorded them.
-    pub(in crate::trial) fn for_recording(
-        mut self,
-        evidence: &RunEvidence<'_>,
-        trace: &Trace,
-    ) -> Self {
-        if let Some(stored) = Self::from_stored(trace) {
-            // A test accepts only what it allows, so no excuse applies.
-            let listed_checks = self.violations.iter().map(|it| it.check.to_owned()).collect();
-            // The events of real clients do not show which attempts belong to one send.
-            if !stored.impact().clients.is_empty() {
-                self.recovery.impact = stored.impact().clone();
-            }
-            return Self {
-                listed_checks,
-                violations: self.violations,
-                damage: self.damage,
-                is_stored: true,
-                recovery: self.recovery,
-                guarantees: self.guarantees,
-                records: self.records,
-                names: self.names,
-                ..stored
-            };
-        }
-        // An external client appears in the scenario as a consumer that has nothing to do.
-        let is_application = |ConsumerSpec { setup, commands, .. }: &ConsumerSpec| {
-            setup.config.group_id.is_none()
-                && setup.share.is_none()
-                && setup.assign.is_empty()
-                && commands.is_empty()
-                && evidence.account.activity.active.contains(&setup.process)
-        };
-        if evidence.scenario.consumers.iter().any(is_application) {
-            // Every served cluster expects `acks-all-durable`, even if no client uses `acks=all`.
-            self.failures.retain(|failure| failure.kind != FailureKind::NothingTested);
-            // The file does not say which faults were optional.
-            for failure in &mut self.failures {
-                failure.is_binding &= failure.allowance() != Some(Allowance::Unused);
-            }
-            self.non_fatal_reason =
-                "the file stores no verdict on the records of its applications".to_owned();
-            self.doubts.push(self.non_fatal_reason.clone());
-        }
-        self
     }
 }

@@ -4,10 +4,12 @@
 //! the test does not say what the run must show, a doubt turns `PASSED` into `NO VERDICT`.
 //! Otherwise, it is only listed as not tested.
 
-use super::{Allowance, FailureKind, FailureReason, RunEvidence, Verdict};
+use super::expectation::has_predictions;
+use super::{FailureKind, Finding, RunEvidence, Verdict};
+use crate::check::Harm;
 use crate::check::client_summary::applications::Findings;
 use crate::check::client_summary::{Activity, SkipCause};
-use crate::check::{ClientSummary, Counts, Impact, ImpactKind, check_info};
+use crate::check::{ClientSummary, Counts, Impact, check_info};
 use crate::context::{Command, ConsumerCommand};
 use crate::event::{FaultIndex, counted};
 use crate::ids::ProcessId;
@@ -17,73 +19,71 @@ use crate::time::Instant;
 use tribunal_model::pattern::Pattern;
 
 /// A clause that describes a doubt, and the kind of problem that a test can allow to dismiss it.
-pub(super) type TestGap = (Allowance, String);
+pub(super) type TestGap = (Harm, String);
 
 impl Verdict {
-    /// Adds the doubts that are not allowed. `is_specific` is set if the test states what the run
-    /// must show.
-    pub(super) fn add_test_gaps(
-        &mut self,
-        gaps: Vec<TestGap>,
-        allowed: &[Allowance],
-        is_specific: bool,
-    ) {
-        for (kind, gap) in gaps.into_iter().filter(|(kind, _)| !allowed.contains(kind)) {
-            if is_specific {
+    /// Adds doubts. `is_specific` is set if the test states what the run must show.
+    pub(super) fn add_test_gaps(&mut self, gaps: Vec<TestGap>, is_specific: bool) {
+        for (harm, gap) in gaps {
+            if !is_specific {
+                self.add_doubt(harm, gap);
+            } else if !self.policy.allows(harm) {
                 self.not_tested.push(format!("a part of the workload, because {gap}"));
-            } else {
-                self.add_doubt(kind, gap);
             }
         }
     }
 
-    /// Adds a doubt that a test can dismiss by allowing `kind`.
+    /// Adds a doubt that a test can dismiss by allowing `harm`, unless that is [`Harm::Unmet`].
     #[doc(hidden)]
-    pub fn add_doubt(&mut self, kind: Allowance, doubt: String) {
-        self.doubts.push(doubt);
-        self.doubt_kinds.push(kind);
+    pub fn add_doubt(&mut self, harm: Harm, doubt: String) {
+        let doubt = Finding::doubt(harm, doubt);
+        if !self.policy.decide(&doubt).is_accepted() {
+            self.detected.push(doubt);
+        }
     }
 
     /// Returns whether the run has doubts, all of which are about faults that missed the records.
     pub(in crate::trial) fn doubts_only_its_faults(&self) -> bool {
-        let misses = self.doubt_kinds.iter().filter(|kind| **kind == Allowance::Unused).count();
-        misses > 0 && misses == self.doubts.len()
+        self.open_doubts().next().is_some()
+            && self.open_doubts().all(|doubt| doubt.harm == Harm::Unused)
     }
 
-    /// Returns the kinds of problems that a test could allow to accept its failures or, if it has
-    /// none, its doubts.
+    /// Returns the harms that a test could allow to accept its failures or, if it has none, its
+    /// doubts.
     #[doc(hidden)]
     #[must_use]
-    pub fn possible_allowances(&self) -> Vec<Allowance> {
-        let for_failure = |failure: &FailureReason| match failure.kind {
-            FailureKind::DuplicateOutput => Some(Allowance::Reprocessed),
-            _ => failure.allowance(),
-        };
-        let mut kinds: Vec<Allowance> = if self.failures.is_empty() {
-            self.doubt_kinds.clone()
-        } else {
-            self.failures.iter().filter_map(for_failure).collect()
-        };
-        kinds.sort_unstable();
-        kinds.dedup();
-        kinds
+    pub fn possible_allowances(&self) -> Vec<Harm> {
+        let mut problems = self.failures();
+        if problems.is_empty() {
+            problems.extend(self.open_doubts());
+        }
+        let mut harms = Vec::from_iter(problems.into_iter().filter_map(|problem| {
+            let is_repeated = problem.kind == FailureKind::DuplicateOutput;
+            problem.allowance().or(is_repeated.then_some(Harm::Reprocessed))
+        }));
+        harms.sort_unstable();
+        harms.dedup();
+        harms
     }
 
     /// Says what a scenario without a verdict must add to get one.
     pub(super) fn missing_test_advice(&self) -> Option<String> {
-        let failure = self.failures.first();
-        let kind = failure.map_or(self.doubt_kinds.first().copied(), FailureReason::allowance)?;
+        let failure = self.failures().first().copied();
+        let kind = match failure {
+            Some(failure) => failure.allowance(),
+            None => self.open_doubts().find_map(Finding::allowance),
+        }?;
         let change = match (failure.map(|failure| &failure.kind), kind) {
             (Some(FailureKind::AdminRejected | FailureKind::UnknownClient), _) => {
                 "Correct the command"
             }
-            (Some(_), Allowance::Unused) => "Give the fault a trigger and a target that occur",
-            (None, Allowance::Unused) => "Add a fault that hits the records",
-            (_, Allowance::Idle) => "Add a producer whose records arrive",
-            (_, Allowance::Unread) => "Add a consumer that reads until the end",
+            (Some(_), Harm::Unused) => "Give the fault a trigger and a target that occur",
+            (None, Harm::Unused) => "Add a fault that hits the records",
+            (_, Harm::Idle) => "Add a producer whose records arrive",
+            (_, Harm::Unread) => "Add a consumer that reads until the end",
             _ => return None,
         };
-        Some(format!("{change}, or add allow = [\"{}\"] to [expect]", kind.name()))
+        Some(format!("{change}, or add allow = [\"{}\"] to [expect]", kind.allow_name()?))
     }
 }
 
@@ -101,10 +101,7 @@ pub(super) fn for_run(evidence: &RunEvidence<'_>) -> Vec<TestGap> {
                 .filter(is_random)
                 .all(|fault| activity.after_records.contains(fault))
         {
-            gaps.push((
-                Allowance::Unused,
-                "no random fault fired before the last record".to_owned(),
-            ));
+            gaps.push((Harm::Unused, "no random fault fired before the last record".to_owned()));
         }
         let hits_consumers = |kind: &ChaosKind| {
             matches!(kind, ChaosKind::ClientCrash | ChaosKind::ClientPause | ChaosKind::ClientClose)
@@ -115,13 +112,13 @@ pub(super) fn for_run(evidence: &RunEvidence<'_>) -> Vec<TestGap> {
             && !scenario.is_swarm
         {
             gaps.push((
-                Allowance::Unused,
+                Harm::Unused,
                 "[chaos] lists faults for consumers, but the scenario has no consumer".to_owned(),
             ));
         }
     }
     if tests_nothing(evidence) {
-        gaps.push((Allowance::Idle, "no client sent or read a record".to_owned()));
+        gaps.push((Harm::Idle, "no client sent or read a record".to_owned()));
     }
     gaps.extend(if evidence.recovery.is_tested() {
         evidence.recovery.gaps()
@@ -136,7 +133,12 @@ pub(super) fn for_run(evidence: &RunEvidence<'_>) -> Vec<TestGap> {
 fn tests_nothing(evidence: &RunEvidence<'_>) -> bool {
     let RunEvidence { scenario, checks, counts, recovery, .. } = *evidence;
     let has_custom_check = checks.iter().any(|check| check_info(check.name).is_none());
-    let expects_something = *nearest_expectation(scenario) != Expectation::default()
+    let expectation = nearest_expectation(scenario);
+    // A table without a claim is a test only of the cluster. In a swarm, a seed can omit any client.
+    let is_about_cluster = scenario.is_swarm || scenario.producers.is_empty();
+    let expects_something = has_predictions(expectation)
+        || !expectation.holds.is_empty()
+        || (is_about_cluster && *expectation != Expectation::default())
         || !scenario.admin_commands.is_empty()
         || has_custom_check;
     recovery.is_tested() && counts.sends == 0 && counts.reads == 0 && !expects_something
@@ -155,23 +157,17 @@ pub(super) fn unfinished_work(
     let end = Instant::ZERO.plus(scenario.duration);
     let consumers = || scenario.consumers.iter().filter(|consumer| consumer.start <= end);
     let producers = scenario.producers.iter().filter(|producer| producer.start <= end);
-    for consumer_summary in client_summary
-        .readers
-        .iter()
-        .filter(|consumer_summary| consumer_summary.unread + consumer_summary.unread_after_stop > 0)
-    {
-        if is_stopped_on_purpose(scenario, &consumer_summary.name) {
-            continue;
+    for reader in &client_summary.readers {
+        let client = impact.client(&reader.name, false);
+        let unfinished = client.map_or(0, |client| client.amount(Harm::Unread));
+        let unread = reader.unread + reader.unread_after_stop;
+        // A consumer that stays paused owes nothing, but it has not read its records either.
+        let has_left_records = unread > 0 || (is_recovered && unfinished > 0);
+        if has_left_records && !is_stopped_on_purpose(scenario, &reader.name) {
+            let noun = if reader.is_group { "group" } else { "consumer" };
+            let records = counted(if unfinished > 0 { unfinished } else { unread }, "record");
+            gaps.push((Harm::Unread, format!("{noun} {} left {records} unread", reader.name)));
         }
-        let noun = if consumer_summary.is_group { "group" } else { "consumer" };
-        let client = impact.client(&consumer_summary.name, false);
-        let unfinished = client.map_or(0, |client| client.amount(ImpactKind::Unfinished));
-        let unread = consumer_summary.unread + consumer_summary.unread_after_stop;
-        let records = counted(if unfinished > 0 { unfinished } else { unread }, "record");
-        gaps.push((
-            Allowance::Unread,
-            format!("{noun} {} left {records} unread", consumer_summary.name),
-        ));
     }
     let shares = consumers().filter_map(|consumer| consumer.setup.share.as_ref());
     for name in shares.map(|share| share.group.as_str()).collect::<std::collections::BTreeSet<_>>()
@@ -180,7 +176,7 @@ pub(super) fn unfinished_work(
         let (is_loaded, group) = (group.is_some(), group.cloned().unwrap_or_default());
         if let pending @ 1.. = group.unacknowledged + group.undelivered {
             gaps.push((
-                Allowance::Unread,
+                Harm::Unread,
                 format!("share group {name} left {} unacknowledged", counted(pending, "record")),
             ));
         } else if counts.acked > 0
@@ -189,7 +185,7 @@ pub(super) fn unfinished_work(
             && !has_disabled_input(scenario, name)
             && !(is_recovered && is_loaded && has_failed_input(scenario, impact, name))
         {
-            gaps.push((Allowance::Idle, format!("share group {name} received no record")));
+            gaps.push((Harm::Idle, format!("share group {name} received no record")));
         }
     }
     // Faults can abort all transactions of a run. The phase has shown that a later one commits.
@@ -209,7 +205,7 @@ pub(super) fn unfinished_work(
             && !client_summary.topics_with_records.contains(*topic)
             && !can_commit(topic)
     }) {
-        gaps.push((Allowance::Idle, format!("no record was committed to {topic}")));
+        gaps.push((Harm::Idle, format!("no record was committed to {topic}")));
     }
     // The parser verifies the names of topics, but it cannot verify a pattern.
     for text in consumers().filter_map(|consumer| consumer.setup.pattern.as_ref()) {
@@ -217,7 +213,7 @@ pub(super) fn unfinished_work(
         let matches = |pattern: Pattern| topics.iter().any(|topic| pattern.matches(topic));
         if !topics.is_empty() && !Pattern::compile(text).is_ok_and(matches) {
             gaps.push((
-                Allowance::Unread,
+                Harm::Unread,
                 format!("the pattern {text} matches no topic that has records"),
             ));
         }
@@ -247,7 +243,7 @@ fn has_failed_input(scenario: &Scenario, impact: &Impact, group: &str) -> bool {
     };
     scenario.producers.iter().any(|producer| {
         let client = impact.client(&producer.setup.name, true);
-        client.is_some_and(|client| client.amount(ImpactKind::FailedSends) > 0)
+        client.is_some_and(|client| client.amount(Harm::FailedSends) > 0)
             && scenario.consumers.iter().filter(is_member).any(|member| {
                 member.setup.subscribe.contains(&producer.setup.topic)
                     && producer.load.as_ref().is_some_and(|load| member.start < load.until)
@@ -287,7 +283,7 @@ pub(super) fn for_faults(scenario: &Scenario, activity: &Activity) -> Vec<TestGa
         }
         () => None,
     };
-    gap.map(|gap| (Allowance::Unused, gap.to_owned())).into_iter().collect()
+    gap.map(|gap| (Harm::Unused, gap.to_owned())).into_iter().collect()
 }
 
 /// Returns a doubt if the applications had finished before the first fault fired.
@@ -296,7 +292,7 @@ pub(super) fn for_late_faults(activity: &Activity) -> Vec<TestGap> {
         && !activity.active.is_empty()
         && activity.fired.is_subset(&activity.after_records);
     is_late
-        .then(|| (Allowance::Unused, "every fault fired after the last record".to_owned()))
+        .then(|| (Harm::Unused, "every fault fired after the last record".to_owned()))
         .into_iter()
         .collect()
 }
@@ -305,7 +301,7 @@ pub(super) fn for_late_faults(activity: &Activity) -> Vec<TestGap> {
 /// that its name is misspelled.
 pub(super) fn for_topics(activity: &Activity) -> Vec<TestGap> {
     let gap = "a client requested a topic that does not exist (UNKNOWN_TOPIC_OR_PARTITION)";
-    activity.has_unknown_topic.then(|| (Allowance::Idle, gap.to_owned())).into_iter().collect()
+    activity.has_unknown_topic.then(|| (Harm::Idle, gap.to_owned())).into_iter().collect()
 }
 
 /// Returns the doubts about the records of external applications.
@@ -320,7 +316,7 @@ pub(super) fn for_applications(
     {
         if !activity.active.is_empty() && !activity.active.contains(&service.process) {
             gaps.push((
-                Allowance::Idle,
+                Harm::Idle,
                 format!("no client with client.id={} produced or consumed a record", service.name),
             ));
         }
@@ -335,7 +331,7 @@ pub(super) fn for_applications(
             .map(|skipped| skipped.records);
         if let missed @ 1.. = missed.sum::<u64>() {
             gaps.push((
-                Allowance::Skipped,
+                Harm::Skipped,
                 format!(
                     "group {} started after the first {}",
                     group.name,
@@ -350,7 +346,7 @@ pub(super) fn for_applications(
         && declared.iter().all(|topic| !client_summary.topics_with_records.contains(&topic.name))
     {
         gaps.push((
-            Allowance::Idle,
+            Harm::Idle,
             "the application wrote to none of the scenario's topics".to_owned(),
         ));
     }
@@ -359,7 +355,7 @@ pub(super) fn for_applications(
         && findings.written > 0
     {
         gaps.push((
-            Allowance::Idle,
+            Harm::Idle,
             "the application used a consumer group but fetched no record".to_owned(),
         ));
     }

@@ -4,16 +4,16 @@
 use std::ops::{ControlFlow, Range};
 
 use serde_json::{Value, json};
+use tribunal_core::check::Harm;
 use tribunal_core::check::{CheckResult, Status};
 use tribunal_core::choice::Randomness;
 use tribunal_core::event::counted;
 use tribunal_core::internal::fingerprint;
-use tribunal_core::scenario::Allowance;
 use tribunal_core::scenario::{CountSpec, Expectation, Scenario};
 use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_core::trial::explore::{Plan, explore};
 use tribunal_core::trial::{Outcome, Trial};
-use tribunal_core::{FailureKind, FailureReason};
+use tribunal_core::{FailureKind, Finding};
 
 use crate::problem::Problem;
 
@@ -209,8 +209,8 @@ impl ExhibitRun {
         let (outcome, digest) = Trial::new(&scenario).keep_trace(false).run_with_digest(seed);
         let failed = outcome
             .verdict
-            .failures
-            .iter()
+            .failures()
+            .into_iter()
             .find(|failure| !failure.depends_on_seed)
             .map(|failure| failure.check);
         run.with_fingerprint(fingerprint(&scenario, seed, digest).with_check(failed))
@@ -263,11 +263,11 @@ impl SeedResults {
         let run_seed = |seed| {
             let outcome = Trial::new(&scenario).keep_trace(false).run(seed);
             // A trigger can depend on a random choice, such as which controller is elected first.
-            let failures = &outcome.verdict.failures;
+            let failures = &outcome.verdict.failures();
             let is_untested = failures.iter().any(|failure| {
-                failure.allowance() == Some(Allowance::Unused)
+                failure.allowance() == Some(Harm::Unused)
                     || failure.kind == FailureKind::NothingTested
-            }) && !failures.iter().any(FailureReason::is_violated_check);
+            }) && !failures.iter().any(|failure| failure.is_violated_check());
             (is_untested, (outcome.met != Some(true)).then(|| differences(&outcome).join("; ")))
         };
         let mut seed_results = Self { seeds: 0, met: 0, untested: 0, first_unmet: None };
@@ -290,11 +290,11 @@ impl SeedResults {
 }
 
 fn differences(outcome: &Outcome) -> Vec<String> {
-    let describe = |failure: &FailureReason| match failure.is_violated_check() {
+    let describe = |failure: &Finding| match failure.is_violated_check() {
         true => format!("{} was expected to pass: {}", failure.check, failure.detail),
         false => failure.summary.clone(),
     };
-    outcome.verdict.failures.iter().map(describe).collect()
+    outcome.verdict.failures().into_iter().map(describe).collect()
 }
 
 fn is_violated(check: &CheckResult) -> bool {

@@ -1,6 +1,6 @@
 //! Prints the incidents of a run.
 
-use tribunal_core::check::{Impact, ImpactEntry, ImpactKind};
+use tribunal_core::check::{Impact, ImpactEntry};
 use tribunal_core::event::counted;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
@@ -201,7 +201,7 @@ impl IncidentReport<'_> {
     pub(super) fn add_rest(&self, page: &mut Page, shown: Option<&Incident>) {
         let Diagnosis { impact, incidents, omitted, .. } = self.diagnosis;
         let finding = shown.and_then(|shown| self.diagnosis.finding(shown));
-        let violated = finding.and_then(|finding| ImpactKind::from_harm(finding.harm));
+        let violated = finding.map(|finding| finding.harm);
         let is_other = |entry: &ImpactEntry<'_>| {
             let own = self.diagnosis.for_entry(entry).filter(|_| violated != Some(entry.kind));
             own.is_some_and(|own| {

@@ -28,11 +28,8 @@ impl<'a> Failures<'a> {
             let name = kind.shortest.check;
             let position = required.iter().position(|guarantee| guarantee.name == name);
             let check = CheckId::from_name(name);
-            let harm = match kind.kind {
-                Some(FailureKind::SkippedRecords) => Harm::Skipped,
-                Some(FailureKind::NoLeader) => Harm::Stalled,
-                _ => check.map_or(Harm::Unmet, CheckId::harm),
-            };
+            let harm = check.map(CheckId::harm).or(Harm::from_allow_name(name));
+            let harm = harm.unwrap_or(Harm::Unmet);
             (!is_guarantee(kind), position, harm, check.is_none(), check, Reverse(kind.count))
         });
         Self { distinct: kinds, repeated: Vec::new() }
@@ -75,8 +72,8 @@ impl<'a> Failures<'a> {
     pub(super) fn condensed(&self, verdict: &Verdict) -> Verdict {
         let has = |kinds: &[Kind<'_>], check| kinds.iter().any(|kind| kind.shortest.check == check);
         let mut condensed = verdict.clone();
-        condensed.failures.retain(|failure| {
-            has(&self.distinct, failure.check) || !has(&self.repeated, failure.check)
+        condensed.dismiss(|failure| {
+            has(&self.repeated, failure.check) && !has(&self.distinct, failure.check)
         });
         condensed
     }

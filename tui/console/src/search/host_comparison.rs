@@ -8,7 +8,7 @@ use tribunal_core::event::counted;
 use tribunal_core::internal::scripted_trial;
 use tribunal_core::sim::host::HostKind;
 use tribunal_core::sorted::SortedMap;
-use tribunal_core::{FailureKind, FailureReason, Scenario};
+use tribunal_core::{FailureKind, Finding, Scenario};
 
 #[derive(Debug)]
 struct Hashes {
@@ -38,13 +38,13 @@ impl HostComparison {
     }
 
     /// Returns a failure for the first run whose hashes differ.
-    pub fn failure(&self) -> Option<FailureReason> {
+    pub fn failure(&self) -> Option<Finding> {
         let (seed, Hashes { plain, nodes }) = self.0.iter().find(|(_, it)| it.plain != it.nodes)?;
         let summary = format!(
             "seed {seed:#x} has the hash {plain:016x}, but {nodes:016x} on madsim's nodes host, \
              which is a bug in Tribunal"
         );
-        Some(FailureReason::new("replay", FailureKind::ReplayDiverged, summary))
+        Some(Finding::new("replay", FailureKind::ReplayDiverged, summary))
     }
 
     /// Returns the result as a sentence, or `None` if no run was repeated.
@@ -79,7 +79,9 @@ mod tests {
         comparison.0.insert(1, Hashes { plain: 5, nodes: 5 });
         assert_eq!(comparison.failure(), None);
         comparison.0.insert(2, Hashes { plain: 5, nodes: 6 });
-        assert!(comparison.failure().is_some_and(|it| it.is_binding));
+        assert!(
+            comparison.failure().is_some_and(|failure| failure.kind == FailureKind::ReplayDiverged)
+        );
         assert!(comparison.summary().is_some_and(|it| it.contains("not repeat: seed 0x2 ")));
     }
 }

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::json;
 use tribunal_core::Verdict;
+use tribunal_core::check::Harm;
 use tribunal_core::choice::Randomness;
 use tribunal_core::event::counted;
 use tribunal_core::internal::{add_cases, needs_cases};
@@ -270,7 +271,7 @@ impl SeedSearch<'_> {
         let (Self { scenario, plan, .. }, mut verdict) = (self, Verdict::from_batch(batch));
         if scenario.luck == Randomness::None && scenario.vary.is_empty() && batch.seeds > 1 {
             let doubt = "every seed produced the same run, because randomness is none";
-            verdict.doubts.push(format!("{doubt} (use --randomness seeded)"));
+            verdict.add_doubt(Harm::Unmet, format!("{doubt} (use --randomness seeded)"));
         }
         if batch.seeds >= plan.count() {
             return verdict;
@@ -283,7 +284,10 @@ impl SeedSearch<'_> {
             let missing = missing.unwrap_or_default();
             verdict.add_missing_runs(format!("the search was interrupted after {done}{missing}"));
         } else if let Some(missing) = missing.filter(|_| batch.failed == 0) {
-            verdict.doubts.push(format!("the time limit ended the search after {done}{missing}"));
+            verdict.add_doubt(
+                Harm::Unmet,
+                format!("the time limit ended the search after {done}{missing}"),
+            );
         }
         verdict
     }

@@ -97,7 +97,7 @@ fn last_frame_agrees_with_the_verdict() {
 
         let skips = verdict.findings().into_iter().filter(|it| it.harm == Harm::Skipped);
         let skips: u64 = skips.map(|it| it.records).sum();
-        let (losses, duplicates) = (verdict.lost_records, verdict.duplicate_records);
+        let (losses, duplicates) = (verdict.lost_records, verdict.impact().total(Harm::Duplicated));
         // A run whose last event reveals a loss ends with that step instead of a result.
         let (last, caption) = flow.captioned_steps().next_back().expect("the run has steps");
         // The trace of a failed recovery phase also has the records that the phase sends.
@@ -128,8 +128,11 @@ fn last_frame_agrees_with_the_verdict() {
         assert_eq!(records("no-duplicates"), duplicates, "seed {seed}");
         assert!(losses == 0 || records("any-ack-durable") > 0, "seed {seed}");
         assert!(violations("no-duplicates").all(|it| it.subject.process.is_some()), "seed {seed}");
-        (lost, duplicated, skipped) =
-            (lost + losses, duplicated + duplicates, skipped + verdict.skipped_records);
+        (lost, duplicated, skipped) = (
+            lost + losses,
+            duplicated + duplicates,
+            skipped + verdict.impact().total(Harm::Skipped),
+        );
     }
     assert!(lost > 0 && duplicated > 0 && skipped > 0, "{lost}, {duplicated}, {skipped}");
 }

@@ -63,7 +63,7 @@ fn seed_with_random_faults_shows_the_offsets_of_its_loss() {
         ending.contains(" audit-0 ")
             && row(&ending, " 186 ").contains(" 187 ")
             && row(&ending, "✗ lost").contains("k3#")
-            && row(&ending, "Result").contains("LOSS ALLOWED")
+            && row(&ending, "Result").contains("PASSED")
             && row(&ending, "Data loss").contains("offset 187"),
         "{ending}"
     );

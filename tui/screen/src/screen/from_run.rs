@@ -66,7 +66,8 @@ impl Recording {
             detail: check.detail,
         });
         // The trace of a Rust test stores the violations of its properties.
-        let stored = Verdict::from_stored(&trace).into_iter().flat_map(|verdict| verdict.failures);
+        let stored = Verdict::from_stored(&trace).unwrap_or_default();
+        let stored = stored.failures().into_iter().cloned();
         let properties = stored.filter(|it| {
             check_info(it.check).is_none()
                 && !violated.contains(&it.check)

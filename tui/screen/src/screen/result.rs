@@ -1,7 +1,7 @@
 //! The outcome of a run: lost records, duplicates, reprocessed records and the longest wait.
 
 use tribunal_core::check::loss::Suggestion;
-use tribunal_core::check::{CheckResult, Checks, ClientSummary, Impact, ImpactKind};
+use tribunal_core::check::{CheckResult, Checks, ClientSummary, Harm, Impact};
 use tribunal_core::event::{ClientFact, Fact, counted};
 use tribunal_core::ids::Step;
 use tribunal_core::time::Duration;
@@ -78,7 +78,7 @@ impl RunResult {
     /// records are those that the events show.
     #[must_use]
     pub fn from_impact(recording: &Recording, impact: &Impact) -> Self {
-        let lost = (!impact.clients.is_empty()).then(|| impact.total(ImpactKind::Lost));
+        let lost = (!impact.clients.is_empty()).then(|| impact.total(Harm::Lost));
         let (found, record_names) =
             if lost == Some(0) { (0, Vec::new()) } else { lost_records(recording) };
         let wait = impact.entries().into_iter().find(|entry| entry.kind.is_time());
@@ -89,11 +89,11 @@ impl RunResult {
                 .violated_checks()
                 .map(|(_, finding)| finding.name.clone())
                 .collect(),
-            stored_again: impact.total(ImpactKind::Duplicated),
-            read_again: impact.total(ImpactKind::Reprocessed),
-            failed_sends: impact.total(ImpactKind::FailedSends),
+            stored_again: impact.total(Harm::Duplicated),
+            read_again: impact.total(Harm::Reprocessed),
+            failed_sends: impact.total(Harm::FailedSends),
             wait: wait.map(|entry| {
-                let owner = if entry.kind == ImpactKind::Lag { "a record for the " } else { "" };
+                let owner = if entry.kind == Harm::Lag { "a record for the " } else { "" };
                 (Duration(entry.amount), format!("{owner}{}", entry.client.label()))
             }),
         }

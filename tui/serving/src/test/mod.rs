@@ -12,14 +12,14 @@ use std::path::PathBuf;
 use std::time::Duration as Wait;
 
 use clap::Args;
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{output, shutdown, source};
+use tribunal_core::check::Harm;
 use tribunal_core::event::counted;
 use tribunal_core::live::Live;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::{Duration, Timestamp};
-use tribunal_core::trial::verdict::{Allowance, Verdict, VerdictStatus};
+use tribunal_core::trial::verdict::{Verdict, VerdictStatus};
 use tribunal_serve::control::ClusterControl;
 use tribunal_serve::runner::{
     self, ApplicationExit, ApplicationProcess, ClusterVerdict, ExpectedCount, ExpectedPairs,
@@ -57,8 +57,8 @@ pub struct Test {
     /// west/orders=east/west.orders.
     second: Option<String>,
     /// Allow this kind of problem without failing the test.
-    #[arg(long, value_name = "WHAT", value_parser = allowances())]
-    allow: Vec<Allowance>,
+    #[arg(long, value_name = "HARM", value_delimiter = ',', value_parser = tribunal_console::guarantees::harm_parser())]
+    allow: Vec<Harm>,
     /// Expect a topic to contain this many records at the end, as in orders=400. Without this
     /// option, records that were never sent cannot be detected.
     #[arg(long, value_name = "TOPIC=RECORDS", value_parser = ExpectedCount::read)]
@@ -127,13 +127,6 @@ pub struct Test {
     command: Vec<String>,
     #[command(flatten)]
     supervision: supervised::SupervisionOptions,
-}
-
-/// Returns the parser for `--allow`, which lists the kinds of problems in `--help`.
-fn allowances() -> impl TypedValueParser<Value = Allowance> {
-    let value = |kind: Allowance| PossibleValue::new(kind.name()).help(kind.description());
-    PossibleValuesParser::new(Allowance::ALL.map(value))
-        .try_map(|name| Allowance::from_name(&name).ok_or("unknown kind of problem"))
 }
 
 /// One run of the application.
@@ -382,7 +375,7 @@ impl Test {
         repetition: Repetition,
         verdict: &Verdict,
     ) -> Result<(), Problem> {
-        if !repetition.may_record || (verdict.failures.is_empty() && !repetition.is_last) {
+        if !repetition.may_record || (verdict.failures().is_empty() && !repetition.is_last) {
             return Ok(());
         }
         live.set_verdict(Some(verdict.to_stored()));

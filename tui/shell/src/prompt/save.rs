@@ -45,7 +45,7 @@ pub(super) fn save(cluster: &mut PromptCluster, file: &Path) -> Result<String, C
         "Saved the session to {name}. Replay it with `tribunal run {name}` or `tribunal watch \
          {name}`."
     );
-    if outcome.verdict.failures.is_empty() {
+    if outcome.verdict.failures().is_empty() {
         return Ok(saved);
     }
     Ok(format!("{saved}\nnote: the session's run will report {}", outcome.verdict.conclusion()))

@@ -32,7 +32,8 @@ fn first_scenarios_pass_after_the_upgrade_step() {
     for name in ["groups.toml", "session.toml"] {
         let directory = copy_of(&released(&format!("ce751cb2/{name}")));
         directory.write(name, format!("edition = 1\n{}", directory.read(name)));
-        let (status, json) = run_json(&directory, &format!("run {name} --json"));
+        let (status, json) =
+            run_json(&directory, &format!("run {name} --json --allow lost,duplicates,reordered"));
         assert_eq!(status, Some(0), "{name}: {}", json["verdict"]);
         assert!(json["counts"]["acked"].as_u64().is_some_and(|acked| acked > 0), "{name}");
     }

@@ -59,6 +59,20 @@ pub(super) fn observe(directory: &Directory, line: &str) -> Value {
     })
 }
 
+/// Like [`observe`], but takes the upgrade step if the command fails for damage that the file's release
+/// accepted by default.
+#[track_caller]
+pub(super) fn observe_upgraded(file: &StoredFile, directory: &Directory, line: &str) -> Value {
+    let actual = observe(directory, line);
+    let mut harms = vec!["lost", "skipped", "duplicates", "reordered", "scattered", "stuck"];
+    let has_failed = |facts: &Value, harm: &str| items(&facts["failures"]).contains(&json!(harm));
+    harms.retain(|harm| has_failed(&actual, harm) && !has_failed(&file.facts, harm));
+    if harms.is_empty() {
+        return actual;
+    }
+    observe(directory, &format!("{line} --allow {}", harms.join(",")))
+}
+
 /// Returns one line for each of the named facts that differs from the file's stored fact. A fact
 /// that the release did not report is not compared.
 pub(super) fn differences(file: &StoredFile, actual: &Value, keys: &[&str]) -> Vec<String> {

@@ -2,7 +2,7 @@
 
 use tribunal_tests::sample;
 
-use super::facts::{RECORDING, assert_none, differences, observe};
+use super::facts::{RECORDING, assert_none, differences, observe_upgraded};
 use super::stored::{StoredFile, stored_files};
 
 /// Opens each file with a command, and compares its facts.
@@ -10,7 +10,8 @@ use super::stored::{StoredFile, stored_files};
 fn assert_same_facts(command: &str, files: impl IntoIterator<Item = StoredFile>) {
     let mut changed = Vec::new();
     for file in files {
-        let actual = observe(&file.copy(), &format!("{command} {} --json", file.name));
+        let actual =
+            observe_upgraded(&file, &file.copy(), &format!("{command} {} --json", file.name));
         changed.extend(differences(&file, &actual, RECORDING));
     }
     assert_none(&changed);

@@ -3,7 +3,7 @@
 use serde_json::json;
 use tribunal_tests::sample;
 
-use super::facts::{FAILURE, assert_none, differences, observe};
+use super::facts::{FAILURE, assert_none, differences, observe, observe_upgraded};
 use super::stored::{StoredFile, stored_files};
 
 /// Runs a stored scenario without the experiments of the diagnosis, as its release did.
@@ -30,7 +30,7 @@ fn saved_examples_show_the_same_failure() {
     assert_eq!(examples.len(), 100);
     let mut changed = Vec::new();
     for example in sample(examples, 7) {
-        let actual = observe(&example.copy(), &command(&example));
+        let actual = observe_upgraded(&example, &example.copy(), &command(&example));
         match SHIFTED.iter().find(|(name, _)| *name == example.name) {
             Some((name, failures)) => assert_eq!(actual["failures"], json!(failures), "{name}"),
             None => changed.extend(differences(&example, &actual, FAILURE)),
@@ -48,7 +48,7 @@ fn scenarios_keep_their_verdicts() {
         if is_edition_1(&file) {
             directory.write(&file.name, format!("edition = 1\n{}", file.text()));
         }
-        let actual = observe(&directory, &command(&file));
+        let actual = observe_upgraded(&file, &directory, &command(&file));
         changed.extend(differences(&file, &actual, FAILURE));
     }
     assert_none(&changed);

@@ -14,7 +14,7 @@ use tribunal_site::page::run::{ScenarioSources, open};
 use crate::support::directory::Directory;
 use crate::support::process::{PipedProcess, finish};
 
-/// A scenario whose only record is stored twice, which fails the run only if that is forbidden.
+/// A scenario whose only record is stored twice.
 const SCENARIO: &str = r#"name = "twice"
 duration = "6s"
 profile = "fast"
@@ -38,6 +38,7 @@ fn value_of(option: &str) -> &'static str {
     match option {
         "seed" => "0x2a",
         "require" => "stored-once",
+        "allow" => "duplicates",
         "set" => "producer.p1.enable.idempotence=true",
         "fault" => "at = \"2s\", pause = \"b1\", resume-after = \"1s\"",
         "choose" => "loss p1->b1 produce #1 = drop",

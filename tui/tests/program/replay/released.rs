@@ -31,7 +31,7 @@ fn trace_keeps_its_requirement_and_its_recovery() {
 #[test]
 fn trace_keeps_its_final_read() {
     let detail = "offset 1 of orders-0 was acknowledged to shop, but is missing";
-    assert_prints("check", "read.trace.gz", 0, &[detail]);
+    assert_prints("check --allow lost,skipped", "read.trace.gz", 0, &[detail]);
 }
 
 #[test]
@@ -43,8 +43,9 @@ fn application_keeps_its_verdict_in_trace_and_session() {
 
 #[test]
 fn results_keep_their_counts() {
-    let phrases = ["The worst run lost 15 records", "LOSS ALLOWED: 1 of 2 runs"];
-    assert_prints("merge", "results.jsonl", 0, &phrases);
+    let phrases = ["The worst run lost 15 records", "PASSED: 1 of 2 runs"];
+    assert_prints("merge --allow lost,duplicates", "results.jsonl", 0, &phrases);
+    assert_prints("merge", "results.jsonl", 1, &["FAILED: records were ", "--allow lost"]);
 }
 
 #[test]

@@ -64,7 +64,7 @@ fn requirement_that_a_setting_leaves_untested_does_not_pass() {
 #[test]
 fn predicted_stall_keeps_its_deadline() {
     let line = "run c7-static-ghost --quiet --set offset.metadata.max.bytes=4000";
-    assert_result(&Directory::empty(), line, "PASSED: the cluster did not recover");
+    assert_result(&Directory::empty(), line, "AS EXPECTED: the cluster did not recover");
 }
 
 #[test]
@@ -83,13 +83,13 @@ fn requirement_of_an_alternative_survives_another_setting() {
     let rule = "rules = [{ name = 'slow', set = { 'producer.p1.linger.ms' = '1' }, holds = ['no-duplicates'] }]";
     let directory = directory_with(&(FAILING.replace("holds", "violated") + rule));
     let run = "run test.toml --set producer.p1.batch.size=999";
-    assert_result(&directory, run, "PASSED");
+    assert_result(&directory, run, "AS EXPECTED");
     assert_result(&directory, &format!("{run} {UNRELATED}"), "FAILED");
 }
 
 #[test]
 fn shrunk_scenario_has_the_verdict_of_its_run() {
-    for (list, label) in [("holds", "FAILED"), ("violated", "PASSED")] {
+    for (list, label) in [("holds", "FAILED"), ("violated", "AS EXPECTED")] {
         let directory = directory_with(&FAILING.replace("holds", list));
         directory.run(&format!("shrink test.toml {UNRELATED} -o small.toml"));
         assert_result(&directory, "run small.toml", label);

@@ -178,7 +178,7 @@ fn follow(directory: &Directory, failure: &Value) {
 
     let mut model = watch(directory, &watched);
     let shown = verdict(&model.recording);
-    assert!(shown.failures.iter().any(|it| it.check == check && it.detail == detail), "{shown}");
+    assert!(shown.failures().iter().any(|it| it.check == check && it.detail == detail), "{shown}");
     assert!(shown.findings()[0].checks.contains(&check), "{shown}");
     let [problem, result] = ending(&mut model);
     assert!(result.starts_with("FAILED"), "{result}");

@@ -41,7 +41,7 @@ fn search_has_one_line_for_each_guarantee_even_after_a_merge() {
 #[test]
 fn violation_keeps_its_verdict_from_the_search_to_the_shrunk_file() {
     let directory = shop();
-    let (_, printed) = directory.run("explore shop.toml --until-failure --jobs 1 --require stored-once --set producer.checkout.enable.idempotence=false");
+    let (_, printed) = directory.run("explore shop.toml --until-failure --jobs 1 --require stored-once --allow reordered --set producer.checkout.enable.idempotence=false");
     let run = printed
         .lines()
         .find_map(|line| line.strip_prefix("  Seed     tribunal run "))

@@ -607,6 +607,5 @@ fn trace_has_verdict_of_kit_until_more_records_arrive() {
     api.deliver(1, "second");
     api.command(&format!("save {}", trace.display()));
     let (status, text) = directory.run("check a.trace");
-    assert!(status == 3 && text.contains("\nNO VERDICT: the file"), "{text}");
-    assert_eq!(directory.run("check a.trace --strict").0, 1);
+    assert!(status == 0 && text.contains("\nPASSED: no record was lost"), "{text}");
 }

@@ -272,7 +272,7 @@ fn client_produces_and_fetches_and_trace_is_checked() {
     );
     assert!(
         !checked.lines().any(|line| line.starts_with("violated "))
-            && checked.contains("\nNO VERDICT: the file stores no verdict"),
+            && checked.contains("\nPASSED: no record was lost"),
         "{checked}"
     );
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use tribunal_core::check::ImpactKind;
+use tribunal_core::check;
 use tribunal_core::trial::diagnosis::{Diagnosis, IncidentKind};
 use tribunal_core::trial::verdict::Standing;
 use tribunal_tests::generated::{cases, list};
@@ -112,8 +112,8 @@ fn reported_harm(report: &str, diagnosis: &Diagnosis, run: &Harms) -> Harm {
     };
     let role = entry.client.role.text();
     let kind = match entry.kind {
-        ImpactKind::Wait => "wait_us".to_owned(),
-        ImpactKind::Lag => "lag_us".to_owned(),
+        check::Harm::Wait => "wait_us".to_owned(),
+        check::Harm::Lag => "lag_us".to_owned(),
         kind => kind.name().replace('-', "_"),
     };
     Harm::Entry([role.to_owned(), entry.client.name.clone(), kind])

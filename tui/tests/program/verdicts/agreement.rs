@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde_json::Value;
 use tribunal_core::Scenario;
+use tribunal_core::internal::accepted_harms;
 use tribunal_tests::generated::bugs::Cause;
 use tribunal_tests::generated::{cases, with_bug};
 
@@ -36,13 +37,12 @@ fn scenario(case: u64) -> Scenario {
 fn count_differences(run: &Value) -> Vec<String> {
     let (clients, incidents) = (list(&run["verdict"]["clients"]), list(&run["diagnosis"]));
     let total = |kind: &str| sum(clients.iter().map(|client| &client["harm"]), kind);
-    let compacted = sum(clients, "compacted");
     let mut differences = Vec::new();
     for (harms, summary) in [
         (&["lost", "dropped"][..], total("lost") + total("dropped")),
         (&["duplicated"], total("duplicated")),
         (&["reprocessed"], total("reprocessed")),
-        (&["skipped"], total("never_processed") + total("before_start") - compacted),
+        (&["skipped", "before-start"], total("never_processed") + total("before_start")),
     ] {
         let findings = list(&run["verdict"]["findings"]).iter();
         let found =
@@ -56,8 +56,8 @@ fn count_differences(run: &Value) -> Vec<String> {
         let own = own.filter(|incident| !is_undone(incident));
         let explained = sum(own, "records");
         let is_complete = match harms[0] {
-            // Records can expire after the end of the trace, and compaction is no finding.
-            "skipped" => explained <= found + compacted,
+            // Records can expire after the end of the trace.
+            "skipped" => explained <= found,
             // The diagnosis lists 30 incidents, and the first for each further harm.
             _ => explained == found || (incidents.len() >= 30 && explained < found),
         };
@@ -66,6 +66,22 @@ fn count_differences(run: &Value) -> Vec<String> {
         }
     }
     differences
+}
+
+/// Returns the damage in the clients' lines that a scenario has no statement for.
+fn unallowed_damage(scenario: &Scenario, run: &Value) -> Vec<&'static str> {
+    let clients = list(&run["verdict"]["clients"]);
+    let total = |kind: &str| sum(clients.iter().map(|client| &client["harm"]), kind);
+    let damage = [
+        ("lost", total("lost") + total("dropped")),
+        ("duplicates", total("duplicated")),
+        ("reordered", total("reordered")),
+        ("skipped", total("never_processed") - sum(clients, "compacted")),
+    ];
+    let accepted = accepted_harms(scenario);
+    let is_accepted = |name: &str| accepted.iter().any(|harm| harm.allow_name() == Some(name));
+    let unallowed = damage.into_iter().filter(|(name, count)| *count > 0 && !is_accepted(name));
+    unallowed.map(|(name, _)| name).collect()
 }
 
 #[test]
@@ -101,11 +117,13 @@ fn generated_runs_have_one_verdict_and_one_set_of_counts() {
         let unwrapped = |text: &str| text.split_whitespace().collect::<String>();
         require(unwrapped(&frame).contains(&unwrapped(&conclusion)), "watch");
         count_differences(&checked).iter().for_each(|difference| require(false, difference));
+        let damage = unallowed_damage(&scenario, &checked);
+        require(status != Some(0) || damage.is_empty(), &format!("status 0 with {damage:?}"));
 
         let (search_status, search) =
             ask(&format!("explore test.toml --seeds {case}..{}", case + 1));
         let without_failure = if verdict.is_passed() { 0 } else { 3 };
-        let expected = if verdict.failures.is_empty() { without_failure } else { 1 };
+        let expected = if verdict.failures().is_empty() { without_failure } else { 1 };
         require(search_status == Some(expected), "explore");
         if search_status == Some(1) {
             let command = search.lines().find_map(|line| line.strip_prefix("  Seed     tribunal "));

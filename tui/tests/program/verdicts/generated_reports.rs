@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 use tribunal_core::Scenario;
-use tribunal_core::check::{CLAIMS, Impact, ImpactKind};
+use tribunal_core::check::{CLAIMS, Harm, Impact};
 use tribunal_core::trace::Trace;
 use tribunal_tests::generated::{cases, reported_run};
 use tribunal_tui::screen::Recording;
@@ -110,16 +110,11 @@ fn generated_runs_have_the_same_counts_in_every_view_and_plain_reports() {
             require(has_counts(&run.json(command)["verdict"]["clients"], impact), command);
         }
         let records = verdict.records.expect("a run has an account");
-        let missing = [ImpactKind::Lost, ImpactKind::Dropped].map(|kind| impact.total(kind));
+        let missing = [Harm::Lost, Harm::Dropped].map(|kind| impact.total(kind));
         require([records.lost, records.dropped] == missing, "the records");
         let trace = Trace::read(&run.directory.path().join("t.trace")).expect("the trace is valid");
         let shown = Recording::from_run(trace, run.scenario.clone(), None).result;
-        let kinds = [
-            ImpactKind::Lost,
-            ImpactKind::Duplicated,
-            ImpactKind::Reprocessed,
-            ImpactKind::FailedSends,
-        ];
+        let kinds = [Harm::Lost, Harm::Duplicated, Harm::Reprocessed, Harm::FailedSends];
         let counts = [shown.lost, shown.stored_again, shown.read_again, shown.failed_sends];
         require(counts == kinds.map(|kind| impact.total(kind)), "the screen");
         problems

@@ -11,6 +11,7 @@ mod advice;
 mod agreement;
 mod application;
 mod causes;
+mod damage;
 mod generated_reports;
 mod outages;
 mod reports;
@@ -48,7 +49,7 @@ fn sampled_rules(clients: Clients) -> impl Iterator<Item = &'static Rule> {
 }
 
 fn kinds(verdict: &Verdict) -> Vec<&str> {
-    verdict.failures.iter().map(|failure| failure.kind.name()).collect()
+    verdict.failures().into_iter().map(|failure| failure.kind.name()).collect()
 }
 
 /// Asserts that the JSON output and the exit status of a command agree with a row of the table.
@@ -224,7 +225,10 @@ fn verdict_fails_if_fault_injection_was_rejected() {
     cluster.inject("crash = \"coordinator(packers)\"").expect_err("no group has a coordinator yet");
     let verdict = cluster.verdict();
     assert!(
-        verdict.failures.iter().any(|failure| failure.subject.contains("coordinator(packers)")),
+        verdict
+            .failures()
+            .into_iter()
+            .any(|failure| failure.about.contains("coordinator(packers)")),
         "{verdict}"
     );
 }

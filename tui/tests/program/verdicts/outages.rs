@@ -94,7 +94,7 @@ fn records_that_compaction_removes_unread_precede_the_pause() {
         "PASSED: Kafka kept its guarantees, but the group shipper never processed ",
     ];
     assert_has(&reports[0], &parts);
-    assert_has(&reports[1], &["  Waited ", "records that compaction removed unread"]);
+    assert_has(&reports[1], &["  Waited ", "FAILED: the group shipper never processed "]);
     assert_has(&reports[2], &["group shipper  595 processed;", "PASSED: no record was lost."]);
 }
 

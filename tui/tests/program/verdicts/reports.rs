@@ -84,7 +84,7 @@ topics = [{ name = "orders" }]
 producers = [{ id = "shop", topic = "orders", send = [{ at = "5s", value = "a pan" }] }]
 faults = [{ at = "10s", replace-disk = "b1" }]
 "#;
-    let text = output(scenario, &["explore", "test.toml", "--seeds", "0..2"]);
+    let text = output(scenario, &["explore", "test.toml", "--seeds", "0..2", "--allow", "lost"]);
     assert!(text.contains("report: 2 seeds, 0 failed, 2 with lost records"), "{text}");
 }
 

@@ -1,7 +1,7 @@
 //! Measures a figure's run. A query is the `ask` of a guide, `count NAME` for one of the run's
 //! counters, or an entry of [`HARMS`], [`TOTALS`] or [`TIMES`].
 
-use tribunal_core::check::{ClientSummary, ImpactKind};
+use tribunal_core::check::{ClientSummary, Harm};
 use tribunal_core::event::{Fact, LogFact};
 use tribunal_core::time::Duration;
 use tribunal_core::trial::Outcome;
@@ -9,11 +9,11 @@ use tribunal_core::trial::Outcome;
 type Measure<T> = (&'static str, fn(&ClientSummary) -> T);
 
 /// The queries that add up kinds of harm.
-const HARMS: [(&str, &[ImpactKind]); 4] = [
-    ("duplicates", &[ImpactKind::Duplicated]),
-    ("failed sends", &[ImpactKind::FailedSends]),
-    ("records read again", &[ImpactKind::Reprocessed]),
-    ("missed records", &[ImpactKind::NeverProcessed, ImpactKind::BeforeStart]),
+const HARMS: [(&str, &[Harm]); 4] = [
+    ("duplicates", &[Harm::Duplicated]),
+    ("failed sends", &[Harm::FailedSends]),
+    ("records read again", &[Harm::Reprocessed]),
+    ("missed records", &[Harm::Skipped, Harm::BeforeStart]),
 ];
 
 const TOTALS: [Measure<u64>; 1] = [("peak lag", |it| {

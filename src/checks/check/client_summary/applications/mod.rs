@@ -14,8 +14,8 @@ use super::history::SendHistory;
 use super::sends::SendTracker;
 use crate::check::transactions::log::TransactionStatus;
 use crate::check::{
-    CheckResult, Checks, ClientRole, ClientSummary, CustomCheckRunner, Guarantees, Impact,
-    ImpactKind, LogPosition,
+    CheckResult, Checks, ClientRole, ClientSummary, CustomCheckRunner, Guarantees, Harm, Impact,
+    LogPosition,
 };
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
@@ -150,8 +150,8 @@ impl Applications {
         let state = &self.checks.state;
         let mut impact = self.checks.impact();
         // Only the send history can distinguish the attempts of a real client from its sends.
-        let duplicated = (ImpactKind::Duplicated, self.duplicate_positions());
-        for (kind, positions) in [duplicated, (ImpactKind::Reordered, self.reordered_positions())] {
+        let duplicated = (Harm::Duplicated, self.duplicate_positions());
+        for (kind, positions) in [duplicated, (Harm::Reordered, self.reordered_positions())] {
             for LogPosition { partition, offset } in positions {
                 let record = self.checks.state().committed(partition, offset);
                 let send = record
@@ -180,7 +180,7 @@ impl Applications {
             *unread.entry(group).or_default() += count;
         }
         for (group, count) in unread {
-            impact.client_mut(ClientRole::Group, group).set(ImpactKind::Unfinished, count);
+            impact.client_mut(ClientRole::Group, group).set(Harm::Unread, count);
         }
         impact
     }

@@ -11,6 +11,7 @@ use crate::check::{Fate, Harm, Record};
 use tribunal_model::event::counted;
 
 const EXPIRED: BreachKind = BreachKind { name: "expired", harm: Harm::Skipped };
+const COMPACTED: BreachKind = BreachKind { name: "compacted", harm: Harm::Skipped };
 const SKIPPED: BreachKind = BreachKind { name: "skipped", harm: Harm::Skipped };
 const NEVER_RECEIVED: BreachKind = BreachKind { name: "never-received", harm: Harm::Skipped };
 const REPROCESSED: BreachKind = BreachKind { name: "reprocessed", harm: Harm::Reprocessed };
@@ -55,13 +56,6 @@ fn count(test: Test<'_>, topic: &str, group: Option<&str>, cases: usize, found: 
     found.has_fault |= test.run.has_fault(topic, Reach::Consumers);
 }
 
-/// Returns the records that a consumer must not miss.
-fn expected<'a>(test: Test<'a>, topic: &str) -> Vec<&'a Record> {
-    let mut records = test.confirmed(topic);
-    records.retain(|record| test.fate(record) != Some(Fate::Compacted));
-    records
-}
-
 /// Reports the records that a group has missed, with the kind that fits the first of them.
 fn reject_missed(test: Test<'_>, problem: &str, missed: &[&Record], found: &mut Examination) {
     let Some(first) = missed.first() else { return };
@@ -70,6 +64,7 @@ fn reject_missed(test: Test<'_>, problem: &str, missed: &[&Record], found: &mut 
         Some(Fate::Lost | Fate::Aborted) => LOST,
         _ if received.any(|it| it.number() == first.number()) => SKIPPED,
         Some(Fate::Deleted) => EXPIRED,
+        Some(Fate::Compacted) => COMPACTED,
         _ => NEVER_RECEIVED,
     };
     found.reject(kind, problem, &mut missed.iter().copied());
@@ -80,14 +75,14 @@ pub(super) fn at_least_once(test: Test<'_>, found: &mut Examination) {
         found.turn_to(group);
         let members = Vec::from_iter(test.run.readers().filter(|it| it.name == group));
         let (mut records, others): (Vec<_>, Vec<_>) =
-            expected(test, topic).into_iter().partition(|record| {
+            test.confirmed(topic).into_iter().partition(|record| {
                 members.is_empty()
                     || members.iter().any(|it| it.reads(topic, Some(record.partition())))
             });
         if !others.is_empty() {
-            found
-                .limits
-                .push(format!("the partitions of {topic} that are not assigned to {group}"));
+            let records = counted(others.len(), "record");
+            found.undecided =
+                Some(format!("{records} of {topic} are in partitions that {group} does not read"));
         }
         if found.has_records(topic, &records) {
             count(test, topic, Some(group), records.len(), found);
@@ -169,8 +164,12 @@ pub(super) fn exactly_once(test: Test<'_>, found: &mut Examination) {
     for (input, output) in pipelines {
         _ = test.run.processed(input);
         let outputs = test.outputs(output);
+        let lost = test.confirmed(output).into_iter().filter(|record| test.is_lost(record));
+        if let count @ 1.. = lost.count() {
+            found.undecided = Some(format!("{output} lost {}", counted(count, "output")));
+        }
         // The output for a tombstone does not name its input.
-        let mut records = expected(test, input);
+        let mut records = test.confirmed(input);
         records.retain(|record| record.value_bytes().is_some());
         if found.has_records(input, &records) {
             count(test, input, None, records.len(), found);

@@ -170,7 +170,8 @@ tagged_enum!(Guarantee {
 });
 tagged_enum!(Harm {
     0 Lost, 1 Dropped, 2 Skipped, 3 Duplicated, 4 Reordered, 5 Diverged, 6 Inconsistent,
-    7 Reprocessed, 8 Stalled, 9 ClientError, 10 Unmet
+    7 Reprocessed, 8 Stalled, 9 ClientError, 10 Unmet, 11 Scattered, 12 FailedSends, 13 FailedCalls,
+    14 Leaderless, 15 Open, 16 Wait, 17 Lag, 18 Unread, 19 BeforeStart, 20 Unused, 21 Idle
 });
 record_fields!(GuaranteeResult {
     guarantee,

@@ -19,9 +19,10 @@ mod writes;
 use super::run::Run;
 use super::statement::{Statement, tally};
 use super::{Diagnosis, Incident, IncidentKind, Mechanism};
+use crate::check::Harm;
 use crate::check::{CheckResult, ClientSummary};
 use crate::event::{Event, counted};
-use crate::scenario::{Allowance, Scenario};
+use crate::scenario::Scenario;
 use crate::sorted::StableSort;
 use crate::trace::Trace;
 use crate::trial::diagnosis::rules::CauseRule;
@@ -39,7 +40,7 @@ impl Diagnosis {
     /// applications did not meet, and omits the problems that the test allows.
     #[must_use]
     pub fn from_test(scenario: &Scenario, trace: &Trace, test: &Verdict) -> Self {
-        let (mut verdict, checks, summary) = Verdict::from_trace(scenario, trace);
+        let (mut verdict, checks, summary) = Verdict::from_events(scenario, trace);
         verdict.expected_records.clone_from(&test.expected_records);
         verdict.recovery.impact.clone_from(test.impact());
         Self::from_evaluation(scenario, trace, (&verdict, &checks, &summary))
@@ -130,16 +131,16 @@ fn is_replaced(traffic: &Traffic<'_>, incident: &Incident) -> bool {
     }
 }
 
-fn allowance(incident: &Incident) -> Option<Allowance> {
+fn allowance(incident: &Incident) -> Option<Harm> {
     Some(match incident.kind {
-        IncidentKind::Lost => Allowance::Lost,
-        IncidentKind::Skipped => Allowance::Skipped,
-        IncidentKind::Duplicated => Allowance::Duplicates,
-        IncidentKind::Reordered => Allowance::Reordered,
-        IncidentKind::Reprocessed => Allowance::Reprocessed,
-        IncidentKind::Scattered => Allowance::Scattered,
-        IncidentKind::Unread => Allowance::Unread,
-        IncidentKind::HangingTransaction => Allowance::Open,
+        IncidentKind::Lost => Harm::Lost,
+        IncidentKind::Skipped => Harm::Skipped,
+        IncidentKind::Duplicated => Harm::Duplicated,
+        IncidentKind::Reordered => Harm::Reordered,
+        IncidentKind::Reprocessed => Harm::Reprocessed,
+        IncidentKind::Scattered => Harm::Scattered,
+        IncidentKind::Unread => Harm::Unread,
+        IncidentKind::HangingTransaction => Harm::Open,
         _ => return None,
     })
 }

@@ -7,9 +7,9 @@
 use super::super::statement::{Name, Statement, count_among, time};
 use super::traffic::{Append, Content, Group, Traffic};
 use super::{Incident, IncidentKind, Mechanism, explain_each, incident, reads, writes};
+use crate::check::Harm;
 use crate::event::{Event, Fact, GroupFact, LeaveReason, TransactionFact};
 use crate::ids::{ProcessId, TopicId};
-use crate::scenario::Allowance;
 use crate::sorted::{SortedMap, SortedSet, StableSort};
 use crate::time::Duration;
 use crate::trial::claims::{Counted, Filter, Occurrence};
@@ -79,7 +79,7 @@ pub(super) fn incidents<'a>(
         }
     }
     let allows_retries =
-        expected.is_some_and(|expected| expected.allowed.contains(&Allowance::Duplicates));
+        expected.is_some_and(|expected| expected.allowed.contains(&Harm::Duplicated));
     for (from, to) in pairs {
         let [inputs, outputs] = [from, to].map(|topic| topics.get(&topic).unwrap_or(&no_topic));
         let group = processing_group(traffic, from, outputs);

@@ -6,13 +6,13 @@ use std::ops::Range;
 
 use super::super::run::Run;
 use crate::check::client_summary::applications::Applications;
-use crate::client::service::SENDS_PER_CLIENT;
 use crate::event::{
-    Acks, ApiKey, BatchFacts, ClientFact, ConnectionNumber, ControllerFact, Event, Fact, GroupFact,
-    LogFact, NetworkFact, SentRecord, keys,
+    Acks, ApiKey, BatchFacts, ClientFact, ControllerFact, Event, Fact, GroupFact, LogFact,
+    NetworkFact, SentRecord, keys,
 };
 use crate::ids::{Digest, Offset, ProcessId, SendId, Step, TopicId, TopicPartition};
 use crate::sorted::{SortedMap, SortedSet};
+use crate::trial::verdict::recording::{external_clients, track};
 
 /// The maximum number of characters that are shown of a record's key or value.
 const NAME_MAX: usize = 40;
@@ -110,11 +110,7 @@ pub(super) struct Traffic<'a> {
 impl<'a> Traffic<'a> {
     /// Returns `None` if no application connected to the cluster.
     pub fn collect(run: &'a Run<'a>) -> Option<Self> {
-        let simulated = crate::internal::simulated_clients(run.scenario);
-        let processes = run.verdict.names.processes().map(|(process, _)| process);
-        let applications: SortedSet<_> = processes
-            .filter(|it| matches!(it, ProcessId::Client(_)) && !simulated.contains(it))
-            .collect();
+        let applications = external_clients(run.scenario, &run.verdict.names);
         let is_request = |event: &Event| {
             matches!(event.fact, Fact::Network(_)) && applications.contains(&event.process)
         };
@@ -125,7 +121,7 @@ impl<'a> Traffic<'a> {
         }
         let mut traffic = Self {
             run,
-            tracker: track(run, &applications),
+            tracker: track(run.scenario, &run.verdict.names, run.events),
             first_requests: SortedMap::new(),
             applications,
             contents: SortedMap::new(),
@@ -379,68 +375,4 @@ impl<'a> Traffic<'a> {
         self.changes_after(event.step)
             .find(|later| later.process == event.process && matches!(later.fact, Fact::World(_)))
     }
-}
-
-/// Passes the events to the tracker of applications, together with a number for the producer of
-/// each send.
-fn track(run: &Run<'_>, applications: &SortedSet<ProcessId>) -> Applications {
-    let mut tracker = Applications::from_checks(run.scenario.checks());
-    applications.iter().for_each(|process| tracker.register_client(&run.name(*process), *process));
-    let simulated = crate::internal::simulated_clients(run.scenario);
-    let consumers = run.scenario.consumers.iter().map(|spec| spec.setup.process);
-    let external: SortedSet<_> = consumers.filter(|process| !simulated.contains(process)).collect();
-    let (requests, mut producers) = (produce_connections(run.events), SortedMap::new());
-    for event in run.events {
-        let mut sender = ConnectionNumber(u32::MAX - event.step.0);
-        match &event.fact {
-            // The send events of an external client immediately precede their request.
-            Fact::Client(ClientFact::SendInvoked { .. }) if external.contains(&event.process) => {
-                sender = requests
-                    .range((event.process, event.step)..)
-                    .next()
-                    .and_then(|(_, number)| *number)
-                    .unwrap_or(sender);
-            }
-            Fact::Client(ClientFact::SendInvoked { send, .. }) => {
-                sender =
-                    *producers.entry((event.process, send.0 / SENDS_PER_CLIENT)).or_insert(sender);
-            }
-            Fact::World(fact) if fact.is_end_of_process() => {
-                producers.retain(|(process, _), _| *process != event.process);
-            }
-            _ => {}
-        }
-        tracker.observe(event, sender);
-    }
-    tracker
-}
-
-/// Returns the connection of each Produce request, if it is known. Several producers can share a
-/// `client.id`, but not a connection.
-fn produce_connections(events: &[Event]) -> SortedMap<(ProcessId, Step), Option<ConnectionNumber>> {
-    let (mut requests, mut open) = (SortedMap::new(), SortedMap::new());
-    for event in events {
-        match &event.fact {
-            Fact::Network(NetworkFact::MessageSent { to, message })
-                if message.api == ApiKey::Produce && !message.is_response =>
-            {
-                // A request that is never delivered is attributed to the connection of the previous
-                // request to the same broker.
-                requests
-                    .insert((event.process, event.step), open.get(&(event.process, *to)).copied());
-            }
-            Fact::Network(NetworkFact::MessageDelivered {
-                sent,
-                from: from @ ProcessId::Client(_),
-                connection,
-            }) => {
-                if let Some(number) = requests.get_mut(&(*from, *sent)) {
-                    *number = Some(*connection);
-                    open.insert((*from, event.process), *connection);
-                }
-            }
-            _ => {}
-        }
-    }
-    requests
 }

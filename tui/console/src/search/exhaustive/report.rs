@@ -184,8 +184,8 @@ impl ReportOptions<'_> {
         }
         let step = outcome
             .verdict
-            .failures
-            .iter()
+            .failures()
+            .into_iter()
             .find(|failure| failure.check == check)
             .and_then(|failure| failure.step);
         Ok(run.command(Verb::Watch).optional("at", step.map(|step| step.0)).to_string())

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use tribunal_core::sorted::{SortedMap, SortedSet};
 
 use bytes::Bytes;
-use tribunal_core::check::{Impact, ImpactKind};
+use tribunal_core::check::{Harm, Impact};
 use tribunal_core::event::{
     ApiKey, ClientFact, DiskFault, Event, Fact, FaultIndex, GroupId, Names, SentRecord, ShareFact,
     WorldFact,
@@ -382,10 +382,10 @@ impl History {
                 .partition_rows
                 .iter()
                 .filter_map(|row| participants.partition_rows.get(*row));
-            let mut missed = reader.amount(ImpactKind::NeverProcessed);
+            let mut missed = reader.amount(Harm::Skipped);
             // A reader of a compacted topic is not meant to get the older records of a key.
             if !rows.any(|row| row.is_compacted) {
-                missed += reader.amount(ImpactKind::BeforeStart);
+                missed += reader.amount(Harm::BeforeStart);
             }
             skipped.0.retain(|(at, _)| *at < step);
             skipped.set(step, missed.saturating_sub(reader.compacted));

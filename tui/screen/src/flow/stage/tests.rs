@@ -421,7 +421,7 @@ fn failing_seeds_and_their_fixes_have_a_true_stage() {
         let scenario = with_requirements(&scenario, &[guarantee.into()]).expect("it is valid");
         let fails = |seed: &u64| {
             let outcome = tribunal_core::Trial::new(&scenario).keep_trace(false).run(*seed);
-            !outcome.verdict.failures.is_empty()
+            !outcome.verdict.failures().is_empty()
         };
         for seed in (first..first + 2_000).filter(fails).take(wanted) {
             let mut model = model_of(scenario.with_seed(seed).expect("any seed is valid"));

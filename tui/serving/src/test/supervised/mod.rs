@@ -22,6 +22,7 @@ use tribunal_console::search::application::{
 };
 use tribunal_console::stopwatch::Stopwatch;
 use tribunal_console::{files, shutdown, source, verdict};
+use tribunal_core::check::Harm;
 use tribunal_core::event::counted;
 use tribunal_core::internal::conclusion_with;
 use tribunal_core::scenario::Scenario;
@@ -29,7 +30,7 @@ use tribunal_core::sorted::SortedSet;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::REVISION;
 use tribunal_core::trial::explore::{Plan, Shard, explore};
-use tribunal_core::trial::verdict::{Allowance, FailureKind, VerdictStatus};
+use tribunal_core::trial::verdict::{FailureKind, VerdictStatus};
 use tribunal_serve::control::OutageSchedule;
 use tribunal_serve::runner::Interrupt;
 use tribunal_serve::runner::supervised::{Run, RunError, RunResult, SupervisedTest};
@@ -72,7 +73,8 @@ struct Outcome {
 /// Returns the check and the kind of a run's first failure.
 fn failure_kind(run: &RunResult) -> Option<(String, String)> {
     let verdict = &run.result.verdict;
-    let failure = verdict.failures.first().filter(|_| verdict.status() == VerdictStatus::Failed)?;
+    let failures = verdict.failures();
+    let failure = failures.first().filter(|_| verdict.status() == VerdictStatus::Failed)?;
     Some((failure.check.to_owned(), failure.kind.name().to_owned()))
 }
 
@@ -341,7 +343,7 @@ impl Search<'_> {
         bar: &ProgressBar,
     ) -> Result<RunRecord, Problem> {
         let (failure, verdict) = (failure_kind(result), &result.result.verdict);
-        if verdict.allowed.iter().any(|it| it.kind == FailureKind::DuplicateOutput) {
+        if verdict.allowed().into_iter().any(|it| it.kind == FailureKind::DuplicateOutput) {
             self.repeating.lock().unwrap_or_else(PoisonError::into_inner).insert(seed);
         }
         let mut repeats = None;
@@ -378,7 +380,7 @@ impl Search<'_> {
     }
 
     fn header(&self) -> TestHeader {
-        let is_required = !self.options.allow.contains(&Allowance::Unused);
+        let is_required = !self.options.allow.contains(&Harm::Unused);
         let outages = self.options.supervision.selected_outages();
         TestHeader {
             test: self.options.quoted_command(),
@@ -679,7 +681,8 @@ fn mark_control(json: &mut Value, control: Option<&RunResult>) {
 
 /// Returns the failure of a run, followed by its report.
 fn finding(result: &RunResult) -> String {
-    let failures = result.result.verdict.failures.iter().map(|failure| failure.summary.as_str());
+    let failures =
+        result.result.verdict.failures().into_iter().map(|failure| failure.summary.as_str());
     let failures = Vec::from_iter(failures).join("; ");
     format!("\n✗ {}\n{}", escape_line(&failures), explanation(result).trim_start_matches('\n'))
 }
@@ -687,10 +690,10 @@ fn finding(result: &RunResult) -> String {
 /// Returns the report of a failed run whose output has not been shown.
 fn explanation(result: &RunResult) -> String {
     let mut text = result.result.rows.trim_end().to_owned();
-    let failures = &result.result.verdict.failures;
+    let failures = &result.result.verdict.failures();
     let never_active = failures.iter().any(|failure| failure.kind == FailureKind::NothingTested);
     let has_failed = |name: &str| {
-        failures.iter().any(|failure| failure.subject == name) || (never_active && name == "app1")
+        failures.iter().any(|failure| failure.about == name) || (never_active && name == "app1")
     };
     for instance in result
         .instances

@@ -304,7 +304,10 @@ impl Test {
                 .map(|expect| format!("{}={}", expect.topic, expect.file.display())),
         );
         add("--within", &mut self.within.iter().map(|limit| format!("{}ms", limit.as_millis())));
-        add("--allow", &mut self.allow.iter().map(|kind| kind.name().to_owned()));
+        add(
+            "--allow",
+            &mut self.allow.iter().filter_map(|harm| Some(harm.allow_name()?.to_owned())),
+        );
         add("--response-fault", &mut self.answer.iter().cloned());
         add("--user", &mut self.user.user.iter().cloned());
         add("--port", &mut self.port.iter().filter(|port| **port > 0).map(ToString::to_string));

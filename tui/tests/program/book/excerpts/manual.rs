@@ -32,7 +32,7 @@ pub const MANUAL: &[Excerpt] = &[
     excerpt(
         "manual-verdict.txt",
         "run shop.toml --seed 0x4e --set producer.checkout.acks=1",
-        &[("producer checkout", "group shipping"), line("LOSS ALLOWED: ")],
+        &[("producer checkout", "group shipping"), ("FAILED: ", "--allow lost")],
     ),
     excerpt(
         "manual-first-pass.txt",

@@ -1,23 +1,19 @@
 //! The JSON forms of a verdict and of a client summary, which the control API, the test runner and
 //! the program's commands share. Other programs depend on the keys of these objects.
 
+mod verdict;
+
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
-use tribunal_core::check::Subject;
-use tribunal_core::check::Violation;
+use tribunal_core::Verdict;
 use tribunal_core::check::client_summary::{
     ClientSummary, Health, MissingRecords, ShareGroupSummary, SkippedRecords, Span, TopicLag,
 };
-use tribunal_core::check::{ClientImpact, ImpactKind};
 use tribunal_core::error::ErrorCode;
-use tribunal_core::event::Names;
-use tribunal_core::internal::{GuaranteeLine, GuaranteeStatus, guarantee_lines};
-use tribunal_core::internal::{Label, Report};
-use tribunal_core::time::Duration;
+use tribunal_core::internal::{GuaranteeLine, Label, Report};
 use tribunal_core::trial::diagnosis::{Diagnosis, Incident, Measurement, Trigger};
-use tribunal_core::trial::verdict::Finding;
-use tribunal_core::{FailureReason, Verdict};
+use verdict::{GuaranteeJson, VerdictJson};
 
 /// Returns the `diagnosis` array of every command's JSON output.
 pub fn diagnosis_json(diagnosis: &Diagnosis) -> Value {
@@ -95,102 +91,12 @@ pub fn incident_json(incident: &Incident) -> Value {
 
 /// Returns the `verdict` object of every command's JSON output.
 pub fn of_verdict(verdict: &Verdict) -> Value {
-    let reasons = |reasons: &[FailureReason]| -> Vec<Value> {
-        let reason = |reason: &FailureReason| {
-            json!({
-                "check": reason.check,
-                "kind": reason.kind.name(),
-                "summary": reason.summary,
-                "detail": reason.detail,
-                "subject": reason.subject,
-                "step": reason.step.map(|step| step.0),
-            })
-        };
-        reasons.iter().map(reason).collect()
-    };
-    let finding = |finding: &Finding| {
-        let fields = json!({
-            "standing": finding.standing.name(),
-            "harm": finding.harm.name(),
-            "records": finding.records,
-            "checks": finding.checks,
-            "detail": finding.detail,
-            "step": finding.step.map(|step| step.0),
-        });
-        with_subject(fields, &finding.subject, &verdict.names)
-    };
-    json!({
-        "status": verdict.status().as_str(),
-        "conclusion": verdict.conclusion(),
-        "records": verdict.records.map(|records| records.counts().into_iter().collect::<Value>()),
-        "clients": verdict.impact().clients.iter().map(client_json).collect::<Value>(),
-        "recovery": {
-            "status": verdict.recovery.status.as_str(),
-            "after_run_ms": verdict.recovery.after_run.as_millis(),
-            "after_last_fault_ms": verdict.recovery.after_last_fault.map(Duration::as_millis),
-            "owed": verdict.recovery.owed().collect::<Value>(),
-        },
-        "guarantees": guarantees_json(&guarantee_lines(verdict)),
-        "findings": verdict.findings().iter().map(finding).collect::<Value>(),
-        "failures": reasons(&verdict.failures),
-        "allowed": reasons(&verdict.allowed),
-        "doubts": verdict.doubts,
-        "warnings": verdict.all_warnings().collect::<Vec<_>>(),
-        "not_tested": verdict.not_tested,
-        "violations": verdict.violations.iter()
-            .map(|violation| of_violation(violation, &verdict.names))
-            .collect::<Value>(),
-    })
+    json!(VerdictJson::from(verdict))
 }
 
 #[doc(hidden)]
 pub fn guarantees_json(lines: &[GuaranteeLine]) -> Value {
-    let entry = |line: &GuaranteeLine| {
-        let status = match line.status {
-            GuaranteeStatus::Holds => "holds",
-            GuaranteeStatus::Violated => "violated",
-            _ => "not-tested",
-        };
-        json!({
-            "name": line.name,
-            "status": status,
-            "detail": line.text,
-            "runs": line.counts.runs,
-            "violated": line.counts.violated,
-            "examined": line.counts.cases,
-        })
-    };
-    lines.iter().map(entry).collect()
-}
-
-fn of_violation(violation: &Violation, names: &Names) -> Value {
-    let excuse = violation.excuse.as_ref().map(|excuse| {
-        let evidence: Vec<u32> = excuse.evidence.iter().map(|step| step.0).collect();
-        json!({ "reason": excuse.reason.name(), "evidence": evidence })
-    });
-    let fields = json!({
-        "check": violation.check,
-        "kind": violation.kind.0,
-        "detail": violation.detail,
-        "step": violation.step.map(|step| step.0),
-        "at_us": violation.at.0,
-        "excuse": excuse,
-    });
-    with_subject(fields, &violation.subject, names)
-}
-
-fn with_subject(mut fields: Value, subject: &Subject, names: &Names) -> Value {
-    let location = json!({
-    "partition": subject.partition.map(|partition| names.partition(partition)),
-    "offsets": subject.offsets.as_ref().map(|offsets| [offsets.start.0, offsets.end.0]),
-    "group": subject.group.as_deref(),
-    "transactional_id": subject.transactional_id.as_deref(),
-    "process": subject.process.map(|process| names.process(process)),
-    });
-    if let (Value::Object(all), Value::Object(more)) = (&mut fields, location) {
-        all.extend(more);
-    }
-    fields
+    json!(Vec::from_iter(lines.iter().map(GuaranteeJson::from)))
 }
 
 pub fn client_summary_json(client_summary: &ClientSummary) -> Value {
@@ -282,22 +188,6 @@ pub fn client_summary_json(client_summary: &ClientSummary) -> Value {
         "producers": producers.collect::<Vec<_>>(),
         "readers": consumers.collect::<Vec<_>>(),
         "topics": topics.collect::<Vec<_>>(),
-    })
-}
-
-/// Returns a client's work and every kind of its harm. The key of a time ends with `_us`.
-fn client_json(client: &ClientImpact) -> Value {
-    let harm = ImpactKind::ALL.iter().map(|kind| {
-        let unit = if kind.is_time() { "_us" } else { "" };
-        (kind.name().replace('-', "_") + unit, client.amount(*kind))
-    });
-    json!({
-        "name": client.name,
-        "role": client.role.text(),
-        "sent": client.sent,
-        "completed": client.completed,
-        "compacted": client.compacted,
-        "harm": harm.collect::<Value>(),
     })
 }
 

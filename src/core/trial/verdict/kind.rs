@@ -1,20 +1,34 @@
-//! The typed reasons why a run did not pass.
+//! The names of the rules, and the ways in which a check or a rule can fail.
 
-use super::Allowance;
-use crate::check::CheckResult;
-use crate::ids::Step;
+use crate::check::CheckId;
 use crate::trial::batch::COUNTS;
 
 pub(super) const FAULTS: &str = "faults";
 pub(super) const SKIPPED: &str = "skipped";
 pub(super) const LEADERLESS: &str = "leaderless";
+pub(super) const STUCK: &str = "stuck";
 pub(super) const TOPICS: &str = "topics";
 pub(super) const RECORDS: &str = "records";
 pub(super) const SERVICE: &str = "service";
+pub(super) const DOUBTS: &str = "doubts";
+pub(super) const RECOVERY_COMPLETES: &str = CheckId::RecoveryCompletes.name();
 
-/// The names that [`FailureReason::check`] can have in the verdict on a scenario, in addition to
-/// the names of the checks.
-pub const RULES: [&str; 7] = [COUNTS, FAULTS, SKIPPED, LEADERLESS, TOPICS, RECORDS, SERVICE];
+/// The names that [`Finding::check`](super::Finding::check) can have in a failure of a scenario, in
+/// addition to the names of the checks. A rule about a harm has the name that allows that harm.
+pub const RULES: [&str; 12] = [
+    COUNTS,
+    FAULTS,
+    "lost",
+    SKIPPED,
+    "duplicates",
+    "reordered",
+    "scattered",
+    STUCK,
+    LEADERLESS,
+    TOPICS,
+    RECORDS,
+    SERVICE,
+];
 
 macro_rules! failure_kinds {
     ($($(#[doc = $doc:literal])+ $variant:ident $name:literal,)*) => {
@@ -64,6 +78,16 @@ macro_rules! failure_kinds {
 }
 
 failure_kinds! {
+    /// Records have suffered the harm that the rule names.
+    Damage "damage",
+    /// Unread records were compacted, or expired while the recovery phase waited for stuck work.
+    Removed "removed",
+    /// Work is stuck, as it would be in Kafka.
+    Stuck "stuck",
+    /// The run has tested less than intended, which may be deliberate.
+    Doubt "doubt",
+    /// A fault that never ends blocks some work, so the run cannot show that it would recover.
+    Blocked "blocked",
     /// An input record has no output record.
     MissingOutput "missing-output",
     /// An input record has more than one output record.
@@ -119,6 +143,24 @@ failure_kinds! {
 }
 
 impl FailureKind {
+    /// Returns whether the system under test has misbehaved in the way that the check or rule names.
+    pub(super) fn is_harm(&self) -> bool {
+        matches!(
+            self,
+            Self::Violation(_)
+                | Self::Damage
+                | Self::Removed
+                | Self::Stuck
+                | Self::SkippedRecords
+                | Self::NoLeader
+        )
+    }
+
+    /// Returns whether such a finding leaves a run without a verdict instead of failing it.
+    pub(super) fn is_doubt(&self) -> bool {
+        matches!(self, Self::Doubt | Self::Blocked)
+    }
+
     /// Returns whether the failing run can be repeated for tracing or shrinking. A stuck service
     /// never releases its thread, so each repetition would leak another thread.
     #[doc(hidden)]
@@ -143,97 +185,5 @@ impl FailureKind {
                 | Self::ServiceWithoutFunction
                 | Self::UndeclaredService
         )
-    }
-}
-
-/// One reason why a run did not pass.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct FailureReason {
-    /// The name of the violated check, or of the rule that failed, such as `faults` or `skipped`.
-    pub check: &'static str,
-    pub kind: FailureKind,
-    /// A clause for the result line.
-    pub summary: String,
-    /// A full description, which names the records involved.
-    pub detail: String,
-    /// The fault, group, service or topic that the failure concerns. The text is empty if the
-    /// failure concerns the whole run.
-    pub subject: String,
-    /// The step at which to start looking for the cause.
-    pub step: Option<Step>,
-    /// Whether the failure contradicts a stated expectation. If no failure is binding, the result
-    /// is `NO VERDICT`.
-    pub is_binding: bool,
-    /// Whether another seed may exercise what this run did not. A batch reports such a failure only
-    /// if it occurs in every run.
-    #[doc(hidden)]
-    pub depends_on_seed: bool,
-    pub(super) is_violated_check: bool,
-}
-
-impl FailureReason {
-    /// Creates a binding failure whose summary is also its detail.
-    #[must_use]
-    pub fn new(check: &'static str, kind: FailureKind, summary: impl Into<String>) -> Self {
-        let summary = summary.into();
-        Self {
-            check,
-            kind,
-            detail: summary.clone(),
-            summary,
-            subject: String::new(),
-            step: None,
-            is_binding: true,
-            depends_on_seed: false,
-            is_violated_check: false,
-        }
-    }
-
-    pub(super) fn from_check(check: &CheckResult) -> Self {
-        let kind = FailureKind::Violation(check.kind.map_or(check.name, |kind| kind.0).to_owned());
-        let reason = Self::new(check.name, kind, super::describe_failure(check.name));
-        Self { is_violated_check: true, ..reason.with_detail(check.detail.clone()).at(check.step) }
-    }
-
-    /// Returns whether the failure is the violation of a built-in or custom check.
-    #[must_use]
-    pub fn is_violated_check(&self) -> bool {
-        self.is_violated_check
-    }
-
-    #[doc(hidden)]
-    pub fn with_detail(self, detail: String) -> Self {
-        Self { detail, ..self }
-    }
-
-    #[doc(hidden)]
-    pub fn with_subject(self, subject: &str) -> Self {
-        Self { subject: subject.to_owned(), ..self }
-    }
-
-    #[doc(hidden)]
-    pub fn at(self, step: Option<Step>) -> Self {
-        Self { step, ..self }
-    }
-
-    pub(super) fn depending_on_seed(self) -> Self {
-        Self { depends_on_seed: true, ..self }
-    }
-
-    /// Returns the kind of problem that a test must allow to accept this failure, or `None` if the
-    /// failure cannot be allowed.
-    #[must_use]
-    pub fn allowance(&self) -> Option<Allowance> {
-        match (self.check, &self.kind) {
-            _ if self.is_violated_check => None,
-            (FAULTS, _) => Some(Allowance::Unused),
-            (SERVICE | RECORDS, FailureKind::NothingTested) => Some(Allowance::Idle),
-            (
-                check,
-                FailureKind::Violation(_) | FailureKind::SkippedRecords | FailureKind::NoLeader,
-            ) => Allowance::from_stored_name(check),
-            _ => None,
-        }
     }
 }

@@ -1,0 +1,199 @@
+//! One thing that went wrong in a run. A detector reports it, and the policy gives it its standing.
+
+use super::kind::{DOUBTS, FAULTS, RECORDS, SERVICE};
+use super::{FailureKind, describe_failure};
+use crate::check::{CheckResult, Harm, Subject, Violation};
+use crate::ids::Step;
+use tribunal_checks::internal::Debtor;
+
+/// The effect of a [`Finding`] on the verdict, starting with the strongest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Standing {
+    /// Records were damaged, or a guarantee, a property or an expectation does not hold.
+    Fails,
+    /// Something looks wrong or was to be tested, but the run cannot decide it.
+    Undecided,
+    /// The scenario predicts the finding.
+    Expected,
+    /// The user allows the finding, or it damages no record.
+    Allowed,
+    /// The finding is a wait or another cost.
+    Note,
+}
+
+impl Standing {
+    /// Returns the standing as it appears in JSON.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Fails => "fails",
+            Self::Undecided => "undecided",
+            Self::Expected => "expected",
+            Self::Allowed => "allowed",
+            Self::Note => "note",
+        }
+    }
+
+    /// Returns whether a run with such a finding can pass.
+    #[must_use]
+    pub fn is_accepted(self) -> bool {
+        self >= Self::Expected
+    }
+}
+
+/// One thing that went wrong in a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Finding {
+    pub standing: Standing,
+    pub harm: Harm,
+    /// The check or rule that sets the standing, such as `acks-all-durable`, `lost` or `faults`.
+    pub check: &'static str,
+    /// All checks and rules that report the finding, starting with `check`.
+    pub checks: Vec<&'static str>,
+    pub kind: FailureKind,
+    /// A clause for the result line.
+    pub summary: String,
+    /// A full description, which names the records involved.
+    pub detail: String,
+    /// The affected parts of the cluster.
+    pub subject: Subject,
+    /// The name of the fault, client, service or topic that the finding concerns, or an empty text.
+    pub about: String,
+    /// The number of affected records, or 0 if the finding is not measured in records.
+    pub records: u64,
+    /// The step at which to start looking for the cause.
+    pub step: Option<Step>,
+    /// The violation of a built-in check that sets the standing, or else one that shows the same
+    /// damage.
+    pub violation: Option<Violation>,
+    /// Whether another seed may exercise what this run did not. A batch reports such a failure only
+    /// if it occurs in every run.
+    #[doc(hidden)]
+    pub depends_on_seed: bool,
+    pub(super) is_violated_check: bool,
+    /// Whether allowing the harm accepts the finding. That is never enough for a violated check.
+    pub(super) is_allowable: bool,
+    /// The kind of process whose work is stuck.
+    pub(super) debtor: Option<Debtor>,
+    /// Whether the lost records were never committed, so that no check of the replicas covers them.
+    pub(super) is_uncommitted: bool,
+    /// Whether an unclean election caused the loss. An unexcused violation then shows other damage.
+    pub(super) is_unclean: bool,
+}
+
+impl Finding {
+    /// Creates a failure whose summary is also its detail. The check and the kind imply the harm.
+    #[must_use]
+    pub fn new(check: &'static str, kind: FailureKind, summary: impl Into<String>) -> Self {
+        let allowable = match (check, &kind) {
+            (FAULTS, _) => Some(Harm::Unused),
+            (SERVICE | RECORDS, FailureKind::NothingTested) => Some(Harm::Idle),
+            (_, kind) if kind.is_harm() => Harm::from_stored_name(check),
+            _ => None,
+        };
+        let other = if kind.is_harm() { Harm::from_check(check) } else { Harm::Unmet };
+        let summary = summary.into();
+        Self {
+            standing: Standing::Fails,
+            harm: allowable.unwrap_or(other),
+            check,
+            checks: vec![check],
+            kind,
+            detail: summary.clone(),
+            summary,
+            subject: Subject::default(),
+            about: String::new(),
+            records: 0,
+            step: None,
+            violation: None,
+            depends_on_seed: false,
+            is_violated_check: false,
+            is_allowable: allowable.is_some(),
+            debtor: None,
+            is_uncommitted: false,
+            is_unclean: false,
+        }
+    }
+
+    /// Describes records that have suffered a harm, whether or not a check objects.
+    pub(super) fn damage(harm: Harm, records: u64, summary: String) -> Self {
+        let check = harm.allow_name().unwrap_or(RECORDS);
+        Self { harm, records, ..Self::new(check, FailureKind::Damage, summary) }
+    }
+
+    /// Describes a sign that a run tested less than intended. Allowing `harm` dismisses it.
+    pub(super) fn doubt(harm: Harm, summary: String) -> Self {
+        Self {
+            standing: Standing::Undecided,
+            harm,
+            is_allowable: harm.allow_name().is_some(),
+            ..Self::new(DOUBTS, FailureKind::Doubt, summary)
+        }
+    }
+
+    pub(super) fn from_violation(violation: &Violation) -> Self {
+        let Violation { check, kind, subject, detail, step, .. } = violation;
+        let harm = Harm::from_check(check);
+        let duplicates = subject.offsets.as_ref().filter(|_| harm == Harm::Duplicated);
+        Self {
+            subject: subject.clone(),
+            records: duplicates.map_or(0, |offsets| offsets.end.since(offsets.start)),
+            violation: Some(violation.clone()),
+            ..Self::violated(check, kind.0).with_detail(detail.clone()).at(*step)
+        }
+    }
+
+    /// Describes a violated custom check, property or guarantee.
+    pub(super) fn from_check(check: &CheckResult) -> Self {
+        let kind = check.kind.map_or(check.name, |kind| kind.0);
+        Self::violated(check.name, kind).with_detail(check.detail.clone()).at(check.step)
+    }
+
+    fn violated(check: &'static str, kind: &str) -> Self {
+        Self {
+            harm: Harm::from_check(check),
+            is_violated_check: true,
+            is_allowable: false,
+            ..Self::new(check, FailureKind::Violation(kind.to_owned()), describe_failure(check))
+        }
+    }
+
+    /// Returns whether the finding is the violation of a built-in or custom check.
+    #[must_use]
+    pub fn is_violated_check(&self) -> bool {
+        self.is_violated_check
+    }
+
+    /// Returns whether the finding is a flaw of the test instead of the system under test.
+    #[must_use]
+    pub fn is_about_test(&self) -> bool {
+        self.kind.is_doubt() || self.harm.is_untested()
+    }
+
+    /// Returns the harm that a user must allow to accept this finding, if that is possible.
+    #[must_use]
+    pub fn allowance(&self) -> Option<Harm> {
+        self.harm.allowed_as().filter(|_| self.is_allowable)
+    }
+
+    #[doc(hidden)]
+    pub fn with_detail(self, detail: String) -> Self {
+        Self { detail, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn about(self, name: &str) -> Self {
+        Self { about: name.to_owned(), ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn at(self, step: Option<Step>) -> Self {
+        Self { step, ..self }
+    }
+
+    pub(super) fn depending_on_seed(self) -> Self {
+        Self { depends_on_seed: true, ..self }
+    }
+}
