@@ -4,6 +4,7 @@
 //! the test does not say what the run must show, a doubt turns `PASSED` into `NO VERDICT`.
 //! Otherwise, it is only listed as not tested.
 
+use super::damage::reader_name;
 use super::expectation::has_predictions;
 use super::{FailureKind, Finding, RunEvidence, Verdict};
 use crate::check::Harm;
@@ -162,7 +163,9 @@ pub(super) fn unfinished_work(
         let unfinished = client.map_or(0, |client| client.amount(Harm::Unread));
         let unread = reader.unread + reader.unread_after_stop;
         // A consumer that stays paused owes nothing, but it has not read its records either.
-        let has_left_records = unread > 0 || (is_recovered && unfinished > 0);
+        let mut members = consumers().filter(|member| reader_name(member) == reader.name);
+        let is_paused = is_recovered && unfinished > 0 && !members.all(stops);
+        let has_left_records = unread > 0 || is_paused;
         if has_left_records && !is_stopped_on_purpose(scenario, &reader.name) {
             let noun = if reader.is_group { "group" } else { "consumer" };
             let records = counted(if unfinished > 0 { unfinished } else { unread }, "record");
@@ -251,13 +254,13 @@ fn has_failed_input(scenario: &Scenario, impact: &Impact, group: &str) -> bool {
     })
 }
 
+fn stops(consumer: &ConsumerSpec) -> bool {
+    let mut commands = consumer.commands.iter();
+    commands.any(|(_, command)| matches!(command, Command::Consume(ConsumerCommand::Close)))
+}
+
 /// Returns whether the scenario stops all members of a group while other consumers keep running.
 fn is_stopped_on_purpose(scenario: &Scenario, group: &str) -> bool {
-    let stops = |it: &ConsumerSpec| {
-        it.commands
-            .iter()
-            .any(|(_, command)| matches!(command, Command::Consume(ConsumerCommand::Close)))
-    };
     let (members, others): (Vec<_>, Vec<_>) = scenario
         .consumers
         .iter()
