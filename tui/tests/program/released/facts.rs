@@ -40,13 +40,18 @@ pub(super) fn observe(directory: &Directory, line: &str) -> Value {
     let is_violated = |item: &Value| item["status"] == "violated";
     let is_harm = |item: &Value| item["standing"] == "fails" || item["standing"] == "expected";
     let records = if verdict["records"].is_null() { &json["records"] } else { &verdict["records"] };
+    // The releases reported a late start as one of the skips.
+    let mut harms = names(&verdict["findings"], "harm", is_harm);
+    if harms.remove("before-start") {
+        harms.insert("skipped".to_owned());
+    }
     json!({
         "exit": exit,
         "status": status,
         "failures": names(&verdict["failures"], "check", |_| true),
         "violated_checks": names(&json["checks"], "name", is_violated),
         "violated_guarantees": names(&verdict["guarantees"], "name", is_violated),
-        "harms": names(&verdict["findings"], "harm", is_harm),
+        "harms": harms,
         "clients": clients(&verdict["clients"]),
         "records": without_zeros(records),
         "events": json["events"],
