@@ -7,6 +7,9 @@ fn shop(acks: Acks) -> tribunal::ScenarioBuilder {
     Scenario::builder("shop")
         .min_insync_replicas(2)
         .producer("till", "orders", |till| till.acks(acks).records_per_second(5))
+        // Retries with acks=1 also cause these harms, which would fail the test before any loss.
+        .allow(Harm::Duplicated)
+        .allow(Harm::Reordered)
 }
 
 fn orders_survive(acks: Acks) -> TestResult {
