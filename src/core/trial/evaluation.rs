@@ -69,8 +69,10 @@ impl EndedRun<'_> {
             recovery.guarantees.iter().flat_map(|it| it.evidence.steps.iter().chain(&it.step));
         let is_violated_later = steps.any(|step| u64::from(step.0) >= self.summary.events);
         let is_duplicated_later = whole.stored_again > 0 && scripted.stored_again == 0;
+        let is_lost_later = whole.lost_records != scripted.lost_records;
         if !is_violated_later
             && !is_duplicated_later
+            && !is_lost_later
             && !shows_more(&whole.verdict, &scripted.verdict)
         {
             notes.retain(|note| u64::from(note.step.0) < self.summary.events);
@@ -140,7 +142,6 @@ fn shows_more(whole: &Verdict, scripted: &Verdict) -> bool {
         !(kind.is_error_in_test() || (is_stuck && *kind == FailureKind::SkippedRecords))
     };
     whole.is_unrecovered()
-        || whole.lost_records != scripted.lost_records
         || known_bugs(whole) > known_bugs(scripted)
         || only_in(whole, scripted).iter().any(is_news)
         || only_in(scripted, whole).contains(&FailureKind::MissingViolation)
