@@ -4,6 +4,7 @@ use super::whole_test::TestScope;
 use proptest::prelude::*;
 
 use super::generated::GeneratedScenario;
+use crate::scenario::internal::with_allowed;
 use crate::scenario::{Document, Scenario};
 
 /// The producer modes, simplest first. Each entry holds the producer's `acks` and whether the
@@ -66,11 +67,14 @@ pub(super) fn with_load(scenario: &Scenario, load: &LoadParams) -> GeneratedScen
     };
     // The consumer group protocol (KIP-848) requires Kafka 4.0 or later.
     let has_new_protocol = scenario.cluster.release.is_none_or(|release| release.major >= 4);
-    let mut tables = Vec::new();
+    let (mut tables, mut allowed) = (Vec::new(), Vec::new());
     for (producer, id) in load.producers.iter().zip(unused_ids('p')) {
         let Some(topic) = topic(producer.topic) else { continue };
         let (acks, has_transactions) =
             PRODUCER_MODES.get(producer.mode).copied().unwrap_or_default();
+        if acks.is_some() {
+            allowed.extend(["lost", "duplicates", "reordered"].map(str::to_owned));
+        }
         let mut keys = Document::from_entry("id", &id)
             .with("topic", topic)
             .with("load", Document::from_entry("rate", producer.rate));
@@ -92,6 +96,7 @@ pub(super) fn with_load(scenario: &Scenario, load: &LoadParams) -> GeneratedScen
     for (group, id) in load.groups.iter().zip(unused_ids('c')) {
         let Some(topic) = topic(group.topic) else { continue };
         let commit = COMMIT_MODES.get(group.commit).copied().unwrap_or_default();
+        allowed.extend((commit == "before").then(|| "skipped".to_owned()));
         let protocol = PROTOCOLS
             .get(group.protocol)
             .filter(|_| has_new_protocol)
@@ -112,7 +117,8 @@ pub(super) fn with_load(scenario: &Scenario, load: &LoadParams) -> GeneratedScen
         ));
     }
     // All names come from the scenario, so an error here is a bug in this module.
-    GeneratedScenario::with_entries(scenario, tables)
+    with_allowed(scenario, &allowed)
+        .and_then(|scenario| GeneratedScenario::with_entries(&scenario, tables))
         .unwrap_or_else(|error| panic!("the generated workload is invalid: {error}"))
 }
 
@@ -120,7 +126,8 @@ pub(super) fn with_load(scenario: &Scenario, load: &LoadParams) -> GeneratedScen
 /// consumer groups on the existing topics.
 ///
 /// The producers vary in `acks`, send rate and use of transactions. The groups vary in size, commit
-/// mode, group protocol and isolation level.
+/// mode, group protocol and isolation level. A copy allows the harms that its unsafe choices cause,
+/// such as `lost` for `acks=1`, unless a required guarantee forbids them.
 ///
 /// ```
 /// use proptest::prelude::*;
