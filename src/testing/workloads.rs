@@ -126,7 +126,7 @@ pub(super) fn with_load(scenario: &Scenario, load: &LoadParams) -> GeneratedScen
 /// consumer groups on the existing topics.
 ///
 /// The producers vary in `acks`, send rate and use of transactions. The groups vary in size, commit
-/// mode, group protocol and isolation level. A copy allows the harms that its unsafe choices cause,
+/// mode, group protocol and isolation level. Each scenario allows the harms of its unsafe choices,
 /// such as `lost` for `acks=1`, unless a required guarantee forbids them.
 ///
 /// ```

@@ -109,7 +109,7 @@ impl Verdict {
                 reader.skipped.iter().partition(|skipped| reader.is_late_start(skipped));
             before_start = total(&early);
             skip = skip_failure(reader, &skipped);
-            // A consumer that neither commits nor promises anything has no position to get wrong.
+            // A consumer without commits or a processing guarantee has no position to get wrong.
             let commits = spec.is_some_and(|spec| {
                 spec.setup.config.group_id.is_some() && spec.promise != ProcessingGuarantee::None
             });
