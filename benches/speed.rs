@@ -32,6 +32,7 @@ use tribunal::time::{Duration, Instant};
 use tribunal::trace::cursor::Cursor;
 use tribunal::trace::{Recorder, Trace};
 use tribunal::trial::Trial;
+use tribunal::trial::checks_for;
 use tribunal::trial::diagnosis::{Diagnosis, Experiments};
 
 use support::cpu_nanos;
@@ -306,7 +307,7 @@ fn random_step(rng: &mut ChaCha8Rng, trace: &Trace) -> Step {
 fn long_storm(events: u32) -> Trace {
     let scenario = extended_storm(events);
     let mut recorder = Recorder::new(true);
-    let mut checks = scenario.checks();
+    let mut checks = checks_for(&scenario);
     let mut session = Session::new(&scenario, &RunOptions::from_seed(LONG_SEED));
     session.run_to_step(Step(events - 1), &mut |event, source| {
         recorder.observe(event, source);

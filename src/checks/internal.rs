@@ -1,27 +1,21 @@
 //! The items that this crate shares with Tribunal's other crates. This module is not an API, and
 //! any release may change it.
 
-pub use crate::check::bounds::DamageBounds;
 pub use crate::check::call_results::table::{Call, CallInfo};
 pub use crate::check::custom::requiring;
-pub use crate::check::final_read::{
-    ClientPlan, CommandNotation, FinalImpact, ReaderPlan, final_impact,
-};
+pub use crate::check::final_read::{FinalImpact, final_impact};
 pub use crate::check::impact::{MIN_WAIT, seconds};
-pub use crate::check::obligations::settings::{ConsumerSettings, ProcessSettings};
 pub use crate::check::obligations::table::{
     Direction, Obligation, ObligationInfo, SETTINGS_WITHOUT_OBLIGATION,
 };
 pub use crate::check::records::evidence::{describe_records, note_if_superficial};
 pub use crate::check::records::required::{
-    EVIDENCE_WAIT_MAX, EvidenceWait, Guarantee, GuaranteeInfo, GuaranteeResult, GuaranteeStatus,
-    Parameter, RequiredGuarantee, Stress, describe_violation, evidence_wait, guarantee_results,
-    period_text, require,
+    EVIDENCE_WAIT_MAX, Guarantee, GuaranteeInfo, GuaranteeResult, GuaranteeStatus, Parameter,
+    RequiredGuarantee, Stress, describe_violation, evidence_wait, guarantee_results, period_text,
+    require,
 };
 pub use crate::check::recovery::{
-    ConsumerPlan, Debtor, Explanation, HARMLESS_DELAY_DIVISOR, OUTAGE_FAULT, ProducerPlan,
-    RecoveryPlan, RecoveryState, RunResults, StuckWork, deadline_length, recovery_state,
-    scripted_results,
+    Debtor, Explanation, RecoveryState, RunResults, StuckWork, recovery_state, scripted_results,
 };
 
 pub use crate::check::loss::safeguards::{Safeguard, safeguards};

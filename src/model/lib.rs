@@ -10,12 +10,14 @@ pub mod context;
 pub mod decimal;
 pub mod error;
 pub mod event;
+pub mod expect;
 pub mod files;
 pub mod ids;
 #[doc(hidden)]
 pub mod internal;
 mod notes;
 pub mod pattern;
+pub mod plan;
 pub mod protocol;
 pub mod record;
 mod repair;

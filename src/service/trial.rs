@@ -26,6 +26,7 @@ use crate::time::{Duration, Instant};
 use crate::trace::Recorder;
 use crate::trial::PanicGuard;
 use crate::trial::batch::{Batch, Failure, FailureKind};
+use crate::trial::checks_for;
 use crate::trial::diagnosis::Diagnosis;
 use crate::trial::explore::seed_range;
 use crate::trial::explore::{Plan, explore};
@@ -376,7 +377,7 @@ impl ServiceTrial {
         mut custom: CustomCheckSet<'_>,
     ) -> ServiceOutcome {
         let scenario = &self.prepare_scenario(original, seed);
-        let mut applications = Applications::from_checks(scenario.checks());
+        let mut applications = Applications::from_checks(checks_for(&scenario));
         for service in &scenario.services {
             applications.register_client(&service.setup.name, service.setup.process);
         }

@@ -4,7 +4,7 @@
 pub use crate::host::forks::Forks;
 use crate::host::{Observer, Session};
 pub use crate::recovery::{
-    RECOVERY_EVENTS_MAX, RECOVERY_TIME_MAX, RecoveredRun, recover, world_in_recovery,
+    Monitor, RECOVERY_EVENTS_MAX, RECOVERY_TIME_MAX, RecoveredRun, recover, world_in_recovery,
 };
 pub use crate::world::waits::record_notes;
 use crate::world::{Turn, World};

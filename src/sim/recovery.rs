@@ -8,7 +8,7 @@
 //! 4. The run skips ahead until each required guarantee has its evidence.
 //! 5. The background work that is due happens, and every partition is read once more.
 //!
-//! The check `recovery-completes` knows what is owed and decides when it is stuck.
+//! A [`Monitor`] knows what is owed and decides when it is stuck.
 //!
 //! Invariant: the phase emits no event before the scripted part's `RunEnded`, so it changes no hash.
 
@@ -17,14 +17,11 @@ use std::sync::Arc;
 use crate::host::{Observer, RunOptions, RunSummary, Session, is_abandoned};
 use crate::world::waits::WaitRecorder;
 use crate::world::{LocatedEvent, World};
-use tribunal_checks::check::{Checks, PROBE_KEY};
-use tribunal_checks::internal::{
-    EvidenceWait, RecoveryState, evidence_wait, observe_note, recovery_state,
-};
 use tribunal_model::context::NewRecord;
-use tribunal_model::event::{Fact, WorldFact};
+use tribunal_model::event::{Event, Fact, WorldFact};
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
 use tribunal_model::internal::{Note, NoteContent};
+use tribunal_model::plan::{EvidenceWait, PROBE_KEY};
 use tribunal_model::time::{Duration, Instant};
 use tribunal_scenario::internal::{Effect, Selector};
 use tribunal_scenario::{FailureTimeouts, Scenario};
@@ -45,9 +42,42 @@ const ATTEMPTS: u32 = 6;
 /// The number of times that a stopped consumer is restarted.
 const RESTARTS: u32 = 2;
 
+/// Follows the events of a run, and tells its recovery phase what work is still owed.
+pub trait Monitor {
+    fn observe(&mut self, event: &Event);
+
+    fn observe_note(&mut self, note: &Note);
+
+    /// Returns whether all outstanding work is done or stuck.
+    fn is_drained(&self) -> bool;
+
+    /// Returns whether the new work and the background work are done or stuck too.
+    fn is_finished(&self) -> bool;
+
+    fn has_stuck_work(&self) -> bool;
+
+    /// Returns the time without progress after which work is stuck.
+    fn patience(&self) -> Duration;
+
+    /// Returns the time at which the owed work is stuck unless it makes progress.
+    fn deadline(&self) -> Instant;
+
+    /// Returns the consumers that have stopped for a reason that a restart can remove.
+    fn stopped_consumers(&self) -> Vec<ProcessId>;
+
+    /// Returns whether all clients must keep working without a process.
+    fn tolerates_loss(&self, process: ProcessId) -> bool;
+
+    /// Returns the producers and partitions that need a probe.
+    fn missing_probes(&self) -> Vec<(ProcessId, TopicPartition)>;
+
+    /// Returns the earliest wait that would supply evidence for a guarantee.
+    fn evidence_wait(&self) -> Option<EvidenceWait>;
+}
+
 struct Recovery<'a, 'w> {
     session: Session,
-    checks: &'a mut Checks,
+    monitor: &'a mut dyn Monitor,
     kept: Option<&'a mut Vec<LocatedEvent>>,
     waits: Option<&'a mut WaitRecorder<'w>>,
     /// A step whose state is wanted, and that state once the phase has reached the step.
@@ -63,20 +93,20 @@ struct Recovery<'a, 'w> {
 pub struct RecoveredRun {
     /// The number of events in the recovery phase.
     pub events: u64,
-    /// The notes of the whole run, which the checks have seen.
+    /// The notes of the whole run, which the monitor has seen.
     pub notes: Vec<Note>,
 }
 
-/// Continues a run that has ended. `checks` must have seen all of its events. The new events are
+/// Continues a run that has ended. `monitor` must have seen all of its events. The new events are
 /// appended to `kept`.
 pub fn recover(
     session: Session,
     scenario: &Scenario,
     seed: u64,
-    checks: &mut Checks,
+    monitor: &mut dyn Monitor,
     kept: Option<&mut Vec<LocatedEvent>>,
 ) -> RecoveredRun {
-    recover_with(session, scenario, seed, checks, kept, None)
+    recover_with(session, scenario, seed, monitor, kept, None)
 }
 
 /// Like [`recover`], but can also record the waits.
@@ -84,12 +114,12 @@ pub(crate) fn recover_with(
     session: Session,
     scenario: &Scenario,
     seed: u64,
-    checks: &mut Checks,
+    monitor: &mut dyn Monitor,
     kept: Option<&mut Vec<LocatedEvent>>,
     waits: Option<&mut WaitRecorder<'_>>,
 ) -> RecoveredRun {
     let events = u64::from(session.world().next_step().0);
-    let Some(recovery) = Recovery::new(session, scenario, checks) else {
+    let Some(recovery) = Recovery::new(session, scenario, monitor) else {
         return RecoveredRun::default();
     };
     let mut recovery = Recovery { kept, waits, ..recovery };
@@ -100,13 +130,16 @@ pub(crate) fn recover_with(
 
 /// Repeats a run, and returns its state after the turn that emits a step of its recovery phase.
 #[must_use]
-pub fn world_in_recovery(scenario: &Scenario, seed: u64, step: Step) -> Option<World> {
+pub fn world_in_recovery(
+    scenario: &Scenario,
+    seed: u64,
+    step: Step,
+    monitor: &mut dyn Monitor,
+) -> Option<World> {
     let sampled = &*scenario.for_seed(seed);
-    let mut checks = sampled.checks();
-    checks.enable_client_summary();
     let mut session = Session::new(scenario, &RunOptions::from_seed(seed));
-    session.run_to_end(&mut |event, _| checks.observe(event));
-    let mut recovery = Recovery::new(session, sampled, &mut checks)?;
+    session.run_to_end(&mut |event, _| monitor.observe(event));
+    let mut recovery = Recovery::new(session, sampled, monitor)?;
     recovery.snapshot = Some((step, None));
     recovery.run(seed);
     recovery.snapshot?.1.or_else(|| Some(recovery.session.world().clone()))
@@ -114,7 +147,11 @@ pub fn world_in_recovery(scenario: &Scenario, seed: u64, step: Step) -> Option<W
 
 impl<'a> Recovery<'a, '_> {
     /// Begins the phase, unless the run cannot continue.
-    fn new(mut session: Session, scenario: &Scenario, checks: &'a mut Checks) -> Option<Self> {
+    fn new(
+        mut session: Session,
+        scenario: &Scenario,
+        monitor: &'a mut dyn Monitor,
+    ) -> Option<Self> {
         let world = session.world_mut();
         if world.failed_assertion().is_some() || is_abandoned() {
             return None;
@@ -128,7 +165,7 @@ impl<'a> Recovery<'a, '_> {
             probes: 0,
             notes: Vec::new(),
             session,
-            checks,
+            monitor,
             kept: None,
             waits: None,
             snapshot: None,
@@ -147,10 +184,6 @@ impl<'a> Recovery<'a, '_> {
         self.session.world().now()
     }
 
-    fn owed(&self) -> RecoveryState<'_> {
-        recovery_state(self.checks)
-    }
-
     fn is_over(&self) -> bool {
         let world = self.session.world();
         world.is_over()
@@ -161,7 +194,7 @@ impl<'a> Recovery<'a, '_> {
 
     fn observe_notes(&mut self) {
         for note in self.session.world_mut().take_notes() {
-            observe_note(self.checks, &note);
+            self.monitor.observe_note(&note);
             self.notes.push(note);
         }
     }
@@ -169,7 +202,7 @@ impl<'a> Recovery<'a, '_> {
     fn advance(&mut self, time: Duration) {
         self.observe_notes();
         let end = self.now().plus(time);
-        let Self { session, checks, kept, waits, snapshot, .. } = self;
+        let Self { session, monitor, kept, waits, snapshot, .. } = self;
         let world = session.world_mut();
         loop {
             let next = match waits {
@@ -190,7 +223,7 @@ impl<'a> Recovery<'a, '_> {
                 if let Some(kept) = kept {
                     kept.push((event.clone(), source));
                 }
-                checks.observe(event);
+                monitor.observe(event);
             };
             match waits {
                 Some(waits) => waits.drain(world, observe),
@@ -209,7 +242,7 @@ impl<'a> Recovery<'a, '_> {
             // The checks see the time pass only when an event occurs. A skip can also suspend the
             // replication of a repeated commit.
             let skipped = self.session.world().idle_since().map(|start| self.now().since(start));
-            if skipped.is_some_and(|time| time.0 > self.owed().patience().0 / 8) {
+            if skipped.is_some_and(|time| time.0 > self.monitor.patience().0 / 8) {
                 self.session.world_mut().interrupt_skip();
                 self.advance(Duration::from_secs(1));
                 continue;
@@ -220,25 +253,25 @@ impl<'a> Recovery<'a, '_> {
 
     fn drain(&mut self) {
         let is_healed =
-            |it: &Self| !it.session.world().is_healing() || it.now() > it.owed().deadline();
+            |it: &Self| !it.session.world().is_healing() || it.now() > it.monitor.deadline();
         let restarts = if self.session.world().has_bounded_faults() { RESTARTS } else { 0 };
         for _ in 0..restarts {
             self.wait(&|it| {
                 is_healed(it)
-                    && (it.owed().is_drained() || !it.owed().stopped_consumers().is_empty())
+                    && (it.monitor.is_drained() || !it.monitor.stopped_consumers().is_empty())
             });
             // The session of the previous incarnation must expire first.
             let expired = self.now().plus(self.timeouts.member_session);
-            self.wait(&|it| it.now() > expired || it.owed().is_drained());
-            if self.is_over() || self.owed().is_drained() {
+            self.wait(&|it| it.now() > expired || it.monitor.is_drained());
+            if self.is_over() || self.monitor.is_drained() {
                 return;
             }
-            for consumer in self.owed().stopped_consumers() {
+            for consumer in self.monitor.stopped_consumers() {
                 self.session.world_mut().restart_application(consumer);
             }
             self.advance(INTERVAL_MIN);
         }
-        self.wait(&|it| is_healed(it) && it.owed().is_drained());
+        self.wait(&|it| is_healed(it) && it.monitor.is_drained());
     }
 
     fn begin_outage(&mut self, seed: u64) {
@@ -250,7 +283,7 @@ impl<'a> Recovery<'a, '_> {
         let running =
             Vec::from_iter(world.processes().filter(|(_, is_up)| *is_up).map(|(id, _)| id));
         let mut outages = Vec::new();
-        for &victim in running.iter().filter(|it| self.owed().tolerates_loss(**it)) {
+        for &victim in running.iter().filter(|it| self.monitor.tolerates_loss(**it)) {
             let target = vec![Selector::Process(victim)];
             if !matches!(victim, ProcessId::Client(_)) {
                 let others = running.iter().copied().filter(|other| *other != victim);
@@ -265,23 +298,23 @@ impl<'a> Recovery<'a, '_> {
         let Some(index) = index else { return };
         self.session.world_mut().begin_outage(outages.swap_remove(index));
         self.advance(self.timeouts.broker_session.plus(self.timeouts.broker_session));
-        self.wait(&|it| it.owed().is_drained());
+        self.wait(&|it| it.monitor.is_drained());
     }
 
     /// A send may fail once although the cluster has recovered, for example on a stale connection
     /// with `retries=0`.
     fn give_new_work(&mut self) {
         for attempt in 0..ATTEMPTS {
-            let missing = self.owed().missing_probes();
+            let missing = self.monitor.missing_probes();
             if missing.is_empty() || self.is_over() {
                 return;
             }
             self.send_probes(missing);
-            let pause = Duration((self.owed().patience().0 / 8 * 7) >> (ATTEMPTS - 1 - attempt));
+            let pause = Duration((self.monitor.patience().0 / 8 * 7) >> (ATTEMPTS - 1 - attempt));
             let retry_at = self.now().plus(pause);
             self.wait(&|it| {
-                (it.now() >= retry_at || it.owed().missing_probes().is_empty())
-                    && it.owed().is_drained()
+                (it.now() >= retry_at || it.monitor.missing_probes().is_empty())
+                    && it.monitor.is_drained()
             });
         }
     }
@@ -306,8 +339,8 @@ impl<'a> Recovery<'a, '_> {
         let start = self.now();
         let mut writes_left = ATTEMPTS;
         while !self.is_over()
-            && self.owed().stuck().is_empty()
-            && let Some(EvidenceWait { until, writes }) = evidence_wait(self.checks)
+            && !self.monitor.has_stuck_work()
+            && let Some(EvidenceWait { until, writes }) = self.monitor.evidence_wait()
         {
             if until > self.now() {
                 // The steps grow, so that a violation ends the wait soon after it has occurred.
@@ -329,14 +362,14 @@ impl<'a> Recovery<'a, '_> {
                 }
                 writes_left -= 1;
                 self.send_probes(writes);
-                self.wait(&|it| it.owed().is_drained());
+                self.wait(&|it| it.monitor.is_drained());
             }
         }
     }
 
     fn await_background_work(&mut self) {
         loop {
-            self.wait(&|it| it.owed().first_owed().is_none());
+            self.wait(&|it| it.monitor.is_finished());
             if self.is_over() || self.session.world().idle_since().is_none() {
                 break;
             }
@@ -349,7 +382,7 @@ impl<'a> Recovery<'a, '_> {
     fn stop(mut self) -> (RunSummary, Vec<Note>) {
         self.observe_notes();
         let mut read = self.session.world_mut().final_read();
-        let Self { session, checks, mut kept, mut notes, .. } = self;
+        let Self { session, monitor, mut kept, mut notes, .. } = self;
         let summary = session.stop(&mut |event, source| {
             if let Some(kept) = &mut kept {
                 kept.push((event.clone(), source));
@@ -360,10 +393,10 @@ impl<'a> Recovery<'a, '_> {
             {
                 let content = NoteContent::FinalRead(Arc::new(read));
                 let note = Note::for_run(event.step, event.at, content);
-                observe_note(checks, &note);
+                monitor.observe_note(&note);
                 notes.push(note);
             }
-            checks.observe(event);
+            monitor.observe(event);
         });
         (summary, notes)
     }

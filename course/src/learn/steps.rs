@@ -7,6 +7,7 @@ use tribunal_core::ids::{ProcessId, Step};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Instant;
 use tribunal_core::trace::{Trace, cause, record_history};
+use tribunal_core::trial::checks_for;
 
 use super::condition;
 
@@ -152,7 +153,7 @@ pub(super) fn for_count(
     name: &str,
     condition: &str,
 ) -> Vec<Step> {
-    let mut checks = scenario.checks();
+    let mut checks = checks_for(&scenario);
     let mut count = 0;
     let mut increments = Vec::new();
     for event in events {

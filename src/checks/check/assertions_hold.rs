@@ -7,15 +7,14 @@
 
 use super::finding::{CheckContext, Finding};
 use super::list::{Check, RunEnd, Shared};
-use super::{CheckInfo, ViolationKind};
+use super::{CheckText, ViolationKind};
 use tribunal_model::event::{Fact, WorldFact};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct AssertionsHold(Finding);
 
 impl Check for AssertionsHold {
-    const INFO: CheckInfo = CheckInfo {
-        name: "assertions-hold",
+    const INFO: CheckText = CheckText {
         sentence: "No assertion in the simulator fails.",
         needs: "processes started",
         unexercised: "no process was started",

@@ -6,10 +6,8 @@
 
 use super::client_summary::sends::SendTracker;
 use super::client_summary::{ClientSummary, SummaryBuilder};
-use super::counts::Counts;
 use super::final_read::FinalRead;
 use super::group::idle_time::IdleTime;
-use super::guarantees::Guarantees;
 use super::list::CheckList;
 use super::records::RecordHistory;
 use super::recovery::{Phase, Snapshots};
@@ -17,6 +15,8 @@ use super::{CheckReport, CheckResult, Tolerances};
 use crate::check::shared::run_state::RunState;
 use crate::check::shared::state::{Listeners, SharedState};
 use tribunal_model::event::{ConnectionNumber, Event, Fact, NetworkFact, WorldFact};
+use tribunal_model::expect::Counts;
+use tribunal_model::plan::Guarantees;
 
 use tribunal_model::ids::Step;
 use tribunal_model::internal::{Note, NoteContent};

@@ -31,7 +31,7 @@ use super::finding::{CheckContext, Finding};
 use super::group::convergence::{dependencies, group_stalls};
 use super::list::{Check, RunEnd, Shared};
 use super::shared::convergence::{cluster_stalls, unelectable};
-use super::{CheckInfo, ViolationKind};
+use super::{CheckText, ViolationKind};
 use crate::check::shared::stalls::StallTracker;
 use crate::check::violation::{Detection, Particulars};
 use tribunal_model::event::{Fact, WorldFact};
@@ -61,8 +61,7 @@ impl Converges {
 }
 
 impl Check for Converges {
-    const INFO: CheckInfo = CheckInfo {
-        name: "converges",
+    const INFO: CheckText = CheckText {
         sentence: "The cluster and its clients recover within `heal-time` after the last fault \
                    ends.",
         needs: "evaluations after a quiet period",

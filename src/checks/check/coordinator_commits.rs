@@ -14,7 +14,7 @@
 
 use super::finding::{CheckContext, Finding};
 use super::list::{Check, RunEnd, Shared};
-use super::{CheckInfo, LogPosition, ViolationKind};
+use super::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::event::{ApiKey, Fact, LogFact, NetworkFact};
 use tribunal_model::ids::Step;
 use tribunal_model::sorted::SortedMap;
@@ -45,8 +45,7 @@ fn changes_state(api: ApiKey) -> bool {
 }
 
 impl Check for CoordinatorCommits {
-    const INFO: CheckInfo = CheckInfo {
-        name: "coordinator-commits",
+    const INFO: CheckText = CheckText {
         sentence: "A coordinator exposes a change only after its log has committed the change.",
         needs: "responses that followed a write to a coordinator's log",
         unexercised: "no coordinator responded after a write to its log",

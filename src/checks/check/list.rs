@@ -4,8 +4,8 @@
 //!
 //! 1. Implement the trait in a new file, as `assertions_hold.rs` does. Declare the module, and
 //!    import the type here.
-//! 2. Add a row to `checks!` with the check's harm, its possible excuses and the clause that reports
-//!    a violation. The results table, `--json` output and scenario expectations all use that list.
+//! 2. Add a row to `checks!` with the check's possible excuses. Declare its name, its harm and the
+//!    clause that reports a violation in `src/model/expect/check_id.rs`.
 //! 3. Add a case to `tests/machines/checks/anomalies.rs`, in the order of the list, and exercise
 //!    the check in `valid_history`. If another file tests the check, list it in `TESTED_ELSEWHERE`
 //!    instead.
@@ -19,7 +19,6 @@ use super::call_results::CallResults;
 use super::change::ObservedChange;
 use super::converges::Converges;
 use super::coordinator_commits::CoordinatorCommits;
-use super::counts::Counts;
 use super::excuse::ExcuseRule;
 use super::final_read::FinalRead;
 use super::finding::{CheckContext, Finding};
@@ -29,7 +28,6 @@ use super::group::no_stale_commit::NoStaleCommit;
 use super::group::one_owner_per_partition::OneOwnerPerPartition;
 use super::group::processed::{ProcessedAtLeastOnce, ProcessedAtMostOnce};
 use super::group::valid_assignment::ValidAssignment;
-use super::guarantees::Guarantees;
 use super::obligations::timeout_contract::TimeoutContract;
 use super::recovery::RecoveryCompletes;
 use super::share::completes::ShareCompletes;
@@ -47,7 +45,7 @@ use super::transactions::exactly_once::ExactlyOnce;
 use super::transactions::fencing::JustifiedFencing;
 use super::transactions::progress::{StableOffsetAdvances, TransactionsComplete};
 use super::transactions::read_committed::ReadCommitted;
-use super::{CheckInfo, CheckReport, Harm, Violation};
+use super::{CheckId, CheckInfo, CheckReport, CheckText, Violation};
 use crate::check::clients::healthy::Healthy;
 use crate::check::clients::late_responses::LateResponses;
 use crate::check::clients::latest_offset::LatestOffset;
@@ -82,10 +80,12 @@ use crate::check::replicas::single_leader_per_epoch::SingleLeaderPerEpoch;
 use crate::check::shared::stalls::Stall;
 use crate::check::shared::state::SharedState;
 use tribunal_model::event::{Event, Fact};
+use tribunal_model::expect::Counts;
+use tribunal_model::plan::Guarantees;
 
 /// A check that verifies one property.
 pub(super) trait Check: Default {
-    const INFO: CheckInfo;
+    const INFO: CheckText;
 
     /// Creates the check for a run with the given guarantees.
     fn new(_guarantees: &Guarantees) -> Self {
@@ -148,48 +148,22 @@ pub(super) struct RunEnd<'a> {
 }
 
 macro_rules! checks {
-    ($($name:ident: $check:ident => $harm:ident [$($excuse:ident)*] $failure:literal,)*) => {
-        /// Identifies a built-in check.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        #[non_exhaustive]
-        #[doc(hidden)]
-        pub enum CheckId {
-            $($check),*
+    ($($name:ident: $check:ident [$($excuse:ident)*],)*) => {
+        pub(super) const fn info(check: CheckId) -> CheckInfo {
+            let CheckText { sentence, needs, unexercised, advisory } =
+                match check { $(CheckId::$check => $check::INFO),* };
+            CheckInfo { name: check.name(), sentence, needs, unexercised, advisory }
         }
 
-        impl CheckId {
-            /// Returns `None` for a custom check or a rule of the verdict.
-            pub fn from_name(name: &str) -> Option<Self> {
-                [$(Self::$check),*].into_iter().find(|check| check.name() == name)
-            }
-
-            pub const fn info(self) -> &'static CheckInfo {
-                match self { $(Self::$check => &$check::INFO),* }
-            }
-
-            pub const fn name(self) -> &'static str {
-                self.info().name
-            }
-
-            pub fn harm(self) -> Harm {
-                match self { $(Self::$check => Harm::$harm),* }
-            }
-
-            /// Returns a clause that says what a violation means, without naming the check.
-            pub fn failure(self) -> &'static str {
-                match self { $(Self::$check => $failure),* }
-            }
-
-            pub(super) fn excuses(self) -> &'static [ExcuseRule] {
-                match self { $(Self::$check => &[$(ExcuseRule::$excuse),*]),* }
-            }
+        pub(super) fn excuses(check: CheckId) -> &'static [ExcuseRule] {
+            match check { $(CheckId::$check => &[$(ExcuseRule::$excuse),*]),* }
         }
 
         #[derive(Clone, Debug, Default)]
         pub(super) struct CheckList { $(pub(super) $name: $check),* }
 
         /// The properties that the checks verify, in the order of the results table.
-        pub const CLAIMS: &[CheckInfo] = &[$(<$check as Check>::INFO),*];
+        pub const CLAIMS: &[CheckInfo] = &[$(info(CheckId::$check)),*];
 
         impl CheckList {
             /// Creates the checks for a run with the given guarantees.
@@ -273,134 +247,70 @@ macro_rules! checks {
     };
 }
 
-// Each row has a check, the harm that its violation shows, and the rules that can excuse it.
+// Each row has a check and the rules that can excuse it.
 checks! {
-    acks_all_durable: AcksAllDurable => Lost [MissingRecords ReusedSequence]
-        "a record that was acknowledged with acks=all was lost",
-    any_ack_durable: AnyAckDurable => Lost [UncleanShutdowns]
-        "an acknowledged record was lost",
-    committed_kept: CommittedKept => Lost [MissingCommitted]
-        "a committed record was lost",
-    log_matching: LogMatching => Inconsistent []
-        "two replicas have different records at the same offset",
-    strong_isr: StrongIsr => Diverged [StaleProgress MissingRecords]
-        "an in-sync replica lacks a committed record",
-    weak_isr: WeakIsr => Diverged [StaleProgress MissingRecords]
-        "a replica in the leader's ISR lacks a committed record",
-    high_watermark_monotone: HighWatermarkMonotone => Inconsistent []
-        "a leader's high watermark moved back",
-    offset_bounds: OffsetBounds => Inconsistent []
-        "a replica's offsets contradict each other",
-    replication_quorum_superset: ReplicationQuorumSuperset => Inconsistent [LateIsrChange]
-        "a leader did not wait for a replica that can succeed it",
-    ack_on_min_isr: AckOnMinIsr => Inconsistent [StaleProgress]
-        "a record was acknowledged with too few replicas",
-    single_leader_per_epoch: SingleLeaderPerEpoch => Inconsistent []
-        "a partition had two leaders in one epoch",
-    leader_completeness: LeaderCompleteness => Lost [MissingCommitted]
-        "a new leader lacks a committed record",
-    epoch_cache: EpochCache => Inconsistent []
-        "a replica's leader epochs do not match its log",
-    epochs_monotone: EpochsMonotone => Inconsistent []
-        "an epoch moved back",
-    fenced_not_in_isr: FencedNotInIsr => Inconsistent []
-        "a fenced or restarted broker was in an ISR",
-    offset_order: OffsetOrder => Reordered [Reordering]
-        "records were stored out of order",
-    no_duplicates: NoDuplicates => Duplicated [Duplicate]
-        "a record was stored twice",
-    producer_sequences: ProducerSequences => Inconsistent [OvertakenFirstBatch]
-        "an idempotent producer's sequence numbers have a gap",
-    read_committed: ReadCommitted => Inconsistent [SkippedMarker]
-        "a read_committed consumer received an uncommitted record",
-    atomic_transactions: AtomicTransactions => Inconsistent [SkippedMarker LostDecision]
-        "only a part of a transaction took effect",
-    transactions_complete: TransactionsComplete => Stalled [UnansweredMarkers Stall]
-        "a decided transaction never completed",
-    stable_offset_advances: StableOffsetAdvances => Stalled [SkippedMarker Stall]
-        "an open transaction blocks read_committed consumers",
-    exactly_once: ExactlyOnce => Inconsistent [SkippedMarker StaleOffset]
-        "an input record does not have exactly one output record",
-    justified_fencing: JustifiedFencing => Inconsistent [FormerCoordinator]
-        "a producer was fenced without a reason",
-    no_foreign_values: NoForeignValues => Inconsistent []
-        "a consumer received a record that no producer had sent",
-    poll_order: PollOrder => Inconsistent []
-        "a consumer received records out of order",
-    no_poll_skip: NoPollSkip => Skipped [OffsetReset]
-        "a consumer skipped a record",
-    no_stale_commit: NoStaleCommit => Inconsistent [FormerOwner]
-        "a consumer committed an offset for a partition that it did not own",
-    fetched_offset: FetchedOffset => Reprocessed [LostOffsets]
-        "a group's committed offset moved back",
-    latest_offset: LatestOffset => Inconsistent [LowerEndOffset]
-        "a partition's end offset moved back",
-    one_owner_per_partition: OneOwnerPerPartition => Inconsistent [TwoOwners]
-        "two members of a group worked on one partition at the same time",
-    processed: ProcessedAtLeastOnce => Skipped [InheritedPosition OffsetReset]
-        "a group never processed a record",
-    processed_at_most_once: ProcessedAtMostOnce => Reprocessed [Rewind]
-        "a group processed a record twice",
-    share_one_holder: ShareOneHolder => Inconsistent []
-        "a share group's record was locked or counted wrongly",
-    share_no_redelivery: ShareNoRedelivery => Reprocessed [ShareState]
-        "a share group received an acknowledged record again",
-    share_start_offset: ShareStartOffset => Inconsistent [ShareState]
-        "a share group moved past an unfinished record",
-    share_completes: ShareCompletes => Stalled [Stall]
-        "a share group never finished a record",
-    election_safety: ElectionSafety => Inconsistent [LostVoterDisks]
-        "the controller quorum had two leaders in one epoch",
-    single_vote_per_epoch: SingleVotePerEpoch => Inconsistent []
-        "a controller voted twice in one epoch",
-    one_voter_change: OneVoterChange => Inconsistent []
-        "the controller quorum changed several voters in one step",
-    metadata_log_matching: MetadataLogMatching => Inconsistent [LostVoterDisks]
-        "two controllers have different metadata at the same offset",
-    retention_contract: RetentionContract => Inconsistent []
-        "retention deleted a segment too early or too late",
-    compaction_contract: CompactionContract => Inconsistent [MissedMarker MissedTombstone]
-        "compaction removed a record that it must keep",
-    tombstone_horizon: TombstoneHorizon => Inconsistent []
-        "the time for the removal of a tombstone changed",
-    consumer_up_to_date: ConsumerUpToDate => Inconsistent []
-        "a consumer has an outdated value for a key",
-    recovery_prefix: RecoveryPrefix => Inconsistent []
-        "a broker lost flushed records when it restarted",
-    index_matches_scan: IndexMatchesScan => Inconsistent []
-        "a segment's index does not match its records",
-    no_unauthorized_read: NoUnauthorizedRead => Inconsistent []
-        "a client read records without permission",
-    rejected_write_not_stored: RejectedWriteNotStored => Inconsistent []
-        "a broker stored a record although the client lacked the permission",
-    assertions_hold: AssertionsHold => Inconsistent []
-        "an assertion in Tribunal failed",
-    healthy: Healthy => ClientError []
-        "a client failed or stalled without any fault",
-    converges: Converges => Stalled [SkippedMarker Stall NoEligibleLeader]
-        "the cluster did not recover after the last fault",
-    transaction_boundaries: TransactionBoundaries => Inconsistent [SkippedMarker SharedEpoch]
-        "a record or a marker ended up in another transaction",
-    coordinator_commits: CoordinatorCommits => Inconsistent []
-        "a coordinator confirmed a change before it was committed",
-    group_state: ExposedGroupState => Inconsistent []
-        "a group's state does not match its members",
-    valid_assignment: ValidAssignment => Inconsistent [TwoOwners]
-        "a group did not assign a partition to exactly one member",
-    late_responses: LateResponses => Inconsistent []
-        "an outdated response took effect",
-    quorum_commits: QuorumCommits => Inconsistent []
-        "the controller quorum committed a record without a majority",
-    timeout_contract: TimeoutContract => Stalled []
-        "a timeout expired too early or too late",
-    cleanup_contract: CleanupContract => Inconsistent []
-        "a broker did not clean up a log as its settings require",
-    bounded_damage: BoundedDamage => Inconsistent []
-        "the damage exceeded what the settings permit",
-    call_results: CallResults => Inconsistent []
-        "a client returned a wrong result to its application",
-    recovery_completes: RecoveryCompletes => Stalled [SkippedMarker Stall]
-        "a client could not finish its work after the faults had ended",
-    final_read: FinalRead => Inconsistent [SkippedMarker MissingRecords MissedMarker MissedDeletion CorruptSegment Reordering ShareState]
-        "the final state of the cluster contradicts the results that clients received",
+    acks_all_durable: AcksAllDurable [MissingRecords ReusedSequence],
+    any_ack_durable: AnyAckDurable [UncleanShutdowns],
+    committed_kept: CommittedKept [MissingCommitted],
+    log_matching: LogMatching [],
+    strong_isr: StrongIsr [StaleProgress MissingRecords],
+    weak_isr: WeakIsr [StaleProgress MissingRecords],
+    high_watermark_monotone: HighWatermarkMonotone [],
+    offset_bounds: OffsetBounds [],
+    replication_quorum_superset: ReplicationQuorumSuperset [LateIsrChange],
+    ack_on_min_isr: AckOnMinIsr [StaleProgress],
+    single_leader_per_epoch: SingleLeaderPerEpoch [],
+    leader_completeness: LeaderCompleteness [MissingCommitted],
+    epoch_cache: EpochCache [],
+    epochs_monotone: EpochsMonotone [],
+    fenced_not_in_isr: FencedNotInIsr [],
+    offset_order: OffsetOrder [Reordering],
+    no_duplicates: NoDuplicates [Duplicate],
+    producer_sequences: ProducerSequences [OvertakenFirstBatch],
+    read_committed: ReadCommitted [SkippedMarker],
+    atomic_transactions: AtomicTransactions [SkippedMarker LostDecision],
+    transactions_complete: TransactionsComplete [UnansweredMarkers Stall],
+    stable_offset_advances: StableOffsetAdvances [SkippedMarker Stall],
+    exactly_once: ExactlyOnce [SkippedMarker StaleOffset],
+    justified_fencing: JustifiedFencing [FormerCoordinator],
+    no_foreign_values: NoForeignValues [],
+    poll_order: PollOrder [],
+    no_poll_skip: NoPollSkip [OffsetReset],
+    no_stale_commit: NoStaleCommit [FormerOwner],
+    fetched_offset: FetchedOffset [LostOffsets],
+    latest_offset: LatestOffset [LowerEndOffset],
+    one_owner_per_partition: OneOwnerPerPartition [TwoOwners],
+    processed: ProcessedAtLeastOnce [InheritedPosition OffsetReset],
+    processed_at_most_once: ProcessedAtMostOnce [Rewind],
+    share_one_holder: ShareOneHolder [],
+    share_no_redelivery: ShareNoRedelivery [ShareState],
+    share_start_offset: ShareStartOffset [ShareState],
+    share_completes: ShareCompletes [Stall],
+    election_safety: ElectionSafety [LostVoterDisks],
+    single_vote_per_epoch: SingleVotePerEpoch [],
+    one_voter_change: OneVoterChange [],
+    metadata_log_matching: MetadataLogMatching [LostVoterDisks],
+    retention_contract: RetentionContract [],
+    compaction_contract: CompactionContract [MissedMarker MissedTombstone],
+    tombstone_horizon: TombstoneHorizon [],
+    consumer_up_to_date: ConsumerUpToDate [],
+    recovery_prefix: RecoveryPrefix [],
+    index_matches_scan: IndexMatchesScan [],
+    no_unauthorized_read: NoUnauthorizedRead [],
+    rejected_write_not_stored: RejectedWriteNotStored [],
+    assertions_hold: AssertionsHold [],
+    healthy: Healthy [],
+    converges: Converges [SkippedMarker Stall NoEligibleLeader],
+    transaction_boundaries: TransactionBoundaries [SkippedMarker SharedEpoch],
+    coordinator_commits: CoordinatorCommits [],
+    group_state: ExposedGroupState [],
+    valid_assignment: ValidAssignment [TwoOwners],
+    late_responses: LateResponses [],
+    quorum_commits: QuorumCommits [],
+    timeout_contract: TimeoutContract [],
+    cleanup_contract: CleanupContract [],
+    bounded_damage: BoundedDamage [],
+    call_results: CallResults [],
+    recovery_completes: RecoveryCompletes [SkippedMarker Stall],
+    final_read: FinalRead [SkippedMarker MissingRecords MissedMarker MissedDeletion CorruptSegment Reordering ShareState],
 }

@@ -41,9 +41,6 @@ pub mod client_summary;
 mod clients;
 mod converges;
 mod coordinator_commits;
-mod counting;
-#[doc(hidden)]
-pub mod counts;
 pub(crate) mod custom;
 mod durability;
 mod excuse;
@@ -52,8 +49,6 @@ mod finding;
 mod group;
 #[doc(hidden)]
 pub mod group_failure;
-mod guarantees;
-mod harm;
 pub(crate) mod impact;
 mod known_kafka_bug;
 mod list;
@@ -68,7 +63,6 @@ mod settling;
 mod share;
 mod shared;
 mod storage;
-mod tolerances;
 mod transactions;
 mod violation;
 
@@ -76,7 +70,6 @@ use tribunal_model::ids::{Offset, Step, TopicPartition};
 
 pub use checks::Checks;
 pub use client_summary::ClientSummary;
-pub use counts::Counts;
 
 #[doc(hidden)]
 pub use custom::CustomCheckSet;
@@ -84,17 +77,20 @@ pub use custom::{CustomCheck, CustomCheckRunner};
 pub use excuse::{Excuse, ExcuseReason};
 pub use final_read::RecordAccount;
 pub use group::idle_time::{IdleTime, RebalanceProtocol};
-pub use guarantees::{ClientStart, Guarantees, ProcessingGuarantees};
-pub use harm::Harm;
 pub use impact::{ClientImpact, ClientRole, Impact, ImpactEntry, ImpactRank};
 pub use known_kafka_bug::KnownKafkaBug;
-pub use list::{CLAIMS, CheckId};
+pub use list::CLAIMS;
 pub use records::{CommittedOffset, Record, Transaction};
 #[doc(hidden)]
-pub use records::{Evidence, Fate, PROBE_KEY, PropertyNote};
+pub use records::{Evidence, Fate, PropertyNote};
 pub use report::{CheckReport, OpenQuestion};
 pub use shared::run_state::{CommittedRecord, RunState};
-pub use tolerances::{Deadline, Tolerances};
+pub use tribunal_model::expect::{Counts, Harm};
+pub use tribunal_model::plan::{
+    ClientStart, Deadline, Guarantees, ProcessingGuarantees, Tolerances,
+};
+#[doc(hidden)]
+pub use tribunal_model::{expect::CheckId, plan::PROBE_KEY};
 pub use violation::{Subject, Violation};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,6 +107,14 @@ pub struct CheckInfo {
     /// Whether the check is advisory. An advisory check covers a property that Kafka does not
     /// guarantee. Such a check affects a run's outcome only if the expectation names the check.
     pub advisory: bool,
+}
+
+/// The part of a [`CheckInfo`] that the file of the check declares.
+struct CheckText {
+    sentence: &'static str,
+    needs: &'static str,
+    unexercised: &'static str,
+    advisory: bool,
 }
 
 /// Returns the check with the given name.

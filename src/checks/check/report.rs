@@ -45,7 +45,7 @@ impl CheckReport {
 /// Returns a check's result. If the scenario's expectation names the check, an excused violation
 /// counts like any other violation.
 fn result(check: CheckId, finding: &Finding, state: Shared<'_>) -> CheckResult {
-    let info = check.info();
+    let info = super::list::info(check);
     let is_required = state.guarantees.named.contains(info.name);
     let result = |status, detail: &str| CheckResult {
         decides: is_required || !info.advisory,

@@ -14,6 +14,7 @@ use crate::sim::host::{Observer, RunSummary, Session};
 use crate::sim::world::LocatedEvent;
 use crate::trace::Trace;
 use crate::trial::trace_scenario::stamp;
+use crate::trial::{CheckMonitor, checks_for};
 use tribunal_checks::internal::{RunResults, observe_note, scripted_results};
 use tribunal_model::event::canonical::Field as _;
 use tribunal_model::internal::{Note, NoteKind};
@@ -46,7 +47,13 @@ impl EndedRun<'_> {
         let mut recovered = RecoveredRun::default();
         if let Some(session) = self.session.take() {
             let kept = record.is_some().then_some(&mut events);
-            recovered = recover(session, self.scenario, self.seed, &mut self.checks, kept);
+            recovered = recover(
+                session,
+                self.scenario,
+                self.seed,
+                &mut CheckMonitor(&mut self.checks),
+                kept,
+            );
         }
         (self.evaluate(&events, recovered.notes, record), recovered.events)
     }
@@ -206,7 +213,7 @@ impl Verdict {
         trace: &Trace,
     ) -> (Self, Vec<CheckResult>, ClientSummary) {
         let scenario = &scenario.for_seed(trace.run().map_or(scenario.seed, |run| run.seed));
-        let mut checks = scenario.checks();
+        let mut checks = checks_for(&scenario);
         checks.enable_client_summary();
         let notes = checked_notes(trace);
         let mut pending = notes.iter().peekable();

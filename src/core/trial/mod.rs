@@ -23,6 +23,7 @@ pub mod explore;
 mod failure;
 pub mod fixes;
 pub(crate) mod guarantee_totals;
+pub(crate) mod monitor;
 pub(crate) mod options;
 pub mod point_of_no_return;
 mod property;
@@ -53,6 +54,8 @@ use tribunal_checks::internal::RunResults;
 use verdict::{FailureKind, Recovery, ServiceCode, Standing, Verdict};
 
 pub use failure::TestFailure;
+#[doc(hidden)]
+pub use monitor::{CheckMonitor, checks_for};
 pub use options::{Services, Trial};
 #[doc(hidden)]
 pub use property::PanicGuard;

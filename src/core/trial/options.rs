@@ -19,6 +19,7 @@ use crate::scenario::Scenario;
 use crate::sim::host::{self, HostKind, Observer, RunOptions, Session};
 use crate::trace::Recorder;
 use crate::trace::fingerprint::RunDigest;
+use crate::trial::checks_for;
 use tribunal_checks::internal::{RequiredGuarantee, requiring};
 use tribunal_sim::internal::Forks;
 
@@ -568,7 +569,7 @@ impl<'a> Trial<'a> {
         record: Observer<'_>,
     ) -> Outcome {
         let sampled = scenario.for_seed(seed);
-        let mut checks = sampled.checks();
+        let mut checks = checks_for(&sampled);
         checks.enable_client_summary();
         let options = RunOptions { host: self.host, ..RunOptions::from_seed(seed) };
         let mut session = match self.forks.filter(|_| self.host == HostKind::Plain) {

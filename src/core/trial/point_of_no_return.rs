@@ -19,6 +19,7 @@ use crate::ids::Step;
 use crate::scenario::Scenario;
 use crate::sim::host::{RunOptions, Session};
 use crate::time::{Duration, Instant};
+use crate::trial::checks_for;
 
 /// The number of intervals into which the time before the failure is divided.
 const INTERVALS: u64 = 12;
@@ -146,7 +147,7 @@ pub fn point_of_no_return_with_jobs(
     let original = scenario.for_seed(seed);
     let begin = |scenario: &Scenario| PausedRun {
         session: Session::new(scenario, &RunOptions::from_seed(seed)),
-        checks: original.checks(),
+        checks: checks_for(&original),
     };
     let end = failure_time(begin(&original), check)?;
     let plan = Plan { jobs, ..Plan::from_seeds(0..continuations) };

@@ -157,7 +157,7 @@ impl ScenarioBuilder {
 
     /// Accepts a harm that would otherwise fail the run, such as skipped records. If no test can allow
     /// the harm, [`build`](Self::build) returns an error.
-    pub fn allow(self, harm: tribunal_checks::check::Harm) -> Self {
+    pub fn allow(self, harm: tribunal_model::expect::Harm) -> Self {
         let name = harm.allow_name().unwrap_or(harm.name());
         self.with(|keys| keys.set_nested("expect", "allow", vec![name]))
     }

@@ -11,8 +11,8 @@ use crate::migration::LAST_EDITION;
 use crate::parser::expect::CHECKS;
 use crate::parser::guide::GUIDE;
 use crate::parser::lesson::LESSON;
-use tribunal_checks::check::Harm;
 use tribunal_model::config::{Owner, Variants};
+use tribunal_model::expect::Harm;
 use tribunal_model::ids::{BrokerId, BrokerSet};
 use tribunal_model::internal::Repair;
 

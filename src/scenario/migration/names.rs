@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::parser::client_names::COUNT_MAX;
 use crate::value::{Literal, Table, as_integer};
-use tribunal_checks::check::Harm;
+use tribunal_model::expect::Harm;
 
 const FORMER_NAMES: &str = "former-names";
 const USER_KEYS: [(&str, &str); 2] = [("may", "acls"), ("may-not", "deny-acls")];

@@ -6,7 +6,7 @@
 
 use crate::internal::has_added_faults;
 use crate::{Expectation, RuleBlock, Scenario};
-use tribunal_checks::check::Harm;
+use tribunal_model::expect::Harm;
 
 /// Returns whether the scenario's author has written an expectation for exactly this run.
 #[must_use]

@@ -7,11 +7,12 @@ use crate::fault::{Action, Effect};
 use crate::model::data_loss;
 use crate::model::expectation::nearest_expectation;
 use crate::{ConsumerSpec, Expectation, ProducerSpec, ResponseFault, Scenario, Tail};
-use tribunal_checks::check::{CheckId, ClientStart, Guarantees};
 use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::config::{IsolationLevel, ProducerConfig, TopicConfig};
 use tribunal_model::event::Acks;
+use tribunal_model::expect::CheckId;
 use tribunal_model::ids::{ProcessId, Sequence};
+use tribunal_model::plan::{ClientStart, Guarantees};
 use tribunal_model::time::{Duration, Instant};
 
 impl Scenario {

@@ -2,11 +2,11 @@
 
 use crate::migration::recorded::Behavior;
 use crate::{DiskSpec, Scenario};
-use tribunal_checks::internal::{ConsumerSettings, ProcessSettings};
 use tribunal_kafka::client::application::CommitMode;
 use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::choice::Distribution;
 use tribunal_model::config::Profile;
+use tribunal_model::plan::{ConsumerSettings, ProcessSettings};
 use tribunal_model::time::Duration;
 
 pub(super) fn process_settings(scenario: &Scenario) -> ProcessSettings {

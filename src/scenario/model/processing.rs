@@ -7,10 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{ConsumerSpec, ProcessingGuarantee, Scenario};
-use tribunal_checks::check::ProcessingGuarantees;
 use tribunal_model::context::Command;
 use tribunal_model::context::ConsumerCommand::{Assign, Subscribe, SubscribePattern};
 use tribunal_model::ids::ProcessId;
+use tribunal_model::plan::ProcessingGuarantees;
 
 /// Returns whether two consumers can take over each other's partitions.
 fn shares_work(left: &ConsumerSpec, right: &ConsumerSpec) -> bool {

@@ -5,14 +5,12 @@ use super::tolerances::{consumer_recovery, default_heal_time, election, server_r
 use crate::fault::{Action, Effect, Selector};
 use crate::migration::recorded::Behavior;
 use crate::{ConsumerSpec, ProducerSpec, Scenario};
-use tribunal_checks::internal::{
-    ConsumerPlan, HARMLESS_DELAY_DIVISOR, ProducerPlan, RecoveryPlan, deadline_length,
-};
 use tribunal_kafka::client::application::{ApplicationSetup, CommitMode};
 use tribunal_kafka::internal::PATTERN_REFRESH_INTERVAL;
 use tribunal_model::config::GroupProtocol;
 use tribunal_model::context::{Command, ConsumerCommand};
 use tribunal_model::ids::ProcessId;
+use tribunal_model::plan::{ConsumerPlan, HARMLESS_DELAY_DIVISOR, ProducerPlan, RecoveryPlan};
 use tribunal_model::time::Duration;
 
 pub(super) fn plan(scenario: &Scenario) -> RecoveryPlan {
@@ -134,6 +132,6 @@ fn longest_wait(scenario: &Scenario) -> Duration {
         }
     }
     waits.extend(scenario.producers.iter().filter_map(|it| Some(it.setup.transactions?.every)));
-    waits.extend(deadlines.into_iter().map(deadline_length));
+    waits.extend(deadlines.into_iter().map(|deadline| deadline.length));
     waits.into_iter().max().unwrap_or_default()
 }

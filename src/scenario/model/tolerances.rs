@@ -4,18 +4,16 @@
 //! recovers. With the default timeouts, no sum exceeds the default `heal-time`.
 
 use crate::Scenario;
-use crate::internal::allowed_harms;
 use crate::migration::recorded::Behavior;
 use crate::model::data_loss;
 use crate::model::expectation::nearest_expectation;
 use crate::model::process_settings::process_settings;
-use tribunal_checks::check::Harm;
-use tribunal_checks::check::{Checks, Deadline, Tolerances};
-use tribunal_checks::internal::{DamageBounds, require};
 use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::config::{BrokerConfig, Profile};
 use tribunal_model::event::Acks;
+use tribunal_model::expect::Harm;
 use tribunal_model::ids::ProcessId;
+use tribunal_model::plan::{DamageBounds, Deadline, Tolerances};
 use tribunal_model::time::Duration;
 
 pub(crate) fn default_heal_time(profile: Profile) -> Duration {
@@ -26,15 +24,6 @@ pub(crate) fn default_heal_time(profile: Profile) -> Duration {
 }
 
 impl Scenario {
-    /// Creates the checks for a run of this scenario.
-    #[must_use]
-    pub fn checks(&self) -> Checks {
-        let mut checks = Checks::new(self.guarantees());
-        checks.set_tolerances(self.tolerances());
-        self.required.iter().for_each(|required| require(&mut checks, required));
-        checks
-    }
-
     /// Returns the deadlines and planned faults that the checks take into account.
     #[must_use]
     pub fn tolerances(&self) -> Tolerances {
@@ -96,8 +85,7 @@ impl Scenario {
 }
 
 fn damage_bounds(scenario: &Scenario) -> DamageBounds {
-    let allows_skips = allowed_harms(scenario).contains(&Harm::Skipped);
-    let mut bounds = DamageBounds { allows_skips, ..DamageBounds::default() };
+    let mut bounds = DamageBounds::default();
     for (process, config) in scenario.all_producers() {
         bounds.retries.insert(process, config.retries);
         if config.acks != Acks::None {

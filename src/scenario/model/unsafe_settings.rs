@@ -6,12 +6,12 @@
 use std::fmt;
 
 use crate::{ProducerSpec, Scenario};
-use tribunal_checks::internal::{Guarantee, RequiredGuarantee};
 use tribunal_kafka::client::application::CommitMode;
 use tribunal_kafka::client::consumer::ConsumerSetup;
 use tribunal_model::config::{AutoOffsetReset, IsolationLevel, ProducerConfig};
 use tribunal_model::context::Command;
 use tribunal_model::event::Acks;
+use tribunal_model::expect::{Guarantee, RequiredGuarantee};
 use tribunal_model::pattern::Pattern;
 use tribunal_model::protocol::Request;
 use tribunal_model::time::Duration;

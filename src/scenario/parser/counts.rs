@@ -1,11 +1,11 @@
 //! Parses expected counts, such as `counts = { elections = "<= 2" }`. The names come from
-//! `check::Counts`, with `-` in place of `_`.
+//! `Counts`, with `-` in place of `_`.
 
 use crate::error::ParseResult;
 use crate::format::document::ValidatedTable;
 use crate::model::types::{Comparison, CountSpec};
-use tribunal_checks::check::Counts;
 use tribunal_model::config::nearest;
+use tribunal_model::expect::Counts;
 
 /// The comparison operators. `<=` precedes `<`, because the first matching operator wins.
 const OPERATORS: [(&str, Comparison); 6] = [

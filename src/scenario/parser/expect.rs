@@ -9,26 +9,11 @@ use crate::format::document::{KeyItem, ValidatedTable};
 use crate::format::tables::{EXPECT, RULE};
 use crate::model::types::{Expectation, RuleBlock, Scenario};
 use crate::parser::counts::counts;
-use tribunal_checks::check::CLAIMS;
-use tribunal_checks::check::Harm;
+use tribunal_model::expect::{CheckId, Harm};
 
 /// The names of the checks that an expectation can list.
 #[doc(hidden)]
-pub const CHECKS: &[&str] = &check_names();
-
-#[expect(
-    clippy::indexing_slicing,
-    reason = "this is evaluated at compile time, where an out-of-bounds index is a compile error"
-)]
-const fn check_names() -> [&'static str; CLAIMS.len()] {
-    let mut names = [""; CLAIMS.len()];
-    let mut index = 0;
-    while index < names.len() {
-        names[index] = CLAIMS[index].name;
-        index += 1;
-    }
-    names
-}
+pub const CHECKS: &[&str] = CheckId::NAMES;
 
 impl Scenario {
     /// Returns the expected result of a run with `settings`. If `settings` is empty, the `[expect]`

@@ -5,8 +5,8 @@ use crate::format::document::KeyItem;
 use crate::model::guide_model::{ConsumerSelector, Measure};
 use crate::parser::scope::NamesInScope;
 use crate::parser::trigger::{broker, consumer, process};
-use tribunal_checks::check::{CLAIMS, check_info};
 use tribunal_model::config::nearest;
+use tribunal_model::expect::CheckId;
 use tribunal_model::ids::{BrokerId, Offset};
 use tribunal_model::protocol::NamedPartition;
 
@@ -100,11 +100,11 @@ pub(crate) fn measure(item: &KeyItem<'_>, scope: &NamesInScope) -> ParseResult<M
 }
 
 fn violation(item: &KeyItem<'_>, check: &str) -> ParseResult<Measure> {
-    match check_info(check) {
-        Some(check_info) => Ok(Measure::Violation(check_info.name)),
+    match CheckId::from_name(check) {
+        Some(id) => Ok(Measure::Violation(id.name())),
         None => {
             let error = item.error(format!("unknown check `{check}`"));
-            Err(match nearest(check, CLAIMS.iter().map(|check_info| check_info.name)) {
+            Err(match nearest(check, CheckId::NAMES.iter().copied()) {
                 Some(name) => error.help(format!("did you mean `{name}`?")),
                 None => error.help("run `tribunal run SCENARIO --checks` to list the checks"),
             })

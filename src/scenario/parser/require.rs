@@ -4,11 +4,10 @@
 use crate::error::ParseResult;
 use crate::format::document::{KeyItem, ValidatedTable};
 use crate::parser::units::time;
-use tribunal_checks::check::check_info;
-use tribunal_checks::internal::{
-    EVIDENCE_WAIT_MAX, Guarantee, Parameter, RequiredGuarantee, period_text,
-};
 use tribunal_model::config::nearest;
+use tribunal_model::expect::{
+    CheckId, EVIDENCE_WAIT_MAX, Guarantee, Parameter, RequiredGuarantee, period_text,
+};
 use tribunal_model::time::Duration;
 
 const REQUIREMENTS_MAX: usize = 100;
@@ -101,7 +100,7 @@ fn guarantee(item: &KeyItem<'_>, text: &str) -> ParseResult<Guarantee> {
     let is_similar =
         |known: &&str| name.len() > 3 && (known.contains(&name) || name.starts_with(known));
     let help = match nearest(&name, names()).or_else(|| names().find(is_similar)) {
-        _ if check_info(&name).is_some() => {
+        _ if CheckId::from_name(&name).is_some() => {
             "this is a built-in check, so add it to `holds` in [expect]".to_owned()
         }
         Some(similar) => format!("did you mean `{similar}`? {LIST}"),

@@ -5,6 +5,7 @@ use tribunal::check::Status;
 use tribunal::event::{ControllerFact, Event, Fact, FaultFact, NetworkFact, WorldFact};
 use tribunal::scenario::Scenario;
 use tribunal::trace::cause;
+use tribunal::trial::checks_for;
 use tribunal::trial::{Outcome, Trial};
 
 /// A scenario in which the user `shop` sends ten orders between 2 s and 7 s, and the user `packer`
@@ -107,7 +108,7 @@ fn denied_writes_fail_but_denied_reads_resume_when_acl_is_restored() {
 #[test]
 fn detects_broker_that_skips_authorization() {
     let scenario = scenario("", &[]);
-    let mut checks = scenario.checks();
+    let mut checks = checks_for(&scenario);
     let outcome = Trial::new(&scenario).run(1);
     let kept = outcome
         .events()

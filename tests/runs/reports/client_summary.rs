@@ -7,6 +7,7 @@ use tribunal::check::{CheckResult, Status};
 use tribunal::event::{ClientFact, Fact};
 use tribunal::scenario::{Scenario, embedded};
 use tribunal::time::Duration;
+use tribunal::trial::checks_for;
 use tribunal::trial::fixes;
 use tribunal::trial::{Outcome, Trial};
 use tribunal_tests::parse_valid;
@@ -82,7 +83,7 @@ fn summary_is_one_line_for_healthy_run_and_can_be_rebuilt_from_trace() {
     assert_eq!(client_summary(&outcome).to_string().lines().count(), 1);
     let scenario = embedded_scenario("c13-new-partition");
     let outcome = run_scenario(&scenario);
-    let mut checks = scenario.checks();
+    let mut checks = checks_for(&scenario);
     checks.enable_client_summary();
     outcome
         .trace

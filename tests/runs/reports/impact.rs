@@ -9,6 +9,7 @@ use tribunal::event::{BatchFacts, ClientFact, Event, Fact, LogFact, Names};
 use tribunal::ids::{Digest, Offset, TopicPartition};
 use tribunal::time::Instant;
 use tribunal::trial::verdict::RecoveryStatus;
+use tribunal::trial::{CheckMonitor, checks_for};
 use tribunal_sim::host::{RunOptions, Session};
 use tribunal_sim::internal::recover;
 use tribunal_tests::generated::{cases, reported_run};
@@ -36,12 +37,18 @@ impl History {
     fn new(scenario: &Scenario, end: Instant) -> Self {
         let sampled = scenario.for_seed(scenario.seed);
         let mut session = Session::new(scenario, &RunOptions::from_seed(scenario.seed));
-        let (mut checks, mut events) = (sampled.checks(), Vec::new());
+        let (mut checks, mut events) = (checks_for(&sampled), Vec::new());
         session.run_to_end(&mut |event, source| {
             checks.observe(event);
             events.push((event.clone(), source));
         });
-        recover(session, &sampled, scenario.seed, &mut checks, Some(&mut events));
+        recover(
+            session,
+            &sampled,
+            scenario.seed,
+            &mut CheckMonitor(&mut checks),
+            Some(&mut events),
+        );
         let events = Vec::from_iter(events.into_iter().map(|(event, _)| event));
         Self { stored: final_logs(&events), events, names: checks.names().clone(), end }
     }

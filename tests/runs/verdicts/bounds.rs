@@ -12,6 +12,7 @@ use tribunal::event::{
 };
 use tribunal::ids::{Offset, Step, TopicPartition};
 use tribunal::trial::Outcome;
+use tribunal::trial::checks_for;
 use tribunal::trial::diagnosis::{Diagnosis, IncidentKind};
 use tribunal_tests::parse_valid;
 
@@ -61,7 +62,7 @@ impl Accepted {
     #[track_caller]
     fn fails_with(&self, kind: &str, key: &str, value: &str) {
         let stricter = self.scenario.with_settings(&[(key.to_owned(), value.to_owned())]);
-        let checks = stricter.expect("the setting is valid").checks();
+        let checks = checks_for(&stricter.expect("the setting is valid"));
         assert_fails(kind, &violations_after(checks, &self.outcome, |_| true));
     }
 
@@ -76,7 +77,7 @@ impl Accepted {
 
     #[track_caller]
     fn fails_without(&self, kind: &str, mut is_omitted: impl FnMut(&mut Event) -> bool) {
-        let checks = self.scenario.checks();
+        let checks = checks_for(&self.scenario);
         assert_fails(kind, &violations_after(checks, &self.outcome, |event| !is_omitted(event)));
     }
 }
@@ -245,7 +246,7 @@ pub(super) fn reprocessing_is_limited_by_the_last_surviving_commit() {
 fn late_commit_excuses_one_repetition() {
     let run = Accepted::from_scenario(unexpecting("excused/late-commit"))
         .excusing("reprocessed", ExcuseReason::LateCommit);
-    let mut checks = run.scenario.checks();
+    let mut checks = checks_for(&run.scenario);
     for event in run.outcome.events() {
         checks.observe(event);
         if seconds(event) > 12 && event.fact.name() == "RecordProcessed" {
@@ -318,7 +319,7 @@ pub(super) fn allowed_skip_needs_a_reset_to_the_latest_offset() {
     run.fails_without("skipped-record", |event| event.fact.name() == "LogStartAdvanced");
     let mut strict = run.scenario.clone();
     strict.expect.allow.clear();
-    assert_fails("skipped-record", &violations_after(strict.checks(), &run.outcome, |_| true));
+    assert_fails("skipped-record", &violations_after(checks_for(&strict), &run.outcome, |_| true));
 }
 
 /// Runs a consumer that starts after `fault` has taken away its access for good.

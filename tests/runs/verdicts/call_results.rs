@@ -8,6 +8,7 @@ use tribunal::event::{
     ApiKey, ClientFact, ControllerFact, Event, Fact, GroupFact, NetworkFact, PositionReason,
 };
 use tribunal::ids::Offset;
+use tribunal::trial::checks_for;
 use tribunal::{Scenario, Status};
 use tribunal_checks::internal::Call;
 use tribunal_scenario::internal::ADMIN_EXAMPLES;
@@ -152,7 +153,7 @@ fn every_wrong_result_fails() {
     let mut missed = Vec::new();
     for (index, (kind, edit)) in cases.into_iter().enumerate() {
         let edit = |event: &mut Event| edit(&mut event.fact);
-        let violations = violations_after(scenario.checks(), &outcome, edit);
+        let violations = violations_after(checks_for(&scenario), &outcome, edit);
         if !violations.iter().any(|found| (found.check, found.kind.0) == ("call-results", kind)) {
             missed.push((index, kind));
         }
@@ -165,7 +166,7 @@ fn stable_end_may_pass_an_open_transaction_only_if_its_records_were_deleted() {
     let scenario = super::unexpecting("deleted-open-transaction");
     let outcome = run(&scenario);
     assert_eq!(outcome.verdict.violations, []);
-    let found = violations_after(scenario.checks(), &outcome, |event| {
+    let found = violations_after(checks_for(&scenario), &outcome, |event| {
         !matches!(event.fact.name(), "LogStartAdvanced" | "SegmentDeleted")
     });
     assert!(found.iter().any(|violation| violation.kind.0 == "wrong-end"), "{found:?}");
@@ -189,7 +190,8 @@ fn share_group_may_be_listed_as_stable_only_after_a_member_has_joined() {
         |fact| rewrite(fact, "State: Stable", "State: Assigning"),
     ];
     for edit in edits {
-        let found = violations_after(scenario.checks(), &outcome, |event| edit(&mut event.fact));
+        let found =
+            violations_after(checks_for(&scenario), &outcome, |event| edit(&mut event.fact));
         assert!(found.iter().any(|violation| violation.kind.0 == "wrong-description"), "{found:?}");
     }
 }

@@ -11,6 +11,7 @@ use tribunal::event::{
     NetworkFact, PositionReason, ReplicaFact,
 };
 use tribunal::ids::{BrokerId, Offset, ProcessId};
+use tribunal::trial::checks_for;
 use tribunal_tests::parse_valid;
 
 use super::{exempt, failed_checks, run, unexpecting, violations_after};
@@ -30,7 +31,7 @@ fn assert_fails_after(
     let outcome = run(scenario);
     assert_eq!(outcome.verdict.violations.iter().find(fails), None);
     assert!(failed_checks(&outcome).is_empty(), "{}", outcome.verdict);
-    let after = violations_after(scenario.checks(), &outcome, edit);
+    let after = violations_after(checks_for(&scenario), &outcome, edit);
     after.iter().find(fails).unwrap_or_else(|| panic!("no {kind} in {after:?}")).clone()
 }
 
@@ -153,7 +154,7 @@ fn leader_with_the_earlier_records_must_not_accept_a_later_batch_first() {
     };
     assert!(failed_checks(&outcome).is_empty(), "{}", outcome.verdict);
     assert!(outcome.verdict.violations.iter().any(blames_bug));
-    let after = violations_after(scenario.checks(), &outcome, |event| {
+    let after = violations_after(checks_for(&scenario), &outcome, |event| {
         match &event.fact {
             Fact::Log(LogFact::RecordsAppended { .. }) if event.process == B1 => {
                 appended = Some(event.fact.clone());

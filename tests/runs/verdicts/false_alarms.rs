@@ -4,6 +4,7 @@ use tribunal::check::{KnownKafkaBug, Status};
 use tribunal::event::{ClientFact, Fact, LogFact};
 use tribunal::ids::BrokerId;
 use tribunal::scenario::Scenario;
+use tribunal::trial::checks_for;
 use tribunal::trial::{Outcome, Trial};
 
 fn run(body: &str) -> Outcome {
@@ -256,7 +257,7 @@ fn group_leader_may_omit_partition_only_if_its_metadata_is_older() {
     let scenario = super::unexpecting("downgrade-new-partition");
     let outcome = super::run(&scenario);
     assert_nothing_is_violated(&outcome);
-    let mut checks = scenario.checks();
+    let mut checks = checks_for(&scenario);
     for event in outcome.events() {
         checks.observe(event);
         if matches!(event.fact, Fact::Client(ClientFact::GroupJoined { .. })) {
@@ -309,7 +310,7 @@ config = {{ 'partition.assignment.strategy' = 'cooperative-sticky', \
     let outcome = tribunal_tests::run_text(&text(300_000), 1);
     assert_eq!(status(&outcome, "converges"), Status::Ok);
 
-    let mut impatient = tribunal_tests::parse_valid(&text(30_000)).checks();
+    let mut impatient = checks_for(&tribunal_tests::parse_valid(&text(30_000)));
     outcome.events().iter().for_each(|event| impatient.observe(event));
     let violations = impatient.into_report().violations;
     assert!(violations.iter().any(|found| found.detail.contains("at the same time")));

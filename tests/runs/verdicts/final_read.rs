@@ -11,6 +11,7 @@ use tribunal::event::{
     WorldFact,
 };
 use tribunal::ids::{Digest, Offset};
+use tribunal::trial::{CheckMonitor, checks_for};
 use tribunal_checks::internal::{final_impact, observe_note};
 use tribunal_model::internal::{FinalRead, Note, NoteContent, PartitionRead};
 use tribunal_sim::host::{RunOptions, Session};
@@ -34,13 +35,19 @@ impl Run {
         let scenario = parse_valid(text);
         let options = RunOptions::from_seed(scenario.seed);
         let mut session = Session::new(&scenario, &options);
-        let mut checks = scenario.checks();
+        let mut checks = checks_for(&scenario);
         let mut events = Vec::new();
         session.run_to_end(&mut |event, source| {
             checks.observe(event);
             events.push((event.clone(), source));
         });
-        let recovered = recover(session, &scenario, scenario.seed, &mut checks, Some(&mut events));
+        let recovered = recover(
+            session,
+            &scenario,
+            scenario.seed,
+            &mut CheckMonitor(&mut checks),
+            Some(&mut events),
+        );
         let read = recovered.notes.into_iter().find_map(|note| match note.content {
             NoteContent::FinalRead(read) => Some(Arc::unwrap_or_clone(read)),
             _ => None,
@@ -180,7 +187,7 @@ impl Run {
     }
 
     fn checks(&self) -> Checks {
-        let mut checks = self.scenario.checks();
+        let mut checks = checks_for(&self.scenario);
         checks.enable_client_summary();
         let (last, earlier) = self.events.split_last().expect("the run has events");
         earlier.iter().for_each(|event| checks.observe(event));

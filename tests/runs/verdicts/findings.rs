@@ -2,6 +2,7 @@
 
 use tribunal::check::Harm;
 use tribunal::event::{ControllerFact, Fact};
+use tribunal::trial::checks_for;
 use tribunal::trial::diagnosis::{Diagnosis, IncidentKind};
 use tribunal::trial::verdict::Standing;
 use tribunal::{Scenario, Trial, Verdict, VerdictStatus};
@@ -127,12 +128,12 @@ fn rebalance_is_justified_only_by_change_of_racks() {
     let scenario = scenario("rack-rolling-restart");
     let outcome = run(&scenario);
     assert!(failed_checks(&outcome).is_empty(), "{}", outcome.verdict);
-    let without_change = violations_after(scenario.checks(), &outcome, |event| {
+    let without_change = violations_after(checks_for(&scenario), &outcome, |event| {
         use ControllerFact::{BrokerFenced, BrokerUnfenced};
         !matches!(event.fact, Fact::Controller(BrokerFenced { .. } | BrokerUnfenced { .. }))
     });
     let unaware = parse_valid(&scenario.text.replace(", \"client.rack\" = \"A\"", ""));
-    for violations in [without_change, violations_after(unaware.checks(), &outcome, |_| true)] {
+    for violations in [without_change, violations_after(checks_for(&unaware), &outcome, |_| true)] {
         assert!(violations.iter().any(|violation| violation.kind.0 == "needless-rebalance"));
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tribunal::check::{ExcuseReason, Violation};
 use tribunal::event::{ClientFact, Fact, GroupFact, GroupKind, GroupState, LogFact, ReplicaFact};
+use tribunal::trial::checks_for;
 use tribunal_tests::parse_valid;
 
 use super::{run, text_of, violations_after};
@@ -32,7 +33,7 @@ fn assert_detects(config: &str, kind: &str, mut edit: impl FnMut(&mut Fact) -> b
     ));
     let outcome = run(&scenario);
     assert_eq!(outcome.verdict.violations, []);
-    let found = violations_after(scenario.checks(), &outcome, |event| {
+    let found = violations_after(checks_for(&scenario), &outcome, |event| {
         if kind == "replaced-position"
             && matches!(event.fact, Fact::Client(ClientFact::PositionSet { .. }))
         {
@@ -143,7 +144,7 @@ fn follower_ignores_a_divergence_from_an_earlier_leader_epoch() {
     let scenario = super::unexpecting("06-lost-ack");
     let outcome = run(&scenario);
     assert!(outcome.verdict.violations.iter().all(|it| it.check != "late-responses"));
-    let found = violations_after(scenario.checks(), &outcome, |event| {
+    let found = violations_after(checks_for(&scenario), &outcome, |event| {
         if let Fact::Log(LogFact::LogTruncated { .. }) = event.fact {
             event.trail.origin.0 = 0;
         }
@@ -158,7 +159,7 @@ fn member_may_be_missing_after_load_only_if_it_has_left() {
     let scenario = parse_valid(&text_of("replaced-by-former-coordinator"));
     let outcome = run(&scenario);
     assert_eq!(outcome.verdict.violations, []);
-    let found = violations_after(scenario.checks(), &outcome, |event| {
+    let found = violations_after(checks_for(&scenario), &outcome, |event| {
         !matches!(event.fact, Fact::Group(GroupFact::MemberLeft { .. }))
     });
     assert!(found.iter().any(|violation| violation.kind.0 == "forgotten-member"), "{found:?}");
@@ -173,7 +174,7 @@ fn partition_of_crashed_member_may_move_early_only_after_two_conversions() {
         Vec::from_iter(early.map(|violation| violation.excuse.as_ref().map(|excuse| excuse.reason)))
     };
     assert_eq!(excuses(&outcome.verdict.violations), [Some(ExcuseReason::ReconvertedGroup)]);
-    let found = violations_after(scenario.checks(), &outcome, |event| {
+    let found = violations_after(checks_for(&scenario), &outcome, |event| {
         !matches!(
             event.fact,
             Fact::Group(GroupFact::GroupProtocolChanged { to: GroupKind::Classic, .. })

@@ -2,6 +2,7 @@
 
 use tribunal::check::KnownKafkaBug;
 use tribunal::event::{ClientFact, Fact};
+use tribunal::trial::checks_for;
 use tribunal::trial::verdict::{Verdict, VerdictStatus};
 use tribunal_tests::generated::without_expectations;
 use tribunal_tests::parse_valid;
@@ -50,7 +51,7 @@ fn rare_form_of_known_bug_is_recognized_only_after_an_abandoned_send() {
         let outcome = run(&scenario);
         assert!(has_occurred(&outcome.verdict, bug), "{}", outcome.verdict);
         assert_eq!(failed_checks(&outcome), [""; 0], "{name}");
-        let found = violations_after(scenario.checks(), &outcome, |event| {
+        let found = violations_after(checks_for(&scenario), &outcome, |event| {
             !matches!(event.fact, Fact::Client(ClientFact::SendUnknown { .. }))
         });
         assert!(found.iter().all(|violation| violation.known_bug() != Some(bug)), "{found:?}");

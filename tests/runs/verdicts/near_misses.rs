@@ -12,6 +12,7 @@ use tribunal::event::{
     RaftFact, ReplicaFact, ShareFact, TransactionFact, TransactionFacts, TransactionState,
 };
 use tribunal::ids::{LeaderEpoch, Offset, ProducerIdentity};
+use tribunal::trial::checks_for;
 use tribunal::{Scenario, WorldFact};
 use tribunal_tests::parse_valid;
 
@@ -32,7 +33,7 @@ fn assert_near_miss_fails(
         excused.unwrap_or_else(|| panic!("nothing is excused by {reason:?}: {}", outcome.verdict));
     let check = excused.first().expect("a reason has a violation").check;
     assert!(!failed_checks(&outcome).contains(&check), "{reason:?}: {}", outcome.verdict);
-    let after = violations_after(scenario.checks(), &outcome, edit);
+    let after = violations_after(checks_for(&scenario), &outcome, edit);
     assert!(
         after.iter().any(|violation| violation.check == check && violation.excuse.is_none()),
         "{reason:?}: {after:?}"
@@ -221,7 +222,7 @@ fn stale_commit_fails_unless_its_partition_was_taken_during_the_heartbeat() {
     let outcome = run(&scenario);
     assert!(failed_checks(&outcome).is_empty(), "{}", outcome.verdict);
     let after =
-        violations_after(scenario.checks(), &outcome, |event| remove_precondition(bug, event));
+        violations_after(checks_for(&scenario), &outcome, |event| remove_precondition(bug, event));
     assert!(after.iter().any(|it| it.check == "no-stale-commit" && it.excuse.is_none()));
 }
 
@@ -333,7 +334,7 @@ cluster = { brokers = 1, controllers = 3, kafka = '3.7' }\ntopics = [{ name = 'o
         .iter()
         .find(|(reason, _)| *reason == ExcuseReason::LostVoterDisks)
         .expect("the loss is excused");
-    let after = violations_after(parse_valid(text).checks(), &outcome, |_| true);
+    let after = violations_after(checks_for(&parse_valid(text)), &outcome, |_| true);
     let check = lost.first().expect("a record was lost").check;
     assert!(after.iter().any(|found| found.check == check && found.excuse.is_none()));
 }
@@ -501,7 +502,7 @@ fn lower_end_offset_fails_unless_its_own_request_went_to_a_former_leader() {
     scenario.seed = 31_000_044;
     let outcome = run(&scenario);
     assert!(failed_checks(&outcome).is_empty(), "{}", outcome.verdict);
-    let after = violations_after(scenario.checks(), &outcome, |event| {
+    let after = violations_after(checks_for(&scenario), &outcome, |event| {
         if let Fact::Network(NetworkFact::MessageSent { to, message }) = &mut event.fact
             && message.api == ApiKey::ListOffsets
             && !message.is_response
@@ -585,7 +586,7 @@ fn proposal_is_stale_unless_the_new_incarnation_sent_its_fetch() {
     let scenario = parse_valid(include_str!("../../data/verdicts/early-fetch.toml"));
     let outcome = run(&scenario);
     let is_stale = |fetched_before_restart: bool| {
-        let violations = violations_after(scenario.checks(), &outcome, |event| {
+        let violations = violations_after(checks_for(&scenario), &outcome, |event| {
             if fetched_before_restart && event.fact.name() == "IsrProposed" {
                 event.trail.origin = tribunal::Step(1);
             }

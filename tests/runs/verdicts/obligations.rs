@@ -14,6 +14,7 @@ use tribunal::event::{
 };
 use tribunal::ids::BrokerId;
 use tribunal::trial::Outcome;
+use tribunal::trial::checks_for;
 use tribunal_core::internal::Obligation::{self, *};
 use tribunal_core::internal::SETTINGS_WITHOUT_OBLIGATION;
 use tribunal_tests::parse_valid;
@@ -47,7 +48,7 @@ impl Recording {
     }
 
     fn violated(&self, text: &str, edit: impl FnMut(&mut Event) -> bool) -> BTreeSet<Obligation> {
-        let violations = violations_after(parse_valid(text).checks(), &self.outcome, edit);
+        let violations = violations_after(checks_for(&parse_valid(text)), &self.outcome, edit);
         let is_violated = |obligation: &Obligation| {
             let info = obligation.info();
             violations.iter().any(|it| it.check == info.check.name() && it.kind.0 == info.kind)
@@ -294,7 +295,7 @@ pub(super) fn historical_group_stalls_name_their_group() {
         [("c9-stuck-group", LateSyncTimeout), ("c7-static-ghost", LateReplacement)]
     {
         let scenario = unexpecting(name);
-        let violations = violations_after(scenario.checks(), &run(&scenario), |_| true);
+        let violations = violations_after(checks_for(&scenario), &run(&scenario), |_| true);
         let violation =
             violations.iter().find(|it| it.kind.0 == obligation.info().kind).expect(name);
         assert_eq!(violation.subject.group.as_deref().map(String::as_str), Some("packers"));
@@ -508,7 +509,7 @@ fn backward_clock_jump_delays_lingering_decision() {
 fn leader_of_deleted_topic_may_still_serve_delete_records() {
     let recording = Recording::new(RETENTION);
     for is_requested in [true, false] {
-        let mut checks = parse_valid(RETENTION).checks();
+        let mut checks = checks_for(&parse_valid(RETENTION));
         for event in recording.outcome.events() {
             match &event.fact {
                 Fact::Network(NetworkFact::MessageSent { message, .. })

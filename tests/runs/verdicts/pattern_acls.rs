@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tribunal::event::{ClientFact, ControllerFact, Fact};
 use tribunal::sim::host::{RunOptions, Session};
+use tribunal::trial::{CheckMonitor, checks_for};
 use tribunal::{Outcome, Scenario};
 use tribunal_sim::internal::recover;
 use tribunal_tests::parse_valid;
@@ -78,7 +79,7 @@ fn run_may_end_before_a_new_acl_takes_effect() {
 fn permitted_topic_must_be_assigned() {
     for protocol in PROTOCOLS {
         let scenario = scenario(protocol, "60s", "");
-        let mut checks = scenario.checks();
+        let mut checks = checks_for(&scenario);
         let mut session = Session::new(&scenario, &RunOptions::from_seed(1));
         session.run_to_end(&mut |event, _| {
             // Only the checks see a permission for `orders` that covers `orders-secret` too.
@@ -88,7 +89,7 @@ fn permitted_topic_must_be_assigned() {
             }
             checks.observe(&event);
         });
-        recover(session, &scenario, 1, &mut checks, None);
+        recover(session, &scenario, 1, &mut CheckMonitor(&mut checks), None);
         let violations = checks.into_report().violations;
         assert!(violations.iter().any(|it| it.check == "recovery-completes"), "{violations:?}");
     }

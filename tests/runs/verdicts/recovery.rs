@@ -6,14 +6,16 @@ use tribunal::trace::Trace;
 use tribunal::trace::fingerprint::RunDigest;
 use tribunal::trial::Outcome;
 use tribunal::trial::verdict::RecoveryStatus;
+use tribunal::trial::{CheckMonitor, checks_for};
 use tribunal::{Duration, Event, Scenario, Status, Trial, Verdict, VerdictStatus};
-use tribunal_checks::internal::{OUTAGE_FAULT, recovery_state};
+use tribunal_checks::internal::recovery_state;
 use tribunal_core::internal::scripted_trial;
 use tribunal_sim::internal::recover;
 use tribunal_tests::generated::{Generator, cases};
 use tribunal_tests::parse_valid;
 
 use super::{failed_checks, run, text_of};
+use tribunal_model::plan::OUTAGE_FAULT;
 
 const CRASHES: &str = "processing = { commit = 'after', fails-on = 'bad', on-failure = 'restart' }";
 
@@ -72,11 +74,11 @@ fn assert_result(scenario: &Scenario, status: RecoveryStatus, label: &str) -> Ou
 
 /// Returns the events of a complete recovery phase.
 fn phase_events(scenario: &Scenario, seed: u64) -> Vec<Event> {
-    let mut checks = scenario.checks();
+    let mut checks = checks_for(&scenario);
     let mut session = Session::new(scenario, &RunOptions::from_seed(seed));
     session.run_to_end(&mut |event, _| checks.observe(event));
     let mut events = Vec::new();
-    recover(session, scenario, seed, &mut checks, Some(&mut events));
+    recover(session, scenario, seed, &mut CheckMonitor(&mut checks), Some(&mut events));
     assert_eq!(recovery_state(&checks).stuck(), [], "seed {seed}");
     events.into_iter().map(|(event, _)| event).collect()
 }
@@ -289,15 +291,15 @@ fn recreated_topic_has_its_own_settings_and_unread_records() {
 /// Asserts that a stall has an excuse, but not after `edit` has changed the events.
 fn assert_stall_needs(scenario: &Scenario, seed: u64, reason: &str, edit: fn(&mut Event)) {
     let sampled = scenario.for_seed(seed);
-    let mut checks = sampled.checks();
+    let mut checks = checks_for(&sampled);
     let mut events = Vec::new();
     let mut session = Session::new(scenario, &RunOptions::from_seed(seed));
     session.run_to_end(&mut |event, source| {
         checks.observe(event);
         events.push((event.clone(), source));
     });
-    recover(session, &sampled, seed, &mut checks, Some(&mut events));
-    let mut edited = sampled.checks();
+    recover(session, &sampled, seed, &mut CheckMonitor(&mut checks), Some(&mut events));
+    let mut edited = checks_for(&sampled);
     for (event, _) in &mut events {
         edit(event);
         edited.observe(event);

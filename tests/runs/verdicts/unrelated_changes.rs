@@ -13,6 +13,7 @@ use tribunal::ids::ProcessId;
 use tribunal::scenario::{FOUND, MUSEUM};
 use tribunal::trace::narration::line::line;
 use tribunal::trial::Outcome;
+use tribunal::trial::{CheckMonitor, checks_for};
 use tribunal::{Duration, Scenario, Trial};
 use tribunal_core::scenario::internal::Selector;
 use tribunal_sim::host::{RunOptions, Session};
@@ -467,12 +468,12 @@ fn no_fault_or_setting_turns_the_same_damage_into_a_pass() {
 fn has_late_election(changed: &Scenario, original: &FailingRun) -> bool {
     let scenario = original.bug.map_or_else(|| changed.clone(), |bug| bug.add_to(changed));
     let sampled = scenario.for_seed(original.seed);
-    let mut checks = sampled.checks();
+    let mut checks = checks_for(&sampled);
     let mut session = Session::new(&scenario, &RunOptions::from_seed(original.seed));
     session.run_to_end(&mut |event, _| checks.observe(event));
     // A trace has the events of the phase only if they change the verdict.
     let mut events = Vec::new();
-    recover(session, &sampled, original.seed, &mut checks, Some(&mut events));
+    recover(session, &sampled, original.seed, &mut CheckMonitor(&mut checks), Some(&mut events));
     events.iter().any(|(event, _)| {
         event.fact.name() == "LeaderElected" && !line(event, checks.names(), &[]).contains("extra")
     })

@@ -1,6 +1,7 @@
 //! Tests that random valid scenarios with the current Kafka behavior violate no check and almost
 //! always have a verdict.
 
+use tribunal::trial::checks_for;
 use tribunal::{Trial, VerdictStatus};
 use tribunal_tests::generated::{Generator, cases};
 use tribunal_tests::parse_valid;
@@ -103,7 +104,8 @@ fn rare_valid_scenarios_fail_only_without_their_evidence() {
         let scenario = parse_valid(&Generator::scenario(case));
         let outcome = Trial::new(&scenario).run(case);
         assert!(failed_checks(&outcome).is_empty(), "case {case}: {}", outcome.verdict);
-        let violations = violations_after(scenario.checks(), &outcome, |event| !is_evidence(event));
+        let violations =
+            violations_after(checks_for(&scenario), &outcome, |event| !is_evidence(event));
         assert!(
             violations.iter().any(
                 |violation| violation.excuse.is_none() && violation.check != "any-ack-durable"

@@ -3,8 +3,8 @@
 
 use serde_json::{Map, Value, json};
 use tribunal_core::Verdict;
+use tribunal_core::check::Counts;
 use tribunal_core::check::client_summary::ClientSummary;
-use tribunal_core::check::counts::Counts;
 use tribunal_core::check::{CheckResult, IdleTime};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::trace::Trace;

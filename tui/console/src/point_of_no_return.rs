@@ -9,6 +9,7 @@ use tribunal_core::check::group_failure::GroupFailure;
 use tribunal_core::scenario::internal::followed_check;
 use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::line::line;
+use tribunal_core::trial::checks_for;
 use tribunal_core::trial::point_of_no_return::{PointOfNoReturn, point_of_no_return_with_jobs};
 use tribunal_core::{Scenario, Status, Step};
 
@@ -102,7 +103,7 @@ pub fn print(recorded: &RecordedRun, name: &str, jobs: usize) -> Result<ExitVerd
 pub fn evaluate(recorded: &RecordedRun) -> Vec<CheckResult> {
     let RecordedRun { scenario, trace, .. } = recorded;
     let seed = trace.run().map_or(scenario.seed, |run| run.seed);
-    let mut checks = scenario.for_seed(seed).checks();
+    let mut checks = checks_for(&scenario.for_seed(seed));
     trace.events.iter().for_each(|event| checks.observe(event));
     checks.finish()
 }

@@ -17,6 +17,7 @@ use tribunal_core::scenario::Scenario;
 use tribunal_core::sim::world::World;
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::Recorder;
+use tribunal_core::trial::checks_for;
 use tribunal_screen::flow::LiveFlow;
 
 use crate::action::Action;
@@ -155,7 +156,7 @@ impl Session {
         flow.set_scenario(Arc::clone(&base.scenario), base.aliases());
         let mut world = World::new(&base.scenario, base.seed, &[], true);
         note_timers(&mut world);
-        let checks = base.scenario.checks();
+        let checks = checks_for(&base.scenario);
         let head = SimulationState {
             at: Instant::ZERO,
             busy: Duration::ZERO,

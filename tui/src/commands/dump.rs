@@ -20,6 +20,7 @@ use tribunal_core::sim::internal::world_in_recovery;
 use tribunal_core::sim::world::World;
 use tribunal_core::time::Instant;
 use tribunal_core::trace::Names;
+use tribunal_core::trial::{CheckMonitor, checks_for};
 use tribunal_shell::dump as print;
 
 /// Print the segments, batches, indexes and checkpoints on a server's disk at a given step.
@@ -156,7 +157,9 @@ fn world_at(recorded: &RecordedRun, seed: u64, step: Step) -> World {
             step.0
         ));
     } else if world.next_step() <= step {
-        return world_in_recovery(&recorded.scenario, seed, step).unwrap_or(world);
+        let mut checks = checks_for(&recorded.scenario.for_seed(seed));
+        return world_in_recovery(&recorded.scenario, seed, step, &mut CheckMonitor(&mut checks))
+            .unwrap_or(world);
     }
     world
 }

@@ -11,6 +11,7 @@ use tribunal_core::scenario::{Document, Scenario};
 use tribunal_core::sim::host::{RunOptions, Session};
 use tribunal_core::sorted::SortedMap;
 use tribunal_core::time::{Duration, Instant};
+use tribunal_core::trial::checks_for;
 use tribunal_core::trial::remedies::{Change, Target};
 
 use super::{REPLICAS, Step, TopicScope, Transition};
@@ -140,7 +141,7 @@ impl<'c> Rehearsal<'c> {
     fn start(transition: Transition<'c>) -> Result<Self, String> {
         let table = transition.with_spare_servers();
         let scenario = parse(&table)?;
-        let mut checks = scenario.checks();
+        let mut checks = checks_for(&scenario);
         checks.enable_client_summary();
         let mut rehearsal = Self {
             transition,

@@ -14,7 +14,7 @@
 use super::RequestPermissions;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, LogPosition, ViolationKind};
+use crate::check::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::event::keys::escaped;
 use tribunal_model::event::{ApiKey, ClientFact, Fact, NetworkFact};
 use tribunal_model::security::Operation;
@@ -62,8 +62,7 @@ impl NoUnauthorizedRead {
 }
 
 impl Check for NoUnauthorizedRead {
-    const INFO: CheckInfo = CheckInfo {
-        name: "no-read-without-right",
+    const INFO: CheckText = CheckText {
         sentence: "A client receives records only from topics that the broker's ACLs allow it to \
                    read.",
         needs: "fetch responses and polls with records",

@@ -11,7 +11,7 @@
 use super::RequestPermissions;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, LogPosition, ViolationKind};
+use crate::check::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::event::keys::escaped;
 use tribunal_model::event::{ApiKey, Fact, LogFact, NetworkFact, is_internal};
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
@@ -73,8 +73,7 @@ impl RejectedWriteNotStored {
 }
 
 impl Check for RejectedWriteNotStored {
-    const INFO: CheckInfo = CheckInfo {
-        name: "refused-write-not-stored",
+    const INFO: CheckText = CheckText {
         sentence: "A leader stores a client's records only if the broker's ACLs allow that client \
                    to write to the topic.",
         needs: "batches from clients that are subject to ACLs",

@@ -12,29 +12,11 @@ mod losses;
 mod positions;
 mod requests;
 
-use std::collections::BTreeMap;
-
-use super::CheckInfo;
+use super::CheckText;
 use super::change::ObservedChange;
 use super::finding::{CheckContext, Finding};
 use super::list::{Check, RunEnd, Shared};
-use tribunal_model::config::AutoOffsetReset;
 use tribunal_model::event::{ApiKey, ClientFact, Fact, NetworkFact};
-use tribunal_model::ids::ProcessId;
-
-/// The settings that limit the damage in a run. Services and external clients have no entries,
-/// because a scenario does not contain their settings.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct DamageBounds {
-    /// The `retries` of each producer.
-    pub retries: BTreeMap<ProcessId, u32>,
-    /// The `max.in.flight.requests.per.connection` of each producer that waits for responses.
-    pub max_in_flight: BTreeMap<ProcessId, u32>,
-    /// The `auto.offset.reset` of each consumer.
-    pub reset_policies: BTreeMap<ProcessId, AutoOffsetReset>,
-    /// Whether the scenario has `allow = ["skipped"]`.
-    pub allows_skips: bool,
-}
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct BoundedDamage {
@@ -44,8 +26,7 @@ pub(super) struct BoundedDamage {
 }
 
 impl Check for BoundedDamage {
-    const INFO: CheckInfo = CheckInfo {
-        name: "bounded-damage",
+    const INFO: CheckText = CheckText {
         sentence: "Losses, retries and offset resets stay within what the settings permit.",
         needs: "acknowledged records and offset resets",
         unexercised: "no record was acknowledged, and no position was reset",

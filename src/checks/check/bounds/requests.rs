@@ -1,12 +1,12 @@
 //! Verifies the two producer settings that limit duplicates and reordering: `retries` and
 //! `max.in.flight.requests.per.connection`.
 
-use super::DamageBounds;
 use crate::check::ViolationKind;
 use crate::check::finding::{CheckContext, Finding};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, Fact, NetworkFact, counted};
 use tribunal_model::ids::{ProcessId, SendId, Step};
+use tribunal_model::plan::DamageBounds;
 use tribunal_model::sorted::SortedMap;
 
 #[derive(Clone, Copy, Debug, Default)]

@@ -1,6 +1,5 @@
 //! Keeps the events that show what has been true of the cluster at any time.
 
-use crate::check::final_read::ClientPlan;
 use crate::check::list::Shared;
 use tribunal_model::context::{Command, GroupAdminCommand, SeekTo};
 use tribunal_model::event::Acks;
@@ -8,6 +7,7 @@ use tribunal_model::event::{
     ControllerFact, Event, Fact, GroupFact, LogFact, ShareFact, TransactionFact,
 };
 use tribunal_model::ids::{Offset, PartitionIndex, TopicPartition};
+use tribunal_model::plan::ClientPlan;
 use tribunal_model::time::{Duration, Instant};
 
 /// The longest time for which a replaced leader is assumed to answer lookups.

@@ -27,7 +27,7 @@ use self::history::History;
 use super::finding::{CheckContext, Finding};
 use super::list::{Check, RunEnd, Shared};
 use super::shared::admin_script::AdminScript;
-use super::{CheckInfo, ViolationKind};
+use super::{CheckText, ViolationKind};
 use tribunal_model::context::{Command, GroupAdminCommand, TransactionAdminCommand};
 use tribunal_model::event::{
     ApiKey, ClientFact, Fact, LogFact, MessageFacts, NetworkFact, RaftFact, ShareFact, WorldFact,
@@ -126,8 +126,7 @@ impl CallResults {
 }
 
 impl Check for CallResults {
-    const INFO: CheckInfo = CheckInfo {
-        name: "call-results",
+    const INFO: CheckText = CheckText {
         sentence: "The partitions, positions, commits and admin results that a client returns are \
                    true.",
         needs: "compared results",

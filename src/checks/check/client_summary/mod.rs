@@ -31,7 +31,6 @@ mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::guarantees::ClientStart;
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::state::SharedState;
 use calls::CallTracker;
@@ -46,6 +45,7 @@ use tribunal_model::event::{
     ConnectionNumber, ControllerFact, Event, Fact, LogFact, ReplicaFact, WorldFact,
 };
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_model::plan::ClientStart;
 use tribunal_model::time::{Duration, Instant};
 use writes::WriteTracker;
 

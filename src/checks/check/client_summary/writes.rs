@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use super::super::guarantees::ClientStart;
 use super::late_writes::LateWrites;
 use super::losses::describe;
 use super::sends::SendTracker;
@@ -15,6 +14,7 @@ use crate::check::shared::state::SharedState;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Acks, ClientFact, Event};
 use tribunal_model::ids::{ProcessId, TopicId, TopicPartition};
+use tribunal_model::plan::ClientStart;
 use tribunal_model::record::digest;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Duration, Instant};

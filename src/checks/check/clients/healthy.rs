@@ -20,7 +20,7 @@ use tribunal_model::sorted::{SortedMap, SortedSet};
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::violation::Detection;
-use crate::check::{CheckInfo, LogPosition, ViolationKind};
+use crate::check::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::event::{
     ClientFact, Fact, FaultFact, GroupId, PollFacts, PositionReason, TransactionCall,
 };
@@ -102,8 +102,7 @@ impl Healthy {
 }
 
 impl Check for Healthy {
-    const INFO: CheckInfo = CheckInfo {
-        name: "healthy",
+    const INFO: CheckText = CheckText {
         sentence: "Before the first fault, no client call fails or stalls (advisory: a bad \
                    configuration can cause failures).",
         needs: "client calls",

@@ -9,7 +9,7 @@
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::event::{
     ClientFact, Fact, LogFact, PositionReason, ReplicaFact, TruncationReason,
 };
@@ -121,8 +121,7 @@ impl LateResponses {
 }
 
 impl Check for LateResponses {
-    const INFO: CheckInfo = CheckInfo {
-        name: "late-responses",
+    const INFO: CheckText = CheckText {
         sentence: "A response has no effect after the assignment or the role that requested it has ended.",
         needs: "positions of group members and replicated batches",
         unexercised: "no group member fetched a position, and no follower appended records",

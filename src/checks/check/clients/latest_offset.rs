@@ -19,7 +19,7 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, Guarantees, LogPosition, ViolationKind};
+use crate::check::{CheckText, Guarantees, LogPosition, ViolationKind};
 use tribunal_model::event::{ApiKey, ClientFact, Fact, NetworkFact, PositionReason, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 
@@ -93,8 +93,7 @@ impl LatestOffset {
 }
 
 impl Check for LatestOffset {
-    const INFO: CheckInfo = CheckInfo {
-        name: "latest-offset",
+    const INFO: CheckText = CheckText {
         sentence: "The end offset that brokers report to consumers never decreases.",
         needs: "repeated end offset lookups",
         unexercised: "no partition's end offset was requested twice",

@@ -12,7 +12,7 @@ use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::violation::Detection;
-use crate::check::{CheckInfo, LogPosition, Violation, ViolationKind};
+use crate::check::{CheckText, LogPosition, Violation, ViolationKind};
 use tribunal_model::event::counted;
 
 #[derive(Clone, Debug, Default)]
@@ -31,8 +31,7 @@ impl NoDuplicates {
 }
 
 impl Check for NoDuplicates {
-    const INFO: CheckInfo = CheckInfo {
-        name: "no-duplicates",
+    const INFO: CheckText = CheckText {
         sentence: "A record that is sent once is stored once, unless it is retried without \
                    idempotence.",
         needs: "committed records covered by the guarantee",

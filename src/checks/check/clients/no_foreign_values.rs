@@ -13,15 +13,14 @@
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, LogPosition, ViolationKind};
+use crate::check::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::event::{ClientFact, Fact, counted};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct NoForeignValues(Finding);
 
 impl Check for NoForeignValues {
-    const INFO: CheckInfo = CheckInfo {
-        name: "no-foreign-values",
+    const INFO: CheckText = CheckText {
         sentence: "Consumers read only records that a producer sent to that partition.",
         needs: "records read",
         unexercised: "no record was read",

@@ -20,7 +20,7 @@ use tribunal_model::sorted::SortedMap;
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, LogPosition, ViolationKind};
+use crate::check::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::event::{ClientFact, Fact, PollFacts, PositionReason};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
 
@@ -144,8 +144,7 @@ impl NoPollSkip {
 }
 
 impl Check for NoPollSkip {
-    const INFO: CheckInfo = CheckInfo {
-        name: "no-poll-skip",
+    const INFO: CheckText = CheckText {
         sentence: "A consumer never skips a readable record.",
         needs: "polls that returned records",
         unexercised: "no poll returned records",

@@ -14,7 +14,7 @@ use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
 use crate::check::violation::Particulars;
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct OffsetOrder {
@@ -55,8 +55,7 @@ impl OffsetOrder {
 }
 
 impl Check for OffsetOrder {
-    const INFO: CheckInfo = CheckInfo {
-        name: "offset-order",
+    const INFO: CheckText = CheckText {
         sentence: "A producer's records stay in order within a partition, unless its \
                    configuration lets retries reorder them.",
         needs: "pairs of sends covered by the guarantee",

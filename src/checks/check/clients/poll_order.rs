@@ -11,7 +11,7 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, LogPosition, ViolationKind};
+use crate::check::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::event::{ClientFact, Fact, PollFacts};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 
@@ -51,8 +51,7 @@ impl PollOrder {
 }
 
 impl Check for PollOrder {
-    const INFO: CheckInfo = CheckInfo {
-        name: "poll-order",
+    const INFO: CheckText = CheckText {
         sentence: "A consumer reads each partition in offset order.",
         needs: "polls that returned records",
         unexercised: "no poll returned records",

@@ -17,7 +17,7 @@ use tribunal_model::sorted::{SortedMap, SortedSet};
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, LogPosition, ViolationKind};
+use crate::check::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::event::{BatchFacts, ClientFact, Fact, LogFact};
 use tribunal_model::ids::{Offset, ProcessId, ProducerEpoch, ProducerId, Sequence, TopicPartition};
 
@@ -146,8 +146,7 @@ fn note_batch(replica: &mut ReplicaBatches, batch: &BatchFacts) {
 }
 
 impl Check for ProducerSequences {
-    const INFO: CheckInfo = CheckInfo {
-        name: "producer-sequences",
+    const INFO: CheckText = CheckText {
         sentence: "An idempotent producer's sequence numbers have no gaps in a leader's log.",
         needs: "batches from idempotent producers",
         unexercised: "no leader stored two batches from the same idempotent producer",

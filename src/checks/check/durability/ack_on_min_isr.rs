@@ -25,7 +25,7 @@ use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
-use crate::check::{CheckInfo, LogPosition, ViolationKind};
+use crate::check::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::event::{Acks, ClientFact, Fact, ReplicaFact, counted};
 use tribunal_model::ids::{BrokerSet, Offset, ProcessId, TopicPartition};
 
@@ -148,8 +148,7 @@ impl AckOnMinIsr {
 }
 
 impl Check for AckOnMinIsr {
-    const INFO: CheckInfo = CheckInfo {
-        name: "ack-on-min-isr",
+    const INFO: CheckText = CheckText {
         sentence: "A record acknowledged with acks=all is stored on at least min.insync.replicas \
                    replicas.",
         needs: "responses to acks=all requests",

@@ -19,7 +19,7 @@
 //!
 //! The check is not exercised if no record was acknowledged.
 
-use crate::check::CheckInfo;
+use crate::check::CheckText;
 use crate::check::change::ObservedChange;
 use crate::check::durability::acked::AckedRecords;
 use crate::check::finding::{CheckContext, Finding};
@@ -30,8 +30,7 @@ use tribunal_model::event::Acks;
 pub(in crate::check) struct AcksAllDurable(pub(in crate::check) AckedRecords<false>);
 
 impl Check for AcksAllDurable {
-    const INFO: CheckInfo = CheckInfo {
-        name: "acks-all-durable",
+    const INFO: CheckText = CheckText {
         sentence: "No record acknowledged with acks=all is lost.",
         needs: "records acknowledged with acks=all",
         unexercised: "no record was acknowledged with acks=all",

@@ -11,7 +11,7 @@
 //!
 //! The check is not exercised if no record was acknowledged.
 
-use crate::check::CheckInfo;
+use crate::check::CheckText;
 use crate::check::change::ObservedChange;
 use crate::check::durability::acked::AckedRecords;
 use crate::check::finding::{CheckContext, Finding};
@@ -22,8 +22,7 @@ use tribunal_model::event::Acks;
 pub(in crate::check) struct AnyAckDurable(pub(in crate::check) AckedRecords<true>);
 
 impl Check for AnyAckDurable {
-    const INFO: CheckInfo = CheckInfo {
-        name: "any-ack-durable",
+    const INFO: CheckText = CheckText {
         sentence: "No acknowledged record is lost (advisory: only safe settings guarantee this).",
         needs: "acknowledged records",
         unexercised: "no record was acknowledged",

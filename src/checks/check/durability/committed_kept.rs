@@ -28,7 +28,7 @@ use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
 use crate::check::violation::Detection;
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::event::{PartitionFacts, TruncationReason};
 use tribunal_model::ids::{BrokerSet, LeaderEpoch, Offset, ProcessId, TopicPartition};
 use tribunal_model::sorted::SortedSet;
@@ -211,8 +211,7 @@ impl CommittedKept {
 }
 
 impl Check for CommittedKept {
-    const INFO: CheckInfo = CheckInfo {
-        name: "committed-kept",
+    const INFO: CheckText = CheckText {
         sentence: "No committed record is lost.",
         needs: "ISR or log changes after a record was committed",
         unexercised: "no ISR or in-sync replica's log changed after a record was committed",

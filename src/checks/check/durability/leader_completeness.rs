@@ -17,7 +17,7 @@ use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::violation::Detection;
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId};
 
 #[derive(Clone, Debug, Default)]
@@ -96,8 +96,7 @@ impl LeaderCompleteness {
 }
 
 impl Check for LeaderCompleteness {
-    const INFO: CheckInfo = CheckInfo {
-        name: "leader-completeness",
+    const INFO: CheckText = CheckText {
         sentence: "A new leader has every record that earlier leaders committed.",
         needs: "leader changes",
         unexercised: "leadership never changed",

@@ -20,7 +20,7 @@ use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
 use crate::check::violation::Detection;
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::ids::Offset;
 
 #[derive(Clone, Debug, Default)]
@@ -54,8 +54,7 @@ pub(in crate::check) fn describe(
 }
 
 impl Check for StrongIsr {
-    const INFO: CheckInfo = CheckInfo {
-        name: "strong-isr",
+    const INFO: CheckText = CheckText {
         sentence: "All members of the controller's ISR have identical logs below the leader's \
                    high watermark.",
         needs: "comparisons of a leader with its ISR",

@@ -16,7 +16,7 @@
 //! This check implements the WeakIsr property from the TLA+ specification of KIP-101, KIP-279 and
 //! KIP-320.
 
-use crate::check::CheckInfo;
+use crate::check::CheckText;
 use crate::check::change::ObservedChange;
 use crate::check::durability::strong_isr::describe;
 use crate::check::finding::{CheckContext, Finding};
@@ -80,8 +80,7 @@ impl WeakIsr {
 }
 
 impl Check for WeakIsr {
-    const INFO: CheckInfo = CheckInfo {
-        name: "weak-isr",
+    const INFO: CheckText = CheckText {
         sentence: "All members of the leader's local ISR have identical logs below the leader's \
                    high watermark.",
         needs: "comparisons of a leader with its local ISR",

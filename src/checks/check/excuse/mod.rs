@@ -39,9 +39,10 @@ mod skipped_markers;
 pub(super) use applicability::missing_guarantee;
 pub use reason::{Excuse, ExcuseReason};
 
-use super::list::{CheckId, Shared};
+use super::list::Shared;
 use super::violation::{Detection, Particulars, Subject};
 use tribunal_model::event::{ClientFact, Event, Fact, LogFact, NetworkFact, ReplicaFact};
+use tribunal_model::expect::CheckId;
 use tribunal_model::ids::{LeaderEpoch, ProcessId, TopicPartition};
 
 /// The events that can justify an excuse.
@@ -199,7 +200,7 @@ pub(super) fn classify(
     } = state.evidence.as_deref()?;
     let case = Case { check, detection, subject: &detection.subject, event, state };
     // The first rule that applies decides, even if it finds no evidence.
-    for rule in check.excuses() {
+    for rule in super::list::excuses(check) {
         return match (rule, detection.kind.0, &detection.particulars) {
             (Rule::SkippedMarker, ..) if markers.skipped_marker(case).is_some() => {
                 markers.skipped_marker(case)

@@ -1,5 +1,5 @@
-//! Excuses the records that `auto.offset.reset` skips, if the scenario allows skipped records,
-//! and a consumer that cannot use its position in a recreated topic.
+//! Excuses the records that `auto.offset.reset` skips, and a consumer that cannot use its position
+//! in a recreated topic. The skipped records are still damage, which the verdict reports.
 
 use super::{Case, Excuse, ExcuseReason};
 use crate::check::list::Shared;
@@ -95,7 +95,7 @@ impl PositionEvidence {
             bounds.reset_policies.get(&event.process),
             Some(AutoOffsetReset::Latest | AutoOffsetReset::ByDuration(_))
         );
-        if !(can_skip && bounds.allows_skips) {
+        if !can_skip {
             return None;
         }
         let ledger = case.state.ledger.partition(partition)?;

@@ -80,7 +80,7 @@ reasons! {
     MissedMarker "missed-marker" "a replica lagged for longer than delete.retention.ms, so compaction removed a commit marker before the replica fetched it",
     RestartedGroupLeader "restarted-group-leader" "the static group leader restarted after the partition was added, and kept the old assignment (KIP-814)",
     ReconvertedGroup "reconverted-group" "the group was converted to the classic protocol and back before a member had revoked the partition (KIP-848)",
-    OffsetReset "offset-reset" "auto.offset.reset replaced a missing or out-of-range position, and the scenario allows skipped records",
+    OffsetReset "offset-reset" "auto.offset.reset replaced a missing or out-of-range position",
     ExpiredOffset "expired-offset" "the group's committed offset expired after offsets.retention.minutes",
     MissedTombstone "missed-tombstone" "a replica lagged for longer than delete.retention.ms, so compaction removed a tombstone before the replica fetched it",
     MissedDeletion "missed-deletion" "a later leader was fenced during DeleteRecords, or restarted without a checkpoint of the new log start offset (KIP-107)",

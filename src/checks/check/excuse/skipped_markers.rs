@@ -3,11 +3,12 @@
 
 use super::{Case, Excuse};
 use crate::check::KnownKafkaBug;
-use crate::check::list::{CheckId, Shared};
+use crate::check::list::Shared;
 use crate::check::transactions::log::TransactionStatus;
 use crate::check::violation::Particulars;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ApiKey, Event, Fact, OFFSETS_TOPIC, ReplicaFact, TransactionalId};
+use tribunal_model::expect::CheckId;
 use tribunal_model::ids::{Offset, Step, TopicPartition};
 
 #[derive(Clone, Debug)]

@@ -13,7 +13,6 @@
 //! A discrepancy that another check has already reported is not reported again. The check is not
 //! exercised if the run has no final read, or if a part of the account could not be read.
 //!
-//! * `plan` has the arguments of the calls that events omit.
 //! * `sends`, `commits` and `admin` keep the account, and `requests` follows the
 //!   requests that can take effect after their call has returned.
 //! * `snapshot` indexes the final read.
@@ -30,7 +29,6 @@ mod commits;
 mod consumption;
 mod discrepancy;
 mod fates;
-mod plan;
 mod records;
 mod requests;
 mod sends;
@@ -39,10 +37,8 @@ mod snapshot;
 
 pub(super) use consumption::{Consumption, consumption_by, count_consumption};
 pub use fates::{FinalImpact, RecordAccount, final_impact};
-pub(super) use plan::TopicFilter;
-pub use plan::{ClientPlan, CommandNotation, ReaderPlan};
 
-use super::CheckInfo;
+use super::CheckText;
 use super::finding::{CheckContext, Finding};
 use super::list::{Check, RunEnd, Shared};
 use admin::AdminCalls;
@@ -97,8 +93,7 @@ fn is_clock_change(fact: &Fact) -> bool {
 }
 
 impl Check for FinalRead {
-    const INFO: CheckInfo = CheckInfo {
-        name: "final-read",
+    const INFO: CheckText = CheckText {
         sentence: "The records, offsets and topics at the end of a run match the results that \
                    clients received.",
         needs: "results compared with the final read",

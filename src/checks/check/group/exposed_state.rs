@@ -13,7 +13,7 @@ use super::ObservedGroup;
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::event::{
     ClientFact, Fact, GroupFact, GroupId, GroupKind, GroupState, MemberId, OFFSETS_TOPIC,
 };
@@ -169,8 +169,7 @@ impl ExposedGroupState {
 }
 
 impl Check for ExposedGroupState {
-    const INFO: CheckInfo = CheckInfo {
-        name: "group-state",
+    const INFO: CheckText = CheckText {
         sentence: "A group's state matches its members and its assignment, also after a failover.",
         needs: "changes of a group's state",
         unexercised: "no group changed its state",

@@ -27,7 +27,7 @@ use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, LogPosition, ViolationKind};
+use super::super::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::event::{
     ApiKey, ClientFact, CommitFacts, ControllerFact, Event, Fact, GroupFact, GroupId, LogFact,
     NetworkFact, OFFSETS_TOPIC, PositionReason, offsets_partition,
@@ -294,8 +294,7 @@ fn has_same_name(shared: Shared<'_>, first: TopicPartition, second: TopicPartiti
 }
 
 impl Check for FetchedOffset {
-    const INFO: CheckInfo = CheckInfo {
-        name: "fetched-offset",
+    const INFO: CheckText = CheckText {
         sentence: "An OffsetFetch response never returns an offset below the group's latest \
                    committed offset.",
         needs: "committed offsets fetched",

@@ -16,10 +16,10 @@
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use super::super::counts::Counts;
 use super::ObservedGroups;
 use tribunal_model::config::{Strategy, Value};
 use tribunal_model::event::{AssignmentFacts, GroupId, GroupKind};
+use tribunal_model::expect::Counts;
 use tribunal_model::ids::{ProcessId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 

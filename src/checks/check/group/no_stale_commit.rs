@@ -14,7 +14,7 @@
 
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, LogPosition, ViolationKind};
+use super::super::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::event::{Fact, GroupFact};
 use tribunal_model::ids::Step;
 
@@ -88,8 +88,7 @@ impl NoStaleCommit {
 }
 
 impl Check for NoStaleCommit {
-    const INFO: CheckInfo = CheckInfo {
-        name: "no-stale-commit",
+    const INFO: CheckText = CheckText {
         sentence: "Only the consumer that owns a partition changes the group's committed offset \
                    for that partition (rewinding is allowed).",
         needs: "offsets committed",

@@ -24,7 +24,7 @@
 
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, LogPosition, ViolationKind};
+use super::super::{CheckText, LogPosition, ViolationKind};
 use crate::check::violation::Particulars;
 use tribunal_model::event::{ClientFact, Fact, GroupId};
 use tribunal_model::ids::TopicPartition;
@@ -99,8 +99,7 @@ impl OneOwnerPerPartition {
 }
 
 impl Check for OneOwnerPerPartition {
-    const INFO: CheckInfo = CheckInfo {
-        name: "one-owner-per-partition",
+    const INFO: CheckText = CheckText {
         sentence: "Two live members of a group never process the same partition at the same time.",
         needs: "partitions assigned to members",
         unexercised: "no partition was assigned to a member",

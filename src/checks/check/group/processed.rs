@@ -29,14 +29,14 @@
 use tribunal_model::sorted::SortedMap;
 
 use super::super::finding::{CheckContext, Finding};
-use super::super::guarantees::ProcessingGuarantees;
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, LogPosition, ViolationKind};
+use super::super::{CheckText, LogPosition, ViolationKind};
 use crate::check::change::ObservedChange;
 use crate::check::shared::ranges::Ranges;
 use crate::check::violation::Particulars;
 use tribunal_model::event::{ClientFact, Fact, PollFacts, PositionReason};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
+use tribunal_model::plan::ProcessingGuarantees;
 
 /// A group's progress in a partition. A standalone consumer is treated as a group with one member.
 #[derive(Clone, Debug, Default)]
@@ -295,8 +295,7 @@ impl ProcessedAtLeastOnce {
 }
 
 impl Check for ProcessedAtLeastOnce {
-    const INFO: CheckInfo = CheckInfo {
-        name: "processed-at-least-once",
+    const INFO: CheckText = CheckText {
         sentence: "If a consumer group commits offsets only after processing, every record is \
                    processed at least once.",
         needs: "records processed by at-least-once consumers",
@@ -394,8 +393,7 @@ impl Check for ProcessedAtLeastOnce {
 }
 
 impl Check for ProcessedAtMostOnce {
-    const INFO: CheckInfo = CheckInfo {
-        name: "processed-at-most-once",
+    const INFO: CheckText = CheckText {
         sentence: "A group with at-most-once semantics never processes a record twice.",
         needs: "records processed by at-most-once consumers",
         unexercised: "no at-most-once consumer processed a record",

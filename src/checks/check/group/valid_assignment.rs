@@ -14,7 +14,7 @@
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::violation::Particulars;
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::event::{
     ApiKey, AssignmentFacts, Fact, GroupFact, GroupId, GroupKind, GroupState, MemberId, NetworkFact,
 };
@@ -109,8 +109,7 @@ impl ValidAssignment {
 }
 
 impl Check for ValidAssignment {
-    const INFO: CheckInfo = CheckInfo {
-        name: "valid-assignment",
+    const INFO: CheckText = CheckText {
         sentence: "A group assigns each partition to one member, even if several members claim it.",
         needs: "assignments",
         unexercised: "no group received an assignment",

@@ -22,18 +22,6 @@ pub fn seconds(time: Duration) -> String {
     }
 }
 
-impl Harm {
-    /// Formats an amount as a number or as a time.
-    #[must_use]
-    pub fn format(self, amount: u64) -> String {
-        match amount {
-            _ if !self.is_time() => amount.to_string(),
-            0 => "under 1 s".to_owned(),
-            _ => seconds(Duration(amount)),
-        }
-    }
-}
-
 impl ClientImpact {
     /// Returns a label such as `group workers`.
     #[must_use]
@@ -95,8 +83,8 @@ impl fmt::Display for ClientImpact {
                 Harm::Unread if is_producer => write!(f, ", {amount} still pending"),
                 Harm::Unread => write!(f, ", {amount} not yet {verb}"),
                 Harm::BeforeStart => write!(f, ", {amount} before its start"),
-                Harm::Wait => write!(f, "; no progress for {}", kind.format(amount)),
-                Harm::Lag => write!(f, "; up to {} behind", kind.format(amount)),
+                Harm::Wait => write!(f, "; no progress for {}", seconds(Duration(amount))),
+                Harm::Lag => write!(f, "; up to {} behind", seconds(Duration(amount))),
                 _ => write!(f, ", {amount} {}", kind.name()),
             }?;
         }
@@ -124,8 +112,8 @@ impl fmt::Display for ImpactEntry<'_> {
                 write!(f, "{} of the {label} failed", counted(amount, "call"))
             }
             Harm::Reprocessed => write!(f, "the {label} {verb} {records} again"),
-            Harm::Wait => write!(f, "the {label} paused for {}", kind.format(amount)),
-            Harm::Lag => write!(f, "the {label} fell {} behind", kind.format(amount)),
+            Harm::Wait => write!(f, "the {label} paused for {}", seconds(Duration(amount))),
+            Harm::Lag => write!(f, "the {label} fell {} behind", seconds(Duration(amount))),
             Harm::Unread if client.role == ClientRole::Producer => {
                 write!(f, "{} of {name} never ended", counted(amount, "send"))
             }

@@ -3,12 +3,12 @@
 //! Kafka's clients measure these times with the wall clock, so a backward jump extends them.
 
 use super::monitor::{Duty, Scope, Target};
-use super::settings::ConsumerSettings;
 use super::table::Obligation;
 use tribunal_model::config::GroupTimings;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ApiKey, ClientFact, GroupId, NetworkFact};
 use tribunal_model::ids::{ProcessId, TopicPartition};
+use tribunal_model::plan::ConsumerSettings;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Duration, Instant};
 

@@ -7,7 +7,7 @@
 //! the process has had several *opportunities* to act, which means that it did other work without
 //! a pause or a disk stall in between. Faults elsewhere in the cluster postpone nothing.
 
-use super::settings::{DynamicSettings, ProcessSettings};
+use super::settings::DynamicSettings;
 use super::table::Obligation;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::Shared;
@@ -21,6 +21,7 @@ use tribunal_model::event::{
     DiskFault, Event, Fact, GroupId, MemberId, NetworkFact, Purpose, TransactionalId, WorldFact,
 };
 use tribunal_model::ids::{BrokerId, Offset, ProcessId, TopicPartition};
+use tribunal_model::plan::ProcessSettings;
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant, Timestamp};
 

@@ -14,7 +14,7 @@ use super::isr::IsrTimeouts;
 use super::monitor::{Monitor, Scope};
 use super::requests::{self, Requests};
 use super::transactions::TransactionTimeouts;
-use crate::check::CheckInfo;
+use crate::check::CheckText;
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
@@ -125,8 +125,7 @@ impl TimeoutContract {
 }
 
 impl Check for TimeoutContract {
-    const INFO: CheckInfo = CheckInfo {
-        name: "timeout-contract",
+    const INFO: CheckText = CheckText {
         sentence: "The timeouts of replication, groups, transactions and clients expire neither \
                    early nor late.",
         needs: "decisions compared with their settings",

@@ -13,7 +13,7 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::event::{Fact, QuorumRole, RaftFact};
 use tribunal_model::ids::{LeaderEpoch, ProcessId};
 
@@ -41,8 +41,7 @@ impl ElectionSafety {
 }
 
 impl Check for ElectionSafety {
-    const INFO: CheckInfo = CheckInfo {
-        name: "election-safety",
+    const INFO: CheckText = CheckText {
         sentence: "The metadata quorum has at most one leader per epoch.",
         needs: "quorum leader announcements",
         unexercised: "the metadata quorum never had a leader",

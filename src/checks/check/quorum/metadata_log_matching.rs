@@ -9,7 +9,7 @@
 //!
 //! The check is not exercised if no two nodes wrote the same offset.
 
-use crate::check::CheckInfo;
+use crate::check::CheckText;
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
@@ -19,8 +19,7 @@ use crate::check::replicas::log_matching::LogMatching;
 pub(in crate::check) struct MetadataLogMatching(LogMatching);
 
 impl Check for MetadataLogMatching {
-    const INFO: CheckInfo = CheckInfo {
-        name: "metadata-log-matching",
+    const INFO: CheckText = CheckText {
         sentence: "If two metadata logs have the same epoch at an offset, they are identical up \
                    to that offset.",
         needs: "metadata batches replicated to a second node",

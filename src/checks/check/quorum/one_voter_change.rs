@@ -17,7 +17,7 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::event::{Fact, RaftFact, VoterSetFacts};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, VoterKey};
 
@@ -98,8 +98,7 @@ impl OneVoterChange {
 }
 
 impl Check for OneVoterChange {
-    const INFO: CheckInfo = CheckInfo {
-        name: "one-voter-change",
+    const INFO: CheckText = CheckText {
         sentence: "The quorum's voter set changes by one voter at a time.",
         needs: "voter set changes",
         unexercised: "the voter set never changed",

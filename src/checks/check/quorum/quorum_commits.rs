@@ -9,7 +9,7 @@
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use std::sync::Arc;
 use tribunal_model::event::{Fact, LogFact, RaftFact, VoterSetFacts};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
@@ -63,8 +63,7 @@ impl QuorumCommits {
 }
 
 impl Check for QuorumCommits {
-    const INFO: CheckInfo = CheckInfo {
-        name: "quorum-commits",
+    const INFO: CheckText = CheckText {
         sentence: "The quorum leader commits only up to a record of its own epoch that a majority \
                    of the voters has.",
         needs: "commits of the metadata log",

@@ -9,8 +9,8 @@
 
 use tribunal_model::sorted::SortedSet;
 
-use crate::check::counts::Counts;
 use tribunal_model::event::{QuorumRole, VoterSetFacts};
+use tribunal_model::expect::Counts;
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId};
 use tribunal_model::time::Instant;
 

@@ -30,7 +30,7 @@ use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::violation::Detection;
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::event::{Fact, ReplicaFact};
 use tribunal_model::ids::{BrokerSet, ProcessId};
 
@@ -97,8 +97,7 @@ impl ReplicationQuorumSuperset {
 }
 
 impl Check for ReplicationQuorumSuperset {
-    const INFO: CheckInfo = CheckInfo {
-        name: "replication-quorum-superset",
+    const INFO: CheckText = CheckText {
         sentence: "The leader's maximal ISR includes the controller's ISR and the eligible leader \
                    replicas.",
         needs: "evaluations of a leader's maximal ISR",

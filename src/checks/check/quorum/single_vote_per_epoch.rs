@@ -15,12 +15,12 @@
 use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, Finding};
-use crate::check::guarantees::Guarantees;
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::quorum::is_quorum_state_unreliable;
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::event::{Fact, RaftFact, WorldFact};
 use tribunal_model::ids::{LeaderEpoch, ProcessId, VoterKey};
+use tribunal_model::plan::Guarantees;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct SingleVotePerEpoch {
@@ -64,8 +64,7 @@ impl SingleVotePerEpoch {
 }
 
 impl Check for SingleVotePerEpoch {
-    const INFO: CheckInfo = CheckInfo {
-        name: "single-vote-per-epoch",
+    const INFO: CheckText = CheckText {
         sentence: "A voter votes for at most one candidate per epoch, even across restarts.",
         needs: "votes",
         unexercised: "no vote was cast",

@@ -28,9 +28,6 @@ use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::Instant;
 use tribunal_trace::record_index::TrackedSend;
 
-/// The key of the records that a search adds, and that no property sees.
-pub const PROBE_KEY: &str = "__probe";
-
 #[derive(Clone, Debug, Default)]
 pub(super) struct RecordHistory {
     /// The number of sends that preceded the start of the history.

@@ -5,10 +5,10 @@ use std::vec::IntoIter;
 
 use super::{PropertyNote, Record, RecordHistory, SendHistory};
 use crate::check::RunState;
-use crate::check::final_read::ReaderPlan;
 use tribunal_model::event::{PartitionFacts, is_internal};
 use tribunal_model::ids::{BrokerId, PartitionIndex, TopicPartition};
 use tribunal_model::internal::named_input;
+use tribunal_model::plan::ReaderPlan;
 use tribunal_model::time::Instant;
 
 pub(super) const FOUND: u8 = 1;

@@ -115,7 +115,7 @@ impl Record {
     }
 
     pub(super) fn is_probe(&self) -> bool {
-        self.key_bytes() == Some(super::PROBE_KEY.as_bytes())
+        self.key_bytes() == Some(crate::check::PROBE_KEY.as_bytes())
     }
 
     pub(super) fn digest(&self) -> Digest {

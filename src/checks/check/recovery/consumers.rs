@@ -5,8 +5,7 @@
 use std::sync::Arc;
 
 use super::cluster::{live_partitions, partitions_of};
-use super::{ConsumerPlan, Debtor, FAILING_RECORD, Owed};
-use crate::check::final_read::TopicFilter;
+use super::{Debtor, FAILING_RECORD, Owed};
 use crate::check::group::convergence::NO_OWNER;
 use crate::check::group::rejoins_after;
 use crate::check::list::Shared;
@@ -22,6 +21,8 @@ use tribunal_model::event::{
     is_internal,
 };
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_model::plan::ConsumerPlan;
+use tribunal_model::plan::TopicFilter;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 const UNPROCESSED: ViolationKind = ViolationKind("unprocessed-records");

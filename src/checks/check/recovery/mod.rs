@@ -24,13 +24,10 @@
 mod cluster;
 mod consumers;
 mod phase;
-mod plan;
 mod producers;
 mod results;
 
-pub use super::shared::disruptions::HARMLESS_DELAY_DIVISOR;
-pub use phase::{OUTAGE_FAULT, RecoveryState, recovery_state};
-pub use plan::{ConsumerPlan, ProducerPlan, RecoveryPlan, deadline_length};
+pub use phase::{RecoveryState, recovery_state};
 pub(super) use producers::probe_targets;
 pub(super) use results::Snapshots;
 pub use results::{RunResults, scripted_results};
@@ -45,7 +42,7 @@ use super::shared::convergence::NO_QUORUM_LEADER;
 use super::shared::stalls::Stall;
 use super::transactions::progress::STUCK_TRANSACTION;
 use super::violation::Particulars;
-use super::{CheckInfo, ExcuseReason, Violation, ViolationKind};
+use super::{CheckText, ExcuseReason, Violation, ViolationKind};
 use tribunal_model::event::canonical::{record_fields, tagged_enum};
 use tribunal_model::event::keys::one_line;
 use tribunal_model::event::{Fact, FaultFact, ShareFact, WorldFact};
@@ -303,8 +300,7 @@ impl RecoveryCompletes {
 }
 
 impl Check for RecoveryCompletes {
-    const INFO: CheckInfo = CheckInfo {
-        name: "recovery-completes",
+    const INFO: CheckText = CheckText {
         sentence: "After the load and the temporary faults end, every surviving client finishes \
                    its work and can do new work.",
         needs: "completed recovery phases",

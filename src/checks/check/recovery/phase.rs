@@ -5,15 +5,13 @@ use super::{Debtor, Owed, Phase, StuckWork, cluster};
 use crate::check::change::ObservedChange;
 use crate::check::finding::CheckContext;
 use crate::check::{CheckId, Checks};
-use tribunal_model::event::{ClientFact, Event, Fact, FaultFact, FaultIndex, WorldFact};
+use tribunal_model::event::{ClientFact, Event, Fact, FaultFact, WorldFact};
 use tribunal_model::ids::{ProcessId, TopicPartition};
+use tribunal_model::plan::OUTAGE_FAULT;
 use tribunal_model::time::{Duration, Instant};
 
 /// The number of times that the progress is measured before a stall is final.
 const SAMPLES: u64 = 16;
-
-/// The index of the fault with which the phase puts a process out of service.
-pub const OUTAGE_FAULT: FaultIndex = FaultIndex(u16::MAX);
 
 impl Checks {
     /// Handles an event that follows the scripted part, before the checks see it.

@@ -18,7 +18,7 @@ use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::event::RecoveryFacts;
 use tribunal_model::ids::{LeaderEpoch, Offset};
 
@@ -154,8 +154,7 @@ impl EpochCache {
 }
 
 impl Check for EpochCache {
-    const INFO: CheckInfo = CheckInfo {
-        name: "epoch-cache",
+    const INFO: CheckText = CheckText {
         sentence: "A replica's leader epoch cache matches its log.",
         needs: "leader epochs started or recovered",
         unexercised: "no replica started or recovered a leader epoch",

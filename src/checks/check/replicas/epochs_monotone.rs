@@ -26,7 +26,7 @@ use tribunal_model::sorted::{SortedMap, SortedSet};
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::quorum::is_quorum_state_unreliable;
-use crate::check::{CheckInfo, LogPosition, ViolationKind};
+use crate::check::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::config::EpochFencing;
 use tribunal_model::event::{
     ControllerFact, Fact, PartitionFacts, RaftFact, ReplicaFact, WorldFact,
@@ -176,8 +176,7 @@ impl EpochsMonotone {
 }
 
 impl Check for EpochsMonotone {
-    const INFO: CheckInfo = CheckInfo {
-        name: "epochs-monotone",
+    const INFO: CheckText = CheckText {
         sentence: "Leader epochs and quorum epochs never decrease.",
         needs: "epoch changes",
         unexercised: "no epoch changed",

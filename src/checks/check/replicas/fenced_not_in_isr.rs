@@ -20,14 +20,14 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
-use crate::check::guarantees::Guarantees;
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::event::{ControllerFact, Event, Fact, PartitionFacts, ReplicaFact, WorldFact};
 use tribunal_model::ids::{
     BrokerEpoch, BrokerId, BrokerSet, Incarnation, Offset, ProcessId, Step, TopicPartition,
 };
+use tribunal_model::plan::Guarantees;
 use tribunal_model::time::Instant;
 
 /// The feature that enables eligible leader replicas.
@@ -202,8 +202,7 @@ impl FencedNotInIsr {
 }
 
 impl Check for FencedNotInIsr {
-    const INFO: CheckInfo = CheckInfo {
-        name: "fenced-not-in-isr",
+    const INFO: CheckText = CheckText {
         sentence: "No ISR contains a fenced broker or a stale broker incarnation.",
         needs: "ISRs committed or brokers fenced",
         unexercised: "no ISR was committed and no broker was fenced",

@@ -12,7 +12,7 @@
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::event::{Fact, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, Offset};
 
@@ -48,8 +48,7 @@ impl HighWatermarkMonotone {
 }
 
 impl Check for HighWatermarkMonotone {
-    const INFO: CheckInfo = CheckInfo {
-        name: "high-watermark-monotone",
+    const INFO: CheckText = CheckText {
         sentence: "A leader's high watermark never decreases within a leader epoch.",
         needs: "high watermark advances",
         unexercised: "no high watermark advanced",

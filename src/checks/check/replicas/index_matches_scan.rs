@@ -10,7 +10,7 @@
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, LogPosition, ViolationKind};
+use crate::check::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::event::{Fact, IndexProbe, LogFact};
 use tribunal_model::ids::Offset;
 
@@ -49,8 +49,7 @@ impl IndexMatchesScan {
 }
 
 impl Check for IndexMatchesScan {
-    const INFO: CheckInfo = CheckInfo {
-        name: "index-matches-scan",
+    const INFO: CheckText = CheckText {
         sentence: "An index lookup finds the same batch as a scan of the segment.",
         needs: "index lookups compared with a scan",
         unexercised: "no index lookup was compared with a scan",

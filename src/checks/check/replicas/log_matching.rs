@@ -17,7 +17,7 @@ use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::replica_log::{Discontinuity, ReplicaLog};
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::ids::{Offset, ProcessId};
 
 #[derive(Clone, Debug, Default)]
@@ -157,8 +157,7 @@ impl LogMatching {
 }
 
 impl Check for LogMatching {
-    const INFO: CheckInfo = CheckInfo {
-        name: "log-matching",
+    const INFO: CheckText = CheckText {
         sentence: "If two logs have the same epoch at an offset, they are identical up to that \
                    offset.",
         needs: "batches written by a second replica",

@@ -18,7 +18,7 @@ use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::event::{Fact, LogFact, ReplicaFact};
 use tribunal_model::ids::Offset;
 
@@ -73,8 +73,7 @@ impl OffsetBounds {
 }
 
 impl Check for OffsetBounds {
-    const INFO: CheckInfo = CheckInfo {
-        name: "offset-bounds",
+    const INFO: CheckText = CheckText {
         sentence: "On every replica, log start offset ≤ last stable offset ≤ high watermark ≤ log \
                    end offset.",
         needs: "evaluations of a replica's offsets",

@@ -37,7 +37,7 @@ use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::{DiskState, ReplicaLog};
-use crate::check::{CheckInfo, ViolationKind};
+use crate::check::{CheckText, ViolationKind};
 use tribunal_model::event::RecoveryFacts;
 use tribunal_model::ids::Offset;
 
@@ -159,8 +159,7 @@ impl RecoveryPrefix {
 }
 
 impl Check for RecoveryPrefix {
-    const INFO: CheckInfo = CheckInfo {
-        name: "recovery-prefix",
+    const INFO: CheckText = CheckText {
         sentence: "Log recovery loses at most the unsynced records at the end of the log.",
         needs: "logs recovered",
         unexercised: "no log was recovered",

@@ -13,7 +13,7 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, LogPosition, ViolationKind};
+use crate::check::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::event::{ControllerFact, Fact, LogFact, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
 
@@ -61,8 +61,7 @@ impl SingleLeaderPerEpoch {
 }
 
 impl Check for SingleLeaderPerEpoch {
-    const INFO: CheckInfo = CheckInfo {
-        name: "single-leader-per-epoch",
+    const INFO: CheckText = CheckText {
         sentence: "A partition has at most one leader per epoch.",
         needs: "leader epochs",
         unexercised: "no partition had a leader",

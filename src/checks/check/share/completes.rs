@@ -20,7 +20,7 @@ use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::shared::convergence::awaits_server;
 use super::super::shared::ledger::PartitionLedger;
-use super::super::{CheckInfo, LogPosition, ViolationKind};
+use super::super::{CheckText, LogPosition, ViolationKind};
 use super::members::handled_delivery;
 use super::{ObservedSharePartition, Subscriber};
 use crate::check::shared::disruptions::Dependencies;
@@ -160,8 +160,7 @@ impl ShareCompletes {
 }
 
 impl Check for ShareCompletes {
-    const INFO: CheckInfo = CheckInfo {
-        name: "share-completes",
+    const INFO: CheckText = CheckText {
         sentence: "A share group with a running consumer ends up acknowledging or archiving every \
                    record.",
         needs: "share partitions finished",

@@ -16,11 +16,11 @@ mod partition;
 mod settings;
 pub(super) mod start_offset;
 
-use super::counts::Counts;
 use super::list::Shared;
 use partition::ObservedSharePartition;
 use settings::{AppliedSettings, GroupSettings};
 use tribunal_model::event::{Event, FailureAction, GroupId, ShareFact};
+use tribunal_model::expect::Counts;
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
 use tribunal_model::protocol::StateBatch;
 use tribunal_model::sorted::SortedMap;

@@ -20,7 +20,7 @@
 
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, LogPosition, ViolationKind};
+use super::super::{CheckText, LogPosition, ViolationKind};
 use super::{ObservedSharePartition, each_offset, offsets, terminal_offsets};
 use crate::check::violation::Particulars;
 use tribunal_model::event::{Fact, SettleReason, ShareFact};
@@ -33,8 +33,7 @@ pub(in super::super) struct ShareNoRedelivery {
 }
 
 impl Check for ShareNoRedelivery {
-    const INFO: CheckInfo = CheckInfo {
-        name: "share-no-redelivery",
+    const INFO: CheckText = CheckText {
         sentence: "A share group never receives a record again after its acknowledgment was \
                    stored.",
         needs: "acquisitions after a stored acknowledgment",

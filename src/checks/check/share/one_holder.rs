@@ -23,7 +23,7 @@
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, LogPosition, ViolationKind};
+use super::super::{CheckText, LogPosition, ViolationKind};
 use super::leader::{LeaderView, ObservedLock};
 use super::lock_time::LockTime;
 use super::members::handled_delivery;
@@ -45,8 +45,7 @@ pub(in super::super) struct ShareOneHolder {
 }
 
 impl Check for ShareOneHolder {
-    const INFO: CheckInfo = CheckInfo {
-        name: "share-one-holder",
+    const INFO: CheckText = CheckText {
         sentence: "A leader locks a record for one member of a share group at a time, ends each \
                    lock correctly, and counts every delivery.",
         needs: "records acquired",

@@ -1,8 +1,8 @@
 //! The final result of each record in a share partition, which the client summary reports.
 
-use crate::check::counts::Counts;
 use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::SettleReason;
+use tribunal_model::expect::Counts;
 use tribunal_model::ids::Offset;
 use tribunal_model::protocol::RecordState;
 use tribunal_model::sorted::SortedMap;

@@ -25,7 +25,7 @@
 
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, LogPosition, ViolationKind};
+use super::super::{CheckText, LogPosition, ViolationKind};
 use super::{ObservedSharePartition, ObservedShares, settings_of, terminal_offsets};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::violation::Particulars;
@@ -40,8 +40,7 @@ pub(in super::super) struct ShareStartOffset {
 }
 
 impl Check for ShareStartOffset {
-    const INFO: CheckInfo = CheckInfo {
-        name: "share-start-offset",
+    const INFO: CheckText = CheckText {
         sentence: "The start offset of a share partition never passes a record that is neither \
                    acknowledged nor archived.",
         needs: "changes of a start offset",

@@ -1,8 +1,8 @@
 //! Recovers the commands of the admin client, whose events have no arguments.
 
-use crate::check::final_read::ClientPlan;
 use tribunal_model::context::Command;
 use tribunal_model::event::{Event, FaultFact, FaultIndex};
+use tribunal_model::plan::ClientPlan;
 use tribunal_model::time::Instant;
 
 /// Returns each command once, with its time and in the order in which the admin client runs them.

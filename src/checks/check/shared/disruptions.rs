@@ -10,12 +10,9 @@ use tribunal_model::event::{
     GroupFact, NetworkFact, TransactionFact, WorldFact,
 };
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
+use tribunal_model::plan::HARMLESS_DELAY_DIVISOR;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Duration, Instant};
-
-/// A delay of at most `heal-time` divided by this number is no disruption. With the default
-/// timeouts, such a delay is a quarter of the shortest request timeout.
-pub const HARMLESS_DELAY_DIVISOR: u64 = 300;
 
 /// A pause or a delay of at most `heal-time` divided by this number is a disruption only if it
 /// breaks a connection.

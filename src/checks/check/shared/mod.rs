@@ -24,4 +24,3 @@ pub(super) mod replica_log;
 pub(super) mod run_state;
 pub(super) mod stalls;
 pub(super) mod state;
-pub(super) mod topic_access;

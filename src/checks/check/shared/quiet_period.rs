@@ -11,8 +11,8 @@ use super::convergence::cluster_stalls;
 
 use crate::check::group::assignment_stability::AssignmentStability;
 use crate::check::group::convergence::group_stalls;
-use crate::check::guarantees::Guarantees;
 use crate::check::shared::state::SharedState;
+use tribunal_model::plan::Guarantees;
 
 use tribunal_model::time::{Duration, Instant};
 

@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use super::ledger::Ledger;
 use super::ranges::Ranges;
-use super::topic_access::TopicAccess;
-use crate::check::final_read::{ClientPlan, TopicFilter};
 use tribunal_model::event::{
     ClientFact, Event, GroupId, PollFacts, PositionReason, ShareFact, TransactionCall,
 };
 use tribunal_model::ids::{Digest, Offset, ProcessId, Step, TopicPartition};
+use tribunal_model::plan::TopicAccess;
+use tribunal_model::plan::{ClientPlan, TopicFilter};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Instant, Timestamp};
 

@@ -4,10 +4,10 @@
 //! no side effects.
 
 use crate::check::checks::Checks;
-use crate::check::counts::Counts;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
 use tribunal_model::event::PartitionFacts;
+use tribunal_model::expect::Counts;
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, TopicPartition};
 use tribunal_trace::Names;
 

@@ -12,7 +12,7 @@
 use super::cleaner_tasks::CleanerProgress;
 use super::log_tasks::{LogTasks, PartitionHistory};
 use super::segment_list::SegmentList;
-use crate::check::CheckInfo;
+use crate::check::CheckText;
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
@@ -314,8 +314,7 @@ impl CleanupContract {
 }
 
 impl Check for CleanupContract {
-    const INFO: CheckInfo = CheckInfo {
-        name: "cleanup-contract",
+    const INFO: CheckText = CheckText {
         sentence: "A broker rolls, deletes and compacts segments when its settings require it, and \
                    completes that work.",
         needs: "decisions compared with their settings",

@@ -32,7 +32,7 @@ use tribunal_model::sorted::SortedMap;
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, LogPosition, ViolationKind};
+use super::super::{CheckText, LogPosition, ViolationKind};
 use super::stale_keys::StaleKeys;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::{AppendResult, ComparedRecord, ReplicaLog};
@@ -466,8 +466,7 @@ impl CompactionContract {
 }
 
 impl Check for CompactionContract {
-    const INFO: CheckInfo = CheckInfo {
-        name: "compaction-contract",
+    const INFO: CheckText = CheckText {
         sentence: "Compaction keeps the latest value of every key and retains tombstones for \
                    delete.retention.ms.",
         needs: "groups of segments cleaned",

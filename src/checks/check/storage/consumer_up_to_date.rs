@@ -25,7 +25,7 @@ use tribunal_model::sorted::SortedMap;
 
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, ViolationKind};
+use super::super::{CheckText, ViolationKind};
 use super::key_chains::KeyChains;
 use crate::check::change::ObservedChange;
 use crate::check::shared::ledger::PartitionLedger;
@@ -94,8 +94,7 @@ impl ConsumerUpToDate {
 }
 
 impl Check for ConsumerUpToDate {
-    const INFO: CheckInfo = CheckInfo {
-        name: "reader-up-to-date",
+    const INFO: CheckText = CheckText {
         sentence: "A consumer at the end of a compacted topic has the latest value of every key \
                    (advisory: tombstones expire).",
         needs: "reads to the end of a compacted topic",

@@ -19,7 +19,6 @@ mod segments;
 mod stale_keys;
 pub(super) mod tombstone_horizon;
 
-use super::guarantees::Guarantees;
 use crate::check::shared::ledger::{CommitAdvance, PartitionLedger};
 use crate::check::shared::replica_log::ComparedRecord;
 use crate::check::shared::state::SharedState;
@@ -29,6 +28,7 @@ use key_chains::KeyChains;
 use tribunal_model::config::{TimestampType, TopicConfig};
 use tribunal_model::event::{ConfigFacts, Event, TopicFacts, WorldFact};
 use tribunal_model::ids::{Offset, ProcessId, TopicId, TopicPartition};
+use tribunal_model::plan::Guarantees;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Instant, Timestamp};
 

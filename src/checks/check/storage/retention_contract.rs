@@ -30,17 +30,17 @@
 use tribunal_model::sorted::SortedMap;
 
 use super::super::change::ObservedChange;
-use super::super::counts::Counts;
 use super::super::finding::{CheckContext, Finding};
-use super::super::guarantees::Guarantees;
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, LogPosition, ViolationKind};
+use super::super::{CheckText, LogPosition, ViolationKind};
 use super::RetentionState;
 use super::overdue::OverdueSegments;
 use super::segments::{SegmentStats, Segments};
 use tribunal_model::config::TopicConfig;
 use tribunal_model::event::{Fact, LogFact, RetentionFacts, RetentionReason, WorldFact};
+use tribunal_model::expect::Counts;
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_model::plan::Guarantees;
 use tribunal_model::time::{Duration, Timestamp};
 
 #[derive(Clone, Debug, Default)]
@@ -210,8 +210,7 @@ impl RetentionContract {
 }
 
 impl Check for RetentionContract {
-    const INFO: CheckInfo = CheckInfo {
-        name: "retention-contract",
+    const INFO: CheckText = CheckText {
         sentence: "A broker deletes a segment only after it exceeds the retention limit (by the \
                    broker's clock), and does so within two retention checks.",
         needs: "segments deleted or eligible for deletion",

@@ -12,7 +12,7 @@ use tribunal_model::sorted::SortedMap;
 
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, LogPosition, ViolationKind};
+use super::super::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::event::{CleanedFacts, Fact, LogFact, WorldFact};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::time::Timestamp;
@@ -59,8 +59,7 @@ impl TombstoneHorizon {
 }
 
 impl Check for TombstoneHorizon {
-    const INFO: CheckInfo = CheckInfo {
-        name: "tombstone-horizon",
+    const INFO: CheckText = CheckText {
         sentence: "Once a replica sets a batch's delete horizon, that horizon never changes.",
         needs: "delete horizons written",
         unexercised: "no delete horizon was written",

@@ -12,7 +12,7 @@
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, LogPosition, ViolationKind};
+use super::super::{CheckText, LogPosition, ViolationKind};
 use super::applications::{ApplicationTransactions, KnownOutcome};
 use tribunal_model::sorted::SortedSet;
 
@@ -59,8 +59,7 @@ impl AtomicTransactions {
 }
 
 impl Check for AtomicTransactions {
-    const INFO: CheckInfo = CheckInfo {
-        name: "atomic-transactions",
+    const INFO: CheckText = CheckText {
         sentence: "A transaction takes effect in all of its partitions or in none of them.",
         needs: "transaction and record outcomes",
         unexercised: "no transaction ended",

@@ -15,7 +15,7 @@
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckInfo, LogPosition, ViolationKind};
+use crate::check::{CheckText, LogPosition, ViolationKind};
 use tribunal_model::event::{ApiKey, Fact, LogFact, NetworkFact, TransactionFact};
 use tribunal_model::ids::{Offset, ProcessId, ProducerEpoch, ProducerId, Step, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
@@ -113,8 +113,7 @@ impl TransactionBoundaries {
 }
 
 impl Check for TransactionBoundaries {
-    const INFO: CheckInfo = CheckInfo {
-        name: "transaction-boundaries",
+    const INFO: CheckText = CheckText {
         sentence: "Each transactional append and each marker belongs to its own transaction.",
         needs: "transactions opened or ended in a log",
         unexercised: "no log contained a transaction",

@@ -18,7 +18,7 @@ use tribunal_model::sorted::SortedMap;
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, LogPosition, ViolationKind};
+use super::super::{CheckText, LogPosition, ViolationKind};
 use super::log::TransactionStatus;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::violation::{Detection, Particulars};
@@ -243,8 +243,7 @@ impl ExactlyOnce {
 }
 
 impl Check for ExactlyOnce {
-    const INFO: CheckInfo = CheckInfo {
-        name: "exactly-once",
+    const INFO: CheckText = CheckText {
         sentence: "Each record that is processed in a transaction produces exactly one committed \
                    output record.",
         needs: "committed output records",

@@ -14,7 +14,7 @@ use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, ViolationKind};
+use super::super::{CheckText, ViolationKind};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
     ApiKey, ClientFact, Event, Fact, LogFact, NetworkFact, TransactionCall, TransactionFact,
@@ -70,8 +70,7 @@ impl JustifiedFencing {
 }
 
 impl Check for JustifiedFencing {
-    const INFO: CheckInfo = CheckInfo {
-        name: "fenced-for-a-reason",
+    const INFO: CheckText = CheckText {
         sentence: "A transactional producer is fenced only by another producer, by an operator or \
                    after a timeout.",
         needs: "calls by transactional producers",

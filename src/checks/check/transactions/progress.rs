@@ -12,7 +12,7 @@
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, ViolationKind};
+use super::super::{CheckText, ViolationKind};
 use crate::check::shared::convergence::awaits_server;
 use crate::check::shared::disruptions::Dependencies;
 use crate::check::shared::ledger::PartitionLedger;
@@ -122,8 +122,7 @@ impl StableOffsetAdvances {
 }
 
 impl Check for TransactionsComplete {
-    const INFO: CheckInfo = CheckInfo {
-        name: "transactions-complete",
+    const INFO: CheckText = CheckText {
         sentence: "Once a transaction's outcome is decided, all of its markers are written.",
         needs: "evaluations after a quiet period",
         unexercised: "the run had no transactions, or the cluster was never free of disruptions \
@@ -168,8 +167,7 @@ impl Check for TransactionsComplete {
 }
 
 impl Check for StableOffsetAdvances {
-    const INFO: CheckInfo = CheckInfo {
-        name: "stable-offset-advances",
+    const INFO: CheckText = CheckText {
         sentence: "No transaction blocks the last stable offset forever.",
         needs: "evaluations after a quiet period",
         unexercised: "the run had no transactions, or the cluster was never free of disruptions \

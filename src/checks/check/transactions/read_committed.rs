@@ -10,7 +10,7 @@
 
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckInfo, LogPosition, ViolationKind};
+use super::super::{CheckText, LogPosition, ViolationKind};
 use super::applications::{ApplicationTransactions, KnownOutcome};
 use super::log::TransactionStatus;
 use crate::check::share::settings_of;
@@ -119,8 +119,7 @@ fn violation_of(status: TransactionStatus) -> Option<(ViolationKind, &'static st
 }
 
 impl Check for ReadCommitted {
-    const INFO: CheckInfo = CheckInfo {
-        name: "read-committed",
+    const INFO: CheckText = CheckText {
         sentence: "A read_committed consumer never reads a record from an open or aborted \
                    transaction.",
         needs: "transactional records read with read_committed",

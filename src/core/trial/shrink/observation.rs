@@ -11,6 +11,7 @@ use crate::time::Instant;
 use crate::trace::excerpt::{Excerpt, Selection};
 use crate::trace::{Recorder, Trace};
 use crate::trial::Outcome;
+use crate::trial::checks_for;
 use crate::trial::diagnosis::{Diagnosis, Incident, IncidentKind, Remedy};
 use crate::trial::evaluation::{EndedRun, seal};
 use crate::trial::replay::failure_named;
@@ -138,7 +139,7 @@ impl Observation {
 fn simulate(scenario: &Scenario, depth: Depth) -> (Outcome, u64) {
     let seed = scenario.seed;
     let sampled = &*scenario.for_seed(seed);
-    let mut checks = sampled.checks();
+    let mut checks = checks_for(&sampled);
     checks.enable_client_summary();
     let selection = Selection::default();
     let mut excerpt = (depth == Depth::Diagnosis).then(|| Excerpt::new(&selection));

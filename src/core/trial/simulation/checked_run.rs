@@ -12,6 +12,7 @@ use crate::check::{Checks, CustomCheckSet, RunState};
 use crate::event::Event;
 use crate::time::{Duration, Instant};
 use crate::trial::Outcome;
+use crate::trial::checks_for;
 use crate::trial::evaluation::EndedRun;
 use crate::trial::options::CheckSource;
 use crate::trial::shrink::Schedule;
@@ -60,7 +61,7 @@ impl FinishedRun {
 
 impl<'a> CheckedRun<'a> {
     pub fn new(setup: Arc<RunSetup>, source: Option<&'a dyn CheckSource>) -> Self {
-        let mut checks = setup.scenario.checks();
+        let mut checks = checks_for(&setup.scenario);
         checks.enable_client_summary();
         let custom = source.map(CheckSource::new_checks).unwrap_or_default();
         let history = custom.fork().is_none().then(Vec::new);
@@ -86,7 +87,7 @@ impl<'a> CheckedRun<'a> {
         let custom = self.custom.fork().unwrap_or_else(|| {
             let (mut custom, mut checks) = (
                 self.source.map(CheckSource::new_checks).unwrap_or_default(),
-                self.driver.setup.scenario.checks(),
+                checks_for(&self.driver.setup.scenario),
             );
             self.history.iter().flatten().for_each(|event| custom.observe(event, &mut checks));
             custom

@@ -10,6 +10,7 @@ use crate::internal::{has_applications, simulated_clients};
 use crate::scenario::Scenario;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::trace::Trace;
+use crate::trial::checks_for;
 use tribunal_trace::internal::Attachment;
 
 impl Verdict {
@@ -101,7 +102,7 @@ pub(in crate::trial) fn track(
     names: &Names,
     events: &[Event],
 ) -> Applications {
-    let mut tracker = Applications::from_checks(scenario.checks());
+    let mut tracker = Applications::from_checks(checks_for(&scenario));
     for client in external_clients(scenario, names) {
         tracker.register_client(&names.process(client), client);
     }

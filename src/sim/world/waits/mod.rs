@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use super::{Turn, World};
 use crate::host::{RunOptions, Session};
-use crate::recovery::recover_with;
+use crate::recovery::{Monitor, recover_with};
 use chain::Chain;
 use groups::Reader;
 use origins::Origins;
@@ -40,12 +40,16 @@ const WORKS_PER_INTERVAL: u64 = 64;
 /// Repeats a run and returns its notes of one kind. `events` can be an excerpt. The notes end where
 /// the repetition first differs from them.
 #[must_use]
-pub fn record_notes(scenario: &Scenario, seed: u64, events: &[Event], kind: NoteKind) -> Vec<Note> {
+pub fn record_notes(
+    scenario: &Scenario,
+    seed: u64,
+    events: &[Event],
+    kind: NoteKind,
+    monitor: &mut dyn Monitor,
+) -> Vec<Note> {
     let sampled = &*scenario.for_seed(seed);
     let is_end = |event: &&Event| matches!(event.fact, Fact::World(WorldFact::RunEnded { .. }));
-    // The checks decide what happens in a recovery phase.
-    let mut checks = events.iter().filter(is_end).nth(1).map(|_| sampled.checks());
-    checks.iter_mut().for_each(tribunal_checks::check::Checks::enable_client_summary);
+    let has_recovery_phase = events.iter().filter(is_end).nth(1).is_some();
     let mut session = Session::new(scenario, &RunOptions::from_seed(seed));
     let mut recorder = WaitRecorder::new(sampled, events);
     if kind != NoteKind::Waits {
@@ -63,11 +67,16 @@ pub fn record_notes(scenario: &Scenario, seed: u64, events: &[Event], kind: Note
             }
             None => world.finish(),
         }
-        recorder.drain(world, &mut |event, _| checks.iter_mut().for_each(|it| it.observe(event)));
+        recorder.drain(world, &mut |event, _| {
+            if has_recovery_phase {
+                monitor.observe(event);
+            }
+        });
     }
     let mut notes = world.take_notes();
-    if let Some(checks) = checks.as_mut().filter(|_| recorder.is_recording()) {
-        notes.extend(recover_with(session, sampled, seed, checks, None, Some(&mut recorder)).notes);
+    if has_recovery_phase && recorder.is_recording() {
+        notes
+            .extend(recover_with(session, sampled, seed, monitor, None, Some(&mut recorder)).notes);
     }
     let end = recorder.end;
     notes.push(Note::for_run(Step(0), end, NoteContent::Waits(Arc::new(recorder.finish()))));

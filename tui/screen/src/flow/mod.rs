@@ -54,6 +54,7 @@ use std::sync::Arc;
 use tribunal_core::ids::{Offset, TopicPartition};
 use tribunal_core::scenario::FigureKind;
 use tribunal_core::time::Instant;
+use tribunal_core::trial::checks_for;
 
 use tribunal_core::Verdict;
 use tribunal_core::event::{Event, Fact, FaultFact, Names, WorldFact};
@@ -244,7 +245,7 @@ impl Flow {
             let impact = match trace.filter(|_| result.is_some()) {
                 Some(trace) => Verdict::from_trace(&scenario, trace).0.impact().clone(),
                 None => {
-                    let mut checks = scenario.checks();
+                    let mut checks = checks_for(&scenario);
                     checks.enable_client_summary();
                     events.iter().for_each(|event| checks.observe(event));
                     checks.impact()

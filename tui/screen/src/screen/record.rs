@@ -5,6 +5,7 @@ use tribunal_core::event::Event;
 use tribunal_core::internal::{EndedRun, seal};
 use tribunal_core::sim::host::{RunOptions, RunSummary, Session};
 use tribunal_core::trace::Recorder;
+use tribunal_core::trial::checks_for;
 
 use super::Recording;
 
@@ -43,7 +44,7 @@ pub fn record(
     let mut session = Session::new(&scenario, &RunOptions::from_seed(seed));
     let sampled = scenario.for_seed(seed);
     let mut recorder = Recorder::new(true);
-    let mut checks = sampled.checks();
+    let mut checks = checks_for(&sampled);
     checks.enable_client_summary();
     let mut observe = |event: &Event, source| {
         recorder.observe(event, source);

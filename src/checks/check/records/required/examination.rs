@@ -4,7 +4,8 @@ use super::{EVIDENCE_WAIT_MAX, RequiredGuarantee};
 use crate::check::records::evidence::describe_records;
 use crate::check::{Fate, Harm, Record, RunState};
 use tribunal_model::event::is_internal;
-use tribunal_model::ids::{ProcessId, Step, TopicPartition};
+use tribunal_model::ids::Step;
+use tribunal_model::plan::EvidenceWait;
 use tribunal_model::sorted::SortedSet;
 use tribunal_model::time::Instant;
 
@@ -56,14 +57,6 @@ pub(super) struct Breach {
     pub detail: String,
     pub records: Vec<Record>,
     pub events: Vec<Step>,
-}
-
-/// A time that a run must reach to have some evidence.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EvidenceWait {
-    pub until: Instant,
-    /// The producers that must then write to a partition, so that its active segment is closed.
-    pub writes: Option<Vec<(ProcessId, TopicPartition)>>,
 }
 
 #[derive(Default)]

@@ -17,20 +17,16 @@ mod examination;
 mod logs;
 mod result;
 mod retention;
-mod table;
 
-pub use examination::EvidenceWait;
 pub use result::{GuaranteeResult, GuaranteeStatus};
-pub use table::{
-    Guarantee, GuaranteeInfo, Parameter, RequiredGuarantee, Stress, describe_violation, period_text,
+pub use tribunal_model::expect::{
+    EVIDENCE_WAIT_MAX, Guarantee, GuaranteeInfo, Parameter, RequiredGuarantee, Stress,
+    describe_violation, period_text,
 };
 
 use self::examination::{Examination, Test};
 use crate::check::Checks;
-use tribunal_model::time::Duration;
-
-/// The longest time that a run skips to get evidence.
-pub const EVIDENCE_WAIT_MAX: Duration = Duration::from_secs(366 * 86_400);
+use tribunal_model::plan::EvidenceWait;
 
 /// Adds a guarantee to a run that has not started. A test's name for a guarantee replaces the one
 /// that the scenario uses for the same subject.
@@ -41,13 +37,29 @@ pub fn require(checks: &mut Checks, new: &RequiredGuarantee) {
     required.push(new.clone());
 }
 
+fn examiner(guarantee: Guarantee) -> fn(Test<'_>, &mut Examination) {
+    match guarantee {
+        Guarantee::AcknowledgedRecordsSurvive => logs::records_survive,
+        Guarantee::StoredOnce => logs::stored_once,
+        Guarantee::OrderPerKey => logs::order_per_key,
+        Guarantee::AtLeastOnce => consumers::at_least_once,
+        Guarantee::AtMostOnce => consumers::at_most_once,
+        Guarantee::OutputExactlyOnce => consumers::exactly_once,
+        Guarantee::CommitsNeverGoBack => consumers::commits_advance,
+        Guarantee::LatestValueSurvives => retention::latest_value,
+        Guarantee::NothingDeletedEarly => retention::nothing_early,
+        Guarantee::Retained => retention::retained,
+        Guarantee::NoAbortedRecords => consumers::no_aborted_records,
+    }
+}
+
 fn examine(checks: &Checks) -> impl Iterator<Item = (Test<'_>, Examination)> {
     let all = checks.records.iter().flat_map(|history| &history.required);
     all.map(|required| {
         let test = Test { run: checks.state(), required };
         let mut found = Examination::default();
         test.run.take_is_vacuous();
-        (required.guarantee.info().examine)(test, &mut found);
+        examiner(required.guarantee)(test, &mut found);
         (test, found)
     })
 }

@@ -163,16 +163,6 @@ impl Field for StaticText {
 }
 
 tagged_enum!(GuaranteeStatus { 0 Violated, 1 Undecided, 2 NotTested, 3 Holds });
-tagged_enum!(Guarantee {
-    0 AcknowledgedRecordsSurvive, 1 StoredOnce, 2 OrderPerKey, 3 AtLeastOnce, 4 AtMostOnce,
-    5 OutputExactlyOnce, 6 CommitsNeverGoBack, 7 LatestValueSurvives, 8 NothingDeletedEarly,
-    9 Retained, 10 NoAbortedRecords
-});
-tagged_enum!(Harm {
-    0 Lost, 1 Dropped, 2 Skipped, 3 Duplicated, 4 Reordered, 5 Diverged, 6 Inconsistent,
-    7 Reprocessed, 8 Stalled, 9 ClientError, 10 Unmet, 11 Scattered, 12 FailedSends, 13 FailedCalls,
-    14 Leaderless, 15 Open, 16 Wait, 17 Lag, 18 Unread, 19 BeforeStart, 20 Unused, 21 Idle
-});
 record_fields!(GuaranteeResult {
     guarantee,
     name,

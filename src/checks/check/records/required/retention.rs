@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::examination::{BreachKind, EvidenceWait, Examination, Test};
+use super::examination::{BreachKind, Examination, Test};
 use super::logs::{self, LOST};
 use super::{EVIDENCE_WAIT_MAX, period_text};
 use crate::check::recovery::probe_targets;
 use crate::check::{Fate, Harm, Record};
 use tribunal_model::config::TopicConfig;
+use tribunal_model::plan::EvidenceWait;
 use tribunal_model::time::{Duration, Instant};
 
 const DELETED: BreachKind = BreachKind { name: "deleted", harm: Harm::Inconsistent };

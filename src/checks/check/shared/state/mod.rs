@@ -18,12 +18,10 @@ mod world;
 use crate::check::Tolerances;
 use crate::check::change::ObservedChange;
 use crate::check::clients::sends::ClientSends;
-use crate::check::counts::Counts;
 use crate::check::excuse::Evidence;
 use crate::check::group::ObservedGroups;
 use crate::check::group::idle_time::IdleTimes;
 use crate::check::group::ownership::OwnershipHistory;
-use crate::check::guarantees::Guarantees;
 use crate::check::list::CheckList;
 use crate::check::quorum::quorum_time::QuorumTime;
 use crate::check::recovery::Phase;
@@ -34,7 +32,6 @@ use crate::check::shared::ledger::Ledger;
 use crate::check::shared::liveness::Liveness;
 use crate::check::shared::quiet_period::QuietPeriod;
 use crate::check::shared::readers::Readers;
-use crate::check::shared::topic_access::TopicAccess;
 use crate::check::storage::RetentionState;
 use crate::check::transactions::CoordinatorTransactions;
 use crate::check::transactions::applications::ApplicationTransactions;
@@ -42,7 +39,10 @@ use tribunal_model::event::{
     ApiKey, Event, Fact, MessageFacts, NetworkFact, SHARE_STATE_TOPIC, offsets_partition,
     share_coordinator_key,
 };
+use tribunal_model::expect::Counts;
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicId, TopicPartition};
+use tribunal_model::plan::Guarantees;
+use tribunal_model::plan::TopicAccess;
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::Instant;
 use tribunal_trace::Names;

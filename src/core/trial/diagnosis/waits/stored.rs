@@ -10,6 +10,7 @@ use crate::event::{Event, Fact, WorldFact};
 use crate::ids::ProcessId;
 use crate::scenario::Scenario;
 use crate::trace::Trace;
+use crate::trial::{CheckMonitor, checks_for};
 
 /// Records the notes of one kind in a replay of a run's events. Returns no note if a service or an
 /// external application has taken part.
@@ -25,7 +26,8 @@ pub fn replayed_notes(scenario: &Scenario, events: &[Event], kind: NoteKind) -> 
     if !is_simulated || !scenario.services.is_empty() {
         return Vec::new();
     }
-    record_notes(scenario, run.seed, events, kind)
+    let mut checks = checks_for(&scenario.for_seed(run.seed));
+    record_notes(scenario, run.seed, events, kind, &mut CheckMonitor(&mut checks))
 }
 
 /// Returns the stored notes of one kind, or else records them in a replay.

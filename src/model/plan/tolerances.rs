@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::obligations::settings::ProcessSettings;
-use tribunal_model::ids::ProcessId;
-use tribunal_model::time::Duration;
+use super::{ClientPlan, DamageBounds, ProcessSettings, RecoveryPlan};
+use crate::ids::ProcessId;
+use crate::time::Duration;
 
 /// The settings that extend a run's [`Guarantees`](super::Guarantees). With the default value,
 /// every deadline is `heal-time`.
@@ -13,9 +13,9 @@ use tribunal_model::time::Duration;
 #[non_exhaustive]
 pub struct Tolerances {
     #[doc(hidden)]
-    pub plan: super::recovery::RecoveryPlan,
+    pub plan: RecoveryPlan,
     #[doc(hidden)]
-    pub clients: super::final_read::ClientPlan,
+    pub clients: ClientPlan,
     /// The time that each process may need to recover from a fault.
     pub recovery: BTreeMap<ProcessId, Deadline>,
     /// The time that the metadata quorum may need to elect a leader, and that brokers may need to
@@ -30,7 +30,7 @@ pub struct Tolerances {
     /// The `metadata.max.age.ms` of each consumer that assigns partitions by rack (KIP-881).
     pub rack_refresh: BTreeMap<ProcessId, Duration>,
     #[doc(hidden)]
-    pub bounds: super::bounds::DamageBounds,
+    pub bounds: DamageBounds,
     /// Whether a scripted fault destroys synced data on a broker. Random faults stay within what
     /// Kafka tolerates.
     pub has_scripted_disk_loss: bool,
@@ -57,8 +57,8 @@ impl Tolerances {
 /// The time that a recovery may take, and the setting that contributes most to that time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Deadline {
-    pub(super) length: Duration,
-    pub(super) setting: &'static str,
+    pub length: Duration,
+    pub setting: &'static str,
 }
 
 impl Deadline {

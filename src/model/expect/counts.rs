@@ -2,10 +2,9 @@
 //! example, a run in which no election occurred cannot show that elections work correctly.
 //!
 //! Each counter has a key in `--json` output (`isr_changes`) and a name in expectations
-//! (`isr-changes`). Counters whose names end in `us` hold simulated time in microseconds and are
-//! measured by [`crate::check::quorum::quorum_time`] and [`super::group::idle_time`].
-//! [`super::share`] counts the records that share groups accepted or archived. [`super::counting`]
-//! updates all other counters.
+//! (`isr-changes`). Counters whose names end in `us` hold simulated time in microseconds.
+//! The checks measure those times and the outcomes in share groups. [`Counts::observe`] updates all
+//! other counters.
 
 macro_rules! counts {
     ($($(#[doc = $doc:literal])+ $name:ident),* $(,)?) => {

@@ -2,10 +2,12 @@
 
 use std::fmt;
 
-use super::examination::{Examination, Test};
-use super::{consumers, logs, retention};
-use crate::check::CheckId;
-use tribunal_model::time::Duration;
+use super::CheckId;
+use crate::event::canonical::tagged_enum;
+use crate::time::Duration;
+
+/// The longest time that a run skips to get evidence.
+pub const EVIDENCE_WAIT_MAX: Duration = Duration::from_secs(366 * 86_400);
 
 /// A value that narrows a guarantee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +57,6 @@ pub struct GuaranteeInfo {
     /// The noun for what the guarantee examines.
     pub case: &'static str,
     pub stress: Stress,
-    pub(super) examine: fn(Test<'_>, &mut Examination),
 }
 
 macro_rules! guarantees {
@@ -84,7 +85,6 @@ guarantees! {
         parameters: &[Parameter::Topic],
         case: "record",
         stress: Stress::LeaderChange,
-        examine: logs::records_survive,
     },
     StoredOnce GuaranteeInfo {
         name: "stored-once",
@@ -95,7 +95,6 @@ guarantees! {
         parameters: &[Parameter::Topic],
         case: "record",
         stress: Stress::Retry,
-        examine: logs::stored_once,
     },
     OrderPerKey GuaranteeInfo {
         name: "order-per-key",
@@ -106,7 +105,6 @@ guarantees! {
         parameters: &[Parameter::Topic],
         case: "record",
         stress: Stress::Retry,
-        examine: logs::order_per_key,
     },
     AtLeastOnce GuaranteeInfo {
         name: "at-least-once",
@@ -117,7 +115,6 @@ guarantees! {
         parameters: &[Parameter::Topic, Parameter::Group],
         case: "record",
         stress: Stress::Resumption,
-        examine: consumers::at_least_once,
     },
     AtMostOnce GuaranteeInfo {
         name: "at-most-once",
@@ -128,7 +125,6 @@ guarantees! {
         parameters: &[Parameter::Topic, Parameter::Group],
         case: "record",
         stress: Stress::Resumption,
-        examine: consumers::at_most_once,
     },
     OutputExactlyOnce GuaranteeInfo {
         name: "output-exactly-once",
@@ -139,7 +135,6 @@ guarantees! {
         parameters: &[Parameter::Topic, Parameter::Output],
         case: "record",
         stress: Stress::Resumption,
-        examine: consumers::exactly_once,
     },
     CommitsNeverGoBack GuaranteeInfo {
         name: "commits-never-go-back",
@@ -150,7 +145,6 @@ guarantees! {
         parameters: &[Parameter::Group],
         case: "commit",
         stress: Stress::Resumption,
-        examine: consumers::commits_advance,
     },
     LatestValueSurvives GuaranteeInfo {
         name: "latest-value-survives",
@@ -161,7 +155,6 @@ guarantees! {
         parameters: &[Parameter::Topic],
         case: "key",
         stress: Stress::Cleanup,
-        examine: retention::latest_value,
     },
     NothingDeletedEarly GuaranteeInfo {
         name: "nothing-deleted-early",
@@ -172,7 +165,6 @@ guarantees! {
         parameters: &[Parameter::Topic],
         case: "record",
         stress: Stress::Cleanup,
-        examine: retention::nothing_early,
     },
     Retained GuaranteeInfo {
         name: "retained",
@@ -183,7 +175,6 @@ guarantees! {
         parameters: &[Parameter::Period, Parameter::Topic],
         case: "record",
         stress: Stress::Cleanup,
-        examine: retention::retained,
     },
     NoAbortedRecords GuaranteeInfo {
         name: "no-aborted-records",
@@ -194,9 +185,14 @@ guarantees! {
         parameters: &[Parameter::Topic, Parameter::Group],
         case: "record",
         stress: Stress::Abort,
-        examine: consumers::no_aborted_records,
     },
 }
+
+tagged_enum!(Guarantee {
+    0 AcknowledgedRecordsSurvive, 1 StoredOnce, 2 OrderPerKey, 3 AtLeastOnce, 4 AtMostOnce,
+    5 OutputExactlyOnce, 6 CommitsNeverGoBack, 7 LatestValueSurvives, 8 NothingDeletedEarly,
+    9 Retained, 10 NoAbortedRecords
+});
 
 /// Returns a clause that says what the violation of a check or a guarantee means. The name of a
 /// custom check is the user's own word, so the clause repeats it.

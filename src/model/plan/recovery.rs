@@ -2,9 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use crate::check::Deadline;
-use tribunal_model::ids::{PartitionIndex, ProcessId};
-use tribunal_model::time::Duration;
+use crate::event::FaultIndex;
+use crate::ids::{PartitionIndex, ProcessId, TopicPartition};
+use crate::time::{Duration, Instant};
+
+/// The key of the records that the recovery phase or a search adds, and that no property sees.
+pub const PROBE_KEY: &str = "__probe";
+
+/// The index of the fault with which the recovery phase puts a process out of service.
+pub const OUTAGE_FAULT: FaultIndex = FaultIndex(u16::MAX);
+
+/// A delay of at most `heal-time` divided by this number is no disruption. With the default
+/// timeouts, such a delay is a quarter of the shortest request timeout.
+pub const HARMLESS_DELAY_DIVISOR: u64 = 300;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecoveryPlan {
@@ -45,7 +55,10 @@ pub struct ConsumerPlan {
     pub output: Option<String>,
 }
 
-#[must_use]
-pub fn deadline_length(deadline: Deadline) -> Duration {
-    deadline.length
+/// A time that a run must reach to have some evidence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EvidenceWait {
+    pub until: Instant,
+    /// The producers that must then write to a partition, so that its active segment is closed.
+    pub writes: Option<Vec<(ProcessId, TopicPartition)>>,
 }

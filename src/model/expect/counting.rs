@@ -1,13 +1,13 @@
 //! Maps each event to the counters that it increments.
 
 use super::counts::Counts;
-use tribunal_model::error::ErrorCode;
-use tribunal_model::event::{
+use crate::error::ErrorCode;
+use crate::event::{
     CleaningReason, ClientFact, ControllerFact, DiskFault, Event, Fact, GroupFact, LogFact,
     NetworkFact, RaftFact, ReplicaFact, ResignReason, SettleReason, ShareFact, TransactionCall,
     TransactionFact, WorldFact,
 };
-use tribunal_model::ids::{Incarnation, Offset};
+use crate::ids::{Incarnation, Offset};
 
 impl Counts {
     #[inline(always)]
@@ -70,6 +70,7 @@ impl Counts {
         }
     }
 
+    #[inline]
     fn count_log(&mut self, fact: &LogFact) {
         match fact {
             LogFact::LogTruncated { .. } => self.truncations += 1,
@@ -92,6 +93,7 @@ impl Counts {
         }
     }
 
+    #[inline]
     fn count_replica(&mut self, fact: &ReplicaFact) {
         match fact {
             ReplicaFact::IsrAdopted { .. } => self.isr_changes += 1,
@@ -101,6 +103,7 @@ impl Counts {
         }
     }
 
+    #[inline]
     fn count_client(&mut self, fact: &ClientFact) {
         match fact {
             ClientFact::SendInvoked { .. } => self.sends += 1,
@@ -151,6 +154,7 @@ impl Counts {
         }
     }
 
+    #[inline]
     fn count_raft(&mut self, fact: &RaftFact) {
         match fact {
             RaftFact::QuorumLeaderElected { .. } => self.quorum_elections += 1,

@@ -5,10 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_model::config::{Profile, TopicConfig, Variants};
-use tribunal_model::event::Acks;
-use tribunal_model::ids::{ProcessId, Sequence};
-use tribunal_model::time::{Duration, Instant};
+use crate::config::{Profile, TopicConfig, Variants};
+use crate::event::Acks;
+use crate::ids::{ProcessId, Sequence};
+use crate::time::{Duration, Instant};
 
 /// The guarantees that a run's configuration provides.
 #[derive(Clone, Debug, PartialEq)]
@@ -115,21 +115,21 @@ impl Default for Guarantees {
 impl Guarantees {
     /// Returns the time after which a stall is more than an intermediate state. A `heal-time` that is
     /// longer than the run must not hide a stall.
-    pub(super) fn notable_stall(&self) -> Duration {
+    pub fn notable_stall(&self) -> Duration {
         let part_of_run = Duration(self.duration.0 / 4).max(Duration::from_secs(5));
         part_of_run.min(Duration(self.heal_time.0 / 2))
     }
 
     /// Returns the processing guarantees of this consumer's application, or `None` if it provides
     /// none or has no group.
-    pub(super) fn processing_of(&self, consumer: ProcessId) -> Option<&ProcessingGuarantees> {
+    pub fn processing_of(&self, consumer: ProcessId) -> Option<&ProcessingGuarantees> {
         self.processing
             .get(&consumer)
             .filter(|processing| processing.at_least_once || processing.at_most_once)
     }
 
     /// Returns whether the records of `producer` stay in order even when they are retried.
-    pub(super) fn preserves_order(&self, producer: ProcessId) -> bool {
+    pub fn preserves_order(&self, producer: ProcessId) -> bool {
         self.in_order.contains(&producer) || self.idempotent.contains(&producer)
     }
 }

@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use tribunal_model::ids::ProcessId;
-use tribunal_model::security::{Access, Acl, Acls, Identity, Operation, Permissions, ResourceKind};
-use tribunal_model::sorted::SortedMap;
+use crate::ids::ProcessId;
+use crate::security::{Access, Acl, Acls, Identity, Operation, Permissions, ResourceKind};
+use crate::sorted::SortedMap;
 
 #[derive(Clone, Debug, Default)]
-pub(in crate::check) struct TopicAccess {
+pub struct TopicAccess {
     acls: Acls,
     clients: SortedMap<ProcessId, (Arc<Identity>, Access)>,
 }
 
 impl TopicAccess {
-    pub(super) fn change_acl(&mut self, acl: &Acl, is_created: bool) {
+    pub fn change_acl(&mut self, acl: &Acl, is_created: bool) {
         if is_created {
             self.acls.insert(acl.clone());
         } else {
@@ -21,17 +21,12 @@ impl TopicAccess {
         }
     }
 
-    pub(super) fn authenticate(
-        &mut self,
-        client: ProcessId,
-        identity: &Arc<Identity>,
-        access: Access,
-    ) {
+    pub fn authenticate(&mut self, client: ProcessId, identity: &Arc<Identity>, access: Access) {
         self.clients.insert(client, (Arc::clone(identity), access));
     }
 
     /// Returns `true` also for a client that has never authenticated.
-    pub(in crate::check) fn may_describe(&self, client: ProcessId, topic: &str) -> bool {
+    pub fn may_describe(&self, client: ProcessId, topic: &str) -> bool {
         self.clients.get(&client).is_none_or(|(client, access)| {
             let permissions = Permissions { client, access: *access, acls: &self.acls };
             permissions.is_authorized(Operation::Describe, ResourceKind::Topic, topic)

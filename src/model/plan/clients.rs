@@ -4,14 +4,14 @@ use std::fmt::Debug;
 use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 
-use crate::check::shared::topic_access::TopicAccess;
-use tribunal_model::config::{AutoOffsetReset, Partitioner};
-use tribunal_model::context::{Command, ConsumedOffsets};
-use tribunal_model::event::{FaultIndex, GroupId, is_internal};
-use tribunal_model::ids::ProcessId;
-use tribunal_model::pattern::Pattern;
-use tribunal_model::sorted::{SortedMap, SortedSet};
-use tribunal_model::time::{Duration, Instant, Timestamp};
+use super::TopicAccess;
+use crate::config::{AutoOffsetReset, Partitioner};
+use crate::context::{Command, ConsumedOffsets};
+use crate::event::{FaultIndex, GroupId, is_internal};
+use crate::ids::ProcessId;
+use crate::pattern::Pattern;
+use crate::sorted::{SortedMap, SortedSet};
+use crate::time::{Duration, Instant, Timestamp};
 
 /// What a scenario's clients will do. A call that the plan lacks may have had any arguments.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -47,7 +47,7 @@ impl Eq for ClientPlan {}
 
 /// The topics of a subscription.
 #[derive(Clone, Debug)]
-pub(in crate::check) enum TopicFilter {
+pub enum TopicFilter {
     Names(Arc<Vec<String>>),
     Pattern(Arc<Pattern>),
 }
@@ -70,11 +70,7 @@ impl TopicFilter {
 
 impl ClientPlan {
     /// Interprets a `Subscribed` event, which lists a pattern in place of the topics.
-    pub(in crate::check) fn topic_filter(
-        &self,
-        consumer: ProcessId,
-        topics: &Arc<Vec<String>>,
-    ) -> TopicFilter {
+    pub fn topic_filter(&self, consumer: ProcessId, topics: &Arc<Vec<String>>) -> TopicFilter {
         let pattern = topics.first().filter(|text| match self.readers.get(&consumer) {
             Some(reader) => reader.patterns.contains(text),
             // A service marks a pattern as librdkafka does, with a character that no name can have.
@@ -104,7 +100,7 @@ pub struct ReaderPlan {
 
 impl ReaderPlan {
     /// Returns whether the consumer reads a partition or, with `None`, any partition of a topic.
-    pub(in crate::check) fn reads(&self, topic: &str, partition: Option<u32>) -> bool {
+    pub fn reads(&self, topic: &str, partition: Option<u32>) -> bool {
         self.inputs.iter().any(|(name, only)| {
             name == topic && only.zip(partition).is_none_or(|(only, wanted)| only == wanted)
         })
