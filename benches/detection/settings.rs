@@ -81,9 +81,10 @@ fn subject(name: &str, text: &str) -> Subject {
     let attempt = move |seed| {
         let verdict = Trial::new(&scenario).keep_trace(false).run(seed).verdict;
         // Damage to records would also occur without the wrong setting.
-        let failure = verdict.failures().into_iter().find(|failure| {
-            !failure.kind.is_error_in_test() && failure.kind != tribunal::FailureKind::Damage
-        })?;
+        let failure = verdict
+            .failures()
+            .into_iter()
+            .find(|failure| !failure.is_error_in_test() && !failure.is_count())?;
         Some(format!("{} with seed {seed}", failure.check))
     };
     Subject { name: name.to_owned(), attempt: Box::new(attempt) }

@@ -70,7 +70,7 @@ pub fn score(template: &str, seed: u64) -> (Score, String) {
     let Some(mut incident) = diagnosis
         .incidents
         .iter()
-        .find(|incident| incident.kind.name() == header("# kind: "))
+        .find(|incident| incident.kind.incident_name() == header("# kind: "))
         .cloned()
     else {
         return (Score::Missed, "The run has no incident of this kind.".to_owned());

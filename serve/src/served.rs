@@ -8,7 +8,7 @@ use tribunal_core::live::{ClusterDefinition, Live};
 use tribunal_core::scenario::{Document, Scenario};
 use tribunal_core::time::Duration;
 use tribunal_core::trial::diagnosis::Diagnosis;
-use tribunal_core::trial::verdict::{FailureKind, Finding, Requirements, Verdict};
+use tribunal_core::trial::verdict::{Finding, Requirements, Verdict};
 
 use crate::application::MonitoredHost;
 use crate::control::{
@@ -17,6 +17,7 @@ use crate::control::{
     create_topic,
 };
 use crate::{ClusterOptions, OpenCluster, WakeHandle, now, open};
+use tribunal_core::check::Harm;
 
 /// A simulated cluster that accepts Kafka clients until this value is dropped.
 ///
@@ -220,7 +221,7 @@ impl Served {
     pub fn verdict_with(&self, requirements: Requirements) -> Verdict {
         self.on_cluster(move |cluster| cluster.verdict(&requirements)).unwrap_or_else(|reason| {
             let mut verdict = Verdict::default();
-            verdict.fail_first(Finding::new("cluster", FailureKind::Incomplete, reason.message));
+            verdict.fail_first(Finding::new("cluster", Harm::Incomplete, reason.message));
             verdict
         })
     }

@@ -39,7 +39,7 @@ pub use tribunal_trace as trace;
 
 #[doc(inline)]
 pub use check::{
-    CLAIMS, CheckInfo, CheckResult, CommittedOffset, CustomCheck, Record, RunState, Status,
+    CLAIMS, CheckInfo, CheckResult, CommittedOffset, CustomCheck, Harm, Record, RunState, Status,
     Transaction,
 };
 #[doc(inline)]
@@ -59,7 +59,7 @@ pub use time::{Duration, Instant};
 #[doc(inline)]
 pub use trace::{Names, Trace};
 #[doc(inline)]
-pub use trial::batch::{Batch, Failure, FailureKind, run_seeds};
+pub use trial::batch::{Batch, Failure, FailureKey, run_seeds};
 #[doc(inline)]
 pub use trial::explore::Plan;
 #[doc(inline)]

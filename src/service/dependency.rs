@@ -14,11 +14,12 @@ use std::sync::{Arc, Mutex};
 use super::program::panic_message;
 use super::shared::{ServiceInstance, ThreadContext, locked, terminate_task};
 use super::{ServiceReturn, StoredRecord};
+use crate::check::Harm;
 use crate::check::client_summary::applications::Applications;
 use crate::ids::{Incarnation, ProcessId};
 use crate::scenario::Scenario;
 use crate::time::Duration;
-use crate::trial::verdict::{FailureKind, Finding, Verdict};
+use crate::trial::verdict::{Finding, Verdict};
 
 /// The time that a request or a response travels if no fault delays it.
 const LATENCY: Duration = Duration::from_millis(1);
@@ -333,13 +334,12 @@ impl Definitions {
             // The verdict treats a dependency as a service that never used Kafka, so its failure
             // needs different wording.
             let is_unused = |failure: &&mut Finding| {
-                failure.kind == FailureKind::NothingTested && failure.about == *name
+                failure.harm == Harm::NothingTested && failure.about == *name
             };
             for failure in verdict.problems_mut().filter(is_unused) {
                 let summary =
                     format!("the dependency `{name}` executed no request, so nothing was tested");
-                *failure =
-                    Finding::new(failure.check, FailureKind::NothingTested, summary).about(name);
+                *failure = Finding::new(failure.check, Harm::NothingTested, summary).about(name);
             }
             if checks.is_empty() {
                 verdict.not_tested.push(format!(
@@ -352,7 +352,7 @@ impl Definitions {
                 let failure = |error| {
                     Finding::new(
                         STATE_CHECK,
-                        FailureKind::WrongState,
+                        Harm::WrongState,
                         format!("the state of `{name}` is wrong: {error}"),
                     )
                 };

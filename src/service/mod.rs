@@ -219,7 +219,7 @@ impl Service {
 ///
 /// ```
 /// use tribunal::service::Env;
-/// use tribunal::{Duration, FailureKind, Scenario};
+/// use tribunal::{Duration, Harm, Scenario};
 ///
 /// // A real service creates its Kafka clients with the `tribunal-rdkafka` crate and connects them
 /// // to `env.bootstrap_servers()`.
@@ -236,7 +236,7 @@ impl Service {
 ///
 /// // This service neither produces nor consumes a record, so the test fails unless it allows an
 /// // idle service.
-/// assert_eq!(trial.run(&scenario, 0).failure_kinds, [FailureKind::NothingTested]);
+/// assert_eq!(trial.run(&scenario, 0).failure_kinds, [Harm::NothingTested]);
 /// assert_eq!(trial.allow("idle").run_seeds(&scenario, 0..3).failures, []);
 /// # Ok::<(), tribunal::ScenarioError>(())
 /// ```

@@ -25,7 +25,7 @@ use crate::sim::host::RunOptions;
 use crate::time::{Duration, Instant};
 use crate::trace::Recorder;
 use crate::trial::PanicGuard;
-use crate::trial::batch::{Batch, Failure, FailureKind};
+use crate::trial::batch::{Batch, Failure, FailureKey};
 use crate::trial::checks_for;
 use crate::trial::diagnosis::Diagnosis;
 use crate::trial::explore::seed_range;
@@ -67,7 +67,7 @@ pub struct ServiceOutcome {
     /// The failures that were found. The list is empty if the run passed.
     pub failures: Vec<Failure>,
     /// The kind of each entry in `failures`, in the same order.
-    pub failure_kinds: Vec<FailureKind>,
+    pub failure_kinds: Vec<Harm>,
 }
 
 impl ServiceOutcome {
@@ -335,7 +335,7 @@ impl ServiceTrial {
                  instead; correct the name or declare the service",
                 target.setup.name
             );
-            Finding::new(SERVICE_CHECK, FailureKind::UndeclaredService, summary).about(name)
+            Finding::new(SERVICE_CHECK, Harm::UndeclaredService, summary).about(name)
         };
         undeclared.map(failure).collect()
     }
@@ -445,15 +445,11 @@ impl ServiceTrial {
                  for a busy loop, or for a thread that sleeps or waits for a lock or a channel"
             );
             verdict.dismiss(|_| true);
-            verdict.fail_first(
-                Finding::new(SERVICE_CHECK, FailureKind::ServiceStuck, summary).about(&name),
-            );
+            verdict
+                .fail_first(Finding::new(SERVICE_CHECK, Harm::ServiceStuck, summary).about(&name));
         }
         let failure = |reason: &Finding| {
-            (
-                Failure { seed, check: reason.check, detail: reason.detail.clone() },
-                reason.kind.clone(),
-            )
+            (Failure { seed, check: reason.check, detail: reason.detail.clone() }, reason.harm)
         };
         let (failures, failure_kinds) = verdict.failures().into_iter().map(failure).unzip();
         // The outcome has no scenario, because the scenario alone cannot reproduce the run without
@@ -474,7 +470,7 @@ impl ServiceTrial {
         let caller = Location::caller();
         let can_be_rerun = batch
             .failures_with_kinds()
-            .filter(|(_, kind)| kind.is_none_or(FailureKind::can_be_rerun));
+            .filter(|(_, kind)| kind.is_none_or(FailureKey::can_be_rerun));
         let seeds: BTreeSet<u64> = can_be_rerun.map(|(failure, _)| failure.seed).collect();
         for seed in seeds.into_iter().take(TRACES_MAX) {
             let Outcome { trace: Some(trace), verdict, .. } = self.run(scenario, seed).outcome
@@ -582,10 +578,10 @@ fn exit_failure(exited: &ServiceExit, client_summary: &ClientSummary) -> Option<
     let (kind, summary) = match exit {
         ProgramExit::Returned => return None,
         ProgramExit::Failed(error) => {
-            (FailureKind::ServiceError, format!("`{service}` returned an error at {at}: {error}"))
+            (Harm::ServiceError, format!("`{service}` returned an error at {at}: {error}"))
         }
         ProgramExit::Panicked(message) => {
-            (FailureKind::ServicePanicked, format!("`{service}` panicked at {at}: {message}"))
+            (Harm::ServicePanicked, format!("`{service}` panicked at {at}: {message}"))
         }
     };
     let step =

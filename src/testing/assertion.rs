@@ -7,8 +7,9 @@ use tribunal_core::internal::{Example, FailingRun, Limits};
 
 use super::whole_test::defer_unexercised;
 use crate::check::CustomCheck;
+use crate::check::Harm;
 use crate::scenario::Scenario;
-use crate::trial::batch::{Batch, Failure, FailureKind, run_seeds};
+use crate::trial::batch::{Batch, Failure, FailureKey, run_seeds};
 use crate::trial::explore::seed_range;
 use crate::trial::shrink::Goal;
 use crate::trial::verdict::Verdict;
@@ -66,7 +67,7 @@ impl Subject<'_> {
             {
                 batch.add_failure(
                     Failure { seed: first, check: "doubts", detail },
-                    FailureKind::NothingTested,
+                    Harm::NothingTested,
                 );
             }
             if is_occasional || !batch.losses.is_empty() {
@@ -81,14 +82,15 @@ impl Subject<'_> {
         let report = |scenario| {
             TestFailure::new(
                 failure.clone(),
-                (kind != Some(&FailureKind::NothingTested)).then_some(runs),
+                kind.is_none_or(|kind| kind.harm != Harm::NothingTested).then_some(runs),
                 scenario,
             )
         };
-        if !kind.is_none_or(FailureKind::can_be_rerun) {
+        if !kind.is_none_or(FailureKey::can_be_rerun) {
             return Err(report(scenario.clone()));
         }
-        let can_shrink = mode == Mode::Assert && !kind.is_some_and(FailureKind::is_error_in_test);
+        let can_shrink =
+            mode == Mode::Assert && !kind.is_some_and(|kind| kind.harm.is_error_in_test());
         let report = match can_shrink.then(|| self.shrink(scenario, failure)).flatten() {
             Some(shrunk) => report(shrunk).showing_scenario(true),
             None => {

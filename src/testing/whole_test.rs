@@ -1,7 +1,8 @@
 //! Decides over all cases of a property test whether a check was exercised.
 
+use crate::check::Harm;
 use crate::scenario::Scenario;
-use crate::trial::batch::{Batch, FailureKind};
+use crate::trial::batch::Batch;
 pub(super) use tribunal_core::internal::TestScope;
 
 /// Runs a property test whose scenarios come from your own strategy. Inside `test`,
@@ -33,7 +34,7 @@ pub(super) fn defer_unexercised(
     checks.extend(required.chain(custom_check).chain(["records"]).map(str::to_owned));
     for check in checks {
         let untested = batch.failures_with_kinds().find(|(failure, kind)| {
-            failure.check == check && *kind == Some(&FailureKind::NothingTested)
+            failure.check == check && kind.is_some_and(|kind| kind.harm == Harm::NothingTested)
         });
         if TestScope::defer(&check, untested.map(|(failure, _)| failure.detail.as_str()))
             && untested.is_some()

@@ -37,7 +37,7 @@ pub enum Clients {
 
 pub struct Rule {
     pub name: &'static str,
-    /// The name of a `FailureKind` that the verdict must contain, or `None` if the test must pass.
+    /// The name of a `FailureKey` that the verdict must contain, or `None` if the test must pass.
     pub failure: Option<&'static str>,
     pub workload: Workload,
     /// The keys of `[expect]`.

@@ -6,10 +6,11 @@ use tribunal_core::scenario::{ConsumerSpec, ProcessingGuarantee};
 use tribunal_core::sorted::SortedSet;
 use tribunal_core::trial::remedies::{self, Entry, Remedy, Target, catalog};
 
+use super::Setting;
 use super::placement::max_replicas_per_rack;
 use super::procedure::{needs_restart, spreads_replicas};
 use super::subject::{AuditedCluster, effective_config, has_short_retention};
-use super::{Damage, Setting};
+use tribunal_core::check::Harm;
 
 /// A remedy in the form that the audit simulates and prints.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,11 +29,11 @@ type Candidate = Vec<remedies::Change>;
 
 /// Returns the changes for a kind of damage. Cheap changes come first, and changes that only treat
 /// a symptom come last.
-pub(super) fn candidates(cluster: &AuditedCluster, damage: Damage, is_normal: bool) -> Vec<Change> {
+pub(super) fn candidates(cluster: &AuditedCluster, damage: Harm, is_normal: bool) -> Vec<Change> {
     let candidates = Candidates { cluster };
     let all = match damage {
         // More replicas cannot reduce the damage that a fully replicated cluster also has.
-        Damage::Reprocessed if is_normal => vec![candidates.commit_each_record()],
+        Harm::Reprocessed if is_normal => vec![candidates.commit_each_record()],
         _ if is_normal => candidates.for_failover(),
         _ => candidates.for_damage(damage),
     };
@@ -117,7 +118,7 @@ impl Candidates<'_> {
         settings
     }
 
-    fn for_damage(&self, damage: Damage) -> Vec<Candidate> {
+    fn for_damage(&self, damage: Harm) -> Vec<Candidate> {
         let is_old = self.cluster.scenario.cluster_release() < Release { major: 3, minor: 3 };
         let upgrade = if is_old { catalog::MIGRATION } else { catalog::UPGRADE };
         let upgrade = vec![upgrade.to(Release::latest())];
@@ -127,19 +128,17 @@ impl Candidates<'_> {
         let against_loss =
             [self.for_durability(), redundant.clone(), vec![upgrade.clone(), flush]].concat();
         match damage {
-            Damage::Lost => against_loss,
-            Damage::NoRecovery => [against_loss, vec![earliest]].concat(),
-            Damage::Skipped => [self.against_skips(), against_loss, vec![earliest]].concat(),
-            Damage::FailedSends => {
+            Harm::Lost => against_loss,
+            Harm::Stalled => [against_loss, vec![earliest]].concat(),
+            Harm::Skipped => [self.against_skips(), against_loss, vec![earliest]].concat(),
+            Harm::FailedSends => {
                 let timeout = self.seconds(catalog::DELIVERY_TIMEOUT, 120);
                 let retries = vec![self.producers(catalog::RETRIES)];
                 [retries, redundant, vec![self.lower_minimum(), self.producers(timeout)]].concat()
             }
-            Damage::Duplicated => vec![self.producers(catalog::IDEMPOTENCE), upgrade],
-            Damage::Reprocessed => [against_loss, vec![self.commit_each_record()]].concat(),
-            Damage::WriteStall | Damage::ReadStall => {
-                [redundant, vec![self.lower_minimum()], self.for_failover()].concat()
-            }
+            Harm::Duplicated => vec![self.producers(catalog::IDEMPOTENCE), upgrade],
+            Harm::Reprocessed => [against_loss, vec![self.commit_each_record()]].concat(),
+            _ => [redundant, vec![self.lower_minimum()], self.for_failover()].concat(),
         }
     }
 

@@ -7,7 +7,7 @@ use tribunal_core::scenario::Scenario;
 use tribunal_core::sorted::SortedSet;
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::fingerprint::Fingerprint;
-use tribunal_core::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
+use tribunal_core::trial::diagnosis::{Diagnosis, Incident};
 use tribunal_core::trial::reporting::scenario_digest;
 use tribunal_core::trial::verdict::RecoveryStatus;
 
@@ -17,118 +17,77 @@ use super::subject::{AuditedCluster, Subject, parse_scenario};
 use super::targets::{Lag, Target};
 use super::{Failure, Setting};
 
-/// A kind of damage. The variants are ordered from the most to the least serious.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Damage {
-    /// The amount is 1 if the recovery phase was not complete, or if admin requests still failed.
-    NoRecovery,
-    /// Acknowledged records that the cluster lost. With `acks=0`, every record that was sent counts
-    /// as acknowledged.
-    Lost,
-    /// Stored records that a consumer group never processed.
-    Skipped,
-    /// Sends for which the application received an error.
-    FailedSends,
-    /// Records that were stored more than once.
-    Duplicated,
-    /// The longest time for which a producer made no progress in a partition, in milliseconds.
-    WriteStall,
-    /// The longest time for which a consumer made no progress in a partition, in milliseconds.
-    ReadStall,
-    /// Records that a consumer group processed more than once.
-    Reprocessed,
+/// The harms that an audit measures, starting with the worst, each with its key in the JSON report.
+/// `Stalled` is 1 if the recovery phase was not complete, or if admin requests still failed. Pauses
+/// are in milliseconds, and the other amounts count records or sends.
+pub(super) const MEASURED: [(Harm, &str); 8] = [
+    (Harm::Stalled, "no_recovery"),
+    (Harm::Lost, "lost_records"),
+    (Harm::Skipped, "skipped_records"),
+    (Harm::FailedSends, "failed_sends"),
+    (Harm::Duplicated, "duplicate_records"),
+    (Harm::StalledWrites, "writes_stop_ms"),
+    (Harm::StalledReads, "reads_stop_ms"),
+    (Harm::Reprocessed, "reprocessed_records"),
+];
+
+/// Returns the position of a harm in [`MEASURED`].
+pub(super) fn rank(damage: Harm) -> usize {
+    MEASURED.iter().take_while(|(harm, _)| *harm != damage).count()
 }
 
-impl Damage {
-    /// All kinds of damage, starting with the worst.
-    pub const RANKED: [Self; 8] = [
-        Self::NoRecovery,
-        Self::Lost,
-        Self::Skipped,
-        Self::FailedSends,
-        Self::Duplicated,
-        Self::WriteStall,
-        Self::ReadStall,
-        Self::Reprocessed,
-    ];
+pub(super) fn json_key(damage: Harm) -> &'static str {
+    MEASURED.get(rank(damage)).map_or(damage.name(), |(_, key)| key)
+}
 
-    pub(super) fn is_stall(self) -> bool {
-        matches!(self, Self::WriteStall | Self::ReadStall)
-    }
+/// Returns whether the harm loses data or the cluster itself.
+pub(super) fn is_severe(damage: Harm) -> bool {
+    matches!(damage, Harm::Stalled | Harm::Lost | Harm::Skipped)
+}
 
-    pub(super) fn is_loss(self) -> bool {
-        matches!(self, Self::Lost | Self::Skipped)
-    }
+/// Returns whether a run with this lag measures the damage. The lag itself stalls writes, and can
+/// make them time out.
+pub(super) fn is_measured(damage: Harm, lag: Lag) -> bool {
+    lag == Lag::None || !(damage.is_time() || damage == Harm::FailedSends)
+}
 
-    /// Returns whether a run with this lag measures the damage. The lag itself stalls writes, and
-    /// can make them time out.
-    pub(super) fn is_measured(self, lag: Lag) -> bool {
-        lag == Lag::None || !(self.is_stall() || self == Self::FailedSends)
-    }
-
-    /// Returns the amount of this damage to the clients.
-    fn amount_in(self, impact: &Impact) -> u64 {
-        let longest_wait = |is_producer: bool| {
+/// Returns the amount of a harm to all clients.
+fn amount_in(damage: Harm, impact: &Impact) -> u64 {
+    match damage {
+        Harm::Lost => impact.total(Harm::Lost) + impact.total(Harm::Dropped),
+        // The load begins when every group is reading, so only a failure makes a group start late.
+        Harm::Skipped => impact.total(Harm::Skipped) + impact.total(Harm::BeforeStart),
+        Harm::StalledWrites | Harm::StalledReads => {
+            let is_write = damage == Harm::StalledWrites;
             let clients = impact.clients.iter();
             let clients =
-                clients.filter(|client| (client.role == ClientRole::Producer) == is_producer);
+                clients.filter(|client| (client.role == ClientRole::Producer) == is_write);
             let wait = clients.map(|client| client.amount(Harm::Wait)).max();
             Duration(wait.unwrap_or(0)).as_millis()
-        };
-        match self {
-            Self::NoRecovery => 0,
-            Self::Lost => impact.total(Harm::Lost) + impact.total(Harm::Dropped),
-            // The load begins when every group is reading, so only a failure makes a group start late.
-            Self::Skipped => impact.total(Harm::Skipped) + impact.total(Harm::BeforeStart),
-            Self::FailedSends => impact.total(Harm::FailedSends),
-            Self::Duplicated => impact.total(Harm::Duplicated),
-            Self::WriteStall => longest_wait(true),
-            Self::ReadStall => longest_wait(false),
-            Self::Reprocessed => impact.total(Harm::Reprocessed),
         }
+        _ => impact.total(damage),
     }
+}
 
-    /// Returns the worst incident that shows this damage.
-    pub(super) fn incident(self, diagnosis: &Diagnosis) -> Option<&Incident> {
-        let kinds: &[IncidentKind] = match self {
-            Self::NoRecovery => {
-                &[IncidentKind::StalledWrites, IncidentKind::NoLeader, IncidentKind::StalledReads]
-            }
-            Self::Lost => &[IncidentKind::Lost],
-            Self::Skipped => &[IncidentKind::Skipped, IncidentKind::DeletedEarly],
-            Self::FailedSends => &[IncidentKind::FailedSends],
-            Self::Duplicated => &[IncidentKind::Duplicated],
-            Self::WriteStall => &[IncidentKind::StalledWrites],
-            Self::ReadStall => &[IncidentKind::StalledReads],
-            Self::Reprocessed => &[IncidentKind::Reprocessed],
-        };
-        let mut matching =
-            diagnosis.incidents.iter().filter(|incident| kinds.contains(&incident.kind));
-        if self == Self::NoRecovery {
-            matching.max_by_key(|incident| incident.size())
-        } else {
-            matching.next()
+/// Returns the worst incident that shows a harm.
+pub(super) fn worst_incident(damage: Harm, diagnosis: &Diagnosis) -> Option<&Incident> {
+    let mut matching = diagnosis.incidents.iter().filter(|incident| match damage {
+        Harm::Stalled => {
+            matches!(incident.kind, Harm::StalledWrites | Harm::Leaderless | Harm::StalledReads)
         }
-    }
-
-    /// Returns the key in the JSON report.
-    pub(super) fn key(self) -> &'static str {
-        match self {
-            Self::NoRecovery => "no_recovery",
-            Self::Lost => "lost_records",
-            Self::Skipped => "skipped_records",
-            Self::FailedSends => "failed_sends",
-            Self::Duplicated => "duplicate_records",
-            Self::WriteStall => "writes_stop_ms",
-            Self::ReadStall => "reads_stop_ms",
-            Self::Reprocessed => "reprocessed_records",
-        }
+        Harm::Skipped => matches!(incident.kind, Harm::Skipped | Harm::DeletedEarly),
+        _ => incident.kind == damage,
+    });
+    if damage == Harm::Stalled {
+        matching.max_by_key(|incident| incident.size())
+    } else {
+        matching.next()
     }
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Measurement {
-    /// The value for each kind of damage, in the order of [`Damage::RANKED`].
+    /// The value for each kind of damage, in the order of [`MEASURED`].
     values: [u64; 8],
     /// Whether the failure had an effect and every client worked before it, so that the absence of
     /// damage means something.
@@ -151,17 +110,17 @@ pub(super) struct Measurement {
 }
 
 impl Measurement {
-    pub fn amount(&self, damage: Damage) -> u64 {
+    pub fn amount(&self, damage: Harm) -> u64 {
         self.values
-            .get(damage as usize)
+            .get(rank(damage))
             .copied()
-            .filter(|_| damage.is_measured(self.lag))
+            .filter(|_| is_measured(damage, self.lag))
             .unwrap_or(0)
     }
 
     /// Returns the number of records that were lost or skipped.
     pub fn loss(&self) -> u64 {
-        self.amount(Damage::Lost) + self.amount(Damage::Skipped)
+        self.amount(Harm::Lost) + self.amount(Harm::Skipped)
     }
 }
 
@@ -267,19 +226,19 @@ impl AuditedCluster {
 
         let impact = outcome.verdict.impact();
         let restarts_empty = plan.empty_restart().is_some();
-        let values = Damage::RANKED.map(|damage| match damage {
-            Damage::NoRecovery => u64::from(is_valid && !has_recovered && !restarts_empty),
+        let values = MEASURED.map(|(damage, _)| match damage {
+            Harm::Stalled => u64::from(is_valid && !has_recovered && !restarts_empty),
             // The errors and pauses of a client that never worked say nothing about the failure.
-            Damage::FailedSends | Damage::WriteStall | Damage::ReadStall
+            Harm::FailedSends | Harm::StalledWrites | Harm::StalledReads
                 if broken_client.is_some() =>
             {
                 0
             }
             // The run ends at the restart, so the rest of such a pause is an artifact of the simulation.
-            _ if damage.is_stall() && restarts_empty => {
-                damage.amount_in(impact).min(probes.since(Instant(plan.at.0)).as_millis())
+            _ if damage.is_time() && restarts_empty => {
+                amount_in(damage, impact).min(probes.since(Instant(plan.at.0)).as_millis())
             }
-            _ => damage.amount_in(impact),
+            _ => amount_in(damage, impact),
         });
         let producers = impact.clients.iter().filter(|client| client.role == ClientRole::Producer);
         Ok(Measurement {

@@ -1,6 +1,6 @@
 //! The failures of an audit, which are the rows of its table.
 
-use super::Damage;
+use tribunal_core::check::Harm;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Failure {
@@ -64,14 +64,14 @@ impl Failure {
 
     /// Returns the longest pause in seconds that a fully replicated cluster has with Kafka's
     /// default timeouts.
-    pub(super) fn normal_pause(self, damage: Damage) -> u64 {
+    pub(super) fn normal_pause(self, damage: Harm) -> u64 {
         match (self, damage) {
             // Consumers keep fetching from the former leader until they refresh their metadata.
-            (Self::LeaderPartition, Damage::ReadStall) => 65,
+            (Self::LeaderPartition, Harm::StalledReads) => 65,
             // Clients wait for request.timeout.ms if a broker does not respond.
             (Self::DiskLoss | Self::RackLoss | Self::LeaderPartition | Self::PowerLoss, _) => 50,
             // A group waits for the session timeout before it reassigns a member's partitions.
-            (Self::ConsumerCrash | Self::NewConsumerCrash, Damage::ReadStall) => 55,
+            (Self::ConsumerCrash | Self::NewConsumerCrash, Harm::StalledReads) => 55,
             // Three replicas or voters tolerate only one failure.
             (Self::Overlapping, _) => 80,
             // The controller waits for broker.session.timeout.ms before it elects new leaders.

@@ -37,14 +37,15 @@ use tribunal_core::trace::fingerprint::Fingerprint;
 use tribunal_core::trial::diagnosis::Incident;
 use tribunal_core::trial::explore::{Plan, explore};
 
+use crate::audit::damage::{MEASURED, worst_incident};
 use crate::import::{Defect, Gap};
-pub use damage::Damage;
 use damage::Measurement;
 use effective::{EffectiveSetting, effective_settings};
 pub use failures::Failure;
 use reruns::{AuditRuns, Fix};
 use subject::AuditedCluster;
 pub use subject::Subject;
+use tribunal_core::check::Harm;
 pub use verdict::Policy;
 
 /// A setting in the syntax of `--set`, as a key and a value.
@@ -83,36 +84,36 @@ impl Row {
     }
 
     /// Returns the largest damage of a kind, and the first seed that has it.
-    fn worst(&self, damage: Damage) -> (u64, u64) {
+    fn worst(&self, damage: Harm) -> (u64, u64) {
         let by_seed = (0..).zip(&self.runs).map(|(seed, run)| (run.amount(damage), seed));
         by_seed.max_by_key(|(value, seed)| (*value, std::cmp::Reverse(*seed))).unwrap_or((0, 0))
     }
 
     fn finding(
         &self,
-        damage: Damage,
+        damage: Harm,
         cluster: &AuditedCluster,
         max_stall: Duration,
     ) -> Option<Finding> {
         let (failure, (worst, seed)) = (self.failure, self.worst(damage));
         let unavoidable =
             cluster.seconds(if failure == Failure::PowerLoss { plan::POWER_OUTAGE } else { 0 });
-        let limit = if damage.is_stall() { max_stall.plus(unavoidable).as_millis() } else { 0 };
+        let limit = if damage.is_time() { max_stall.plus(unavoidable).as_millis() } else { 0 };
         let bad_runs: Vec<&Measurement> =
             self.runs.iter().filter(|run| run.amount(damage) > limit).collect();
-        let normal = if damage.is_stall() {
+        let normal = if damage.is_time() {
             cluster.seconds(failure.normal_pause(damage)).as_millis()
         } else {
             0
         };
         let is_normal = match damage {
-            Damage::Reprocessed => bad_runs.iter().all(|run| !run.has_lost_offsets),
+            Harm::Reprocessed => bad_runs.iter().all(|run| !run.has_lost_offsets),
             _ => worst <= normal,
         };
         let topics = bad_runs
             .iter()
             .flat_map(|run| &run.lossy_topics)
-            .filter(|_| damage == Damage::Lost)
+            .filter(|_| damage == Harm::Lost)
             .cloned()
             .collect();
         (worst > limit).then_some(Finding {
@@ -137,7 +138,7 @@ impl Row {
 #[derive(Clone, Debug)]
 struct Finding {
     failure: Failure,
-    damage: Damage,
+    damage: Harm,
     worst: u64,
     seed: u64,
     fingerprint: Fingerprint,
@@ -225,7 +226,7 @@ pub fn audit_without_fixes(
     }
     let mut findings: Vec<Finding> = rows
         .iter()
-        .flat_map(|row| Damage::RANKED.map(|damage| row.finding(damage, &cluster, max_stall)))
+        .flat_map(|row| MEASURED.map(|(damage, _)| row.finding(damage, &cluster, max_stall)))
         .flatten()
         .collect();
     // Several findings often have the same worst run.
@@ -252,7 +253,7 @@ pub fn audit_without_fixes(
         for finding in
             findings.iter_mut().filter(|finding| (finding.failure, finding.seed) == (failure, seed))
         {
-            finding.incident = finding.damage.incident(&diagnosis).cloned();
+            finding.incident = worst_incident(finding.damage, &diagnosis).cloned();
         }
     }
     let mut audit = Audit {

@@ -12,7 +12,9 @@ use super::damage::Measurement;
 use super::procedure::{Procedure, Transition};
 use super::subject::{AuditedCluster, PARTITION_FROM, Subject};
 use super::targets::{Lag, RUNS_PER_TARGET};
-use super::{AuditOptions, Damage, Failure, Finding, Row, Setting};
+use super::{AuditOptions, Failure, Finding, Row, Setting};
+use crate::audit::damage::{MEASURED, is_measured, is_severe};
+use tribunal_core::check::Harm;
 use tribunal_core::internal::{Confirmed, RemedySearch, Reruns};
 use tribunal_core::sorted::{SortedMap, SortedSet};
 
@@ -37,7 +39,7 @@ pub(super) struct Fix {
 /// Another kind of damage that the changes make much worse, with its worst amounts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct TradeOff {
-    pub damage: Damage,
+    pub damage: Harm,
     pub before: u64,
     pub after: u64,
 }
@@ -133,9 +135,9 @@ impl<'s> AuditRuns<'s> {
     fn remaining(&self, changes: &[Change], finding: &Finding) -> Option<(u64, u64)> {
         let seeds = self.seeds(changes, finding.failure)?;
         let mut worst = (0, finding.seed);
-        for seed in seeds.filter(|seed| finding.damage.is_measured(Lag::of_seed(*seed))) {
+        for seed in seeds.filter(|seed| is_measured(finding.damage, Lag::of_seed(*seed))) {
             worst = worst.max((self.damage(changes, finding, seed), seed));
-            if worst.0 > 0 && finding.damage <= Damage::Skipped {
+            if worst.0 > 0 && is_severe(finding.damage) {
                 break;
             }
         }
@@ -150,21 +152,24 @@ impl<'s> AuditRuns<'s> {
         let original = self.row(failure)?;
         let cluster = self.cluster(&[])?;
         let is_trade_off = |&TradeOff { damage, before, after }: &TradeOff| {
-            if !damage.is_stall() {
+            if !damage.is_time() {
                 return after > 0 && after >= 2 * before;
             }
             let millis =
                 |failure: Failure| cluster.seconds(failure.normal_pause(damage)).as_millis();
             // Sends that wait out the same outage instead of failing are not fixed.
             let replaces_errors = (finding.damage, damage)
-                == (Damage::FailedSends, Damage::WriteStall)
+                == (Harm::FailedSends, Harm::StalledWrites)
                 && after > millis(failure);
             // A cluster that did not recover had a pause without an end.
-            let was_endless = original.worst(Damage::NoRecovery).0 > 0;
+            let was_endless = original.worst(Harm::Stalled).0 > 0;
             replaces_errors
                 || (after >= 2 * before && after > millis(Failure::None) && !was_endless)
         };
-        let others = Damage::RANKED.into_iter().filter(|damage| *damage != finding.damage);
+        let others = MEASURED
+            .into_iter()
+            .map(|(damage, _)| damage)
+            .filter(|damage| *damage != finding.damage);
         let compared = others.map(|damage| TradeOff {
             damage,
             before: original.worst(damage).0,
@@ -204,9 +209,8 @@ impl<'s> AuditRuns<'s> {
         let Some(after) = self.run(changes, failure, seed).map(|run| run.loss()) else {
             return true;
         };
-        let Some(before) = self
-            .run(&[], failure, seed)
-            .filter(|run| after > 0 && run.amount(Damage::NoRecovery) == 0)
+        let Some(before) =
+            self.run(&[], failure, seed).filter(|run| after > 0 && run.amount(Harm::Stalled) == 0)
         else {
             return false;
         };
@@ -245,7 +249,7 @@ impl<'s> AuditRuns<'s> {
     fn damage(&self, changes: &[Change], finding: &Finding, seed: u64) -> u64 {
         // More replicas can add a lag to a run that had none, and the run would then no longer
         // measure pauses.
-        let seed = if finding.damage.is_measured(Lag::of_seed(seed)) {
+        let seed = if is_measured(finding.damage, Lag::of_seed(seed)) {
             seed
         } else {
             seed - seed % RUNS_PER_TARGET
@@ -253,12 +257,12 @@ impl<'s> AuditRuns<'s> {
         let is_new =
             |damage: Damage| self.row(finding.failure).is_some_and(|row| row.worst(damage).0 == 0);
         match self.run(changes, finding.failure, seed) {
-            Some(run) if !run.is_valid || run.amount(Damage::NoRecovery) > 0 => BROKEN,
+            Some(run) if !run.is_valid || run.amount(Harm::Stalled) > 0 => BROKEN,
             Some(run)
                 if run.loss() > 0
-                    && is_new(Damage::Lost)
-                    && is_new(Damage::Skipped)
-                    && finding.damage != Damage::NoRecovery =>
+                    && is_new(Harm::Lost)
+                    && is_new(Harm::Skipped)
+                    && finding.damage != Harm::Stalled =>
             {
                 BROKEN
             }
@@ -282,7 +286,7 @@ impl FindingReruns<'_> {
     /// one that still loses records.
     fn is_worthwhile(&self, remaining: u64) -> bool {
         let Finding { damage, goal, worst, .. } = *self.finding;
-        remaining <= if damage <= Damage::Skipped { 0 } else { goal.max(worst * 3 / 4) }
+        remaining <= if is_severe(damage) { 0 } else { goal.max(worst * 3 / 4) }
     }
 }
 

@@ -5,7 +5,9 @@
 
 use tribunal_core::VerdictStatus;
 
-use super::{Audit, Damage, Failure, Finding};
+use super::{Audit, Failure, Finding};
+use crate::audit::damage::is_severe;
+use tribunal_core::check::Harm;
 
 /// What fails an audit, apart from a cluster that cannot work or does not recover. The default
 /// forbids the loss of data in every failure that Kafka is designed to survive.
@@ -31,14 +33,14 @@ impl Policy {
         // Two crashes may stop a cluster with three replicas, but must not destroy its records.
         let is_expected = finding.failure == Failure::Overlapping
             && !self.named.contains(&Failure::Overlapping)
-            && !(finding.damage.is_loss() || finding.damage == Damage::NoRecovery);
+            && !(is_severe(finding.damage));
         self.covers(finding.failure) && !is_expected
     }
 
     fn forbids(&self, finding: &Finding) -> bool {
         let is_forbidden = match finding.damage {
-            Damage::NoRecovery => true,
-            damage if self.fail_on.is_empty() => damage.is_loss(),
+            Harm::Stalled => true,
+            damage if self.fail_on.is_empty() => matches!(damage, Harm::Lost | Harm::Skipped),
             damage => self.fail_on.contains(&damage),
         };
         is_forbidden && self.counts(finding)
@@ -71,7 +73,9 @@ impl Audit {
 
     /// Returns whether a run that affects the verdict has lost or skipped a record.
     pub(super) fn can_lose_data(&self) -> bool {
-        self.findings.iter().any(|finding| finding.damage.is_loss() && self.policy.counts(finding))
+        self.findings.iter().any(|finding| {
+            matches!(finding.damage, Harm::Lost | Harm::Skipped) && self.policy.counts(finding)
+        })
     }
 
     /// Returns whether the audit tested at least one failure, and whether every run tested its

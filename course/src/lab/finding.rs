@@ -4,10 +4,11 @@ use tribunal_console::source::scenario_from_trace;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::event::{ClientFact, Event, Fact, GroupFact, WorldFact};
 use tribunal_core::trace::Trace;
-use tribunal_core::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
-use tribunal_core::trial::verdict::{FailureKind, Finding, Verdict};
+use tribunal_core::trial::diagnosis::{Diagnosis, Incident};
+use tribunal_core::trial::verdict::{Finding, Verdict};
 
 use crate::learn::grade::{GoalFailure, incident};
+use tribunal_core::check::Harm;
 
 /// The time after an error within which a producer's next retry is due, in microseconds. It is the
 /// default `retry.backoff.max.ms` with its jitter.
@@ -21,7 +22,7 @@ pub(super) fn explain(trace: Option<&Trace>, report: &str) -> GoalFailure {
 
 /// Describes a failure. The detail of a crash includes the last line that the program printed.
 fn describe(failure: &Finding) -> String {
-    let is_crash = failure.kind == FailureKind::ApplicationFailed;
+    let is_crash = failure.harm == Harm::ApplicationFailed;
     one_line(if is_crash { failure.detail.as_str() } else { failure.summary.as_str() }).into_owned()
 }
 
@@ -34,7 +35,7 @@ fn from_trace(trace: &Trace) -> Option<GoalFailure> {
     // The diagnosis of an application omits what its test allows, and starts with the worst incident.
     // Later kinds are waits, which the goal's own faults cause in a correct program too.
     let is_about_records =
-        |it: &Incident| it.kind <= IncidentKind::Unread && it.kind != IncidentKind::FailedSends;
+        |it: &Incident| it.kind.concerns_records() && it.kind != Harm::FailedSends;
     let worst =
         diagnosis.incidents.first().filter(|it| it.mechanism.is_some() && is_about_records(it));
     if let Some(incident) = worst {

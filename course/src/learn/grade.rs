@@ -26,7 +26,7 @@ use tribunal_core::trace::Trace;
 use tribunal_core::trace::narration::fault::event_text;
 use tribunal_core::trial::Outcome;
 use tribunal_core::trial::explore::{Plan, explore};
-use tribunal_core::trial::verdict::{FailureKind, Finding};
+use tribunal_core::trial::verdict::Finding;
 
 use super::answer::{AnswerSource, StudentAnswer};
 use super::exercise::{Exercise, ExpectedValue, Goal, built_in_scenario, read_scenario};
@@ -615,12 +615,10 @@ pub(super) fn first_violation<'a>(
     }
     // A check that was never exercised does not count as passed. For example, with acks=0 no
     // acknowledged record can be lost, but only because no record is ever acknowledged.
-    if let Some(name) = failed(&goal.holds, |failure| failure.kind == FailureKind::NothingTested) {
+    if let Some(name) = failed(&goal.holds, |failure| failure.harm == Harm::NothingTested) {
         return from_check(name, format!("this run never exercised the check ({})", detail(name)));
     }
-    if let Some(name) =
-        failed(&goal.violated, |failure| failure.kind == FailureKind::MissingViolation)
-    {
+    if let Some(name) = failed(&goal.violated, |failure| failure.harm == Harm::MissingViolation) {
         return from_check(name, format!("this run did not violate the check ({})", detail(name)));
     }
     // A goal states only some of the checks and counts. However, an answer must not protect a
@@ -629,19 +627,15 @@ pub(super) fn first_violation<'a>(
     let evasion = || {
         let is_evasion = |failure: &&Finding| {
             failure.allowance() == Some(Harm::Unused)
-                || matches!(
-                    failure.kind,
-                    FailureKind::SkippedRecords
-                        | FailureKind::NoLeader
-                        | FailureKind::ServiceWithoutFunction
-                )
+                || (failure.key().harm == Harm::Skipped && !failure.is_count())
+                || matches!(failure.key().harm, Harm::Leaderless | Harm::ServiceWithoutFunction)
         };
         // An answer can make an admin command unnecessary, for example by creating the partitions
         // in advance.
         let failure = failures
             .iter()
             .copied()
-            .filter(|failure| failure.kind != FailureKind::AdminRejected)
+            .filter(|failure| failure.harm != Harm::AdminRejected)
             .find(is_evasion)
             .filter(|_| goal.violated.is_empty())?;
         Some(GoalViolation {

@@ -3,10 +3,11 @@
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::TestRunner;
 use tokio::time::{Instant, sleep, sleep_until};
+use tribunal::service;
 use tribunal::service::{DependencyError, Env, ServiceTrial};
-use tribunal::{FailureKind, service};
 
 use crate::support::{Log, ms, observe, scenario, write_order};
+use tribunal::check::Harm;
 
 fn with_counter(trial: ServiceTrial) -> ServiceTrial {
     trial.dependency("db", || 0_u32)
@@ -80,7 +81,7 @@ fn state_survives_crash_but_resets_between_runs() {
         with_counter(service("a", program)).check_state("db", check)
     };
     assert_eq!(expecting(0).run_seeds(&crash, 0..3).failures, []);
-    assert_eq!(expecting(1).run(&crash, 0).failure_kinds, [FailureKind::WrongState]);
+    assert_eq!(expecting(1).run(&crash, 0).failure_kinds, [Harm::WrongState]);
     assert_eq!(expecting(0).verify(&crash, 0..2), []);
 }
 
@@ -99,7 +100,7 @@ fn check_of_unused_dependency_or_unknown_topic_fails() {
     };
     let misspelled = with_counter(service("a", program))
         .check_state("db", |_: &u32, topics| drop(topics.records("ordres")));
-    assert_eq!(misspelled.run(&scenario(&[], &[]), 0).failure_kinds, [FailureKind::WrongState]);
+    assert_eq!(misspelled.run(&scenario(&[], &[]), 0).failure_kinds, [Harm::WrongState]);
     let unchecked = with_counter(service("a", program)).run(&scenario(&[], &[]), 0).outcome.verdict;
     assert!(
         unchecked.not_tested.iter().any(|what| what.starts_with("the state of `db`")),

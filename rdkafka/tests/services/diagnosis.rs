@@ -6,10 +6,11 @@ use rdkafka::message::Message as _;
 use rdkafka::producer::Producer as _;
 use tribunal::Scenario;
 use tribunal::service::{ServiceTrial, service};
-use tribunal::trial::diagnosis::{Incident, IncidentKind};
+use tribunal::trial::diagnosis::Incident;
 
 use crate::application_bugs::{BUGS, consumer, deliver, producer, write_orders};
 use crate::support::ms;
+use tribunal::check::Harm;
 
 fn rule(incident: &Incident) -> &'static str {
     incident.mechanism.as_ref().map_or("unknown", |mechanism| mechanism.rule)
@@ -41,13 +42,12 @@ fn common_bugs_have_distinct_causes() {
         }
         // These two fixes work by receiving the affected order again.
         let is_intended = |incident: &Incident| {
-            ["commit-first", "rebalance"].contains(&bug.name)
-                && incident.kind == IncidentKind::Reprocessed
+            ["commit-first", "rebalance"].contains(&bug.name) && incident.kind == Harm::Reprocessed
         };
         if !fixed
             .incidents
             .iter()
-            .all(|incident| incident.kind > IncidentKind::Unread || is_intended(incident))
+            .all(|incident| !incident.kind.concerns_records() || is_intended(incident))
         {
             wrong.push(format!("{} with its fix: {fixed}", bug.name));
         }
@@ -130,7 +130,7 @@ fn wrong_outputs_have_distinct_causes() {
     ] {
         let (trial, scenario) = pipeline(bug, faults);
         let diagnosis = trial.run(&scenario, 0).diagnosis(&scenario);
-        let worst = diagnosis.incidents.iter().find(|incident| incident.kind != IncidentKind::Lost);
+        let worst = diagnosis.incidents.iter().find(|incident| incident.kind != Harm::Lost);
         assert!(
             worst.is_some_and(
                 |worst| rule(worst) == expected && worst.symptom.starts_with("packer ")

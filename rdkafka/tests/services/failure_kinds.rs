@@ -5,10 +5,9 @@ use std::panic::catch_unwind;
 use rdkafka::config::ClientConfig;
 use rdkafka::error::KafkaResult;
 use rdkafka::producer::{FutureProducer, FutureRecord};
+use tribunal::check::Harm;
 use tribunal::service::{Env, service};
-use tribunal::{
-    ClientFact, CustomCheck, Duration, Event, Fact, FailureKind, RunState, Scenario, testing,
-};
+use tribunal::{ClientFact, CustomCheck, Duration, Event, Fact, RunState, Scenario, testing};
 
 fn two_topics() -> Scenario {
     let scenario =
@@ -24,11 +23,11 @@ fn two_topics() -> Scenario {
 fn classifies_errors_and_panics_regardless_of_text() {
     let returns_error =
         service("panicked", async |_| Err::<(), _>("the database panicked")).run(&two_topics(), 0);
-    assert_eq!(returns_error.failure_kinds, [FailureKind::ServiceError]);
+    assert_eq!(returns_error.failure_kinds, [Harm::ServiceError]);
     let panics = async |env: Env| assert_eq!(env.incarnation(), u32::MAX, "ended with an error");
     assert_eq!(
         service("error", panics).run(&two_topics(), 0).failure_kinds,
-        [FailureKind::ServicePanicked]
+        [Harm::ServicePanicked]
     );
 }
 
@@ -40,7 +39,7 @@ fn stuck_service_is_not_rerun() {
     let batch = stuck.run_seeds(&two_topics(), 0..1);
     let [(failure, kind)] =
         batch.failures_with_kinds().collect::<Vec<_>>().try_into().expect("there is one failure");
-    assert_eq!(kind, Some(&FailureKind::ServiceStuck));
+    assert_eq!(kind.map(|key| key.harm), Some(Harm::ServiceStuck));
     assert!(
         !failure.detail.contains("tribunal watch"),
         "writing a trace would repeat the run: {}",
@@ -69,9 +68,9 @@ fn distinguishes_missing_duplicate_and_extra_records() {
             .failure_kinds
     };
     assert_eq!(kinds(&["a"]), []);
-    assert_eq!(kinds(&[]), [FailureKind::MissingOutput]);
-    assert_eq!(kinds(&["a", "a"]), [FailureKind::DuplicateOutput]);
-    assert_eq!(kinds(&["a", "b"]), [FailureKind::UnexpectedOutput]);
+    assert_eq!(kinds(&[]), [Harm::MissingOutput]);
+    assert_eq!(kinds(&["a", "a"]), [Harm::DuplicateOutput]);
+    assert_eq!(kinds(&["a", "b"]), [Harm::UnexpectedOutput]);
 }
 
 #[test]

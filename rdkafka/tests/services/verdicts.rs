@@ -11,11 +11,11 @@ use rdkafka::error::KafkaResult;
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use tribunal::service::{Env, service};
 use tribunal::{
-    Batch, ClientFact, Duration, Fact, FailureKind, LogFact, ProcessId, Scenario, Trace, Verdict,
-    testing,
+    Batch, ClientFact, Duration, Fact, LogFact, ProcessId, Scenario, Trace, Verdict, testing,
 };
 
 use crate::verdict_rules::{Clients, Rule, Workload, rules_for};
+use tribunal::check::Harm;
 
 fn consumer(offset_reset: &str) -> KafkaResult<StreamConsumer> {
     // The session must expire while the service is down, so that the admin client can delete the
@@ -60,7 +60,7 @@ fn service_tests_detect_every_kind_of_run_failure() {
         let result = trial.run(&scenario, 1);
         rule.assert_kinds(
             "ServiceTrial::run",
-            &result.failure_kinds.iter().map(FailureKind::name).collect::<Vec<_>>(),
+            &result.failure_kinds.iter().map(|harm| harm.failure_name()).collect::<Vec<_>>(),
         );
         assert_eq!(result.outcome.met, Some(rule.failure.is_none()), "{}", rule.name);
         rule.assert_kinds("ServiceTrial::run_seeds", &kinds(&trial.run_seeds(&scenario, 1..2)));
@@ -93,15 +93,14 @@ fn fails_if_service_name_differs_from_fault_target() {
     let scenario = build_scenario(&crash, Clients::Service);
     let misspelled = service("paker", |_| packer(baseline_rule())).run(&scenario, 1).failure_kinds;
     assert!(
-        misspelled
-            .starts_with(&[FailureKind::UndeclaredService, FailureKind::ServiceWithoutFunction]),
+        misspelled.starts_with(&[Harm::UndeclaredService, Harm::ServiceWithoutFunction]),
         "{misspelled:?}"
     );
     let additional = service("packer", |_| packer(baseline_rule()))
         .and("audit", |_| packer(baseline_rule()))
         .run(&scenario, 1)
         .failure_kinds;
-    assert!(additional.contains(&FailureKind::UndeclaredService), "{additional:?}");
+    assert!(additional.contains(&Harm::UndeclaredService), "{additional:?}");
 }
 
 #[test]
@@ -138,14 +137,14 @@ fn a_panic_in_a_blocking_closure_fails_the_run_even_with_a_custom_panic_hook() {
         packer(baseline_rule()).await
     });
     let scenario = build_scenario(baseline_rule(), Clients::Service);
-    assert_eq!(trial.run(&scenario, 1).failure_kinds.first(), Some(&FailureKind::ServicePanicked));
+    assert_eq!(trial.run(&scenario, 1).failure_kinds.first(), Some(&Harm::ServicePanicked));
     // Other tests of this process need the hook at all times, so only a separate process can
     // replace it.
     if std::env::var_os("TRIBUNAL_TEST_REPLACES_HOOK").is_some() {
         std::panic::set_hook(Box::new(|_| {}));
         return assert_eq!(
             trial.run(&scenario, 1).failure_kinds.first(),
-            Some(&FailureKind::ServicePanicked)
+            Some(&Harm::ServicePanicked)
         );
     }
     let mut rerun =

@@ -5,7 +5,7 @@ use tribunal_core::check::Harm;
 use tribunal_core::event::ApiKey;
 use tribunal_core::ids::ProcessId;
 use tribunal_core::live::Live;
-use tribunal_core::trial::verdict::{FailureKind, Requirements, Verdict};
+use tribunal_core::trial::verdict::{Requirements, Verdict};
 
 use super::ClusterControl;
 
@@ -109,11 +109,10 @@ impl ClusterControl {
             live.servers().all(|(server, is_up)| !is_up || !matches!(server, ProcessId::Broker(_)));
         let required = super::verdict::failed_requirements(verdict);
         if findings.clients == 0 && is_down {
-            let is_untested = |kind: &FailureKind| {
-                matches!(kind, FailureKind::NothingTested | FailureKind::FaultNotFired)
-            };
+            let is_untested =
+                |kind: &Harm| matches!(kind, Harm::NothingTested | Harm::FaultNotFired);
             let count = verdict.failures().len();
-            verdict.dismiss(|failure| is_untested(&failure.kind) && !required.contains(failure));
+            verdict.dismiss(|failure| is_untested(&failure.harm) && !required.contains(failure));
             if verdict.failures().len() < count && !requirements.allows(Harm::Idle) {
                 verdict.add_doubt(
                     Harm::Idle,
@@ -127,7 +126,7 @@ impl ClusterControl {
         {
             // The verdict already has a doubt about the records that were not stored.
             verdict.dismiss(|failure| {
-                failure.kind == FailureKind::NothingTested && !required.contains(failure)
+                failure.harm == Harm::NothingTested && !required.contains(failure)
             });
         }
     }

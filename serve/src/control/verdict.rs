@@ -5,7 +5,7 @@ use tribunal_core::ids::TopicPartition;
 use tribunal_core::live::Live;
 use tribunal_core::scenario::internal::Effect;
 use tribunal_core::time::Duration;
-use tribunal_core::trial::verdict::{FailureKind, Finding, Requirements, Standing, Verdict};
+use tribunal_core::trial::verdict::{Finding, Requirements, Standing, Verdict};
 
 use super::{ClusterControl, session_timeout};
 use crate::instances::{Fatal, Problems};
@@ -80,9 +80,8 @@ impl ClusterControl {
         // the application.
         for (number, spec) in injected().filter(|(_, spec)| spec.action.effect == Effect::Restart) {
             let restart = text(number, &spec.text);
-            verdict.dismiss(|failure| {
-                failure.kind == FailureKind::FaultNotFired && failure.about == restart
-            });
+            verdict
+                .dismiss(|failure| failure.harm == Harm::FaultNotFired && failure.about == restart);
         }
         for fault in self.reverted_faults.iter().filter_map(|number| self.fault_texts.get(number)) {
             verdict.add_unfired_fault(fault, "ended before the application connected");
@@ -114,7 +113,7 @@ impl ClusterControl {
             // A requirement that had no records to compare is still a failure.
             let required = failed_requirements(&verdict);
             for failure in verdict.problems_mut() {
-                if failure.kind == FailureKind::NothingTested && !required.contains(failure) {
+                if failure.harm == Harm::NothingTested && !required.contains(failure) {
                     failure.standing = Standing::Allowed;
                 }
             }
@@ -153,8 +152,8 @@ impl ClusterControl {
         for failure in first.into_iter().rev() {
             let summary = format!("{} {}", failure.instance, failure.exit);
 
-            let reason = Finding::new("command", FailureKind::ApplicationFailed, &summary)
-                .about(&failure.instance);
+            let reason =
+                Finding::new("command", Harm::ApplicationFailed, &summary).about(&failure.instance);
             verdict.fail_first(
                 reason
                     .with_detail(failure.with_last_line(&format!("{summary} at {}", failure.at)))
@@ -162,7 +161,7 @@ impl ClusterControl {
             );
         }
         if let Some(Fatal::Setup(reason) | Fatal::Unsupported(reason)) = &problems.fatal {
-            verdict.fail_first(Finding::new("command", FailureKind::Incomplete, reason));
+            verdict.fail_first(Finding::new("command", Harm::Incomplete, reason));
         }
     }
 

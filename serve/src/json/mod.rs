@@ -41,7 +41,7 @@ pub fn incident_json(incident: &Incident) -> Value {
         .iter()
         .map(|line| json!({ "at_us": line.at.0, "subject": line.subject, "text": line.text }));
     json!({
-        "kind": incident.kind.name(),
+        "kind": incident.kind.incident_name(),
         "standing": incident.standing.name(),
         "records": incident.records(),
         "subject": incident.subject,

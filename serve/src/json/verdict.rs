@@ -148,7 +148,7 @@ impl<'a> FindingJson<'a> {
     fn new(finding: Finding, names: &'a Names) -> Self {
         Self {
             standing: finding.standing.name(),
-            harm: finding.harm.name(),
+            harm: if finding.harm.is_unmet() { Harm::Unmet } else { finding.harm }.name(),
             records: finding.records,
             step: finding.step.map(|step| step.0),
             subject: SubjectJson::new(&finding.subject, names),
@@ -172,7 +172,7 @@ impl<'a> From<&'a Finding> for FailureJson<'a> {
     fn from(failure: &'a Finding) -> Self {
         Self {
             check: failure.check,
-            kind: failure.kind.name(),
+            kind: failure.kind_name(),
             summary: &failure.summary,
             detail: &failure.detail,
             subject: &failure.about,

@@ -26,8 +26,8 @@ use tribunal_core::live::external_clients::Gateway;
 use tribunal_core::live::{ClusterDefinition, Live};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::{Duration, Instant, Timestamp};
-use tribunal_core::trial::diagnosis::{Diagnosis, IncidentKind, Trigger};
-use tribunal_core::trial::verdict::{FailureKind, Finding, Requirements, Verdict};
+use tribunal_core::trial::diagnosis::{Diagnosis, Trigger};
+use tribunal_core::trial::verdict::{Finding, Requirements, Verdict};
 
 use crate::application::{MonitoredHost, TopicRecords, diagnose};
 use crate::control::ClusterControl;
@@ -274,8 +274,8 @@ impl TestPlan {
         let is_interrupted = end == ApplicationExit::Interrupted;
         let summary =
             if is_interrupted { "the test was interrupted" } else { "the application failed" };
-        let failure = (!end.is_success())
-            .then(|| Finding::new("command", FailureKind::ApplicationFailed, summary));
+        let failure =
+            (!end.is_success()).then(|| Finding::new("command", Harm::ApplicationFailed, summary));
         self.evaluate(
             under,
             cluster,
@@ -354,14 +354,13 @@ impl TestPlan {
         let mut diagnosis =
             if needs_diagnosis { diagnose(live, &mut verdict) } else { Diagnosis::default() };
         // The remaining checks assume the settings of simulated clients, and decide no verdict here.
-        diagnosis.incidents.retain(|incident| incident.kind != IncidentKind::Violation);
+        diagnosis.incidents.retain(|incident| incident.kind != Harm::Inconsistent);
         if let Some(advice) = supervision
             .as_ref()
             .and_then(|it| it.mismatch.as_ref())
             .filter(|_| !self.each.is_empty())
         {
-            let is_mismatch =
-                |kind| matches!(kind, IncidentKind::MissingOutput | IncidentKind::UnexpectedOutput);
+            let is_mismatch = |kind| matches!(kind, Harm::MissingOutput | Harm::UnexpectedOutput);
             diagnosis
                 .incidents
                 .iter_mut()
@@ -373,21 +372,21 @@ impl TestPlan {
         let is_delay = |kind| {
             matches!(
                 kind,
-                IncidentKind::NoLeader
-                    | IncidentKind::UnderReplicated
-                    | IncidentKind::Rebalances
-                    | IncidentKind::Lag
-                    | IncidentKind::StalledReads
-                    | IncidentKind::StalledWrites
+                Harm::Leaderless
+                    | Harm::UnderReplicated
+                    | Harm::Rebalances
+                    | Harm::Lag
+                    | Harm::StalledReads
+                    | Harm::StalledWrites
             )
         };
-        let has_failure = |kind| verdict.failures().into_iter().any(|failure| failure.kind == kind);
-        let has_other_cause = has_failure(FailureKind::ApplicationFailed)
+        let has_failure = |kind| verdict.failures().into_iter().any(|failure| failure.harm == kind);
+        let has_other_cause = has_failure(Harm::ApplicationFailed)
             || diagnosis
                 .incidents
                 .iter()
-                .any(|incident| !is_delay(incident.kind) && incident.kind != IncidentKind::Unread);
-        if supervision.is_some() && has_other_cause && !has_failure(FailureKind::TooSlow) {
+                .any(|incident| !is_delay(incident.kind) && incident.kind != Harm::Unread);
+        if supervision.is_some() && has_other_cause && !has_failure(Harm::TooSlow) {
             diagnosis.incidents.retain(|incident| !is_delay(incident.kind));
         }
         if let Some(faults) = trigger {

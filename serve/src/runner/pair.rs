@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 use tribunal_core::check::Harm;
 use tribunal_core::scenario::Scenario;
-use tribunal_core::{FailureKind, Finding, Verdict};
+use tribunal_core::{Finding, Verdict};
 
 use super::ClusterVerdict;
 
@@ -26,7 +26,7 @@ pub fn combine_verdicts(
             "no application used the link between the clusters, so the fault on that link tested \
              nothing (a client of {west} uses the link if its client.id starts with `{east}-`)"
         );
-        verdict.add(Finding::new("faults", FailureKind::FaultNotFired, summary));
+        verdict.add(Finding::new("faults", Harm::FaultNotFired, summary));
         verdict.allow(allow);
     }
     let each: Map<String, Value> =

@@ -11,7 +11,7 @@ use tribunal_core::event::counted;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::trial::diagnosis::Diagnosis;
 use tribunal_core::trial::diagnosis::{Incident, Trigger};
-use tribunal_core::trial::verdict::{FailureKind, Finding, Requirement, Verdict};
+use tribunal_core::trial::verdict::{Finding, Requirement, Verdict};
 
 use super::Supervision;
 use super::process::ApplicationExit;
@@ -228,7 +228,7 @@ impl TestReport<'_> {
             .collect();
         let has_exited = |failure: &Finding| {
             failure.check == "command"
-                && failure.kind == FailureKind::ApplicationFailed
+                && failure.harm == Harm::ApplicationFailed
                 && !failure.about.is_empty()
         };
         options.extend(
@@ -261,7 +261,7 @@ impl TestReport<'_> {
             .verdict
             .failures()
             .into_iter()
-            .filter(|failure| failure.kind != FailureKind::ApplicationFailed);
+            .filter(|failure| failure.harm != Harm::ApplicationFailed);
         let expected =
             self.verdict.requirements.iter().map(|Requirement { description, failure, .. }| {
                 json!({

@@ -18,7 +18,7 @@ use crate::sorted::StableSort;
 use crate::time::Duration;
 
 pub use super::useful_work::LittleWork;
-pub use super::verdict::FailureKind;
+pub use super::verdict::FailureKey;
 
 /// The check name that is reported when a counter does not meet the scenario's expectation.
 pub const COUNTS: &str = "counts";
@@ -84,13 +84,13 @@ pub struct CheckFailures<'a> {
     pub count: usize,
 }
 
-/// A summary of the failures that have the same check and the same [`FailureKind`].
+/// A summary of the failures that have the same check and the same [`FailureKey`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Kind<'a> {
     /// The failure whose run has the fewest events and is therefore the easiest to read.
     pub shortest: &'a Failure,
     /// The kind of the failures, unless they were read from a results file that stores no kinds.
-    pub kind: Option<&'a FailureKind>,
+    pub kind: Option<&'a FailureKey>,
     /// The number of events in the shortest run.
     pub events: u64,
     /// The number of seeds that failed in this way.
@@ -122,11 +122,11 @@ pub struct Batch {
     /// The kinds of the failures, indexed by seed and check name. If a check failed several times
     /// for one seed, its failure kinds are listed in the same order as its entries in `failures`.
     /// [`Batch::failures_with_kinds`] pairs each failure with its kind.
-    pub failure_kinds: BTreeMap<(u64, &'static str), Vec<FailureKind>>,
+    pub failure_kinds: BTreeMap<(u64, &'static str), Vec<FailureKey>>,
     /// The required parts of the test that runs did not exercise, such as an expected violation,
     /// each with its number of runs. A finished search turns the parts that no run exercised into
     /// failures, and keeps only the evidence that the required guarantees lacked.
-    pub unexercised: BTreeMap<(&'static str, FailureKind, String), u64>,
+    pub unexercised: BTreeMap<(&'static str, FailureKey, String), u64>,
     /// The entries of [`Verdict::not_tested`](crate::Verdict::not_tested), each with its number of
     /// runs.
     pub not_tested: BTreeMap<String, u64>,
@@ -255,7 +255,7 @@ impl Batch {
             unexercised: untested
                 .iter()
                 .filter(|it| verdict.guarantee(it.check).is_none())
-                .map(|it| ((it.check, it.kind.clone(), it.detail.clone()), 1))
+                .map(|it| ((it.check, it.key(), it.detail.clone()), 1))
                 .collect(),
             not_tested: verdict.not_tested.iter().map(|text| (text.clone(), 1)).collect(),
             doubts: verdict
@@ -307,22 +307,22 @@ impl Batch {
             batch.omitted.harmful_bugs.add(bug, (seed, 1));
         }
         GuaranteeTotals::from_run(&verdict.recovery.guarantees, true).store_in(&mut batch);
-        for Finding { check, kind, detail, .. } in failures {
-            batch.add_failure(Failure { seed, check, detail: detail.clone() }, kind.clone());
+        for failure @ Finding { check, detail, .. } in failures {
+            batch.add_failure(Failure { seed, check, detail: detail.clone() }, failure.key());
         }
         batch
     }
 
     /// Appends a failure and records its kind. The caller is responsible for updating
     /// [`Batch::failed`].
-    pub fn add_failure(&mut self, failure: Failure, kind: FailureKind) {
-        self.failure_kinds.entry((failure.seed, failure.check)).or_default().push(kind);
+    pub fn add_failure(&mut self, failure: Failure, kind: impl Into<FailureKey>) {
+        self.failure_kinds.entry((failure.seed, failure.check)).or_default().push(kind.into());
         self.failures.push(failure);
     }
 
     /// Returns each failure with its kind. A failure has no kind if it was added directly to
     /// [`Batch::failures`] or was read from a results file that stores no kinds.
-    pub fn failures_with_kinds(&self) -> impl Iterator<Item = (&Failure, Option<&FailureKind>)> {
+    pub fn failures_with_kinds(&self) -> impl Iterator<Item = (&Failure, Option<&FailureKey>)> {
         let mut remaining: BTreeMap<_, _> =
             self.failure_kinds.iter().map(|(key, kinds)| (*key, kinds.iter())).collect();
         self.failures.iter().map(move |failure| {
@@ -477,7 +477,7 @@ impl Batch {
         MARKS.iter().filter(|coverage_point| !self.marks.contains_key(coverage_point))
     }
 
-    /// Groups the failures by check and [`FailureKind`]. Failures without a recorded kind are
+    /// Groups the failures by check and [`FailureKey`]. Failures without a recorded kind are
     /// grouped by check alone.
     #[must_use]
     pub fn kinds(&self) -> Vec<Kind<'_>> {
@@ -499,8 +499,7 @@ impl Batch {
     /// Returns the number of runs that the conclusion reports for `group`. The conclusion names a
     /// violated check only once, so its number covers every kind of violation of that check.
     pub(super) fn runs_in_conclusion(&self, group: &Kind<'_>) -> usize {
-        let is_violation =
-            |kind: Option<&FailureKind>| matches!(kind, None | Some(FailureKind::Violation(_)));
+        let is_violation = |kind: Option<&FailureKey>| kind.is_none_or(FailureKey::is_violation);
         if !is_violation(group.kind) {
             return group.count;
         }
@@ -510,12 +509,12 @@ impl Batch {
         violations.map(|(failure, _)| failure.seed).collect::<BTreeSet<_>>().len()
     }
 
-    /// Adds a [`FailureKind::NothingTested`] failure, because a check that was never exercised must
+    /// Adds a [`Harm::NothingTested`] failure, because a check that was never exercised must
     /// not count as passed. `reason` states what did not happen.
     #[doc(hidden)]
     pub fn add_untested(&mut self, first_seed: u64, check: &'static str, reason: &str) {
         let detail = format!("{reason}, so nothing was tested");
-        self.add_failure(Failure { seed: first_seed, check, detail }, FailureKind::NothingTested);
+        self.add_failure(Failure { seed: first_seed, check, detail }, Harm::NothingTested);
         self.failed = self.failed.max(1);
     }
 
@@ -536,7 +535,7 @@ impl Batch {
         let (mut untested, seed) =
             (Self::default(), self.done.first().copied().unwrap_or_default());
         for ((check, kind, detail), runs) in std::mem::take(&mut self.unexercised) {
-            if matches!(kind, FailureKind::MissingEvidence(_)) {
+            if kind.harm == Harm::MissingEvidence {
                 self.unexercised.insert((check, kind, detail), runs);
             } else if runs == self.seeds && self.failed == 0 {
                 untested.add_failure(Failure { seed, check, detail }, kind);

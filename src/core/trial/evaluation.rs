@@ -6,8 +6,9 @@
 //!
 //! Invariant: [`Verdict::from_trace`] gives a saved trace the verdict of its run in both cases.
 
-use super::verdict::{FailureKind, Recovery, RecoveryStatus, RunEvidence, ServiceCode, Verdict};
+use super::verdict::{Recovery, RecoveryStatus, RunEvidence, ServiceCode, Verdict};
 use super::{Outcome, count_mismatches};
+use crate::check::Harm;
 use crate::check::{CheckResult, Checks, ClientSummary};
 use crate::scenario::Scenario;
 use crate::sim::host::{Observer, RunSummary, Session};
@@ -132,26 +133,24 @@ impl EndedRun<'_> {
 
 /// Returns whether the recovery phase has revealed something that decides the verdict or its label.
 fn shows_more(whole: &Verdict, scripted: &Verdict) -> bool {
-    let only_in = |one: &Verdict, other: &Verdict| -> Vec<FailureKind> {
+    let only_in = |one: &Verdict, other: &Verdict| -> Vec<Harm> {
         let known = other.failures();
         let mut own = one.failures();
         own.retain(|own| {
-            known.iter().all(|known| known.check != own.check || known.kind != own.kind)
+            known.iter().all(|known| known.check != own.check || known.key() != own.key())
         });
-        own.into_iter().map(|failure| failure.kind.clone()).collect()
+        own.into_iter().map(|failure| failure.key().harm).collect()
     };
     let known_bugs = |verdict: &Verdict| {
         verdict.excused().iter().filter(|(reason, _)| reason.known_bug().is_some()).count()
     };
     // While the phase waits for a stuck consumer, retention can delete that consumer's records.
     let is_stuck = whole.recovery.status == RecoveryStatus::Stuck;
-    let is_news = |kind: &FailureKind| {
-        !(kind.is_error_in_test() || (is_stuck && *kind == FailureKind::SkippedRecords))
-    };
+    let is_news = |kind: &Harm| !(kind.is_error_in_test() || (is_stuck && *kind == Harm::Skipped));
     whole.is_unrecovered()
         || known_bugs(whole) > known_bugs(scripted)
         || only_in(whole, scripted).iter().any(is_news)
-        || only_in(scripted, whole).contains(&FailureKind::MissingViolation)
+        || only_in(scripted, whole).contains(&Harm::MissingViolation)
 }
 
 fn evidence<'a>(

@@ -4,7 +4,6 @@ use std::fmt;
 use std::panic::Location;
 
 use super::batch::Failure;
-use super::diagnosis::IncidentKind;
 use super::diagnosis::report::Report;
 use super::diagnosis::{Diagnosis, Experiments, Rerun};
 use super::shrink::with_failed_property;
@@ -123,7 +122,7 @@ impl TestFailure {
         if let Some(trace) = outcome.trace.as_mut().filter(|_| is_property) {
             outcome
                 .verdict
-                .dismiss(|other| other.check != failure.check && other.kind.is_error_in_test());
+                .dismiss(|other| other.check != failure.check && other.is_error_in_test());
             trace.sources.push(outcome.verdict.to_stored());
         }
         let step = reason.and_then(|reason| reason.step).or(outcome
@@ -166,7 +165,7 @@ impl fmt::Display for TestFailure {
         let own = diagnosis.for_check(failure.check);
         let mut incident = match own {
             // The symptom of a violation would only repeat the failure.
-            Some(own) if own.kind == IncidentKind::Violation => {
+            Some(own) if own.kind == Harm::Inconsistent => {
                 let report = Report { detail: Vec::new(), ..Report::new(own) };
                 report.rows().fold("\n".to_owned(), |all, row| format!("{all}{row}\n"))
             }

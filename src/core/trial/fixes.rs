@@ -1,8 +1,9 @@
 //! Adds the tested remedy of the diagnosis to the explanation of a violated check.
 
 use super::diagnosis::report::{Report, Row};
-use super::diagnosis::{Diagnosis, Experiments, IncidentKind};
+use super::diagnosis::{Diagnosis, Experiments};
 use crate::check::CheckResult;
+use crate::check::Harm;
 use crate::check::loss::Explanation;
 use crate::scenario::Scenario;
 
@@ -18,7 +19,7 @@ pub fn confirm(
 ) -> Explanation {
     let diagnosis = Diagnosis::from_seed(scenario, seed);
     // The configuration can allow a loss, which then belongs to no check.
-    let mut losses = diagnosis.incidents.iter().filter(|it| it.kind == IncidentKind::Lost);
+    let mut losses = diagnosis.incidents.iter().filter(|it| it.kind == Harm::Lost);
     let loss = losses.find(|loss| explanation.producer() == Some(&loss.subject));
     let Some(mut incident) = loss.or(diagnosis.for_check(violated.name)).cloned() else {
         return explanation;

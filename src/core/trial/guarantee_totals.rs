@@ -7,9 +7,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::batch::{Batch, Failure, FailureKind};
+use super::batch::{Batch, Failure, FailureKey};
 use super::search::grouped;
 use super::verdict::Finding;
+use crate::check::Harm;
 use crate::event::counted;
 use crate::scenario::internal::Weakness;
 use crate::time::Duration;
@@ -107,8 +108,8 @@ impl GuaranteeTotals {
     pub fn from_batch(batch: &Batch) -> Self {
         let mut missing = BTreeMap::new();
         for ((name, kind, reason), runs) in &batch.unexercised {
-            if let FailureKind::MissingEvidence(requirement) = kind {
-                missing.insert((*name, requirement.clone(), reason.clone()), *runs);
+            if kind.harm == Harm::MissingEvidence {
+                missing.insert((*name, kind.variety.clone(), reason.clone()), *runs);
             }
         }
         // Merged results have every failure, although they can lack the totals of some runs.
@@ -119,7 +120,7 @@ impl GuaranteeTotals {
             let own =
                 batch.failure_kinds.iter().filter(|((_, check), _)| *check == guarantee.name());
             let violated =
-                own.filter(|(_, kinds)| matches!(kinds.first(), Some(FailureKind::Violation(_))));
+                own.filter(|(_, kinds)| kinds.first().is_some_and(FailureKey::is_violation));
             let uncounted = (violated.count() as u64).saturating_sub(sum.violated);
             sum.violated += uncounted;
             sum.runs = sum.runs.saturating_add(uncounted);
@@ -132,7 +133,7 @@ impl GuaranteeTotals {
         batch.omitted.guarantees = self.counts;
         for ((name, requirement, reason), runs) in self.missing {
             batch.unexercised.insert(
-                (name, FailureKind::MissingEvidence(requirement), reason),
+                (name, FailureKey::new(Harm::MissingEvidence, requirement), reason),
                 runs.min(batch.seeds),
             );
         }
@@ -208,7 +209,7 @@ impl GuaranteeTotals {
 pub(super) fn untested_failure(name: &'static str, requirement: &str, reason: &str) -> Finding {
     let summary = format!("{requirement} was not tested");
     let detail = format!("{summary}: {reason}");
-    Finding::new(name, FailureKind::NothingTested, summary).with_detail(detail).about(requirement)
+    Finding::new(name, Harm::NothingTested, summary).with_detail(detail).about(requirement)
 }
 
 pub(super) fn stress_noun(guarantee: Guarantee) -> Option<&'static str> {
@@ -271,8 +272,8 @@ impl Batch {
     /// Adds a failure for each requirement that no run has tested, unless the batch has failed.
     pub(super) fn require_evidence(&mut self) {
         let Some(&seed) = self.done.first().filter(|_| self.failed == 0) else { return };
-        for Finding { check, kind, detail, .. } in GuaranteeTotals::from_batch(self).failures() {
-            self.add_failure(Failure { seed, check, detail }, kind);
+        for Finding { check, harm, detail, .. } in GuaranteeTotals::from_batch(self).failures() {
+            self.add_failure(Failure { seed, check, detail }, harm);
             self.failed = 1;
         }
     }

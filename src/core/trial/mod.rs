@@ -43,6 +43,7 @@ pub mod verdict;
 pub mod what_if;
 pub(crate) mod whole_test;
 
+use crate::check::Harm;
 use crate::check::{CheckResult, Checks, ClientSummary, Counts, IdleTime, Status};
 use crate::coverage::CoveragePoint;
 use crate::event::Event;
@@ -51,7 +52,7 @@ use crate::sim::host::RunSummary;
 use crate::trace::Trace;
 use evaluation::EndedRun;
 use tribunal_checks::internal::RunResults;
-use verdict::{FailureKind, Recovery, ServiceCode, Standing, Verdict};
+use verdict::{Recovery, ServiceCode, Standing, Verdict};
 
 pub use failure::TestFailure;
 #[doc(hidden)]
@@ -190,7 +191,7 @@ impl Outcome {
     pub fn with_verdict(self, verdict: Verdict) -> Self {
         let mut warnings = Vec::from_iter(verdict.all_warnings().cloned());
         for failure in verdict.failures() {
-            if failure.standing == Standing::Undecided && failure.kind != FailureKind::Undecided {
+            if failure.standing == Standing::Undecided && failure.harm != Harm::Undecided {
                 let (summary, reason) = (&failure.summary, verdict.why_not_binding());
                 warnings.push(format!(
                     "{summary}, but {reason}, so this counts as a failure only with --strict"

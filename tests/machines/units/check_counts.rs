@@ -1,6 +1,6 @@
 //! Tests `check::counts`.
 
-use tribunal::check::counts::*;
+use tribunal::check::Counts;
 
 #[test]
 fn finds_counter_by_key_or_name() {

@@ -1,5 +1,6 @@
 //! Tests `trial::batch`.
 
+use tribunal::check::Harm;
 use tribunal::check::ViolationKind;
 use tribunal::trial::batch::*;
 use tribunal::{ClientFact, Fact, Scenario, Status};
@@ -14,8 +15,8 @@ fn seed_with_two_count_mismatches_counts_as_one_failure() {
     assert_eq!((distinct.count, distinct.first.seed), (2, 1));
 }
 
-fn violation(kind: &str) -> FailureKind {
-    FailureKind::Violation(kind.to_owned())
+fn violation(kind: &str) -> FailureKey {
+    FailureKey::violation(kind.to_owned())
 }
 
 /// For each group of failures, returns the failed check's name, the seed of the shortest failing
@@ -83,7 +84,8 @@ fn count_mismatches_are_grouped_by_counter() {
         .collect();
     assert_eq!(
         kinds,
-        ["crashes", "restarts"].map(|name| Some(FailureKind::WrongCount(name.to_owned())))
+        ["crashes", "restarts"]
+            .map(|name| Some(FailureKey::new(Harm::WrongCount, name.to_owned())))
     );
     assert_eq!(batch.kinds().iter().map(|kind| kind.count).collect::<Vec<_>>(), [2, 2]);
 }

@@ -1,7 +1,7 @@
 //! Tests that a running group must read new topics and partitions from their beginning.
 
+use tribunal::Verdict;
 use tribunal::check::Harm;
-use tribunal::{FailureKind, Verdict};
 use tribunal_tests::run_text;
 
 /// Creates `notes-b` after 3 s and its second partition after 9 s. A producer writes to `partition`
@@ -33,7 +33,7 @@ fn skipping_start_of_new_partition_fails() {
         );
         let verdict = verdict(&consumer, partition, from);
         assert!(
-            verdict.failures().into_iter().any(|it| it.kind == FailureKind::SkippedRecords),
+            verdict.failures().into_iter().any(|it| it.harm == Harm::Skipped),
             "{pattern}, {partition}: {verdict}"
         );
     }

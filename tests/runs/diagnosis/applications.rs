@@ -2,7 +2,7 @@
 //! declare, which looks like a service.
 
 use tribunal::check::client_summary::applications::Applications;
-use tribunal::trial::diagnosis::{Diagnosis, IncidentKind};
+use tribunal::trial::diagnosis::Diagnosis;
 use tribunal::trial::verdict::{ApplicationEvidence, Requirements, Verdict};
 use tribunal_tests::{parse_valid, run_text};
 
@@ -50,7 +50,7 @@ fn order_of_commit_and_output_decides_cause() {
         ("before", "at = '15s', crash = 'packer'", None),
     ] {
         let diagnosis = diagnose(commit, fault);
-        let worst = diagnosis.incidents.first().filter(|worst| worst.kind <= IncidentKind::Unread);
+        let worst = diagnosis.incidents.first().filter(|worst| worst.kind.concerns_records());
         let rule = worst
             .map(|worst| worst.mechanism.as_ref().map_or("unknown", |mechanism| mechanism.rule));
         assert_eq!(rule, expected, "{commit}: {diagnosis}");

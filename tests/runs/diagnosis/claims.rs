@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use tribunal::check::Harm;
 use tribunal::ids::{BrokerId, ProcessId, Step};
-use tribunal::trial::diagnosis::{Diagnosis, IncidentKind};
+use tribunal::trial::diagnosis::Diagnosis;
 use tribunal::{Duration, Instant, Scenario, Trial};
 use tribunal_core::internal::{Bound, Checker, Claim, WaitReason, claims, trace_waits};
 use tribunal_tests::generated::{Generator, cases};
@@ -63,16 +64,14 @@ fn claims_hold_and_nearly_all_of_each_wait_has_a_reason() {
         for incident in &diagnosis.incidents {
             let is_stall = matches!(
                 incident.kind,
-                IncidentKind::StalledWrites
-                    | IncidentKind::StalledReads
-                    | IncidentKind::HangingTransaction
-                    | IncidentKind::NoLeader
-                    | IncidentKind::Lag
+                Harm::StalledWrites
+                    | Harm::StalledReads
+                    | Harm::Open
+                    | Harm::Leaderless
+                    | Harm::Lag
             );
             // The size of an incident with failed sends is their number.
-            if (incident.waited.is_empty() && !is_stall)
-                || incident.kind == IncidentKind::FailedSends
-            {
+            if (incident.waited.is_empty() && !is_stall) || incident.kind == Harm::FailedSends {
                 continue;
             }
             let sum: u64 = incident.waited.iter().map(|it| it.length.0).sum();
@@ -206,7 +205,7 @@ fn loss_names_a_reassignment_that_removed_the_intact_replicas() {
         admin = [{ at = '6s', do = 'reassign t-0 to 1' }]",
     );
     let diagnosis = Diagnosis::from_seed(&scenario, 1);
-    let loss = diagnosis.incidents.iter().find(|it| it.kind == IncidentKind::Lost);
+    let loss = diagnosis.incidents.iter().find(|it| it.kind == Harm::Lost);
     let cause = loss.expect("the power failure loses records").cause();
     assert!(cause.contains("then left the partition with 1 replica"), "{cause}");
     assert!(claims(&diagnosis).iter().all(|(_, holds)| *holds));
@@ -223,6 +222,6 @@ fn idle_time_after_a_failed_send_is_no_wait() {
         faults = [{ at = '1s', forget-connections = ['p', 'b1'], idle-timeout = '30s', heal = 'never' }]",
     );
     let diagnosis = Diagnosis::from_seed(&scenario, 1);
-    let stall = diagnosis.incidents.iter().find(|it| it.kind == IncidentKind::StalledWrites);
+    let stall = diagnosis.incidents.iter().find(|it| it.kind == Harm::StalledWrites);
     assert_eq!(stall.map(|it| it.size() / 1_000_000), Some(10), "{diagnosis}");
 }

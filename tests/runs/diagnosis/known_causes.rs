@@ -1,13 +1,14 @@
 //! Tests that a diagnosis names the known cause of an incident among harmless faults.
 
 use tribunal::Scenario;
-use tribunal::trial::diagnosis::{Diagnosis, Experiments, Incident, IncidentKind, Remedy, Trigger};
+use tribunal::check::Harm;
+use tribunal::trial::diagnosis::{Diagnosis, Experiments, Incident, Remedy, Trigger};
 use tribunal_tests::{first_or_all, parse_valid, run_text};
 
 #[path = "../../../benches/support/causes.rs"]
 mod causes;
 
-fn diagnose(fault: &str, kind: IncidentKind, budget: u64) -> Option<Incident> {
+fn diagnose(fault: &str, kind: Harm, budget: u64) -> Option<Incident> {
     let text = format!(
         "name = 'incident'
         duration = '80s'
@@ -29,30 +30,10 @@ fn diagnose(fault: &str, kind: IncidentKind, budget: u64) -> Option<Incident> {
 #[test]
 fn names_rule_and_only_fault_that_matters() {
     let cases = [
-        (
-            "crash = 'b1', restart-after = '30s'",
-            IncidentKind::StalledWrites,
-            "broker-session",
-            true,
-        ),
-        (
-            "cut = ['b1', 'b2'], heal-after = '50s'",
-            IncidentKind::StalledWrites,
-            "replica-lag",
-            true,
-        ),
-        (
-            "cut = ['p1', 'b1'], heal-after = '20s'",
-            IncidentKind::StalledWrites,
-            "network-partition",
-            false,
-        ),
-        (
-            "crash = 'c1', restart-after = '1s'",
-            IncidentKind::Reprocessed,
-            "uncommitted-offset",
-            true,
-        ),
+        ("crash = 'b1', restart-after = '30s'", Harm::StalledWrites, "broker-session", true),
+        ("cut = ['b1', 'b2'], heal-after = '50s'", Harm::StalledWrites, "replica-lag", true),
+        ("cut = ['p1', 'b1'], heal-after = '20s'", Harm::StalledWrites, "network-partition", false),
+        ("crash = 'c1', restart-after = '1s'", Harm::Reprocessed, "uncommitted-offset", true),
     ];
     for (fault, kind, rule, has_fix) in first_or_all(cases) {
         let incident = diagnose(fault, kind, Experiments::DEFAULT_BUDGET)
@@ -73,15 +54,13 @@ fn names_rule_and_only_fault_that_matters() {
 
 #[test]
 fn nothing_is_confirmed_without_experiments() {
-    let incident = diagnose("crash = 'b1'", IncidentKind::StalledWrites, 0)
-        .expect("the crash stalls the producer");
+    let incident =
+        diagnose("crash = 'b1'", Harm::StalledWrites, 0).expect("the crash stalls the producer");
     assert!(
         incident.trigger == Trigger::NotConfirmed
             && incident.fix.is_some_and(|fix| !fix.is_confirmed())
     );
-    assert!(
-        diagnose("pause = 'b2', resume-after = '20ms'", IncidentKind::StalledWrites, 0).is_none()
-    );
+    assert!(diagnose("pause = 'b2', resume-after = '20ms'", Harm::StalledWrites, 0).is_none());
 }
 
 #[test]
@@ -190,7 +169,7 @@ fn separate_incidents_keep_their_times_and_triggers() {
         .expect("the setting is valid");
     let mut stalls =
         Diagnosis::from_seed(&scenario, 1).tested(&scenario, Experiments::DEFAULT_BUDGET).incidents;
-    stalls.retain(|incident| incident.kind == IncidentKind::StalledWrites);
+    stalls.retain(|incident| incident.kind == Harm::StalledWrites);
     // None of the older behaviors of this release takes part.
     assert_eq!(
         stalls.iter().map(rules).collect::<Vec<_>>(),
@@ -213,8 +192,7 @@ fn session_timeout_does_not_explain_wait_for_missing_coordinator() {
             ),
             1,
         );
-        let stall =
-            diagnosis.incidents.iter().find(|incident| incident.kind == IncidentKind::StalledReads);
+        let stall = diagnosis.incidents.iter().find(|incident| incident.kind == Harm::StalledReads);
         let found = stall.map(rules).unwrap_or_default();
         assert!(
             found.contains(&rule) && found.contains(&"member-session") == (factor == 3),
@@ -235,7 +213,7 @@ fn idle_time_before_reprocessing_is_no_stall() {
                 .map(|it| it.kind),
         )
     };
-    assert_eq!((kinds(faults), kinds("")), (vec![IncidentKind::Reprocessed], vec![]));
+    assert_eq!((kinds(faults), kinds("")), (vec![Harm::Reprocessed], vec![]));
 }
 
 #[test]
@@ -277,8 +255,7 @@ fn isolated_member_explains_only_stalls_of_its_own_partitions() {
         ),
         1,
     );
-    let stall =
-        diagnosis.incidents.iter().find(|incident| incident.kind == IncidentKind::StalledReads);
+    let stall = diagnosis.incidents.iter().find(|incident| incident.kind == Harm::StalledReads);
     assert!(
         stall.is_some_and(|stall| stall.cause().contains("c2") && !stall.cause().contains("c1")),
         "{diagnosis}"
@@ -352,9 +329,8 @@ fn blocker_that_did_not_delay_the_request_is_no_cause() {
         let scenario = parse_valid(&std::fs::read_to_string(path).expect("the scenario exists"));
         let diagnosis = Diagnosis::from_seed(&scenario, scenario.seed);
         // The client's own wait in that run has an earlier part, in which it asks a former leader.
-        let is_wanted = |incident: &&Incident| {
-            name != "marker-without-leader" || incident.kind == IncidentKind::HangingTransaction
-        };
+        let is_wanted =
+            |incident: &&Incident| name != "marker-without-leader" || incident.kind == Harm::Open;
         let text = diagnosis.incidents.iter().find(is_wanted).expect("the run has one").cause();
         assert!(text.contains(cause) && !text.contains(bystander), "{name}: {text}");
     }
@@ -377,7 +353,7 @@ fn all_failed_calls_of_a_batch_that_outlasts_its_transaction_have_one_cause() {
         processing = { per-record = '100ms', commit = 'transaction', writes = { topic = 'output', config = { 'transaction.timeout.ms' = 10000 } } }",
     );
     let incidents = Diagnosis::from_seed(&scenario, 1).incidents;
-    for kind in [IncidentKind::FailedSends, IncidentKind::Reprocessed] {
+    for kind in [Harm::FailedSends, Harm::Reprocessed] {
         let of_kind: Vec<_> = incidents.iter().filter(|it| it.kind == kind).collect();
         assert!(of_kind.iter().any(|it| it.size() > 256), "{of_kind:?}");
         for incident in of_kind {

@@ -1,10 +1,11 @@
 //! Tests that each loss of records is one incident with its true cause, and that every explanation
 //! names the same cause.
 
+use tribunal::check::Harm;
 use tribunal::check::loss::Explanation;
 use tribunal::trace::excerpt::Selection;
 use tribunal::trace::record_history::{record_history, with_key};
-use tribunal::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
+use tribunal::trial::diagnosis::{Diagnosis, Incident};
 use tribunal::{Outcome, Scenario, Trial};
 use tribunal_core::internal::{Report, Row};
 use tribunal_tests::{parse_valid, sample};
@@ -16,7 +17,7 @@ fn losses(scenario: &Scenario) -> (Vec<Incident>, Outcome) {
     let (outcome, _) =
         Trial::new(scenario).with_client_summary().run_with_excerpt(scenario.seed, selection);
     let mut incidents = Diagnosis::from_outcome(scenario, &outcome).incidents;
-    incidents.retain(|incident| incident.kind == IncidentKind::Lost);
+    incidents.retain(|incident| incident.kind == Harm::Lost);
     incidents.sort_by_key(|incident| incident.at);
     incidents.iter().for_each(|incident| println!("{}: {incident}", scenario.name));
     (incidents, outcome)

@@ -2,8 +2,9 @@
 
 use tribunal::scenario::Scenario;
 
+use tribunal::check::Harm;
 use tribunal::trial::Trial;
-use tribunal::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
+use tribunal::trial::diagnosis::{Diagnosis, Incident};
 use tribunal_core::internal::annotate;
 
 /// Faults that overlap the wait without touching the producer or the replicas of its partition.
@@ -27,7 +28,7 @@ fn scenario(fault: &str, min_isr: u32) -> Scenario {
 
 fn stall(diagnosis: &Diagnosis) -> &Incident {
     let mut incidents = diagnosis.incidents.iter();
-    incidents.find(|it| it.kind == IncidentKind::StalledWrites).expect("the producer waited")
+    incidents.find(|it| it.kind == Harm::StalledWrites).expect("the producer waited")
 }
 
 #[test]

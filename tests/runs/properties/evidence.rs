@@ -1,9 +1,10 @@
 //! Tests that a required guarantee passes only with evidence, and that it has the same result in a
 //! scenario file and in Rust.
 
+use tribunal::check::Harm;
 use tribunal::prelude::*;
 use tribunal::trial::verdict::Standing;
-use tribunal::{FailureKind, Status, Verdict, VerdictStatus};
+use tribunal::{Status, Verdict, VerdictStatus};
 use tribunal_core::internal::guarantee_lines;
 use tribunal_tests::parse_valid;
 
@@ -42,7 +43,7 @@ fn missing_evidence_fails_the_run_and_says_what_to_add() {
         let verdict = verdict(requirement, tables, settings);
         let failure = *verdict.failures().first().expect("the run fails");
         assert_eq!(verdict.status(), VerdictStatus::Failed, "{requirement}");
-        assert!(failure.kind.is_error_in_test() && failure.detail.contains(advice), "{verdict}");
+        assert!(failure.is_error_in_test() && failure.detail.contains(advice), "{verdict}");
     }
 }
 
@@ -60,10 +61,7 @@ fn run_skips_ahead_to_the_cleanup() {
         ),
     ] {
         let [wrong, right] = [wrong, right].map(|settings| verdict(requirement, "", settings));
-        assert!(
-            wrong.failures().iter().any(|it| matches!(it.kind, FailureKind::Violation(_))),
-            "{wrong}"
-        );
+        assert!(wrong.failures().iter().any(|it| it.is_violation()), "{wrong}");
         assert!(right.is_passed(), "{right}");
     }
 }

@@ -62,7 +62,7 @@ fn safe_designs_raise_no_false_alarm() {
         let verdict = Trial::new(&scenario).keep_trace(false).run(case).verdict;
         let has_known_bug =
             verdict.excused().iter().any(|(reason, _)| reason.known_bug().is_some());
-        match verdict.failures().into_iter().find(|failure| !failure.kind.is_error_in_test()) {
+        match verdict.failures().into_iter().find(|failure| !failure.is_error_in_test()) {
             Some(_) if has_known_bug => bugs += 1,
             Some(failure) => alarms.push(format!("{}\n{}", failure.detail, scenario.text)),
             None => untested += usize::from(!verdict.failures().is_empty()),

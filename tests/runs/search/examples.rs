@@ -6,7 +6,7 @@
 use std::ops::ControlFlow;
 
 use toml::{Table, Value};
-use tribunal::trial::batch::FailureKind;
+use tribunal::trial::batch::FailureKey;
 use tribunal::trial::diagnosis::{Diagnosis, Experiments, Incident, Remedy};
 use tribunal::trial::explore::{Plan, explore};
 use tribunal::trial::shrink::{Goal, script_random_faults};
@@ -20,7 +20,7 @@ use tribunal_tests::generated::failures::{GeneratedFailure, failure, violation};
 /// What a run says about a guarantee.
 #[derive(Debug, PartialEq)]
 struct Violation {
-    kind: FailureKind,
+    kind: FailureKey,
     cause: Option<&'static str>,
 }
 

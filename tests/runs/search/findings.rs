@@ -105,7 +105,7 @@ fn conclusion_counts_every_run_that_violated_check() {
     let mut batch = tribunal::Batch::default();
     for (seed, kind) in [(1, "no-leader"), (2, "small-isr")] {
         let failure = tribunal::Failure { seed, check: "converges", detail: kind.to_owned() };
-        batch.add_failure(failure, tribunal::FailureKind::Violation(kind.to_owned()));
+        batch.add_failure(failure, tribunal::FailureKey::violation(kind.to_owned()));
         batch.seeds += 1;
     }
     assert_eq!(

@@ -1,6 +1,7 @@
 //! Tests the verdict on admin commands that do not take effect.
 
-use tribunal::{FailureKind, Verdict, VerdictStatus};
+use tribunal::check::Harm;
+use tribunal::{Verdict, VerdictStatus};
 use tribunal_tests::parse_valid;
 
 const CLUSTER: &str = r#"name = "admin"
@@ -29,11 +30,11 @@ fn admin(at: &str, command: &str) -> String {
 #[test]
 fn command_without_effect_does_not_pass() {
     for (command, expected) in [
-        (INVALID_QUOTA, Some(FailureKind::AdminRejected)),
-        (EXISTING_TOPIC, Some(FailureKind::AdminRejected)),
-        ("set topic orders retention.ms=soon", Some(FailureKind::AdminRejected)),
-        ("set client shpo producer_byte_rate=1000", Some(FailureKind::UnknownClient)),
-        ("set user shop producer_byte_rate=1000", Some(FailureKind::UnknownClient)),
+        (INVALID_QUOTA, Some(Harm::AdminRejected)),
+        (EXISTING_TOPIC, Some(Harm::AdminRejected)),
+        ("set topic orders retention.ms=soon", Some(Harm::AdminRejected)),
+        ("set client shpo producer_byte_rate=1000", Some(Harm::UnknownClient)),
+        ("set user shop producer_byte_rate=1000", Some(Harm::UnknownClient)),
         ("set client shop producer_byte_rate=1000", None),
         ("elect-preferred orders-0", None),
     ] {
@@ -41,7 +42,7 @@ fn command_without_effect_does_not_pass() {
             [admin("0s", command), format!("faults = [{{ at = '1s', admin = '{command}' }}]")]
         {
             assert_eq!(
-                verdict(&keys).failures().first().map(|failure| &failure.kind),
+                verdict(&keys).failures().first().map(|failure| &failure.harm),
                 expected.as_ref(),
                 "{keys}"
             );

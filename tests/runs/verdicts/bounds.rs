@@ -13,10 +13,11 @@ use tribunal::event::{
 use tribunal::ids::{Offset, Step, TopicPartition};
 use tribunal::trial::Outcome;
 use tribunal::trial::checks_for;
-use tribunal::trial::diagnosis::{Diagnosis, IncidentKind};
+use tribunal::trial::diagnosis::Diagnosis;
 use tribunal_tests::parse_valid;
 
 use super::{failed_checks, run, unexpecting, violations_after};
+use tribunal::check::Harm;
 
 /// A run that violates no check without an excuse.
 struct Accepted {
@@ -404,7 +405,7 @@ pub(super) fn fault_excuses_no_stall_long_after_its_end() {
 fn pattern_may_rebalance_only_when_its_metadata_changes() {
     let run = Accepted::from_scenario(unexpecting("pattern-before-topic"));
     let diagnosis = Diagnosis::from_outcome(&run.scenario, &run.outcome);
-    let wait = diagnosis.incidents.iter().find(|it| it.kind == IncidentKind::StalledReads);
+    let wait = diagnosis.incidents.iter().find(|it| it.kind == Harm::StalledReads);
     assert_eq!(wait.and_then(|it| it.mechanism.as_ref()).map(|it| it.rule), Some("new-partition"));
     run.fails_without("needless-rebalance", |event| event.fact.name() == "MetadataRefreshed");
 }

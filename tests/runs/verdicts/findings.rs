@@ -3,7 +3,7 @@
 use tribunal::check::Harm;
 use tribunal::event::{ControllerFact, Fact};
 use tribunal::trial::checks_for;
-use tribunal::trial::diagnosis::{Diagnosis, IncidentKind};
+use tribunal::trial::diagnosis::Diagnosis;
 use tribunal::trial::verdict::Standing;
 use tribunal::{Scenario, Trial, Verdict, VerdictStatus};
 use tribunal_tests::generated::bugs::Cause;
@@ -18,16 +18,15 @@ fn scenario(name: &str) -> Scenario {
 
 #[test]
 fn diagnosis_begins_with_failure_among_allowed_damage() {
-    for (name, seed, kind) in [
-        ("storm", 0x13a9, IncidentKind::Reordered),
-        ("squall", 7_101_009, IncidentKind::Duplicated),
-    ] {
+    for (name, seed, kind) in
+        [("storm", 0x13a9, Harm::Reordered), ("squall", 7_101_009, Harm::Duplicated)]
+    {
         // Without the evidence of a delayed request or a timeout, one violation has no excuse.
         let mut trace =
             tribunal::run(&scenario(name), seed).trace.expect("the run keeps its trace");
         for event in &mut trace.events {
             match event.fact.name() {
-                "RecordsAppended" if kind == IncidentKind::Reordered => {
+                "RecordsAppended" if kind == Harm::Reordered => {
                     event.trail.origin = event.step;
                 }
                 "SendUnknown" => event.at.0 -= 1,

@@ -143,7 +143,7 @@ fn rejected_producer_has_tested_nothing() {
 fn prediction_must_come_true() {
     let expect = "expect = { violated = ['committed-kept'], allow = ['skipped'] }";
     let verdict = shop([expect, "", "keys = 2", ""]);
-    let kinds = Vec::from_iter(verdict.failures().iter().map(|failure| failure.kind.name()));
+    let kinds = Vec::from_iter(verdict.failures().iter().map(|failure| failure.kind_name()));
     assert_eq!((verdict.status(), kinds), (VerdictStatus::Failed, vec!["missing-violation"]));
 }
 

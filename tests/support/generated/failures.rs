@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::Random;
 use crate::parse_valid;
-use tribunal::trial::batch::FailureKind;
+use tribunal::trial::batch::FailureKey;
 use tribunal::{Outcome, Scenario, Trial};
 
 /// The number of seeds with which a scenario is run before the next one is generated.
@@ -146,9 +146,9 @@ fn failing_seed(scenario: &Scenario, guarantee: &str, mut seeds: Range<u64>) -> 
 }
 
 /// Returns the kind of violation with which a guarantee fails a run.
-pub fn violation(outcome: &Outcome, guarantee: &str) -> Option<FailureKind> {
+pub fn violation(outcome: &Outcome, guarantee: &str) -> Option<FailureKey> {
     let own = outcome.verdict.failures().into_iter().filter(|failure| failure.check == guarantee);
-    own.map(|failure| failure.kind.clone()).find(|kind| matches!(kind, FailureKind::Violation(_)))
+    own.map(|failure| failure.key()).find(FailureKey::is_violation)
 }
 
 fn scenario(risk: &Risk, random: &mut Random) -> Scenario {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use tribunal_audit::audit::report::{Report, as_options};
-use tribunal_audit::audit::{AuditOptions, Damage, Failure, Policy, Subject, audit_without_fixes};
+use tribunal_audit::audit::{AuditOptions, Failure, Policy, Subject, audit_without_fixes};
 use tribunal_audit::import::{import, is_scenario};
 use tribunal_console::files::{self, CommandPaths, OutputKind, quoted};
 use tribunal_console::fingerprint::ReplayNotice;
@@ -21,6 +21,7 @@ use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
 use tribunal_core::trace::internal::{RunReference, Verb};
 
 use super::import::ClusterOverrides;
+use tribunal_core::check::Harm;
 
 /// Find out whether a configuration can lose data.
 ///
@@ -127,13 +128,13 @@ enum FailOn {
 }
 
 impl FailOn {
-    fn damages(self) -> &'static [Damage] {
+    fn damages(self) -> &'static [Harm] {
         match self {
-            Self::FailedSends => &[Damage::FailedSends],
-            Self::Loss | Self::Overlapping => &[Damage::Lost, Damage::Skipped],
-            Self::Duplicates => &[Damage::Duplicated],
-            Self::Reprocessing => &[Damage::Reprocessed],
-            Self::Stalls => &[Damage::WriteStall, Damage::ReadStall],
+            Self::FailedSends => &[Harm::FailedSends],
+            Self::Loss | Self::Overlapping => &[Harm::Lost, Harm::Skipped],
+            Self::Duplicates => &[Harm::Duplicated],
+            Self::Reprocessing => &[Harm::Reprocessed],
+            Self::Stalls => &[Harm::StalledWrites, Harm::StalledReads],
         }
     }
 }

@@ -23,7 +23,7 @@ use tribunal_core::event::counted;
 use tribunal_core::internal::{accepted_harms, add_cases};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::trace::REVISION;
-use tribunal_core::trial::batch::{Batch, Failure, FailureKind};
+use tribunal_core::trial::batch::{Batch, Failure};
 
 /// Combine the files written by `explore --results` or `test --results` on one or more machines,
 /// and report each kind of failure and any missing shards or seeds.
@@ -211,6 +211,7 @@ fn add_damage_as_failures(batch: &mut Batch, scenario: Option<&Scenario>) {
         failures.extend((run.stored > 0).then(|| Failure::new(run.seed, "duplicates", detail)));
     }
     for failure in failures {
-        batch.add_failure(failure, FailureKind::Damage);
+        let harm = Harm::from_allow_name(failure.check).unwrap_or(Harm::Lost);
+        batch.add_failure(failure, harm);
     }
 }

@@ -8,10 +8,11 @@ use tribunal_console::files::{CommandPaths, OutputKind};
 use tribunal_console::guarantees::AllowOption;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::{output, source, verdict};
+use tribunal_core::Verdict;
+use tribunal_core::check::Harm;
 use tribunal_core::live::replay;
 use tribunal_core::trace::line::line;
 use tribunal_core::trace::revision;
-use tribunal_core::{FailureKind, Verdict};
 
 /// Replay a session of `serve` or `test` without its applications. The replay fails if an event
 /// differs from the recording, and otherwise has the verdict of the session.
@@ -49,7 +50,7 @@ impl ReplaySession {
         verdict.allow(&self.allow.harms);
         // A session without records still tests that its replay is exact.
         if Verdict::from_stored(&trace).is_none() {
-            verdict.dismiss(|failure| failure.kind == FailureKind::NothingTested);
+            verdict.dismiss(|failure| failure.harm == Harm::NothingTested);
         }
         if let Some(step) = difference {
             verdict.add_divergence(step, session.recorded_events());

@@ -24,7 +24,6 @@ use tribunal_core::scenario::internal::followed_check;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::internal::Verb;
 use tribunal_core::trial::Trial;
-use tribunal_core::trial::batch::FailureKind;
 use tribunal_core::trial::explore::Plan;
 use tribunal_core::trial::shrink::{Goal, ShrinkError, script_random_faults, shrink_until};
 
@@ -178,9 +177,10 @@ impl Shrink {
 /// Returns the first required guarantee that a run violates, unless a fingerprint names a finding.
 fn violated_requirement(scenario: &Scenario, verdict: &Verdict) -> Option<&'static str> {
     let is_violated = |name: &&str| {
-        verdict.failures().into_iter().any(|failure| {
-            failure.check == *name && matches!(failure.kind, FailureKind::Violation(_))
-        })
+        verdict
+            .failures()
+            .into_iter()
+            .any(|failure| failure.check == *name && failure.is_violation())
     };
     let mut required = scenario.required.iter().map(|guarantee| guarantee.name);
     required.find(is_violated).filter(|_| followed_check(scenario).is_none())

@@ -5,8 +5,9 @@ use tribunal_core::event::counted;
 use tribunal_core::sorted::SortedSet;
 
 use super::{Report, abridged};
-use crate::audit::{Audit, Damage, Failure};
+use crate::audit::{Audit, Failure};
 use crate::import::Gap;
+use tribunal_core::check::Harm;
 
 impl Report<'_> {
     /// Returns the last line of the report.
@@ -37,7 +38,7 @@ impl Report<'_> {
 
 impl Audit {
     /// Lists the failures that affect the verdict and have confirmed damage of these kinds.
-    fn failures_with(&self, kinds: &[Damage]) -> Option<String> {
+    fn failures_with(&self, kinds: &[Harm]) -> Option<String> {
         let findings = self.findings.iter().filter(|finding| {
             kinds.contains(&finding.damage)
                 && !finding.is_unconfirmed
@@ -53,10 +54,10 @@ impl Audit {
         if !self.defects.is_empty() {
             sentences.push("This configuration cannot work.".to_owned());
         }
-        if let Some(names) = self.failures_with(&[Damage::NoRecovery]) {
+        if let Some(names) = self.failures_with(&[Harm::Stalled]) {
             sentences.push(format!("The cluster does not recover from {names}."));
         }
-        if let Some(names) = self.failures_with(&[Damage::Lost, Damage::Skipped]) {
+        if let Some(names) = self.failures_with(&[Harm::Lost, Harm::Skipped]) {
             sentences.push(format!("This configuration can lose data: {names}."));
         }
         sentences
@@ -101,7 +102,8 @@ impl Audit {
             counted(runs.len(), "run"),
             counted(records, "acknowledged record")
         );
-        if self.findings.iter().any(|finding| finding.damage.is_loss()) {
+        if self.findings.iter().any(|finding| matches!(finding.damage, Harm::Lost | Harm::Skipped))
+        {
             format!(
                 "Only a power failure of all machines lost data, which --fail-on loss forbids too. \
                  The other failures lost nothing in {evidence}."

@@ -10,7 +10,8 @@ use super::layout::Block;
 use super::problems::seconds;
 use crate::audit::procedure::{Instruction, Procedure, VARIABLES};
 use crate::audit::reruns::{Fix, settings_of};
-use crate::audit::{Damage, Failure, Finding};
+use crate::audit::{Failure, Finding};
+use tribunal_core::check::Harm;
 
 impl Fix {
     pub(super) fn costs(&self) -> Vec<String> {
@@ -27,19 +28,19 @@ impl Fix {
 }
 
 /// Describes the worst amount of damage without and with a fix.
-fn comparison(damage: Damage, before: u64, after: u64) -> String {
+fn comparison(damage: Harm, before: u64, after: u64) -> String {
     let subject = match damage {
-        Damage::NoRecovery if after == 0 => return "the cluster recovers".to_owned(),
-        Damage::NoRecovery => return "the cluster no longer recovers".to_owned(),
-        Damage::Lost => "lost records",
-        Damage::Skipped => "skipped records",
-        Damage::FailedSends => "failed sends",
-        Damage::Duplicated => "duplicates",
-        Damage::Reprocessed => "reprocessed records",
-        Damage::WriteStall => "writes stop",
-        Damage::ReadStall => "reads stop",
+        Harm::Stalled if after == 0 => return "the cluster recovers".to_owned(),
+        Harm::Stalled => return "the cluster no longer recovers".to_owned(),
+        Harm::Lost => "lost records",
+        Harm::Skipped => "skipped records",
+        Harm::FailedSends => "failed sends",
+        Harm::Duplicated => "duplicates",
+        Harm::Reprocessed => "reprocessed records",
+        Harm::StalledWrites => "writes stop",
+        _ => "reads stop",
     };
-    let amount = |value: u64| if damage.is_stall() { seconds(value) } else { value.to_string() };
+    let amount = |value: u64| if damage.is_time() { seconds(value) } else { value.to_string() };
     format!("{subject} {} → {}", amount(before), amount(after))
 }
 
@@ -54,7 +55,7 @@ fn results(findings: &[&Finding]) -> Vec<String> {
         let result = comparison(finding.damage, finding.worst, fix.remaining);
         let extent = if fix.is_complete { "" } else { ", which is still too long" };
         let extent =
-            if fix.is_complete || finding.damage.is_stall() { extent } else { ", so some remain" };
+            if fix.is_complete || finding.damage.is_time() { extent } else { ", so some remain" };
         lines.push(format!("{failure}: {result} in {}{extent}.", counted(fix.runs, "run")));
         for other in &fix.trade_offs {
             if seen.insert((finding.failure, other.damage)) {

@@ -5,9 +5,10 @@ use tribunal_console::json::incident_json;
 use tribunal_core::VerdictStatus;
 
 use super::{Report, number_of};
+use crate::audit::damage::{MEASURED, json_key};
 use crate::audit::procedure::Procedure;
 use crate::audit::reruns::{TradeOff, settings_of};
-use crate::audit::{Damage, Finding, Row};
+use crate::audit::{Finding, Row};
 
 fn steps_json(procedure: &Procedure) -> Value {
     let steps = procedure.instructions.iter().enumerate().map(|(index, step)| {
@@ -28,7 +29,7 @@ fn steps_json(procedure: &Procedure) -> Value {
 }
 
 fn trade_off_json(TradeOff { damage, before, after }: &TradeOff) -> Value {
-    json!({ "kind": damage.key(), "before": before, "after": after })
+    json!({ "kind": json_key(damage), "before": before, "after": after })
 }
 
 impl Report<'_> {
@@ -58,7 +59,7 @@ impl Report<'_> {
             keys.retain(|key, _| !matches!(key.as_str(), "fix" | "text" | "trigger"));
         }
         json!({
-            "kind": finding.damage.key(),
+            "kind": json_key(finding.damage),
             "worst": finding.worst,
             "bad_runs": finding.bad_runs,
             "seed": finding.seed,
@@ -79,7 +80,7 @@ impl Report<'_> {
         let metric = |damage: Damage| {
             Some(row.worst(damage).0).filter(|value| *value > 0 || row.tested() > 0)
         };
-        keys.extend(Damage::RANKED.map(|damage| (damage.key(), json!(metric(damage)))));
+        keys.extend(MEASURED.map(|(damage, _)| (json_key(damage), json!(metric(damage)))));
         keys.push(("counted", json!(self.audit.policy.covers(row.failure))));
         keys.push(("findings", findings.map(|finding| self.finding_json(finding)).collect()));
         Value::Object(Map::from_iter(keys.into_iter().map(|(key, value)| (key.to_owned(), value))))

@@ -13,8 +13,9 @@ use tribunal_core::event::counted;
 use tribunal_core::sorted::{SortedMap, SortedSet};
 use tribunal_core::trace::internal::CommandLine;
 
-use super::{Audit, Damage, Failure, Finding, Row, Setting};
+use super::{Audit, Failure, Finding, Row, Setting};
 use layout::Block;
+use tribunal_core::check::Harm;
 
 const HEADINGS: [&str; 7] =
     ["Failure", "Runs", "Records lost", "Duplicates", "Failed sends", "Writes stop", "Reads stop"];
@@ -40,7 +41,7 @@ pub fn as_options(settings: &[Setting]) -> String {
 }
 
 /// Returns the number of the problem that a cell belongs to.
-fn number_of(problems: &[Vec<&Finding>], failure: Failure, damage: Damage) -> Option<usize> {
+fn number_of(problems: &[Vec<&Finding>], failure: Failure, damage: Harm) -> Option<usize> {
     let index = problems.iter().position(|findings| {
         findings.iter().any(|finding| (finding.failure, finding.damage) == (failure, damage))
     })?;
@@ -58,12 +59,12 @@ pub(super) fn abridged(names: &[String], limit: usize) -> String {
 }
 
 fn cells(row: &Row, problems: &[Vec<&Finding>]) -> Vec<String> {
-    let marked = |damage: Damage, text: String| match number_of(problems, row.failure, damage) {
+    let marked = |damage: Harm, text: String| match number_of(problems, row.failure, damage) {
         Some(number) => format!("{text} [{number}]"),
         None => text,
     };
-    let has_recovered = row.worst(Damage::NoRecovery).0 == 0;
-    let counts = |kinds: &[(Damage, &str)], absent: &str| {
+    let has_recovered = row.worst(Harm::Stalled).0 == 0;
+    let counts = |kinds: &[(Harm, &str)], absent: &str| {
         let present = kinds.iter().filter(|(damage, _)| row.worst(*damage).0 > 0);
         let parts: Vec<String> = present
             .map(|(damage, suffix)| marked(*damage, format!("{}{suffix}", row.worst(*damage).0)))
@@ -73,7 +74,7 @@ fn cells(row: &Row, problems: &[Vec<&Finding>]) -> Vec<String> {
     let stall = |damage| match row.tested() {
         0 => "-".to_owned(),
         _ if has_recovered => marked(damage, problems::seconds(row.worst(damage).0)),
-        _ if damage == Damage::WriteStall => marked(Damage::NoRecovery, "no recovery".to_owned()),
+        _ if damage == Harm::StalledWrites => marked(Harm::Stalled, "no recovery".to_owned()),
         _ => "-".to_owned(),
     };
     let (no_loss, none) = if row.tested() == 0 {
@@ -84,11 +85,11 @@ fn cells(row: &Row, problems: &[Vec<&Finding>]) -> Vec<String> {
     vec![
         row.failure.title().to_owned(),
         row.tested().to_string(),
-        counts(&[(Damage::Lost, ""), (Damage::Skipped, " skipped")], no_loss),
-        counts(&[(Damage::Duplicated, ""), (Damage::Reprocessed, " reprocessed")], none),
-        counts(&[(Damage::FailedSends, "")], none),
-        stall(Damage::WriteStall),
-        stall(Damage::ReadStall),
+        counts(&[(Harm::Lost, ""), (Harm::Skipped, " skipped")], no_loss),
+        counts(&[(Harm::Duplicated, ""), (Harm::Reprocessed, " reprocessed")], none),
+        counts(&[(Harm::FailedSends, "")], none),
+        stall(Harm::StalledWrites),
+        stall(Harm::StalledReads),
     ]
 }
 

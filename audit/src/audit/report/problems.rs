@@ -7,8 +7,10 @@ use tribunal_core::trace::internal::CommandLine;
 
 use super::layout::Block;
 use super::{Report, abridged};
+use crate::audit::damage::{is_measured, is_severe};
 use crate::audit::targets::{Lag, Target};
-use crate::audit::{Audit, Damage, Failure, Finding};
+use crate::audit::{Audit, Failure, Finding};
+use tribunal_core::check::Harm;
 
 /// The number of affected topics that a problem names.
 const TOPICS_MAX: usize = 20;
@@ -22,7 +24,7 @@ pub(super) fn seconds(millis: u64) -> String {
 }
 
 /// Describes an amount of damage as a clause.
-fn describe_damage(damage: Damage, value: u64) -> String {
+fn describe_damage(damage: Harm, value: u64) -> String {
     let records = |noun: &str| {
         format!(
             "{} {}",
@@ -31,20 +33,20 @@ fn describe_damage(damage: Damage, value: u64) -> String {
         )
     };
     match damage {
-        Damage::NoRecovery => {
+        Harm::Stalled => {
             if value == 0 { "the cluster recovered" } else { "the cluster did not recover" }
                 .to_owned()
         }
-        Damage::FailedSends => format!(
+        Harm::FailedSends => format!(
             "{} failed",
             if value == 0 { "no send".to_owned() } else { counted(value, "send") }
         ),
-        Damage::Lost => format!("{} lost", records("acknowledged record")),
-        Damage::Skipped => format!("{} skipped by consumers", records("record")),
-        Damage::Duplicated => format!("{} stored twice", records("record")),
-        Damage::Reprocessed => format!("{} processed twice", records("record")),
-        Damage::WriteStall => format!("writes stopped for {}", seconds(value)),
-        Damage::ReadStall => format!("reads stopped for {}", seconds(value)),
+        Harm::Lost => format!("{} lost", records("acknowledged record")),
+        Harm::Skipped => format!("{} skipped by consumers", records("record")),
+        Harm::Duplicated => format!("{} stored twice", records("record")),
+        Harm::Reprocessed => format!("{} processed twice", records("record")),
+        Harm::StalledWrites => format!("writes stopped for {}", seconds(value)),
+        _ => format!("reads stopped for {}", seconds(value)),
     }
 }
 
@@ -94,7 +96,7 @@ impl Audit {
             (
                 !self.policy.counts(finding),
                 finding.is_unconfirmed,
-                finding.damage > Damage::Skipped,
+                !is_severe(finding.damage),
                 is_rare(finding.failure),
                 finding.damage,
             )
@@ -114,9 +116,9 @@ impl Audit {
         let share = format!(
             "{} of {}",
             finding.bad_runs,
-            counted(runs().filter(|run| finding.damage.is_measured(run.lag)).count(), "run")
+            counted(runs().filter(|run| is_measured(finding.damage, run.lag)).count(), "run")
         );
-        let worst = if finding.damage == Damage::NoRecovery { "" } else { " in the worst run" };
+        let worst = if finding.damage == Harm::Stalled { "" } else { " in the worst run" };
         let mut facts =
             vec![format!("{}{worst}.", finding.symptom()), format!("This happened in {share}.")];
         let has_victim = matches!(

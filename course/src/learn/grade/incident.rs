@@ -8,10 +8,10 @@ use tribunal_core::scenario::Scenario;
 use tribunal_core::sorted::StableSort;
 use tribunal_core::trace::narration::timeline::TimelineLine;
 use tribunal_core::trial::Outcome;
-use tribunal_core::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
-use tribunal_core::trial::verdict::FailureKind;
+use tribunal_core::trial::diagnosis::{Diagnosis, Incident};
 
 use super::{EvidenceSource, GoalFailure, GradedStep};
+use tribunal_core::check::Harm;
 
 pub(super) fn explain(
     failure: &mut GoalFailure,
@@ -19,8 +19,7 @@ pub(super) fn explain(
     scenario: &Scenario,
     outcome: &Outcome,
 ) {
-    let rejected =
-        outcome.verdict.failures().into_iter().find(|it| it.kind == FailureKind::AdminRejected);
+    let rejected = outcome.verdict.failures().into_iter().find(|it| it.harm == Harm::AdminRejected);
     if let (Some(rejected), EvidenceSource::Consumed(..)) = (rejected, evidence) {
         failure.found += &format!("\n{}", one_line(rejected.detail.as_str()));
     }
@@ -56,16 +55,16 @@ pub(crate) fn add_cause(failure: &mut GoalFailure, incident: &Incident) {
 /// Returns the most severe incident of the kind that the goal forbids.
 fn find(evidence: &EvidenceSource<'_>, scenario: &Scenario, outcome: &Outcome) -> Option<Incident> {
     let diagnose = || Diagnosis::from_outcome(scenario, outcome);
-    let (kinds, client): (&[IncidentKind], Option<&str>) = match evidence {
+    let (kinds, client): (&[Harm], Option<&str>) = match evidence {
         EvidenceSource::Check(name) => {
             outcome.check(name).filter(|check| check.status == Status::Violated)?;
             return incidents::for_check(&diagnose(), name).cloned();
         }
         EvidenceSource::Wait(Some(producer), ..) => {
-            (&[IncidentKind::StalledWrites], Some(producer.as_str()))
+            (&[Harm::StalledWrites], Some(producer.as_str()))
         }
         EvidenceSource::Consumed(name, is_excess, _) => {
-            use IncidentKind::{AbortedReads, Duplicated, Lag, Reprocessed, Skipped, StalledReads};
+            use Harm::{AbortedReads, Duplicated, Lag, Reprocessed, Skipped, StalledReads};
             let consumer = scenario.consumers.iter().find(|it| it.setup.name == *name);
             let group = consumer.and_then(|it| it.setup.config.group_id.as_deref());
             let kinds = if *is_excess {
@@ -78,17 +77,13 @@ fn find(evidence: &EvidenceSource<'_>, scenario: &Scenario, outcome: &Outcome) -
                     && (it.kind == Duplicated || it.subject == *name || Some(&it.subject) == group)
             });
         }
-        EvidenceSource::Wait(None, ..) => (&[IncidentKind::StalledReads], None),
-        EvidenceSource::Orders("refused", _) => (&[IncidentKind::FailedSends], None),
-        EvidenceSource::Orders("late", _) => {
-            (&[IncidentKind::StalledReads, IncidentKind::Lag], None)
-        }
+        EvidenceSource::Wait(None, ..) => (&[Harm::StalledReads], None),
+        EvidenceSource::Orders("refused", _) => (&[Harm::FailedSends], None),
+        EvidenceSource::Orders("late", _) => (&[Harm::StalledReads, Harm::Lag], None),
         EvidenceSource::Orders("doubled" | "billed-twice", _) => {
-            (&[IncidentKind::Duplicated, IncidentKind::Reprocessed], None)
+            (&[Harm::Duplicated, Harm::Reprocessed], None)
         }
-        EvidenceSource::Orders(..) => {
-            (&[IncidentKind::Lost, IncidentKind::DeletedEarly, IncidentKind::Skipped], None)
-        }
+        EvidenceSource::Orders(..) => (&[Harm::Lost, Harm::DeletedEarly, Harm::Skipped], None),
         EvidenceSource::Count(..) | EvidenceSource::Value(_) => return None,
     };
     diagnose().incidents.into_iter().find(|incident| {

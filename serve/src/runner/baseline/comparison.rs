@@ -3,17 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_core::sorted::StableSort;
-use tribunal_core::trial::verdict::DifferenceKind;
 
 use super::Guarantee;
 use super::expectation::{Expectation, View, total};
 use super::fields::{METADATA, Row, is_within, label, shown};
 use crate::control::TopicRecord;
+use tribunal_core::check::Harm;
+use tribunal_core::trial::verdict::OutputDifference;
 
 type Identity<'r> = Vec<(&'r String, &'r String)>;
 
 pub(super) struct Difference {
-    pub kind: DifferenceKind,
+    pub kind: Harm,
     /// A clause that names the record.
     pub text: String,
     /// The index of the expected row.
@@ -24,7 +25,7 @@ pub(super) struct Difference {
 }
 
 impl Difference {
-    fn new(kind: DifferenceKind, text: String, row: Option<usize>, found: Option<&Row>) -> Self {
+    fn new(kind: Harm, text: String, row: Option<usize>, found: Option<&Row>) -> Self {
         Self { kind, text, row, found: found.map(|row| row.record.clone()), field: None }
     }
 }
@@ -58,11 +59,13 @@ impl Comparison<'_> {
                 let text = format!("{field} {problem} in the record {}", label(&row.record));
                 differences.push(Difference {
                     field: Some(field.clone()),
-                    ..Difference::new(DifferenceKind::Changed, text, None, Some(row))
+                    ..Difference::new(Harm::WrongValues, text, None, Some(row))
                 });
             }
         }
-        differences.stable_sort_by_key(|difference| (difference.kind, difference.row));
+        differences.stable_sort_by_key(|difference| {
+            (OutputDifference::rank(difference.kind), difference.row)
+        });
         differences
     }
 
@@ -117,7 +120,7 @@ impl Comparison<'_> {
                 ([only], []) => {
                     let text = format!("{} is missing", self.subject(*only));
                     differences.push(Difference::new(
-                        DifferenceKind::Missing,
+                        Harm::MissingOutput,
                         text,
                         Some(only.0),
                         None,
@@ -133,9 +136,9 @@ impl Comparison<'_> {
                         expected.len()
                     );
                     let kind = if found.len() < expected.len() {
-                        DifferenceKind::Missing
+                        Harm::MissingOutput
                     } else {
-                        DifferenceKind::Repeated
+                        Harm::DuplicateOutput
                     };
                     differences.push(Difference::new(kind, text, row, found.last().copied()));
                 }
@@ -143,8 +146,8 @@ impl Comparison<'_> {
             }
         }
         differences.retain(|it| match it.kind {
-            DifferenceKind::Missing => it.row.is_none_or(|row| !changed.contains(&row)),
-            DifferenceKind::Repeated => self.guarantee.is_exactly_once,
+            Harm::MissingOutput => it.row.is_none_or(|row| !changed.contains(&row)),
+            Harm::DuplicateOutput => self.guarantee.is_exactly_once,
             _ => true,
         });
         if self.guarantee.is_ordered {
@@ -175,7 +178,7 @@ impl Comparison<'_> {
             if position < *last && (position.0.is_none() || position.0 != last.0) {
                 let text = format!("{} follows {}", self.subject(expected), self.subject(*later));
                 differences.push(Difference::new(
-                    DifferenceKind::Reordered,
+                    Harm::Reordered,
                     text,
                     Some(expected.0),
                     Some(found),
@@ -209,7 +212,7 @@ impl Comparison<'_> {
         };
         Difference {
             field: Some(field),
-            ..Difference::new(DifferenceKind::Changed, text, Some(index), Some(found))
+            ..Difference::new(Harm::WrongValues, text, Some(index), Some(found))
         }
     }
 
@@ -228,7 +231,7 @@ impl Comparison<'_> {
             });
             let Some(row) = found.remove(key) else {
                 let text = format!("{subject} is missing");
-                differences.push(Difference::new(DifferenceKind::Missing, text, Some(index), None));
+                differences.push(Difference::new(Harm::MissingOutput, text, Some(index), None));
                 continue;
             };
             let identity = self.identity(expected);
@@ -242,13 +245,11 @@ impl Comparison<'_> {
             let grows = |rows: &[Row]| rows.iter().map(|row| row.number(field)).is_sorted();
             let kind = match row.number(field).zip(expected.number(field)).filter(|_| grows(usual))
             {
-                Some((found, expected)) if found > expected => DifferenceKind::TooHigh,
-                _ if history.iter().any(|it| self.identity(it) == identity) => {
-                    DifferenceKind::Overwritten
-                }
-                Some(_) if grows(history) => DifferenceKind::TooLow,
-                Some(_) => DifferenceKind::Restarted,
-                None => DifferenceKind::Changed,
+                Some((found, expected)) if found > expected => Harm::TooHigh,
+                _ if history.iter().any(|it| self.identity(it) == identity) => Harm::Overwritten,
+                Some(_) if grows(history) => Harm::TooLow,
+                Some(_) => Harm::Restarted,
+                None => Harm::WrongValues,
             };
             differences.push(Difference { kind, ..change });
         }
@@ -259,8 +260,8 @@ impl Comparison<'_> {
     fn of_total(&self, rows: &[Row], field: &str) -> Option<Difference> {
         let sums = [rows, &self.expected.rows].map(|rows| total(rows, field));
         let kind = match sums[0].cmp(&sums[1]) {
-            std::cmp::Ordering::Less => DifferenceKind::TooLow,
-            std::cmp::Ordering::Greater => DifferenceKind::TooHigh,
+            std::cmp::Ordering::Less => Harm::TooLow,
+            std::cmp::Ordering::Greater => Harm::TooHigh,
             std::cmp::Ordering::Equal => return None,
         };
         let [found, expected] =
@@ -276,5 +277,5 @@ impl Comparison<'_> {
 
 fn extra(row: &Row) -> Difference {
     let text = format!("the record {} does not occur without faults", label(&row.record));
-    Difference::new(DifferenceKind::Extra, text, None, Some(row))
+    Difference::new(Harm::UnexpectedOutput, text, None, Some(row))
 }

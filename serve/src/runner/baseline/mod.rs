@@ -19,14 +19,13 @@ use tribunal_core::escape::quoted;
 use tribunal_core::event::counted;
 use tribunal_core::record::digest;
 use tribunal_core::sorted::StableSort;
-use tribunal_core::trial::verdict::{
-    DifferenceKind, FailureKind, Finding, OutputDifference, Requirements,
-};
+use tribunal_core::trial::verdict::{FailureKey, Finding, OutputDifference, Requirements};
 
 use crate::control::TopicRecord;
 use comparison::{Comparison, Difference};
 use expectation::{Expectation, Samples, View};
 use origins::Origins;
+use tribunal_core::check::Harm;
 
 pub(super) use outputs::RunRecords;
 
@@ -160,27 +159,25 @@ impl Baseline {
                 differences = of_entries.differences(run.of(topic));
                 comparison = if differences.is_empty() { comparison } else { of_entries };
             }
-            let is_loss = |kind| {
-                matches!(
-                    kind,
-                    DifferenceKind::Missing | DifferenceKind::TooLow | DifferenceKind::Restarted
-                )
-            };
+            let is_loss =
+                |kind| matches!(kind, Harm::MissingOutput | Harm::TooLow | Harm::Restarted);
             // A changed record whose input is unknown counts as both missing and extra.
-            let is_replaced = differences.iter().any(|it| it.kind == DifferenceKind::Extra)
+            let is_replaced = differences.iter().any(|it| it.kind == Harm::UnexpectedOutput)
                 && run.of(topic).len() >= expected.records.len();
             differences.retain(|it| self.options.is_some() || (is_loss(it.kind) && !is_replaced));
             has_wrong_output |= differences.iter().any(|it| match it.kind {
-                DifferenceKind::Missing | DifferenceKind::TooLow => false,
-                DifferenceKind::Changed => expected.view != View::FinalValues,
+                Harm::MissingOutput | Harm::TooLow => false,
+                Harm::WrongValues => expected.view != View::FinalValues,
                 _ => true,
             });
             results.push((topic, comparison, differences));
         }
-        results.stable_sort_by_key(|(_, _, differences)| differences.first().map(|it| it.kind));
+        results.stable_sort_by_key(|(_, _, differences)| {
+            differences.first().map(|it| OutputDifference::rank(it.kind))
+        });
         let first = results.iter().find_map(|(topic, _, it)| Some((topic, it.first()?)));
         let option =
-            first.filter(|(_, it)| it.kind == DifferenceKind::Changed).and_then(|(topic, it)| {
+            first.filter(|(_, it)| it.kind == Harm::WrongValues).and_then(|(topic, it)| {
                 Some(format!("--ignore {}", quoted(&format!("{topic}:{}", it.field.as_ref()?))))
             });
         for (topic, comparison, differences) in results {
@@ -209,20 +206,20 @@ fn repetitions(
 ) -> Option<Finding> {
     let guarantee = Guarantee { is_exactly_once: true, is_ordered: false };
     let mut repeated = Comparison { guarantee, ..comparison }.differences(records);
-    repeated.retain(|it| it.kind == DifferenceKind::Repeated);
+    repeated.retain(|it| it.kind == Harm::DuplicateOutput);
     let summary = format!("{} in {topic}", counted(repeated.len(), "repeated output"));
     let detail = format!("{summary}: {}", repeated.first()?.text);
-    let reason = Finding::new("baseline", FailureKind::DuplicateOutput, summary);
+    let reason = Finding::new("baseline", Harm::DuplicateOutput, summary);
     Some(reason.with_detail(detail).about(topic))
 }
 
-fn classify(kind: DifferenceKind) -> (&'static str, FailureKind) {
+fn classify(kind: Harm) -> (&'static str, FailureKey) {
     match kind {
-        DifferenceKind::Missing => ("missing", FailureKind::MissingOutput),
-        DifferenceKind::Extra => ("extra", FailureKind::UnexpectedOutput),
-        DifferenceKind::Repeated => ("repeated", FailureKind::DuplicateOutput),
-        DifferenceKind::Reordered => ("reordered", FailureKind::Violation("order".to_owned())),
-        _ => ("changed", FailureKind::WrongValues),
+        Harm::MissingOutput => ("missing", Harm::MissingOutput.into()),
+        Harm::UnexpectedOutput => ("extra", Harm::UnexpectedOutput.into()),
+        Harm::DuplicateOutput => ("repeated", Harm::DuplicateOutput.into()),
+        Harm::Reordered => ("reordered", FailureKey::violation("order".to_owned())),
+        _ => ("changed", Harm::WrongValues.into()),
     }
 }
 

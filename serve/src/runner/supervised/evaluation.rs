@@ -7,7 +7,7 @@ use tribunal_core::event::counted;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::narration::fault::FaultSentence;
-use tribunal_core::trial::verdict::{FailureKind, Finding, VerdictStatus};
+use tribunal_core::trial::verdict::{Finding, VerdictStatus};
 
 use super::{ActiveRun, Ending, Run, RunError, RunResult, rules};
 use crate::SetupError;
@@ -16,6 +16,7 @@ use crate::control::api::verdict::watch_command;
 use crate::instances::InstanceDescription;
 use crate::runner::baseline::RunRecords;
 use crate::runner::{ApplicationExit, ClusterVerdict, RunFacts, Supervision};
+use tribunal_core::check::Harm;
 
 impl ActiveRun<'_> {
     /// Returns the report's rows about the instances, the input and the outages.
@@ -133,7 +134,7 @@ impl ActiveRun<'_> {
             _ => (ApplicationExit::Exited(Some(0)), None),
         };
         let failure = if let Some(summary) = abandoned {
-            Some(Finding::new("command", FailureKind::ApplicationFailed, summary))
+            Some(Finding::new("command", Harm::ApplicationFailed, summary))
         } else if let Some(failure) = self.process_failure() {
             Some(failure)
         } else {
@@ -152,7 +153,7 @@ impl ActiveRun<'_> {
             problem.map(|problem| {
                 Finding::new(
                     "verify",
-                    FailureKind::ApplicationFailed,
+                    Harm::ApplicationFailed,
                     format!("the --verify command {problem}"),
                 )
             })

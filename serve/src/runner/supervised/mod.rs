@@ -25,7 +25,6 @@ use std::sync::atomic::Ordering;
 use tribunal_core::live::Live;
 use tribunal_core::scenario::{Document, Scenario};
 use tribunal_core::time::{Duration, Instant};
-use tribunal_core::trial::verdict::FailureKind;
 
 use super::baseline::{Baseline, RunRecords};
 use super::{ClusterVerdict, ExpectedValues, Interrupt, TestCluster, TestPlan};
@@ -34,6 +33,7 @@ use crate::instances::{ApplicationOptions, Fatal, InstanceDescription, RESTART_D
 use crate::lockstep::{Destination, Lockstep, SingleProcessor};
 use crate::{Advertised, SetupError};
 use input::InputFeed;
+use tribunal_core::check::Harm;
 
 pub use super::baseline::{BaselineOptions, Guarantee};
 pub use input::TopicInput;
@@ -425,13 +425,10 @@ impl ActiveRun<'_> {
         }
         let mut unmet =
             verdict.requirements.iter().filter_map(|requirement| requirement.failure.as_ref());
-        let is_final = |kind: &FailureKind| {
-            matches!(
-                kind,
-                FailureKind::DuplicateOutput | FailureKind::UnexpectedOutput | FailureKind::TooSlow
-            )
+        let is_final = |kind: &Harm| {
+            matches!(kind, Harm::DuplicateOutput | Harm::UnexpectedOutput | Harm::TooSlow)
         };
-        if unmet.all(|failure| is_final(&failure.kind)) {
+        if unmet.all(|failure| is_final(&failure.harm)) {
             patience.finished
         } else {
             patience.incomplete

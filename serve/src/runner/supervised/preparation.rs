@@ -1,7 +1,6 @@
 //! The runs without faults that precede a test: the user's producer and the baseline.
 
 use std::sync::Arc;
-use tribunal_core::trial::verdict::FailureKind;
 
 use tribunal_core::check::Harm;
 use tribunal_core::scenario::Scenario;
@@ -48,7 +47,7 @@ impl SupervisedTest {
         };
         let run = producer.run(&Run { scenario, ..Run::default() }, interrupt)?;
         let problem = match run.result.verdict.failures().first() {
-            Some(failure) if failure.kind == FailureKind::ApplicationFailed => {
+            Some(failure) if failure.harm == Harm::ApplicationFailed => {
                 Some(format!("{} ({} is that command)", failure.detail, failure.about))
             }
             Some(failure) => Some(failure.detail.clone()),

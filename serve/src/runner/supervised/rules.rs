@@ -3,7 +3,7 @@
 use tribunal_core::check::Harm;
 use tribunal_core::ids::ProcessId;
 use tribunal_core::time::{Duration, Instant};
-use tribunal_core::trial::verdict::{FailureKind, Finding, Requirements, Verdict};
+use tribunal_core::trial::verdict::{Finding, Requirements, Verdict};
 
 use super::{ActiveRun, ERRORS_MAX, Ending, Purpose, SupervisedTest};
 use crate::control::{Outage, OutageReport, ProtocolEvent};
@@ -28,7 +28,7 @@ impl Amendments {
     pub fn apply(self, verdict: &mut Verdict) -> Option<String> {
         self.doubts.into_iter().for_each(|doubt| verdict.add_doubt(Harm::Idle, doubt));
         let is_unfinished = |it: &Finding| {
-            matches!(it.kind, FailureKind::MissingOutput | FailureKind::WrongValues)
+            matches!(it.harm, Harm::MissingOutput | Harm::WrongValues)
                 || matches!(it.allowance(), Some(Harm::Unread | Harm::Open))
                 || it.check == "verify"
         };
@@ -40,7 +40,7 @@ impl Amendments {
                 return Some(hang);
             }
             Some((hang, false)) => {
-                verdict.fail_first(Finding::new("client-library", FailureKind::Incomplete, hang));
+                verdict.fail_first(Finding::new("client-library", Harm::Incomplete, hang));
             }
             None => {}
         }
@@ -157,7 +157,7 @@ impl ActiveRun<'_> {
             let summary = format!(
                 "{instance} is in a crash loop: it {exit} again at {at}, with no fault active"
             );
-            let reason = Finding::new("crash-loop", FailureKind::ApplicationFailed, &summary);
+            let reason = Finding::new("crash-loop", Harm::ApplicationFailed, &summary);
             let reason = reason.with_detail(failure.with_last_line(&summary));
             return Some(reason.about(instance).at(Some(*step)));
         }
@@ -166,7 +166,7 @@ impl ActiveRun<'_> {
         let has_input = self.feeds.iter().any(|feed| !feed.is_empty());
         if has_input && self.test.duration.is_some() && self.test.baseline_options.is_some() {
             let summary = "--duration ended the run before all input was written";
-            return Some(Finding::new("input", FailureKind::NothingTested, summary));
+            return Some(Finding::new("input", Harm::NothingTested, summary));
         }
         if !is_baseline || self.control.monitor.shared.supervisor.borrow().has_failed() {
             return None;
@@ -182,7 +182,7 @@ impl ActiveRun<'_> {
             let topic = self.test.inputs.iter().map(|input| &input.topic).find(is_unread)?;
             format!("the application read no record from {topic}")
         };
-        Some(Finding::new("input", FailureKind::NothingTested, summary))
+        Some(Finding::new("input", Harm::NothingTested, summary))
     }
 }
 

@@ -15,7 +15,7 @@ use super::rules::CauseRule;
 use super::run::Run;
 use super::statement::Statement;
 use super::{Incident, Mechanism};
-use crate::check::{Harm, KnownKafkaBug, Violation, check_info};
+use crate::check::{KnownKafkaBug, Violation, check_info};
 use crate::scenario::Scenario;
 use crate::trial::shrink::Goal;
 use crate::trial::shrink::example::{Example, FailingRun};
@@ -61,7 +61,7 @@ impl Suspicion {
             || incident.mechanism.is_none()
             || !run.verdict.harmful_bugs().is_empty();
         let (check, standing) = (*finding.checks.first()?, finding.standing);
-        let is_failure = standing < Standing::Allowed && finding.harm != Harm::Unmet;
+        let is_failure = standing < Standing::Allowed && !finding.harm.is_unmet();
         let seen = run.verdict.violations.iter().filter_map(Violation::known_bug);
         (is_suspect && is_failure).then(|| Self {
             check,
@@ -177,7 +177,7 @@ impl RepairSearch<'_> {
         Some(!outcome.verdict.findings().iter().any(|finding| {
             finding.checks.contains(&check)
                 && finding.standing <= standing.max(Standing::Expected)
-                && finding.harm != Harm::Unmet
+                && !finding.harm.is_unmet()
         }))
     }
 }

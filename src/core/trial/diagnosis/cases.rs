@@ -7,7 +7,8 @@ use super::period::Period;
 use super::rules::CauseRule;
 use super::run::{Run, is_stop};
 use super::statement::{Statement, count_among, count_within, time_of};
-use super::{Incident, IncidentKind, Mechanism};
+use super::{Incident, Mechanism};
+use crate::check::Harm;
 use crate::check::Subject;
 use crate::event::{ClientFact, Event, Fact, FaultFact, LogFact, event_at};
 use crate::ids::Step;
@@ -115,7 +116,7 @@ impl Cases {
     /// number and returns a sentence without its period.
     pub fn incidents(
         self,
-        kind: IncidentKind,
+        kind: Harm,
         subject: &str,
         what: Counted,
         describe: impl Fn(Statement) -> Statement,

@@ -5,7 +5,7 @@ use super::groups::{Group, failed_commit};
 use super::rules::CauseRule;
 use super::run::before;
 use super::waits::{Work, longest_reason};
-use super::{Incident, IncidentKind, Mechanism};
+use super::{Incident, Mechanism};
 use crate::check::Harm;
 use crate::error::ErrorCode;
 use crate::event::{ClientFact, Event, Fact};
@@ -49,15 +49,14 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
         let failed = Counted::events(&["CommitAnswered"])
             .by(group.processes.iter().copied())
             .with(Filter::Error(Some(code)));
-        let incidents =
-            cases.incidents(IncidentKind::FailedSends, &group.summary.name, failed, |count| {
-                statement!(
-                    "{label} had {commits} fail with {code}",
-                    label = group.label,
-                    commits = count.of("offset commit"),
-                    code
-                )
-            });
+        let incidents = cases.incidents(Harm::FailedSends, &group.summary.name, failed, |count| {
+            statement!(
+                "{label} had {commits} fail with {code}",
+                label = group.label,
+                commits = count.of("offset commit"),
+                code
+            )
+        });
         let impact_kind = Some(Harm::FailedCalls);
         found.extend(incidents.map(|incident| Incident {
             impact_kind,

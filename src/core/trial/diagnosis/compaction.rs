@@ -5,7 +5,8 @@ use super::period::Period;
 use super::reads::with_reading_delay;
 use super::rules::CauseRule;
 use super::statement::count_among;
-use super::{Incident, IncidentKind, Mechanism};
+use super::{Incident, Mechanism};
+use crate::check::Harm;
 use crate::check::Subject;
 use crate::event::{ClientFact, Event, Fact, LogFact};
 use crate::ids::{Offset, TopicPartition};
@@ -36,7 +37,7 @@ pub(super) fn incident(group: &Group<'_>) -> Option<Incident> {
     Some(Incident {
         period: Period::new(cleaning.at, run.end),
         subjects: vec![Subject::from(partition)],
-        ..Incident::new(IncidentKind::Skipped, name, (cleaning.at, records), symptom, Some(cause))
+        ..Incident::new(Harm::Skipped, name, (cleaning.at, records), symptom, Some(cause))
     })
 }
 

@@ -191,7 +191,7 @@ pub(super) fn for_incident(run: &Run<'_>, incident: &Incident) -> Vec<Hypothesis
     let findings = incident.findings.iter().filter_map(|index| run.findings.get(*index));
     let signs: Vec<&str> = rules
         .chain(findings.flat_map(|finding| &finding.checks).copied())
-        .chain(incident.mechanism.is_none().then(|| incident.kind.name()))
+        .chain(incident.mechanism.is_none().then(|| incident.kind.incident_name()))
         .collect();
     let mut found = Vec::new();
     for &(name, known_signs, text) in OLD_BEHAVIORS {

@@ -10,7 +10,8 @@ use super::placement::with_more_replicas;
 use super::rules::CauseRule;
 use super::run::{Run, before, is_end};
 use super::statement::{Name, Statement, count_among, number, tally, time_of};
-use super::{Incident, IncidentKind, Mechanism, causes};
+use super::{Incident, Mechanism, causes};
+use crate::check::Harm;
 use crate::check::loss::{Loss, LossCause, MetadataLossHistory};
 use crate::check::{CheckId, Violation};
 use crate::event::{
@@ -167,7 +168,7 @@ fn incident(run: &Run<'_>, losses: &[&Loss], disruptions: &Disruptions) -> Optio
         .and_then(|other| explain(other, "Later records were lost for another reason. "));
     let mechanism = explain(loss, "").map(|first| first.and(later));
     let incident = Incident::new(
-        IncidentKind::Lost,
+        Harm::Lost,
         &run.name(loss.first.producer),
         (loss.time.at, count),
         symptom,
@@ -360,6 +361,6 @@ fn metadata_loss(run: &Run<'_>) -> Option<Incident> {
     let subject = run.verdict.names.partition(loss.location.partition);
     Some(Incident {
         evidence: steps,
-        ..Incident::new(IncidentKind::Lost, &subject, (detected.at, 1), symptom, mechanism)
+        ..Incident::new(Harm::Lost, &subject, (detected.at, 1), symptom, mechanism)
     })
 }

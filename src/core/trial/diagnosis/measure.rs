@@ -11,7 +11,7 @@ use std::fmt;
 use super::period::{MIN_WAIT, Period};
 use super::run::{Run, seconds};
 use super::transactions::MIN_OPEN;
-use super::{Incident, IncidentKind, symptoms};
+use super::{Incident, symptoms};
 use crate::check::{ClientImpact, Harm, Impact, ImpactEntry};
 use crate::ids::ProcessId;
 use crate::scenario::Scenario;
@@ -147,15 +147,14 @@ impl Measure {
     }
 
     fn is_time(&self) -> bool {
-        self.incident.kind.is_measured_in_time() && self.incident.occurrences.is_none()
+        self.incident.kind.is_time() && self.incident.occurrences.is_none()
     }
 
     /// Returns the client and the kind of the entry that is the measure, if any. A rebalance is only
     /// one of the causes of a group's wait.
     pub fn entry(&self) -> Option<(&ClientImpact, Harm)> {
         let (client, kind) = self.incident.entry.as_ref()?;
-        (!self.is_limited && self.incident.kind != IncidentKind::Rebalances)
-            .then_some((client, *kind))
+        (!self.is_limited && self.incident.kind != Harm::Rebalances).then_some((client, *kind))
     }
 
     /// Returns the groups to which the subject's consumers belong in a run.
@@ -166,8 +165,7 @@ impl Measure {
 
     fn counts(&self, other: &Incident) -> bool {
         let own = &self.incident;
-        let is_any_subject =
-            matches!(own.kind, IncidentKind::NoLeader | IncidentKind::HangingTransaction);
+        let is_any_subject = matches!(own.kind, Harm::Leaderless | Harm::Open);
         other.kind == own.kind
             && other.impact_kind == own.impact_kind
             && other.occurrences.is_some() == own.occurrences.is_some()
@@ -189,7 +187,7 @@ impl Measure {
     /// Reads the measure from a run whose `is_measured` is set.
     pub fn read(&self, run: &Run<'_>) -> Reading {
         let own = &self.incident;
-        if let (IncidentKind::Violation, Some(check)) = (own.kind, own.check) {
+        if let (Harm::Inconsistent, Some(check)) = (own.kind, own.check) {
             return self.read_violation(run, check);
         }
         let groups = self.groups(run);
@@ -246,8 +244,7 @@ impl Measure {
 
     /// Returns the kind of harm that a violation does to clients, if the incident is such a violation.
     fn harm_of_violation(&self, run: &Run<'_>) -> Option<Harm> {
-        let check =
-            self.incident.check.filter(|_| self.incident.kind == IncidentKind::Violation)?;
+        let check = self.incident.check.filter(|_| self.incident.kind == Harm::Inconsistent)?;
         let finding = run.findings.iter().find(|finding| finding.checks.contains(&check))?;
         finding.harm.client_name().map(|_| finding.harm)
     }
@@ -260,7 +257,7 @@ impl Measure {
         // A run that did not test the guarantee shows neither the harm nor its removal.
         let is_failure = own.standing < Standing::Expected;
         let is_violated = found.iter().any(|finding| {
-            finding.harm != Harm::Unmet && (!is_failure || finding.standing < Standing::Expected)
+            !finding.harm.is_unmet() && (!is_failure || finding.standing < Standing::Expected)
         });
         Reading {
             value: u64::from(!found.is_empty()),
@@ -284,26 +281,25 @@ impl Measure {
     }
 
     pub fn compare(&self, before: &Reading, after: &Reading) -> Measurement {
-        use IncidentKind as Kind;
         if let Some((client, kind)) = self.entry() {
             return Measurement::for_entry(client, kind, [before.value, after.value]);
         }
         let Incident { kind, subject, period, .. } = &self.incident;
         let mut name = match kind {
-            Kind::Lost => format!("Lost records of {subject}"),
-            Kind::DeletedEarly => format!("Records of {subject} deleted early"),
-            Kind::Reprocessed => format!("Records that {subject} received again"),
-            Kind::Violation => format!("Runs that violate {subject}"),
-            Kind::StalledWrites | Kind::StalledReads => format!("Longest wait of {subject}"),
-            Kind::HangingTransaction => "Longest open transaction".to_owned(),
-            Kind::Rebalances if self.is_time() => format!("Longest rebalance of {subject}"),
-            Kind::Rebalances => format!("Rebalances of {subject} in close succession"),
-            Kind::Lag => format!("Longest lag of {subject}"),
-            Kind::NoLeader => "Longest time without a leader".to_owned(),
-            Kind::NoController => "Longest unplanned time without a controller".to_owned(),
-            Kind::UnderReplicated => format!("Time that {subject} was overdue in an ISR"),
-            Kind::Skew => format!("Records of {subject} in an overloaded partition"),
-            Kind::AbortedReads => format!("Aborted records that {subject} received"),
+            Harm::Lost => format!("Lost records of {subject}"),
+            Harm::DeletedEarly => format!("Records of {subject} deleted early"),
+            Harm::Reprocessed => format!("Records that {subject} received again"),
+            Harm::Inconsistent => format!("Runs that violate {subject}"),
+            Harm::StalledWrites | Harm::StalledReads => format!("Longest wait of {subject}"),
+            Harm::Open => "Longest open transaction".to_owned(),
+            Harm::Rebalances if self.is_time() => format!("Longest rebalance of {subject}"),
+            Harm::Rebalances => format!("Rebalances of {subject} in close succession"),
+            Harm::Lag => format!("Longest lag of {subject}"),
+            Harm::Leaderless => "Longest time without a leader".to_owned(),
+            Harm::NoController => "Longest unplanned time without a controller".to_owned(),
+            Harm::UnderReplicated => format!("Time that {subject} was overdue in an ISR"),
+            Harm::Skew => format!("Records of {subject} in an overloaded partition"),
+            Harm::AbortedReads => format!("Aborted records that {subject} received"),
             _ => format!("Affected records of {subject}"),
         };
         if self.is_limited {
@@ -314,8 +310,8 @@ impl Measure {
             is_time: self.is_time(),
             before: before.value,
             after: after.value,
-            shortest: if *kind == Kind::HangingTransaction { MIN_OPEN } else { MIN_WAIT },
-            is_violation: *kind == Kind::Violation,
+            shortest: if *kind == Harm::Open { MIN_OPEN } else { MIN_WAIT },
+            is_violation: *kind == Harm::Inconsistent,
         }
     }
 }

@@ -268,7 +268,7 @@ fn add_totals(run: &Run<'_>, incidents: &mut [Incident]) {
             continue;
         };
         let margin = if entry.kind.is_time() { first.size / 10 + period::MIN_WAIT.0 } else { 0 };
-        if first.size + margin < entry.amount && first.kind != IncidentKind::Rebalances {
+        if first.size + margin < entry.amount && first.kind != Harm::Rebalances {
             first.detail.get_or_insert(format!("In all{scope}, {entry}."));
         }
     }
@@ -300,94 +300,11 @@ fn check_claims(run: &Run<'_>, incidents: &mut Vec<Incident>) -> Vec<(Claim, boo
     results
 }
 
-/// The kinds of incident: damaged data, then delays, then the health of the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum IncidentKind {
-    Lost,
-    /// An application's input record has no output record.
-    MissingOutput,
-    DeletedEarly,
-    Skipped,
-    Duplicated,
-    Reordered,
-    /// A violated check that no other incident describes.
-    Violation,
-    Reprocessed,
-    /// An application's output record has no input record.
-    UnexpectedOutput,
-    /// Records with the same key are in several partitions.
-    Scattered,
-    FailedSends,
-    /// An application's consumer group did not commit all records.
-    Unread,
-    StalledWrites,
-    StalledReads,
-    HangingTransaction,
-    Rebalances,
-    Lag,
-    NoLeader,
-    NeverDeleted,
-    NoController,
-    UnderReplicated,
-    TimestampsGoBack,
-    /// One partition received most of the records without a key.
-    Skew,
-    /// A consumer received records whose transaction was aborted.
-    AbortedReads,
-}
-
-impl IncidentKind {
-    /// Returns the name of the kind in JSON output.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Lost => "lost",
-            Self::MissingOutput => "missing-output",
-            Self::UnexpectedOutput => "unexpected-output",
-            Self::Scattered => "scattered",
-            Self::Unread => "unread",
-            Self::DeletedEarly => "deleted-early",
-            Self::Skipped => "skipped",
-            Self::Duplicated => "duplicated",
-            Self::Reordered => "reordered",
-            Self::Violation => "violation",
-            Self::Reprocessed => "reprocessed",
-            Self::FailedSends => "failed-sends",
-            Self::StalledWrites => "stalled-writes",
-            Self::StalledReads => "stalled-reads",
-            Self::HangingTransaction => "hanging-transaction",
-            Self::Rebalances => "rebalances",
-            Self::Lag => "lag",
-            Self::NoLeader => "no-leader",
-            Self::NeverDeleted => "never-deleted",
-            Self::NoController => "no-controller",
-            Self::UnderReplicated => "under-replicated",
-            Self::TimestampsGoBack => "timestamps-go-back",
-            Self::Skew => "skew",
-            Self::AbortedReads => "aborted-reads",
-        }
-    }
-
-    /// Returns the kind of harm to a client that such an incident usually explains.
-    fn impact_kind(self) -> Option<Harm> {
-        Some(match self {
-            Self::Lost => Harm::Lost,
-            Self::Skipped => Harm::Skipped,
-            Self::Duplicated => Harm::Duplicated,
-            Self::Reordered => Harm::Reordered,
-            Self::Reprocessed => Harm::Reprocessed,
-            Self::FailedSends => Harm::FailedSends,
-            Self::Unread => Harm::Unread,
-            Self::StalledWrites | Self::StalledReads | Self::Rebalances => Harm::Wait,
-            Self::Lag => Harm::Lag,
-            _ => return None,
-        })
-    }
-
-    /// Returns whether an incident's size is a time in microseconds instead of a number of records.
-    fn is_measured_in_time(self) -> bool {
-        (Self::StalledWrites..=Self::UnderReplicated).contains(&self) && self != Self::NeverDeleted
+/// Returns the harm in a client's line that an incident usually explains.
+fn counted_harm(kind: Harm) -> Option<Harm> {
+    match kind {
+        Harm::StalledWrites | Harm::StalledReads | Harm::Rebalances => Some(Harm::Wait),
+        _ => kind.client_name().map(|_| kind),
     }
 }
 
@@ -395,7 +312,7 @@ impl IncidentKind {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Incident {
-    pub kind: IncidentKind,
+    pub kind: Harm,
     /// The name of the affected client, group, topic or partition.
     pub subject: String,
     /// A sentence that describes what happened.
@@ -468,7 +385,7 @@ pub struct Incident {
 impl Incident {
     /// Creates an incident. `size` is a number of records or, for a wait, a time in microseconds.
     fn new(
-        kind: IncidentKind,
+        kind: Harm,
         subject: &str,
         (at, size): (Instant, u64),
         statement: Statement,
@@ -503,14 +420,14 @@ impl Incident {
             check: None,
             standing: Standing::Note,
             findings: Vec::new(),
-            impact_kind: kind.impact_kind(),
+            impact_kind: counted_harm(kind),
             is_of_producer: matches!(
                 kind,
-                IncidentKind::Lost
-                    | IncidentKind::Duplicated
-                    | IncidentKind::Reordered
-                    | IncidentKind::FailedSends
-                    | IncidentKind::StalledWrites
+                Harm::Lost
+                    | Harm::Duplicated
+                    | Harm::Reordered
+                    | Harm::FailedSends
+                    | Harm::StalledWrites
             ),
             entry: None,
             work: None,
@@ -524,7 +441,7 @@ impl Incident {
     }
 
     fn lasting(
-        kind: IncidentKind,
+        kind: Harm,
         subject: &str,
         period: Period,
         statement: Statement,
@@ -589,8 +506,9 @@ impl Incident {
     pub fn records(&self) -> Option<u64> {
         let is_damage = match self.kind {
             // The extent of a loss in the metadata log is unknown.
-            IncidentKind::Lost => !self.subjects.is_empty(),
-            kind => kind <= IncidentKind::Reprocessed && kind != IncidentKind::Violation,
+            Harm::Lost => !self.subjects.is_empty(),
+            Harm::Inconsistent | Harm::Scattered => false,
+            kind => kind <= Harm::Reprocessed,
         };
         is_damage.then_some(self.size)
     }

@@ -1,11 +1,11 @@
 //! Measures an incident in a rerun, and compares the whole impact of that rerun with a run without
 //! the remedy.
 
+use super::Incident;
 use super::measure::{Measure, Measurement, Reading};
 use super::period::MIN_WAIT;
 use super::rules::CauseRule;
 use super::run::{Run, seconds};
-use super::{Incident, IncidentKind};
 use crate::check::{ClientImpact, ClientRole, Harm, Impact, ImpactEntry};
 use crate::scenario::Scenario;
 use crate::sorted::SortedSet;
@@ -60,10 +60,11 @@ impl Observation {
         let sampled = scenario.for_seed(seed);
         let mut run = Run::new(&sampled, trace, results);
         run.is_measured = true;
-        let failing = run
-            .findings
-            .iter()
-            .filter(|finding| finding.standing < Standing::Expected && !finding.is_about_test());
+        let failing = run.findings.iter().filter(|finding| {
+            finding.standing < Standing::Expected
+                && !finding.is_about_test()
+                && !finding.harm.is_unmet()
+        });
         Self {
             harm: measure.read(&run),
             failures: failing.flat_map(|finding| finding.checks.clone()).collect(),
@@ -82,7 +83,7 @@ impl Observation {
         });
         // A send that is still pending at the end has not been saved.
         let [pending, earlier] = [self, baseline].map(|run| run.impact.total(Harm::Unread));
-        let is_hanging = incident.kind == IncidentKind::FailedSends && pending > earlier;
+        let is_hanging = incident.kind == Harm::FailedSends && pending > earlier;
         let is_newly_stuck = self.is_stuck && !baseline.is_stuck;
         // Fewer or shorter rebalances are no gain if the group waits longer.
         let worsens_own_entry =
@@ -162,7 +163,7 @@ pub(super) fn side_effect(
         let is_serious = match incident.entry(&before.impact) {
             Some(own) => entry.rank() <= own.rank(),
             // A violation matters more than anything but damaged data.
-            None => incident.kind != IncidentKind::Violation || entry.kind <= Harm::Skipped,
+            None => incident.kind != Harm::Inconsistent || entry.kind <= Harm::Skipped,
         };
         return Some(SideEffect {
             text: format!("in a rerun, {entry}"),
@@ -171,7 +172,7 @@ pub(super) fn side_effect(
         });
     }
     // A longer timeout turns the failed sends of an outage into a wait, and leaves the outage.
-    let is_timeout = incident.kind == IncidentKind::FailedSends
+    let is_timeout = incident.kind == Harm::FailedSends
         && (incident.has_rule(CauseRule::MaxBlock)
             || incident.has_rule(CauseRule::DeliveryTimeout))
         && !incident.has_rule(CauseRule::ProducerQueue);

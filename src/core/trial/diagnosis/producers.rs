@@ -4,7 +4,8 @@ use super::period::{MIN_WAIT, Period};
 use super::rules::CauseRule;
 use super::run::{Run, is_end, within};
 use super::statement::{Name, count_among, time_setting};
-use super::{Incident, IncidentKind, Mechanism, causes};
+use super::{Incident, Mechanism, causes};
+use crate::check::Harm;
 use crate::event::{ClientFact, Event, Fact, LogFact};
 use crate::ids::{ProcessId, TopicId};
 use crate::sorted::{SortedMap, SortedSet};
@@ -46,7 +47,7 @@ pub(super) fn unsent(run: &Run<'_>) -> Vec<Incident> {
             let members = sends.iter().map(|send| send.step).collect();
             found.push(Incident {
                 members,
-                ..Incident::new(IncidentKind::FailedSends, name, size, symptom, Some(rule))
+                ..Incident::new(Harm::FailedSends, name, size, symptom, Some(rule))
             });
         }
     }
@@ -161,7 +162,7 @@ pub(super) fn scattered_keys(run: &Run<'_>) -> Vec<Incident> {
             name
         );
         let size = (one.at.max(other.at), keys.len() as u64);
-        found.push(Incident::new(IncidentKind::Scattered, &name, size, symptom, Some(rule)));
+        found.push(Incident::new(Harm::Scattered, &name, size, symptom, Some(rule)));
     }
     found
 }

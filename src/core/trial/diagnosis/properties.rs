@@ -8,9 +8,8 @@ use super::rules::CauseRule;
 use super::run::{Run, after, before, is_end};
 use super::statement::number;
 use super::waits::{Work, explain};
-use super::{
-    Incident, IncidentKind, Mechanism, causes, placement, reads, retention, stalls, transactions,
-};
+use super::{Incident, Mechanism, causes, placement, reads, retention, stalls, transactions};
+use crate::check::Harm;
 use crate::check::{Evidence, Fate, Subject};
 use crate::event::{Acks, ClientFact, ControllerFact, Event, Fact, GroupFact, LogFact, event_at};
 use crate::ids::ProcessId;
@@ -106,7 +105,7 @@ fn add_cause(
     if evidence.fates.is_empty() {
         let mut own = others.iter().filter(has_offender);
         let found = own.find(|it| {
-            it.has_rule(CauseRule::AddedPartitions) || it.kind == IncidentKind::TimestampsGoBack
+            it.has_rule(CauseRule::AddedPartitions) || it.kind == Harm::TimestampsGoBack
         });
         incident.mechanism = found
             .and_then(|it| it.mechanism.clone())
@@ -147,19 +146,18 @@ fn wrong_timestamp(run: &Run<'_>, subject: &Subject, events: &[&Event]) -> Optio
 
 /// A property can also object to an intact record because its output is damaged.
 fn has_damage(incidents: &[Incident]) -> bool {
-    incidents.iter().any(|it| it.kind <= IncidentKind::FailedSends && !it.is_minor)
+    incidents.iter().any(|it| it.kind <= Harm::FailedSends && !it.is_minor)
 }
 
-fn kinds(fate: Fate) -> &'static [IncidentKind] {
-    use IncidentKind as Kind;
+fn kinds(fate: Fate) -> &'static [Harm] {
     match fate {
-        Fate::Lost => &[Kind::Lost],
-        Fate::Aborted => &[Kind::AbortedReads],
-        Fate::Unacknowledged => &[Kind::FailedSends],
-        Fate::Duplicated => &[Kind::Duplicated],
-        Fate::Reordered => &[Kind::Reordered],
-        Fate::Reprocessed => &[Kind::Reprocessed],
-        Fate::Unprocessed => &[Kind::Skipped],
+        Fate::Lost => &[Harm::Lost],
+        Fate::Aborted => &[Harm::AbortedReads],
+        Fate::Unacknowledged => &[Harm::FailedSends],
+        Fate::Duplicated => &[Harm::Duplicated],
+        Fate::Reordered => &[Harm::Reordered],
+        Fate::Reprocessed => &[Harm::Reprocessed],
+        Fate::Unprocessed => &[Harm::Skipped],
 
         _ => &[],
     }

@@ -5,7 +5,8 @@ use super::rules::CauseRule;
 use super::run::{Run, after, before, is_end};
 use super::statement::gap;
 use super::waits::{Work, explain};
-use super::{Incident, IncidentKind, Mechanism, causes};
+use super::{Incident, Mechanism, causes};
+use crate::check::Harm;
 use crate::event::{ControllerFact, Event, Fact, QuorumRole, RaftFact, ResignReason};
 use crate::time::Duration;
 use crate::trial::claims::Counted;
@@ -96,9 +97,8 @@ pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
                 "The cluster had no active controller {period}.",
                 period = gap(Counted::events(&["ControllerActivated"]), period)
             );
-            let mut incident =
-                Incident::lasting(IncidentKind::NoController, "", period, symptom, None)
-                    .with_evidence([end.step]);
+            let mut incident = Incident::lasting(Harm::NoController, "", period, symptom, None)
+                .with_evidence([end.step]);
             if is_long {
                 incident = incident.waiting_for(run, &Work::Quorum);
             }

@@ -11,7 +11,8 @@ use super::period::{MIN_WAIT, Period};
 use super::rules::CauseRule;
 use super::run::within;
 use super::stalls::{Stall, explain_longest, is_routine};
-use super::{Incident, IncidentKind, Mechanism, reads};
+use super::{Incident, Mechanism, reads};
+use crate::check::Harm;
 use crate::check::client_summary::{LagEndpoint, TopicLag};
 use crate::config::GroupProtocol;
 use crate::event::{ClientFact, Event, Fact, LogFact, PositionReason, ReplicaFact};
@@ -106,7 +107,7 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
     };
     let describe = |&Stall { partition, period }: &Stall, symptom| {
         let mut incident =
-            Incident::lasting(IncidentKind::StalledReads, &summary.name, period, symptom, None)
+            Incident::lasting(Harm::StalledReads, &summary.name, period, symptom, None)
                 .waiting_for(run, &group.reading(partition));
         // A consumer that only retries has reported its error, or still looks for a deleted topic.
         if incident.mechanism.is_none() && !run.is_measured {
@@ -155,9 +156,8 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
         let longest = ends.into_iter().find_map(|end| longest_lag(group, lag, end));
         let Some((partition, offset, period)) = longest else { continue };
         let symptom = lag_statement(group, lag, (partition, offset), period);
-        let mut incident =
-            Incident::lasting(IncidentKind::Lag, &summary.name, period, symptom, None)
-                .waiting_for(run, &group.reading(partition));
+        let mut incident = Incident::lasting(Harm::Lag, &summary.name, period, symptom, None)
+            .waiting_for(run, &group.reading(partition));
         incident.mechanism = incident
             .mechanism
             .map(|cause| {

@@ -8,7 +8,7 @@ use super::rules::CauseRule;
 use super::run::{Run, after, before, is_end, within};
 use super::statement::{Statement, count_among, setting};
 use super::waits::{Work, explain};
-use super::{Incident, IncidentKind, Mechanism, causes, placement, retention};
+use super::{Incident, Mechanism, causes, placement, retention};
 use crate::check::Harm;
 use crate::check::client_summary::SkipCause;
 use crate::client::application::CommitMode;
@@ -480,15 +480,14 @@ pub(super) fn skips(group: &Group<'_>) -> Vec<Incident> {
         (deleted, "deleted record", false),
     ] {
         let unread = group.counted(Occurrence::Unread);
-        let incidents =
-            cases.incidents(IncidentKind::Skipped, &group.summary.name, unread, |count| {
-                statement!("{label} skipped {records}", label, records = count.of(noun))
-            });
+        let incidents = cases.incidents(Harm::Skipped, &group.summary.name, unread, |count| {
+            statement!("{label} skipped {records}", label, records = count.of(noun))
+        });
         let impact_kind = Some(if is_minor { Harm::BeforeStart } else { Harm::Skipped });
         found.extend(incidents.map(|incident| Incident { is_minor, impact_kind, ..incident }));
     }
     found.extend(unprocessed(group).incidents(
-        IncidentKind::Skipped,
+        Harm::Skipped,
         &group.summary.name,
         group.counted(Occurrence::Unprocessed),
         |count| {
@@ -715,7 +714,7 @@ pub(super) fn moved_keys(run: &Run<'_>) -> Vec<Incident> {
             is_minor: true,
             members: sends().filter(has_moved).map(|event| event.step).collect(),
             ..Incident::new(
-                IncidentKind::Reordered,
+                Harm::Reordered,
                 &name,
                 (change.at, moved.len() as u64),
                 symptom,

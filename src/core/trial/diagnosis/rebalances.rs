@@ -9,7 +9,8 @@ use super::rules::CauseRule;
 use super::run::{after, within};
 use super::statement::{Name, count_within, gap, gap_lengths, time};
 use super::waits::Work;
-use super::{Incident, IncidentKind, Mechanism, stalls};
+use super::{Incident, Mechanism, stalls};
+use crate::check::Harm;
 use crate::config::GroupProtocol;
 use crate::error::ErrorCode;
 use crate::event::{ClientFact, ControllerFact, Event, Fact, GroupFact, GroupState};
@@ -227,7 +228,7 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
             label,
             period = gap(completions.clone(), period)
         );
-        let incident = Incident::lasting(IncidentKind::Rebalances, name, period, symptom, None)
+        let incident = Incident::lasting(Harm::Rebalances, name, period, symptom, None)
             .waiting_for(run, &Work::Rebalance(name.clone().into()));
         let is_usual = period.length().0
             <= crate::config::BrokerConfig::of(run.scenario.profile)
@@ -272,7 +273,7 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
             length = gap_lengths(&completions, &Vec::from_iter(series.iter().map(|it| it.1)))
         );
         let incident = Incident::lasting(
-            IncidentKind::Rebalances,
+            Harm::Rebalances,
             name,
             period,
             symptom,
@@ -306,7 +307,7 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
             name = Name::from(name),
             period = gap(Counted::events(&["GroupJoined"]).by([client]), period)
         );
-        let incident = Incident::lasting(IncidentKind::StalledReads, name, period, symptom, None)
+        let incident = Incident::lasting(Harm::StalledReads, name, period, symptom, None)
             .waiting_for(run, &Work::Heartbeat(client));
         found.push(Incident { mechanism: Some(mechanism), ..incident });
     }

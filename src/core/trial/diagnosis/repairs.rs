@@ -5,9 +5,10 @@
 //!
 //! Tests: `tests/runs/diagnosis/repairs.rs`.
 
+use super::Incident;
 use super::period::Period;
 use super::run::{Run, is_end, within};
-use super::{Incident, IncidentKind};
+use crate::check::Harm;
 use crate::config::Release;
 use crate::event::{
     ClientFact, ControllerFact, DiskFault, Event, Fact, LogFact, ReplicaFact, WorldFact, event_at,
@@ -117,8 +118,8 @@ impl Repair {
         let (need, period) = (incident.mechanism.as_ref()?.need.as_ref()?, incident.period);
         let at = match (need, incident.kind) {
             (Need::Rewind(..), _) => run.end,
-            (_, kind) if kind < IncidentKind::Reprocessed => return None,
-            (_, IncidentKind::Reprocessed) if !matches!(need, Need::Skip(..)) => return None,
+            (_, kind) if kind < Harm::Reprocessed && kind != Harm::Scattered => return None,
+            (_, Harm::Reprocessed) if !matches!(need, Need::Skip(..)) => return None,
             _ => Instant(period.from.0.midpoint(period.to.0)),
         };
         let operator = Operator { run, at: Instant(at.0.next_multiple_of(1_000)) };

@@ -8,7 +8,8 @@ use super::rules::CauseRule;
 use super::run::{Run, before, fraction, is_end, within};
 use super::statement::{Statement, time_setting};
 use super::waits::{Work, explain};
-use super::{Incident, IncidentKind, Mechanism, causes, transactions};
+use super::{Incident, Mechanism, causes, transactions};
+use crate::check::Harm;
 use crate::client::application::CommitMode;
 use crate::event::{
     ApiKey, ClientFact, Event, Fact, GroupFact, NetworkFact, PositionReason, TransactionCall,
@@ -52,7 +53,7 @@ pub(super) fn incidents(group: &Group<'_>) -> Vec<Incident> {
             records = count.of("record")
         )
     };
-    cases.incidents(IncidentKind::Reprocessed, name, group.counted(occurrence), describe).collect()
+    cases.incidents(Harm::Reprocessed, name, group.counted(occurrence), describe).collect()
 }
 
 /// A record that the polls `earlier` and `later` both returned.

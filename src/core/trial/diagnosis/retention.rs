@@ -5,7 +5,8 @@ use super::period::{MIN_WAIT, Period};
 use super::rules::CauseRule;
 use super::run::{Run, after, before, fraction, within};
 use super::statement::{Statement, distance, gap_length, offset_of, time_setting};
-use super::{Incident, IncidentKind, Mechanism, causes, transactions};
+use super::{Incident, Mechanism, causes, transactions};
+use crate::check::Harm;
 use crate::event::{
     ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, RetentionFacts, RetentionReason,
     WorldFact, is_internal,
@@ -331,7 +332,7 @@ fn deleted_early(run: &Run<'_>, partition: TopicPartition) -> Option<Incident> {
     };
     cases
         .incidents(
-            IncidentKind::DeletedEarly,
+            Harm::DeletedEarly,
             &run.topic_name(partition),
             Counted::from(Occurrence::Deletions).in_partition(partition),
             |count| {
@@ -503,7 +504,7 @@ fn never_deleted(run: &Run<'_>, partition: TopicPartition) -> Option<Incident> {
     );
     Some(
         Incident::new(
-            IncidentKind::NeverDeleted,
+            Harm::NeverDeleted,
             &run.topic_name(partition),
             (log.first()?.0.at, 1),
             symptom,
@@ -619,7 +620,7 @@ fn never_compacted(run: &Run<'_>, partition: TopicPartition) -> Option<Incident>
     );
     Some(
         Incident::new(
-            IncidentKind::NeverDeleted,
+            Harm::NeverDeleted,
             &run.topic_name(partition),
             (append.at, 1),
             symptom,
@@ -694,7 +695,7 @@ fn timestamps(run: &Run<'_>, partition: TopicPartition) -> Option<Incident> {
         offset = offset_of(later, offset)
     );
     let incident = Incident::new(
-        IncidentKind::TimestampsGoBack,
+        Harm::TimestampsGoBack,
         &run.topic_name(partition),
         (later.at, 1),
         symptom,

@@ -7,7 +7,7 @@ use super::rules::CauseRule;
 use super::run::{Run, after, before, within};
 use super::statement::{Name, percentage, setting, time_setting};
 use super::waits::{Work, explain, longest_reason, queueing};
-use super::{Incident, IncidentKind, Mechanism, causes, retention, stalls, symptoms, transactions};
+use super::{Incident, Mechanism, causes, retention, stalls, symptoms, transactions};
 use crate::check::{CheckId, Harm};
 use crate::error::ErrorCode;
 use crate::event::{
@@ -99,7 +99,7 @@ pub(super) fn failures(run: &Run<'_>) -> Vec<Incident> {
         let failed = Counted::events(&["SendFailed", "SendUnknown", "SendRefused"])
             .by([process])
             .with(Filter::Error(Some(code)));
-        found.extend(cases.incidents(IncidentKind::FailedSends, &name, failed, |count| {
+        found.extend(cases.incidents(Harm::FailedSends, &name, failed, |count| {
             statement!("{sends} of {name} ended with {code}", sends = count.of("send"), name, code)
         }));
     }
@@ -565,7 +565,7 @@ fn retry(
 /// Lists the records that a log contains twice, or behind a record that the same producer sent
 /// later.
 pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
-    let mut cases = SortedMap::<(ProcessId, IncidentKind, bool), Cases>::new();
+    let mut cases = SortedMap::<(ProcessId, Harm, bool), Cases>::new();
     // The records that fail the run must not share an incident with allowed ones.
     let failing = run.findings.iter().filter(|it| {
         it.standing < Standing::Expected && matches!(it.harm, Harm::Duplicated | Harm::Reordered)
@@ -592,7 +592,7 @@ pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
         };
         for copy in index.duplicates(Step(u32::MAX)).filter(|it| it.send.partition == partition) {
             add(
-                IncidentKind::Duplicated,
+                Harm::Duplicated,
                 [copy.send.sent.step, copy.written, copy.original],
                 CheckId::NoDuplicates.name(),
                 "Without enable.idempotence, a leader cannot recognize a batch that it has \
@@ -601,7 +601,7 @@ pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
         }
         for late in reordered.iter().filter(|late| late.send.partition == partition) {
             add(
-                IncidentKind::Reordered,
+                Harm::Reordered,
                 [late.send.sent.step, late.written, late.overtaken],
                 CheckId::OffsetOrder.name(),
                 "Without enable.idempotence, a later batch that is in flight at the same time can \
@@ -613,7 +613,7 @@ pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
     for ((process, kind, _), cases) in cases {
         let name = run.name(process);
         let (occurrence, noun, how) = match kind {
-            IncidentKind::Duplicated => (Occurrence::RepeatedAppends, "duplicate record", ""),
+            Harm::Duplicated => (Occurrence::RepeatedAppends, "duplicate record", ""),
             _ => (Occurrence::LateAppends, "record", " out of order"),
         };
         found.extend(cases.incidents(
@@ -672,7 +672,7 @@ pub(super) fn skew(run: &Run<'_>) -> Vec<Incident> {
         Some(
             Incident {
                 size: most as u64,
-                ..Incident::lasting(IncidentKind::Skew, &spec.setup.name, period, symptom, None)
+                ..Incident::lasting(Harm::Skew, &spec.setup.name, period, symptom, None)
             }
             .with_evidence(cause.into_iter().flat_map(|it| it.steps)),
         )

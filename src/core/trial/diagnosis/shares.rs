@@ -9,7 +9,8 @@ use super::period::{MIN_WAIT, Period};
 use super::rules::CauseRule;
 use super::run::{Run, after, before};
 use super::waits::{Work, explain};
-use super::{Incident, IncidentKind, Mechanism, retention, symptoms};
+use super::{Incident, Mechanism, retention, symptoms};
+use crate::check::Harm;
 use crate::check::{CheckId, Violation};
 use crate::error::ErrorCode;
 use crate::event::{Event, Fact, FailureAction, ReplicaFact, SettleReason, ShareFact};
@@ -100,7 +101,7 @@ pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
         let own = |kind: Occurrence| Counted::from(kind).with(Filter::Group(name.to_owned()));
         let group = Name::from(name);
         found.extend(archived.incidents(
-            IncidentKind::Skipped,
+            Harm::Skipped,
             name,
             own(Occurrence::Settlements),
             |count| {
@@ -112,7 +113,7 @@ pub(super) fn incidents(run: &Run<'_>) -> Vec<Incident> {
             },
         ));
         found.extend(repeated.incidents(
-            IncidentKind::Reprocessed,
+            Harm::Reprocessed,
             name,
             own(Occurrence::RepeatedProcessing),
             |count| {
@@ -255,7 +256,7 @@ fn deletion(run: &Run<'_>, name: &str, events: &[&Event]) -> Option<Incident> {
     );
     Some(
         Incident::new(
-            IncidentKind::Skipped,
+            Harm::Skipped,
             name,
             (event.at, count),
             symptom,
@@ -304,7 +305,7 @@ fn stall(run: &Run<'_>, name: &str, events: &[&Event]) -> Option<Incident> {
             log = run.partition_name(partition),
             period = gap(acquisitions, period)
         );
-        let incident = Incident::lasting(IncidentKind::StalledReads, name, period, symptom, None)
+        let incident = Incident::lasting(Harm::StalledReads, name, period, symptom, None)
             .waiting_for(run, &Work::Read(name.to_owned().into(), partition));
         let explained = incident.waited.first().is_some_and(|longest| longest.reason.is_some());
         (run.is_measured || explained).then_some(incident)

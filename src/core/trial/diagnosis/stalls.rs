@@ -6,9 +6,10 @@ use std::cmp::Reverse;
 use super::period::{MIN_WAIT, Period};
 use super::run::{Run, after, is_end, within};
 use super::waits::{Work, queueing};
-use super::{Incident, IncidentKind, Mechanism, transactions};
+use super::{Incident, Mechanism, transactions};
 
 use super::rules::CauseRule;
+use crate::check::Harm;
 use crate::event::{ClientFact, ControllerFact, Event, Fact, WorldFact, event_at, is_internal};
 use crate::ids::{BrokerId, ProcessId, SendId, TopicPartition};
 use crate::sorted::{SortedMap, SortedSet, StableSort};
@@ -181,7 +182,7 @@ pub(super) fn writes(run: &Run<'_>) -> Vec<Incident> {
         let Some(producer) = run.process(name) else { continue };
         let own = |names| Counted::events(names).by([producer]);
         let incident = |period, work, symptom| {
-            Incident::lasting(IncidentKind::StalledWrites, name, period, symptom, None)
+            Incident::lasting(Harm::StalledWrites, name, period, symptom, None)
                 .waiting_for(run, &work)
         };
         let mut found = explain_longest(
@@ -317,14 +318,8 @@ pub(super) fn partitions(run: &Run<'_>) -> Vec<Incident> {
         )
     };
     let mut found = explain_longest(run, stalls, state, |&Stall { partition, period }, symptom| {
-        Incident::lasting(
-            IncidentKind::NoLeader,
-            &run.partition_name(partition),
-            period,
-            symptom,
-            None,
-        )
-        .waiting_for(run, &Work::Leader(partition))
+        Incident::lasting(Harm::Leaderless, &run.partition_name(partition), period, symptom, None)
+            .waiting_for(run, &Work::Leader(partition))
     });
     for incident in &mut found {
         let mut partitions = incident.subjects.iter().filter_map(|subject| subject.partition);
@@ -355,14 +350,8 @@ pub(super) fn partitions(run: &Run<'_>) -> Vec<Incident> {
         }
         found.push(Incident {
             subjects: partitions.map(Into::into).collect(),
-            ..Incident::lasting(
-                IncidentKind::UnderReplicated,
-                &replicas.broker,
-                period,
-                symptom,
-                None,
-            )
-            .waiting_for(run, &Work::InSync(broker))
+            ..Incident::lasting(Harm::UnderReplicated, &replicas.broker, period, symptom, None)
+                .waiting_for(run, &Work::InSync(broker))
         });
     }
     let mut late = run.verdict.violations.iter().filter(|it| it.kind.0 == "incomplete-isr");
@@ -394,7 +383,7 @@ fn late_replica(run: &Run<'_>, partition: TopicPartition, deadline: Instant) -> 
 
     Some(Incident {
         subjects: std::iter::once(partition.into()).collect(),
-        ..Incident::lasting(IncidentKind::UnderReplicated, &id.to_string(), period, symptom, None)
+        ..Incident::lasting(Harm::UnderReplicated, &id.to_string(), period, symptom, None)
             .waiting_for(run, &Work::InSync(id))
     })
 }

@@ -8,9 +8,8 @@ use super::period::{MIN_WAIT, Period};
 use super::rules::CauseRule;
 use super::run::{Run, within};
 use super::{
-    Incident, IncidentKind, Mechanism, commits, compaction, hypotheses, losses, quorum,
-    read_stalls, reads, rebalances, repetitions, retention, sends, shares, stalls, transactions,
-    waits,
+    Incident, Mechanism, commits, compaction, hypotheses, losses, quorum, read_stalls, reads,
+    rebalances, repetitions, retention, sends, shares, stalls, transactions, waits,
 };
 use crate::check::{CheckId, Harm, Subject, Violation};
 use crate::config::Variants;
@@ -30,25 +29,23 @@ type Source = fn(&Run<'_>) -> Vec<Incident>;
 
 /// Returns the incidents, with the most severe first. If `only` is set, incidents of other kinds
 /// may be missing.
-pub(super) fn incidents(run: &Run<'_>, only: Option<IncidentKind>) -> Vec<Incident> {
-    use IncidentKind as Kind;
-
-    let needs = |kinds: &[Kind]| only.is_none_or(|kind| kinds.contains(&kind));
-    let sources: [(&[Kind], Source); _] = [
-        (&[Kind::Lost], losses::incidents),
-        (&[Kind::FailedSends], sends::failures),
-        (&[Kind::FailedSends], transactions::failed_calls),
-        (&[Kind::Duplicated, Kind::Reordered], sends::anomalies),
-        (&[Kind::Reordered], reads::moved_keys),
-        (&[Kind::Skew], sends::skew),
-        (&[Kind::FailedSends], super::producers::unsent),
-        (&[Kind::Scattered], super::producers::scattered_keys),
-        (&[Kind::StalledWrites], stalls::writes),
-        (&[Kind::NoLeader, Kind::UnderReplicated], stalls::partitions),
-        (&[Kind::NoController], quorum::incidents),
-        (&[Kind::HangingTransaction], transactions::hanging),
-        (&[Kind::DeletedEarly, Kind::NeverDeleted, Kind::TimestampsGoBack], retention::incidents),
-        (&[Kind::Skipped, Kind::Reprocessed, Kind::StalledReads], shares::incidents),
+pub(super) fn incidents(run: &Run<'_>, only: Option<Harm>) -> Vec<Incident> {
+    let needs = |kinds: &[Harm]| only.is_none_or(|kind| kinds.contains(&kind));
+    let sources: [(&[Harm], Source); _] = [
+        (&[Harm::Lost], losses::incidents),
+        (&[Harm::FailedSends], sends::failures),
+        (&[Harm::FailedSends], transactions::failed_calls),
+        (&[Harm::Duplicated, Harm::Reordered], sends::anomalies),
+        (&[Harm::Reordered], reads::moved_keys),
+        (&[Harm::Skew], sends::skew),
+        (&[Harm::FailedSends], super::producers::unsent),
+        (&[Harm::Scattered], super::producers::scattered_keys),
+        (&[Harm::StalledWrites], stalls::writes),
+        (&[Harm::Leaderless, Harm::UnderReplicated], stalls::partitions),
+        (&[Harm::NoController], quorum::incidents),
+        (&[Harm::Open], transactions::hanging),
+        (&[Harm::DeletedEarly, Harm::NeverDeleted, Harm::TimestampsGoBack], retention::incidents),
+        (&[Harm::Skipped, Harm::Reprocessed, Harm::StalledReads], shares::incidents),
     ];
     let mut found: Vec<Incident> = sources
         .iter()
@@ -57,23 +54,23 @@ pub(super) fn incidents(run: &Run<'_>, only: Option<IncidentKind>) -> Vec<Incide
         .collect();
     for summary in &run.summary.readers {
         let group = Group::new(run, summary);
-        if needs(&[Kind::Skipped, Kind::DeletedEarly]) {
+        if needs(&[Harm::Skipped, Harm::DeletedEarly]) {
             found.extend(reads::skips(&group));
             found.extend(compaction::incident(&group));
         }
-        if needs(&[Kind::FailedSends]) {
+        if needs(&[Harm::FailedSends]) {
             found.extend(commits::incidents(&group));
         }
-        if needs(&[Kind::AbortedReads]) {
+        if needs(&[Harm::AbortedReads]) {
             found.extend(transactions::aborted_reads(&group));
         }
-        if needs(&[Kind::Reprocessed]) {
+        if needs(&[Harm::Reprocessed]) {
             found.extend(repetitions::incidents(&group));
         }
-        if needs(&[Kind::StalledReads, Kind::Lag]) {
+        if needs(&[Harm::StalledReads, Harm::Lag]) {
             found.extend(read_stalls::incidents(&group));
         }
-        if needs(&[Kind::Rebalances, Kind::StalledReads]) {
+        if needs(&[Harm::Rebalances, Harm::StalledReads]) {
             found.extend(rebalances::incidents(&group));
         }
     }
@@ -94,7 +91,7 @@ pub(super) fn incidents(run: &Run<'_>, only: Option<IncidentKind>) -> Vec<Incide
             Some(entry) if entry.kind.is_minor() => 3,
             Some(entry) => u8::from(entry.kind > Harm::Duplicated),
             // Data can also be damaged while no client uses it.
-            None if class == 0 && incident.kind != Kind::Violation => 0,
+            None if class == 0 && incident.kind != Harm::Inconsistent => 0,
             None => 2 + u8::from(incident.is_minor),
         };
         (class, entry.is_none(), entry.map(|entry| entry.rank()), severity)
@@ -106,7 +103,7 @@ pub(super) fn incidents(run: &Run<'_>, only: Option<IncidentKind>) -> Vec<Incide
         let deciding = it.findings.first().filter(|_| it.standing < Standing::Allowed);
         (
             deciding.map_or((usize::MAX, false), |index| {
-                (*index, it.mechanism.is_none() && it.kind != Kind::Violation)
+                (*index, it.mechanism.is_none() && it.kind != Harm::Inconsistent)
             }),
             // A remedy must make the whole property hold.
             !it.is_property(),
@@ -121,8 +118,7 @@ pub(super) fn incidents(run: &Run<'_>, only: Option<IncidentKind>) -> Vec<Incide
             rules[..],
             [CauseRule::LongTransaction] | [CauseRule::OpenTransaction, CauseRule::LongTransaction]
         );
-        let never_ends =
-            it.kind == Kind::HangingTransaction && it.period.length().0 * 2 > run.end.0;
+        let never_ends = it.kind == Harm::Open && it.period.length().0 * 2 > run.end.0;
         never_ends
             || !(is_chosen && it.findings.is_empty() && std::mem::replace(&mut has_note, true))
     });
@@ -163,19 +159,19 @@ pub(super) fn attach_entry(run: &Run<'_>, incident: &mut Incident) {
 
 /// Orders the incidents of one entry, and those without an entry: damaged data, then delays, then
 /// the health of the cluster.
-fn severity(incident: &Incident) -> (u8, Option<IncidentKind>, Reverse<u64>) {
+fn severity(incident: &Incident) -> (u8, Option<Harm>, Reverse<u64>) {
     let size = Reverse(incident.size);
     // What needs no fix must not hide a harm that does.
     let is_intended = incident.mechanism.as_ref().is_some_and(|cause| cause.intent.is_some());
     match incident.kind {
-        IncidentKind::Reprocessed if is_intended => (1, None, Reverse(0)),
+        Harm::Reprocessed if is_intended => (1, None, Reverse(0)),
         // The consumer has accepted this by its isolation level, so any real outage matters more.
-        IncidentKind::AbortedReads => (1, None, Reverse(3 * MIN_WAIT.0)),
-        kind if incident.is_minor || kind >= IncidentKind::NeverDeleted => {
+        Harm::AbortedReads => (1, None, Reverse(3 * MIN_WAIT.0)),
+        kind if incident.is_minor || kind >= Harm::NeverDeleted => {
             (2 + u8::from(incident.is_minor), Some(kind), size)
         }
-        kind if kind < IncidentKind::Reprocessed => (0, Some(kind), size),
-        kind if kind.is_measured_in_time() => (1, None, size),
+        kind if kind < Harm::Reprocessed && kind != Harm::Scattered => (0, Some(kind), size),
+        kind if kind.is_time() => (1, None, size),
         _ => (1, None, Reverse(incident.size.saturating_mul(MIN_WAIT.0))),
     }
 }
@@ -221,11 +217,10 @@ fn attach_findings(run: &Run<'_>, found: &mut Vec<Incident>) {
 
 /// Removes each skip that only repeats the early deletion of the same records.
 fn merge_early_deletions(found: &mut Vec<Incident>) {
-    let deletions =
-        Vec::from_iter(found.extract_if(.., |it| it.kind == IncidentKind::DeletedEarly));
+    let deletions = Vec::from_iter(found.extract_if(.., |it| it.kind == Harm::DeletedEarly));
     for mut deletion in deletions {
         let is_same = |skip: &Incident| {
-            (skip.kind, skip.size) == (IncidentKind::Skipped, deletion.size)
+            (skip.kind, skip.size) == (Harm::Skipped, deletion.size)
                 && deletion.evidence.iter().all(|step| skip.steps().contains(step))
         };
         if let Some(skip) = found.iter().position(is_same).map(|index| found.remove(index)) {
@@ -239,35 +234,34 @@ fn merge_early_deletions(found: &mut Vec<Incident>) {
 
 /// Returns whether an incident shows the harm of a finding, for the same subject.
 fn explains(run: &Run<'_>, incident: &Incident, finding: &Finding) -> bool {
-    use IncidentKind as Kind;
     let violation = finding.violation.as_ref();
     let is_similar = match (finding.harm, incident.kind) {
         (Harm::Lost | Harm::Dropped, kind) if finding.records > 0 => {
-            return kind == Kind::Lost && incident.subjects.contains(&finding.subject);
+            return kind == Harm::Lost && incident.subjects.contains(&finding.subject);
         }
         // The loss of metadata or of committed offsets is a step in the cause of an incident.
-        (Harm::Lost, kind @ (Kind::Lost | Kind::Skipped | Kind::Reprocessed)) => {
-            return (kind != Kind::Lost || incident.record.is_none())
+        (Harm::Lost, kind @ (Harm::Lost | Harm::Skipped | Harm::Reprocessed)) => {
+            return (kind != Harm::Lost || incident.record.is_none())
                 && finding.step.is_some_and(|step| incident.steps().contains(&step));
         }
-        (Harm::Skipped | Harm::BeforeStart, Kind::Skipped)
-        | (Harm::Duplicated, Kind::Duplicated)
-        | (Harm::Reordered, Kind::Reordered)
-        | (Harm::Reprocessed, Kind::Reprocessed) => true,
-        (Harm::Scattered, Kind::Scattered | Kind::Reordered) => return true,
-        (Harm::Leaderless, Kind::NoLeader) => {
+        (Harm::Skipped | Harm::BeforeStart, Harm::Skipped)
+        | (Harm::Duplicated, Harm::Duplicated)
+        | (Harm::Reordered, Harm::Reordered)
+        | (Harm::Reprocessed, Harm::Reprocessed) => true,
+        (Harm::Scattered, Harm::Scattered | Harm::Reordered) => return true,
+        (Harm::Leaderless, Harm::Leaderless) => {
             return incident.period.to == run.end
                 && run.summary.health.leaderless.contains(&incident.subject);
         }
         // A client whose calls still fail in the recovery phase is stuck because of those failures.
-        (Harm::Stalled, Kind::FailedSends) => {
+        (Harm::Stalled, Harm::FailedSends) => {
             violation.is_some_and(|it| it.check == CheckId::RecoveryCompletes.name())
                 && incident.period.to > Instant::ZERO.plus(run.scenario.duration)
         }
         (Harm::Stalled | Harm::ClientError, kind) => {
-            let is_error = (finding.harm, kind) == (Harm::ClientError, Kind::FailedSends);
+            let is_error = (finding.harm, kind) == (Harm::ClientError, Harm::FailedSends);
             let period = incident.period.from..=incident.period.to;
-            (kind.is_measured_in_time() || is_error)
+            (kind.is_time() || is_error)
                 && violation.is_some_and(|violation| period.contains(&violation.at))
         }
         _ => false,
@@ -300,24 +294,23 @@ pub(super) fn deciding_subject(run: &Run<'_>, finding: &Finding) -> Subject {
 
 /// Returns the partitions and offsets of an incident, each with the affected process or group.
 fn subjects(run: &Run<'_>, incident: &Incident) -> Vec<Subject> {
-    use IncidentKind as Kind;
     let (name, mut subjects) = (&incident.subject, incident.subjects.clone());
     subjects.resize_with(subjects.len().max(1), Subject::default);
     for subject in &mut subjects {
         // The event of a skip returns the records after the skipped ones.
-        subject.offsets.take_if(|_| incident.kind == Kind::Skipped);
+        subject.offsets.take_if(|_| incident.kind == Harm::Skipped);
         match incident.kind {
-            Kind::NoLeader | Kind::HangingTransaction | Kind::NoController => {}
-            Kind::Skipped
-            | Kind::Reprocessed
-            | Kind::StalledReads
-            | Kind::Rebalances
-            | Kind::Lag
+            Harm::Leaderless | Harm::Open | Harm::NoController => {}
+            Harm::Skipped
+            | Harm::Reprocessed
+            | Harm::StalledReads
+            | Harm::Rebalances
+            | Harm::Lag
                 if !run.index.groups.get(name).is_empty() =>
             {
                 subject.group = Some(name.clone().into());
             }
-            Kind::FailedSends
+            Harm::FailedSends
                 if !incident.is_of_producer && !run.index.groups.get(name).is_empty() =>
             {
                 subject.group = Some(name.clone().into());
@@ -381,7 +374,7 @@ impl Incident {
         let symptom = Statement::quote(capitalized(&describe_violation(check)) + ".");
         Self {
             detail: Some(detail.to_owned()),
-            ..Self::new(IncidentKind::Violation, check, (at, 1), symptom, mechanism)
+            ..Self::new(Harm::Inconsistent, check, (at, 1), symptom, mechanism)
         }
     }
 }

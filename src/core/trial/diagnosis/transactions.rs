@@ -9,7 +9,7 @@ use super::repairs::Need;
 use super::rules::CauseRule;
 use super::run::{Run, after, before, fraction, is_end, within};
 use super::waits::{Work, explain, longest_reason};
-use super::{Incident, IncidentKind, Mechanism, causes};
+use super::{Incident, Mechanism, causes};
 use crate::check::{Harm, Violation};
 use crate::config::IsolationLevel;
 use crate::error::ErrorCode;
@@ -113,7 +113,7 @@ pub(super) fn aborted_reads(group: &super::groups::Group<'_>) -> Vec<Incident> {
     };
     let readers = group.processes.iter().copied().filter(|it| is_unprotected(*it));
     let reads = Counted::from(Occurrence::AbortedReads).by(readers);
-    cases.incidents(IncidentKind::AbortedReads, &group.summary.name, reads, describe).collect()
+    cases.incidents(Harm::AbortedReads, &group.summary.name, reads, describe).collect()
 }
 
 /// Returns the transactional ID that has a producer ID, and its events.
@@ -222,9 +222,8 @@ pub(super) fn hanging(run: &Run<'_>) -> Vec<Incident> {
                 period = gap(markers, period),
                 ending = if end.is_none() { ", and never ended" } else { "" }
             );
-            let mut incident =
-                Incident::lasting(IncidentKind::HangingTransaction, &name, period, symptom, None)
-                    .waiting_for(run, &Work::Transaction(partition, producer));
+            let mut incident = Incident::lasting(Harm::Open, &name, period, symptom, None)
+                .waiting_for(run, &Work::Transaction(partition, producer));
             incident.mechanism = incident.mechanism.or_else(|| late_write(run, start));
             let is_minor = end.is_some_and(|event| {
                 matches!(
@@ -456,7 +455,7 @@ pub(super) fn failed_calls(run: &Run<'_>) -> Vec<Incident> {
         let name = run.name(client);
         let failed =
             Counted::events(&["TransactionReturned"]).by([client]).with(Filter::Error(None));
-        let incidents = cases.incidents(IncidentKind::FailedSends, &name, failed, |count| {
+        let incidents = cases.incidents(Harm::FailedSends, &name, failed, |count| {
             statement!("{calls} of {name} failed", calls = count.of("transactional call"), name)
         });
         let impact_kind = Some(Harm::FailedCalls);

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use super::menu::FaultMenu;
 use super::{SearchError, SearchTotals};
+use crate::check::Harm;
 use crate::scenario::internal::matches_text_with_any_seed;
 use crate::scenario::{FaultModel, Scenario};
 use crate::trial::options::CheckSource;
 use crate::trial::simulation::checked_run::CheckedRun;
 use crate::trial::simulation::setup::RunSetup;
 use crate::trial::simulation::steps::ProtocolStep;
-use crate::trial::verdict::FailureKind;
 
 pub(super) struct Baseline {
     pub setup: Arc<RunSetup>,
@@ -58,11 +58,11 @@ impl Baseline {
         }
         let verdict = &run.outcome.verdict;
         let is_flaw =
-            |kind: &FailureKind, depends_on_seed: bool| kind.is_error_in_test() && !depends_on_seed;
+            |kind: Harm, depends_on_seed: bool| kind.is_error_in_test() && !depends_on_seed;
         let flaws = verdict
             .failures()
             .into_iter()
-            .filter(|failure| is_flaw(&failure.kind, failure.depends_on_seed));
+            .filter(|failure| is_flaw(failure.harm, failure.depends_on_seed));
         let flaws = flaws.map(|failure| failure.summary.as_str());
         let flaw = flaws.chain(verdict.doubts()).next().map(str::to_owned);
         let flaw = flaw

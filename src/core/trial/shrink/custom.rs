@@ -11,7 +11,7 @@ use super::{BUDGET, Example, Limits, ShrinkError, Shrunk};
 use crate::check::Harm;
 use crate::scenario::Scenario;
 use crate::sim::host::{RunOptions, Session};
-use crate::trial::verdict::FailureKind;
+use crate::trial::verdict::FailureKey;
 
 /// The result of applying a custom test to one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -105,7 +105,7 @@ fn observe(scenario: &Scenario, depth: Depth, test: &Test<'_>) -> Observation {
     }
     let signature = kind.map(|kind| Signature {
         harm: Harm::Inconsistent,
-        failure: Some(FailureKind::Violation(kind)),
+        failure: Some(FailureKey::violation(kind)),
         known_bug: None,
     });
     let is_passed = signature.is_none();

@@ -165,7 +165,8 @@ impl Example {
 /// An error in the test is skipped, because a smaller scenario would test even less.
 #[must_use]
 pub fn failure_to_shrink(scenario: &Scenario, findings: &[Finding]) -> Option<&'static str> {
-    let harmful = || findings.iter().filter(|finding| !finding.is_about_test());
+    let harmful =
+        || findings.iter().filter(|finding| !finding.is_about_test() && !finding.harm.is_unmet());
     let followed = internal::followed_check(scenario)
         .filter(|check| harmful().any(|finding| finding.checks.contains(check)));
     followed.or_else(|| {

@@ -12,17 +12,17 @@ use crate::trace::excerpt::{Excerpt, Selection};
 use crate::trace::{Recorder, Trace};
 use crate::trial::Outcome;
 use crate::trial::checks_for;
-use crate::trial::diagnosis::{Diagnosis, Incident, IncidentKind, Remedy};
+use crate::trial::diagnosis::{Diagnosis, Incident, Remedy};
 use crate::trial::evaluation::{EndedRun, seal};
 use crate::trial::replay::failure_named;
-use crate::trial::verdict::{FailureKind, Finding};
+use crate::trial::verdict::{FailureKey, Finding};
 
 /// The parts of a failure that do not depend on the size of its run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Signature {
     pub harm: Harm,
     /// The kind of failure, or `None` if the run expects or allows the harm.
-    pub failure: Option<FailureKind>,
+    pub failure: Option<FailureKey>,
     pub known_bug: Option<KnownKafkaBug>,
 }
 
@@ -208,12 +208,11 @@ impl Goal {
         let findings = outcome.verdict.findings();
         let mut failures = outcome.verdict.failures().into_iter();
         // A run that has not tested the check does not violate it.
-        let failure = failures.find(|failure| {
-            Some(failure.check) == self.check() && !failure.kind.is_error_in_test()
-        });
+        let failure = failures
+            .find(|failure| Some(failure.check) == self.check() && !failure.is_error_in_test());
         let signature = |harm| Signature {
             harm,
-            failure: failure.map(|failure| failure.kind.clone()),
+            failure: failure.map(Finding::key),
             known_bug: self.check().and_then(|check| outcome.check(check)?.known),
         };
         let first_damage = |harms: &[Harm]| {
@@ -247,10 +246,7 @@ impl Goal {
             }
             Self::Waited(_) => {
                 let waits = diagnosis.incidents.iter().filter(|incident| {
-                    matches!(
-                        incident.kind,
-                        IncidentKind::StalledWrites | IncidentKind::StalledReads
-                    )
+                    matches!(incident.kind, Harm::StalledWrites | Harm::StalledReads)
                 });
                 waits.max_by_key(|incident| incident.size())
             }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use super::driver::Driver;
 use super::setup::RunSetup;
+use crate::check::Harm;
 use crate::check::{Checks, CustomCheckSet, RunState};
 use crate::event::Event;
 use crate::time::{Duration, Instant};
@@ -16,7 +17,7 @@ use crate::trial::checks_for;
 use crate::trial::evaluation::EndedRun;
 use crate::trial::options::CheckSource;
 use crate::trial::shrink::Schedule;
-use crate::trial::verdict::{FailureKind, Finding};
+use crate::trial::verdict::Finding;
 use tribunal_checks::internal::recovery_state;
 use tribunal_scenario::internal::Effect;
 use tribunal_sim::internal::end_now;
@@ -46,7 +47,7 @@ pub(in crate::trial) struct FinishedRun {
 
 impl FinishedRun {
     pub fn undecided(&self) -> Option<&Finding> {
-        self.outcome.verdict.failures().into_iter().find(|it| it.kind == FailureKind::Undecided)
+        self.outcome.verdict.failures().into_iter().find(|it| it.harm == Harm::Undecided)
     }
 
     /// Returns the failures of this run, without those that only the test as a whole can decide.
@@ -55,7 +56,7 @@ impl FinishedRun {
             .verdict
             .failures()
             .into_iter()
-            .filter(|failure| !failure.depends_on_seed && !failure.kind.is_error_in_test())
+            .filter(|failure| !failure.depends_on_seed && !failure.is_error_in_test())
     }
 }
 

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use super::checked_run::{CheckedRun, FinishedRun};
 use super::settled;
 use super::setup::RunSetup;
+use crate::check::Harm;
 use crate::scenario::Scenario;
-use crate::trial::batch::{Failure, FailureKind};
+use crate::trial::batch::Failure;
 use crate::trial::options::CheckSource;
 use crate::trial::search::report_failure;
 use crate::trial::whole_test::{
@@ -57,11 +58,11 @@ pub(super) fn require_evidence(
     let mut failures = outcome.verdict.failures();
     for check in outcome.checks.iter().map(|check| check.name).chain(["records"]) {
         let untested =
-            failures.iter().find(|it| it.check == check && it.kind == FailureKind::NothingTested);
+            failures.iter().find(|it| it.check == check && it.harm == Harm::NothingTested);
         let is_known = untested.is_some()
             || outcome.check(check).is_none_or(|it| it.status == crate::check::Status::Ok);
         if is_known && TestScope::defer(check, untested.map(|it| it.detail.as_str())) {
-            failures.retain(|it| it.check != check || it.kind != FailureKind::NothingTested);
+            failures.retain(|it| it.check != check || it.harm != Harm::NothingTested);
         }
     }
     if let Some(reason) = failures.first() {

@@ -5,8 +5,9 @@
 //! response finds that its topic already exists. An error that a fault may have caused is therefore
 //! only a warning.
 
-use super::kind::FAULTS;
-use super::{FailureKind, Finding, Verdict, faults};
+use super::key::FAULTS;
+use super::{Finding, Verdict, faults};
+use crate::check::Harm;
 use crate::check::client_summary::Activity;
 use crate::client::admin::Admin;
 use crate::config::nearest;
@@ -58,11 +59,7 @@ impl Verdict {
         for Submission { command, name, .. } in &submissions {
             if let Some((name, reason)) = name.as_ref().zip(unknown_quota_entity(command, scenario))
             {
-                self.add(Finding::new(
-                    FAULTS,
-                    FailureKind::UnknownClient,
-                    format!("{name} {reason}"),
-                ));
+                self.add(Finding::new(FAULTS, Harm::UnknownClient, format!("{name} {reason}")));
             }
         }
         self.add_rejections(submissions, Some(scenario), &scenario.faults, activity);
@@ -123,9 +120,7 @@ impl Verdict {
             if is_invalid_command(code) || !may_be_disturbed(at, result.at, faults, activity) {
                 let reason = rejecting_setting(result.api, code).unwrap_or_default();
                 let summary = format!("{name} was rejected with {code}{reason}");
-                self.add(
-                    Finding::new(FAULTS, FailureKind::AdminRejected, summary).at(Some(result.step)),
-                );
+                self.add(Finding::new(FAULTS, Harm::AdminRejected, summary).at(Some(result.step)));
             } else if !expects_violation {
                 self.warnings
                     .push(format!("{name} failed with {code}, possibly because of a fault"));

@@ -4,8 +4,8 @@
 //! need. Every acknowledged record must be stored exactly once and in order, and must be consumed.
 //! Every transaction must complete.
 
-use super::kind::{RECORDS, TOPICS};
-use super::{FailureKind, Finding, Requirements, Standing, Verdict, faults, test_gaps};
+use super::key::{RECORDS, TOPICS};
+use super::{FailureKey, Finding, Requirements, Standing, Verdict, faults, test_gaps};
 use crate::check::client_summary::applications::{Applications, Findings};
 use crate::check::{ClientSummary, Counts, Harm};
 use crate::event::{FaultIndex, counted};
@@ -74,7 +74,7 @@ impl Verdict {
                 "the application never connected to {}, so nothing was tested",
                 evidence.address
             );
-            verdict.add(Finding::new("command", FailureKind::NothingTested, summary));
+            verdict.add(Finding::new("command", Harm::NothingTested, summary));
         } else if !client_summary
             .activity
             .active
@@ -83,12 +83,12 @@ impl Verdict {
         {
             let summary =
                 "the application neither produced nor consumed a record, so nothing was tested";
-            verdict.add(Finding::new(RECORDS, FailureKind::NothingTested, summary));
+            verdict.add(Finding::new(RECORDS, Harm::NothingTested, summary));
         }
         if evidence.is_cut_short {
             let summary = "the run was too long to be checked completely, because its trace \
                            reached the size limit";
-            verdict.add(Finding::new(RECORDS, FailureKind::Incomplete, summary));
+            verdict.add(Finding::new(RECORDS, Harm::Incomplete, summary));
         }
         verdict.recovery.impact = applications.impact();
         verdict.add_damage(&client_summary, &[]);
@@ -136,17 +136,13 @@ impl Verdict {
 
     /// Adds a failure for a fault that a session rejected because its target matched no process.
     pub fn add_missed_fault(&mut self, fault: &str) {
-        self.add(faults::unused_fault_failure(
-            fault,
-            FailureKind::FaultMissed,
-            "matched no process",
-        ));
+        self.add(faults::unused_fault_failure(fault, Harm::FaultMissed, "matched no process"));
     }
 
     /// Adds a failure for a fault that a session never injected because its condition did not
     /// occur. The clause `reason` has the fault as its subject.
     pub fn add_unfired_fault(&mut self, fault: &str, reason: &str) {
-        self.add(faults::unused_fault_failure(fault, FailureKind::FaultNotFired, reason));
+        self.add(faults::unused_fault_failure(fault, Harm::FaultNotFired, reason));
     }
 
     /// Adds the rules for the records of services to the verdict on their run.
@@ -163,7 +159,7 @@ impl Verdict {
         // An error in the test explains the other failures, so it stays first. The records come
         // next, and then the checks.
         let is_later =
-            |finding: &mut Finding| !finding.kind.is_error_in_test() || finding.depends_on_seed;
+            |finding: &mut Finding| !finding.is_error_in_test() || finding.depends_on_seed;
         let later = Vec::from_iter(self.detected.extract_if(.., is_later));
         self.add_findings(findings);
         self.add_requirements(requirements, (applications, names, findings), &allowed);
@@ -195,7 +191,7 @@ impl Verdict {
                 format!(", starting with {}", records.join(", "))
             };
             let detail = format!("{summary} ({}){records}", findings.details(check).join("; "));
-            let failure = Finding::new(check, FailureKind::Violation(check.to_owned()), summary)
+            let failure = Finding::new(check, FailureKey::violation(check.to_owned()), summary)
                 .with_detail(detail);
             self.add(failure.at(examples.first().and_then(|record| record.step)));
         }
@@ -262,11 +258,11 @@ impl Verdict {
                 _ => None,
             };
             let unused = reason.map(|reason| {
-                faults::unused_fault_failure(&fault.text, FailureKind::FaultNotFired, reason)
+                faults::unused_fault_failure(&fault.text, Harm::FaultNotFired, reason)
             });
             // A misspelled name or a missing target is more specific than the other reasons.
             let general = faults::failure(index, fault, &client_summary.activity);
-            let specific = general.clone().filter(|own| own.kind != FailureKind::FaultNotFired);
+            let specific = general.clone().filter(|own| own.harm != Harm::FaultNotFired);
             if let Some(failure) = specific.or(unused).or(general) {
                 self.add(failure);
             }
@@ -276,11 +272,7 @@ impl Verdict {
             .iter()
             .any(|fault| *fault >= FaultIndex::FIRST_RANDOM && is_in_time(fault));
         if evidence.scenario.is_some_and(|scenario| scenario.chaos.is_some()) && !has_random {
-            self.add(faults::unused_fault_failure(
-                "[chaos]",
-                FailureKind::FaultNotFired,
-                NOT_FIRED,
-            ));
+            self.add(faults::unused_fault_failure("[chaos]", Harm::FaultNotFired, NOT_FIRED));
         }
     }
 
@@ -293,7 +285,7 @@ impl Verdict {
             .filter(|topic| names.topics().all(|(_, name)| name != topic.name))
         {
             let summary = format!("topic `{}` was never created", topic.name);
-            self.add(Finding::new(TOPICS, FailureKind::UnknownTopic, summary).about(&topic.name));
+            self.add(Finding::new(TOPICS, Harm::UnknownTopic, summary).about(&topic.name));
         }
         if !scenario.admin_commands.is_empty() {
             self.not_tested.push(

@@ -3,7 +3,7 @@
 //! Invariant: the line is true when it is read alone. It begins with what decides the verdict, and
 //! states every kind of damage to data. It names no built-in check.
 
-use super::{FailureKind, Finding, RecoveryStatus, Standing, Verdict, VerdictStatus};
+use super::{Finding, RecoveryStatus, Standing, Verdict, VerdictStatus};
 use crate::check::{ExcuseReason, Harm, ImpactEntry, KnownKafkaBug, Violation, check_info};
 use crate::event::counted;
 use crate::event::keys::escaped;
@@ -208,7 +208,7 @@ impl Verdict {
             () if self.warnings.is_empty() => return self,
             () => format!("the run has {warnings}, which --strict does not accept"),
         };
-        self.fail_first(Finding::new("strict", FailureKind::Incomplete, summary));
+        self.fail_first(Finding::new("strict", Harm::Incomplete, summary));
         self
     }
 
@@ -262,7 +262,7 @@ impl Verdict {
             }
             // Several losses are stated together.
             let total = match other.harm {
-                _ if other.kind != FailureKind::Damage => None,
+                _ if !other.is_count => None,
                 Harm::Lost => lost_clause(self.lost_records),
                 Harm::Dropped => self.impact().find("dropped").map(|entry| entry.to_string()),
                 _ => None,

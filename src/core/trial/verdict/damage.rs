@@ -1,8 +1,8 @@
 //! Reports the damage to records. These detectors apply to simulated clients, services and external
 //! applications alike, and report each harm whatever the settings and the checks say about it.
 
-use super::kind::{LEADERLESS, RECORDS, SKIPPED};
-use super::{FailureKind, Finding, RecoveryStatus, Verdict, lost_clause};
+use super::key::{LEADERLESS, RECORDS, SKIPPED};
+use super::{Finding, RecoveryStatus, Verdict, lost_clause};
 use crate::check::client_summary::{ConsumerSummary, ShareGroupSummary, SkippedRecords};
 use crate::check::loss::LossCause;
 use crate::check::{ClientImpact, ClientRole, ClientSummary, Harm, Subject};
@@ -114,7 +114,7 @@ impl Verdict {
                 spec.setup.config.group_id.is_some() && spec.promise != ProcessingGuarantee::None
             });
             if let Some(skip) = skip.as_mut().filter(|_| !is_group && !commits) {
-                skip.kind = FailureKind::Damage;
+                skip.is_count = true;
             }
         } else if let Some(share) = share {
             before_start = share.before_start;
@@ -141,7 +141,7 @@ impl Verdict {
                 let records = counted(count, "record");
                 let clause = format!("{remover} removed {records} that the {label} had not read");
                 let finding = Finding::damage(Harm::Skipped, count, clause);
-                findings.push(Finding { kind: FailureKind::Removed, ..finding });
+                findings.push(Finding { is_removal: true, is_count: false, ..finding });
             }
         }
         let early = counted(before_start, "record");
@@ -170,7 +170,7 @@ impl Verdict {
                  {}",
                 counted(brokers, "available broker")
             );
-            self.add(Finding::new(RECORDS, FailureKind::NothingTested, summary));
+            self.add(Finding::new(RECORDS, Harm::NothingTested, summary));
         }
     }
 
@@ -198,7 +198,7 @@ impl Verdict {
         };
         let summary =
             format!("{first} has no leader at the end although its replicas are up{others}");
-        self.add(Finding::new(LEADERLESS, FailureKind::NoLeader, summary).about(first));
+        self.add(Finding::new(LEADERLESS, Harm::Leaderless, summary).about(first));
     }
 }
 
@@ -249,7 +249,7 @@ fn share_skip_failure(group: &ShareGroupSummary) -> Option<Finding> {
         ),
     };
     let records = group.exhausted + group.deleted + group.skipped;
-    Some(Finding { records, ..Finding::new(SKIPPED, FailureKind::SkippedRecords, summary) })
+    Some(Finding { records, ..Finding::new(SKIPPED, Harm::Skipped, summary) })
 }
 
 fn skip_failure(group: &ConsumerSummary, skipped: &[&SkippedRecords]) -> Option<Finding> {
@@ -263,6 +263,6 @@ fn skip_failure(group: &ConsumerSummary, skipped: &[&SkippedRecords]) -> Option<
     let summary =
         format!("{noun} {name} skipped {}", counted(total(skipped), "acknowledged record"));
     let detail = format!("{noun} {name} never received {}", ranges.join("; "));
-    let finding = Finding::new(SKIPPED, FailureKind::SkippedRecords, summary).with_detail(detail);
+    let finding = Finding::new(SKIPPED, Harm::Skipped, summary).with_detail(detail);
     Some(Finding { records: total(skipped), ..finding.at(first.step) })
 }

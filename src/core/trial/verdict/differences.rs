@@ -1,30 +1,28 @@
 //! Describes how an application's output differs from its output without faults. The runner of a
 //! test finds the differences, and the diagnosis explains them.
 
+use crate::check::Harm;
 use crate::error::StorageError;
-use crate::event::canonical::{Field, record_fields};
+use crate::event::canonical::Field;
 use crate::ids::{Digest, Offset, TopicPartition};
 
-/// The order of the variants is a stored format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum DifferenceKind {
-    Missing,
-    /// A final value or a total is lower than in the baseline.
-    TooLow,
-    TooHigh,
-    /// A value that only grows in the baseline went back and stayed too low.
-    Restarted,
-    /// The expected final value was followed by an earlier value.
-    Overwritten,
-    Changed,
-    Extra,
-    Repeated,
-    Reordered,
-}
+/// The ways in which an output can differ, starting with the worst. Traces store the position in
+/// this list.
+const KINDS: [Harm; 9] = [
+    Harm::MissingOutput,
+    Harm::TooLow,
+    Harm::TooHigh,
+    Harm::Restarted,
+    Harm::Overwritten,
+    Harm::WrongValues,
+    Harm::UnexpectedOutput,
+    Harm::DuplicateOutput,
+    Harm::Reordered,
+];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutputDifference {
-    pub kind: DifferenceKind,
+    pub kind: Harm,
     pub topic: String,
     /// A clause that names the record.
     pub text: String,
@@ -36,24 +34,32 @@ pub struct OutputDifference {
     pub found: Option<Digest>,
 }
 
-record_fields!(OutputDifference { kind, topic, text, input, expected, found });
+impl OutputDifference {
+    /// Returns the position of a kind of difference, which is lowest for the worst kind.
+    #[must_use]
+    pub fn rank(kind: Harm) -> u32 {
+        (0..).zip(KINDS).find(|(_, own)| *own == kind).map_or(u32::MAX, |(rank, _)| rank)
+    }
+}
 
-impl Field for DifferenceKind {
+impl Field for OutputDifference {
     fn put(&self, out: &mut Vec<u8>) {
-        (*self as u32).put(out);
+        Self::rank(self.kind).put(out);
+        self.topic.put(out);
+        self.text.put(out);
+        self.input.put(out);
+        self.expected.put(out);
+        self.found.put(out);
     }
 
     fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
-        Ok(match u32::take(input)? {
-            0 => Self::Missing,
-            1 => Self::TooLow,
-            2 => Self::TooHigh,
-            3 => Self::Restarted,
-            4 => Self::Overwritten,
-            6 => Self::Extra,
-            7 => Self::Repeated,
-            8 => Self::Reordered,
-            _ => Self::Changed,
+        Ok(Self {
+            kind: KINDS.get(u32::take(input)? as usize).copied().unwrap_or(Harm::WrongValues),
+            topic: Field::take(input)?,
+            text: Field::take(input)?,
+            input: Field::take(input)?,
+            expected: Field::take(input)?,
+            found: Field::take(input)?,
         })
     }
 }

@@ -1,8 +1,8 @@
 //! Translates a scenario's keys and options into the rules of the policy.
 
-use super::kind::RECOVERY_COMPLETES;
+use super::key::RECOVERY_COMPLETES;
 use super::policy::{Policy, Selector};
-use super::{FailureKind, RunEvidence, Standing};
+use super::{RunEvidence, Standing};
 use crate::check::{CheckId, CheckResult, Counts, Harm};
 use crate::scenario::internal::{
     allowed_harms, demands_predictions, has_added_faults, nearest_expectation, with_expectation,
@@ -90,8 +90,8 @@ impl Policy {
         // A fix can also prevent the events that a trigger or a required check depends on. The run
         // then lacks evidence, but contradicts nothing.
         if !is_binding && prevents_prediction(scenario, applied) {
-            policy.add(Selector::Kind(FailureKind::NothingTested), Standing::Undecided);
-            policy.add(Selector::Kind(FailureKind::FaultNotFired), Standing::Undecided);
+            policy.add(Selector::Kind(Harm::NothingTested), Standing::Undecided);
+            policy.add(Selector::Kind(Harm::FaultNotFired), Standing::Undecided);
         }
         policy.allow_stated_starts(scenario);
         policy.allow_stalls(evidence, applied);
@@ -158,7 +158,7 @@ impl Policy {
             self.add(Selector::Stuck(Debtor::Consumer), Standing::Expected);
         }
         // Each of these says what the clients achieve despite the scenario's own permanent fault.
-        let blocked = Selector::Kind(FailureKind::Blocked);
+        let blocked = Selector::Kind(Harm::Blocked);
         let is_own = !has_added_faults(scenario);
         if is_own && has_predictions(applied) {
             self.add(blocked, Standing::Expected);

@@ -1,8 +1,9 @@
 //! Finds the scripted faults that tested nothing.
 
-use super::kind::FAULTS;
-use super::{FailureKind, Finding, Verdict};
+use super::key::FAULTS;
+use super::{Finding, Verdict};
 use crate::check::ClientSummary;
+use crate::check::Harm;
 use crate::check::client_summary::Activity;
 use crate::config::nearest;
 use crate::event::FaultIndex;
@@ -35,7 +36,7 @@ impl Verdict {
 
 /// Returns a failure for a fault that tested nothing. The clause `reason` has the fault as its
 /// subject.
-pub(super) fn unused_fault_failure(fault: &str, kind: FailureKind, reason: &str) -> Finding {
+pub(super) fn unused_fault_failure(fault: &str, kind: Harm, reason: &str) -> Finding {
     Finding::new(FAULTS, kind, format!("the fault `{fault}` {reason}")).about(fault)
 }
 
@@ -44,7 +45,7 @@ pub(super) fn unused_fault_failure(fault: &str, kind: FailureKind, reason: &str)
 pub(super) fn failure(index: FaultIndex, fault: &Fault, activity: &Activity) -> Option<Finding> {
     let fail = |kind, reason: &str| Some(unused_fault_failure(&fault.text, kind, reason));
     if let Some(reason) = unknown_group(fault, activity) {
-        return fail(FailureKind::UnknownGroup, &reason);
+        return fail(Harm::UnknownGroup, &reason);
     }
     if let Some(step) = activity.missed.get(&index) {
         let is_bounded = matches!(fault.when, When::Bounded(_));
@@ -53,15 +54,15 @@ pub(super) fn failure(index: FaultIndex, fault: &Fault, activity: &Activity) -> 
         } else {
             "matched no process"
         };
-        return fail(FailureKind::FaultMissed, reason).map(|failure| failure.at(Some(*step)));
+        return fail(Harm::FaultMissed, reason).map(|failure| failure.at(Some(*step)));
     }
     if !activity.fired.contains(&index) {
-        return fail(FailureKind::FaultNotFired, "never fired");
+        return fail(Harm::FaultNotFired, "never fired");
     }
     if matches!(fault.action.effect, Effect::Response { .. })
         && !activity.affected_messages.contains(&index)
     {
-        return fail(FailureKind::FaultNotFired, "matched no request");
+        return fail(Harm::FaultNotFired, "matched no request");
     }
     let is_absent = |target: &Selector| {
         matches!(
@@ -71,8 +72,7 @@ pub(super) fn failure(index: FaultIndex, fault: &Fault, activity: &Activity) -> 
     };
     let (from, to) = fault.action.sides()?;
     let has_absent_side = [from, to].iter().any(|side| side.iter().all(is_absent));
-    fail(FailureKind::FaultMissed, "names a client that never connected")
-        .filter(|_| has_absent_side)
+    fail(Harm::FaultMissed, "names a client that never connected").filter(|_| has_absent_side)
 }
 
 /// Describes a consumer group that a fault names but that no client used. Such a group still has a

@@ -1,7 +1,7 @@
 //! One thing that went wrong in a run. A detector reports it, and the policy gives it its standing.
 
-use super::kind::{DOUBTS, FAULTS, RECORDS, SERVICE};
-use super::{FailureKind, describe_failure};
+use super::key::{DOUBTS, RECORDS, SERVICE};
+use super::{FailureKey, describe_failure};
 use crate::check::{CheckResult, Harm, Subject, Violation};
 use crate::ids::Step;
 use tribunal_checks::internal::Debtor;
@@ -52,7 +52,8 @@ pub struct Finding {
     pub check: &'static str,
     /// All checks and rules that report the finding, starting with `check`.
     pub checks: Vec<&'static str>,
-    pub kind: FailureKind,
+    /// See [`FailureKey::variety`].
+    pub(super) variety: String,
     /// A clause for the result line.
     pub summary: String,
     /// A full description, which names the records involved.
@@ -73,6 +74,12 @@ pub struct Finding {
     #[doc(hidden)]
     pub depends_on_seed: bool,
     pub(super) is_violated_check: bool,
+    /// Whether the finding is a sign that the run tested less than intended, which may be deliberate.
+    pub(super) is_doubt: bool,
+    /// Whether the finding only counts damaged records, so that any other report of them says more.
+    pub(super) is_count: bool,
+    /// Whether compaction removed the records, or retention while the run waited for stuck work.
+    pub(super) is_removal: bool,
     /// Whether allowing the harm accepts the finding. That is never enough for a violated check.
     pub(super) is_allowable: bool,
     /// The kind of process whose work is stuck.
@@ -84,23 +91,28 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Creates a failure whose summary is also its detail. The check and the kind imply the harm.
+    /// Creates a failure whose summary is also its detail. The harm of a violation is that of its
+    /// check or rule.
     #[must_use]
-    pub fn new(check: &'static str, kind: FailureKind, summary: impl Into<String>) -> Self {
-        let allowable = match (check, &kind) {
-            (FAULTS, _) => Some(Harm::Unused),
-            (SERVICE | RECORDS, FailureKind::NothingTested) => Some(Harm::Idle),
-            (_, kind) if kind.is_harm() => Harm::from_stored_name(check),
-            _ => None,
+    pub fn new(
+        check: &'static str,
+        key: impl Into<FailureKey>,
+        summary: impl Into<String>,
+    ) -> Self {
+        let key: FailureKey = key.into();
+        let named = Harm::from_stored_name(check);
+        let (harm, is_allowable) = match key.harm {
+            Harm::Inconsistent => (named.unwrap_or(Harm::from_check(check)), named.is_some()),
+            Harm::NothingTested => (key.harm, matches!(check, SERVICE | RECORDS)),
+            harm => (harm, harm.allow_name().is_some()),
         };
-        let other = if kind.is_harm() { Harm::from_check(check) } else { Harm::Unmet };
         let summary = summary.into();
         Self {
             standing: Standing::Fails,
-            harm: allowable.unwrap_or(other),
+            harm,
             check,
             checks: vec![check],
-            kind,
+            variety: key.variety,
             detail: summary.clone(),
             summary,
             subject: Subject::default(),
@@ -110,7 +122,10 @@ impl Finding {
             violation: None,
             depends_on_seed: false,
             is_violated_check: false,
-            is_allowable: allowable.is_some(),
+            is_doubt: false,
+            is_count: false,
+            is_removal: false,
+            is_allowable,
             debtor: None,
             is_uncommitted: false,
             is_unclean: false,
@@ -120,17 +135,12 @@ impl Finding {
     /// Describes records that have suffered a harm, whether or not a check objects.
     pub(super) fn damage(harm: Harm, records: u64, summary: String) -> Self {
         let check = harm.allow_name().unwrap_or(RECORDS);
-        Self { harm, records, ..Self::new(check, FailureKind::Damage, summary) }
+        Self { records, is_count: true, ..Self::new(check, harm, summary) }
     }
 
     /// Describes a sign that a run tested less than intended. Allowing `harm` dismisses it.
     pub(super) fn doubt(harm: Harm, summary: String) -> Self {
-        Self {
-            standing: Standing::Undecided,
-            harm,
-            is_allowable: harm.allow_name().is_some(),
-            ..Self::new(DOUBTS, FailureKind::Doubt, summary)
-        }
+        Self { standing: Standing::Undecided, is_doubt: true, ..Self::new(DOUBTS, harm, summary) }
     }
 
     pub(super) fn from_violation(violation: &Violation) -> Self {
@@ -156,8 +166,34 @@ impl Finding {
             harm: Harm::from_check(check),
             is_violated_check: true,
             is_allowable: false,
-            ..Self::new(check, FailureKind::Violation(kind.to_owned()), describe_failure(check))
+            ..Self::new(check, FailureKey::violation(kind.to_owned()), describe_failure(check))
         }
+    }
+
+    #[must_use]
+    pub fn key(&self) -> FailureKey {
+        let harm = if self.is_violation() { Harm::Inconsistent } else { self.harm };
+        FailureKey::new(harm, &self.variety)
+    }
+
+    /// Returns the `kind` of the finding in JSON.
+    #[must_use]
+    pub fn kind_name(&self) -> &'static str {
+        if self.is_doubt { "doubt" } else { self.key().name() }
+    }
+
+    /// Returns whether the finding violates a check, a guarantee or a rule for applications.
+    #[must_use]
+    pub fn is_violation(&self) -> bool {
+        !self.variety.is_empty() && !self.harm.is_unmet()
+    }
+
+    /// Returns whether the finding only counts damaged records, and says nothing about a rule of
+    /// Kafka or a position of a group.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_count(&self) -> bool {
+        self.is_count
     }
 
     /// Returns whether the finding is the violation of a built-in or custom check.
@@ -169,7 +205,13 @@ impl Finding {
     /// Returns whether the finding is a flaw of the test instead of the system under test.
     #[must_use]
     pub fn is_about_test(&self) -> bool {
-        self.kind.is_doubt() || self.harm.is_untested()
+        self.is_doubt || self.harm.is_untested()
+    }
+
+    /// Returns whether the test itself is wrong, as with a fault that never fired.
+    #[must_use]
+    pub fn is_error_in_test(&self) -> bool {
+        !self.is_doubt && self.harm.is_error_in_test()
     }
 
     /// Returns the harm that a user must allow to accept this finding, if that is possible.

@@ -5,7 +5,7 @@
 //!
 //! Tests: `tests/runs/verdicts/findings.rs`.
 
-use super::{FailureKind, Finding, Standing, Verdict};
+use super::{Finding, Standing, Verdict};
 use crate::check::{Harm, Subject, Violation};
 use crate::ids::ProcessId;
 use crate::sorted::StableSort;
@@ -18,7 +18,7 @@ impl Finding {
     }
 
     fn is_failed_check(&self) -> bool {
-        matches!(self.kind, FailureKind::Violation(_)) && self.standing == Standing::Fails
+        self.is_violation() && self.standing == Standing::Fails
     }
 
     /// Returns whether a violation shows the same damage as this finding.
@@ -50,14 +50,14 @@ impl Finding {
     /// Adds another report of the same damage. The stronger standing applies, and a check says more
     /// than a count with the same standing.
     fn absorb(&mut self, other: &Self) {
-        let says_more = self.kind == FailureKind::Damage
-            || (other.is_violated_check && !self.is_violated_check);
+        let says_more = self.is_count || (other.is_violated_check && !self.is_violated_check);
         let is_stronger =
             other.standing < self.standing || (other.standing == self.standing && says_more);
         if is_stronger {
             self.standing = other.standing;
             self.check = other.check;
-            self.kind = other.kind.clone();
+            self.variety.clone_from(&other.variety);
+            self.is_count = other.is_count;
             self.summary.clone_from(&other.summary);
             self.detail.clone_from(&other.detail);
             self.is_violated_check = other.is_violated_check;
@@ -133,13 +133,13 @@ impl Verdict {
         let mut findings = Vec::from_iter(measured.into_iter().cloned());
         for finding in others {
             let guarantee = self.guarantee(finding.check).filter(|result| {
-                result.status == GuaranteeStatus::Violated && finding.kind.is_harm()
+                result.status == GuaranteeStatus::Violated && !finding.is_about_test()
             });
             if let Some(violation) = &finding.violation {
                 merge(&mut findings, finding.clone(), &|known| known.covers(violation));
             } else if let Some(result) = guarantee {
                 self.merge_guarantee(&mut findings, finding, result);
-            } else if !finding.kind.is_doubt() {
+            } else if !finding.is_doubt {
                 self.merge_rule(&mut findings, finding);
             } else if !finding.standing.is_accepted() {
                 findings.push(finding.clone());
@@ -148,11 +148,10 @@ impl Verdict {
         // A violation says more than damage that the settings explain, and `allow` cannot accept it.
         let has_violation = findings.iter().any(Finding::is_failed_check);
         findings.stable_sort_by_key(|finding| {
-            let is_secondary = has_violation
-                && finding.standing == Standing::Fails
-                && finding.kind == FailureKind::Damage;
-            let harm = finding.harm.min(Harm::Unused);
-            (finding.standing, finding.kind.is_doubt(), is_secondary, harm)
+            let is_secondary =
+                has_violation && finding.standing == Standing::Fails && finding.is_count;
+            let harm = if finding.harm.is_unmet() { Harm::Unmet } else { finding.harm };
+            (finding.standing, finding.is_doubt, is_secondary, harm)
         });
         findings
     }
@@ -196,7 +195,7 @@ impl Verdict {
     /// Adds the result of a custom check, or of a rule that counts no records.
     fn merge_rule(&self, findings: &mut Vec<Finding>, own: &Finding) {
         let mut new = own.clone();
-        if own.harm.is_untested() && own.about.is_empty() {
+        if own.harm.is_unmet() && own.about.is_empty() {
             new.detail.clone_from(&own.summary);
         }
         if let Some(record) = self.evidence_for(own.check).and_then(|found| found.subjects().next())

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a requirement that was not tested fails the run, whatever the scenario expects.
 
-use super::{FailureKind, Finding, Selector, Standing, Verdict, VerdictStatus, describe_failure};
+use super::{FailureKey, Finding, Selector, Standing, Verdict, VerdictStatus, describe_failure};
 use crate::check::Harm;
 use crate::event::counted;
 use crate::scenario::Scenario;
@@ -42,14 +42,14 @@ pub fn guarantee_lines(verdict: &Verdict) -> Vec<GuaranteeLine> {
 /// guarantee that no seed has tested.
 #[must_use]
 pub fn needs_cases(verdict: &Verdict) -> bool {
-    verdict.failures().into_iter().all(|failure| failure.kind == FailureKind::NothingTested)
+    verdict.failures().into_iter().all(|failure| failure.harm == Harm::NothingTested)
 }
 
 /// Completes the verdict on a search's seeds with its aimed cases, if it has any. A guarantee with
 /// a known weakness passes only if the user has limited the faults, and its line then names the setting.
 pub fn add_cases(verdict: &mut Verdict, scenario: &Scenario, cases: Option<&CaseReport>) {
     if let Some((check, finding)) = cases.and_then(|cases| cases.failure.as_ref()) {
-        let kind = FailureKind::Violation((*check).to_owned());
+        let kind = FailureKey::violation((*check).to_owned());
         let failure = Finding::new(check, kind, describe_failure(check));
         verdict.dismiss(|untested| untested.check == *check);
         verdict.fail_first(failure.with_detail(finding.detail.clone()));
@@ -112,7 +112,7 @@ impl Verdict {
             match result.status {
                 GuaranteeStatus::Violated => self.evidence.push(result.evidence.clone()),
                 GuaranteeStatus::Undecided => {
-                    self.detected.push(Finding { kind: FailureKind::Undecided, ..failure() });
+                    self.detected.push(Finding { harm: Harm::Undecided, ..failure() });
                 }
                 GuaranteeStatus::NotTested => self.detected.push(failure().depending_on_seed()),
                 GuaranteeStatus::Holds => self.add_limits(scenario, result),

@@ -35,7 +35,7 @@ mod finding;
 mod grouping;
 pub(crate) mod guarantees;
 mod hidden_gaps;
-mod kind;
+mod key;
 mod known_bugs;
 mod others;
 mod outcome;
@@ -61,9 +61,9 @@ use policy::{Policy, Selector};
 
 pub use applications::ApplicationEvidence;
 #[doc(hidden)]
-pub use differences::{DifferenceKind, OutputDifference};
+pub use differences::OutputDifference;
 pub use finding::{Finding, Standing};
-pub use kind::{FailureKind, RULES};
+pub use key::{FailureKey, RULES};
 #[doc(hidden)]
 pub use known_bugs::HarmfulBugs;
 pub use recovery::{Recovery, RecoveryStatus};
@@ -106,7 +106,7 @@ impl VerdictStatus {
 /// tested.
 ///
 /// ```
-/// use tribunal::{Duration, FailureKind, Scenario};
+/// use tribunal::{Duration, Harm, Scenario};
 ///
 /// // The run ends before the fault is due, so the run says nothing about a crash.
 /// let scenario = Scenario::builder("outage")
@@ -117,7 +117,7 @@ impl VerdictStatus {
 ///     .build()?;
 /// let verdict = tribunal::run(&scenario, 1).verdict;
 /// assert!(!verdict.is_passed());
-/// assert_eq!(verdict.failures()[0].kind, FailureKind::FaultNotFired);
+/// assert_eq!(verdict.failures()[0].harm, Harm::FaultNotFired);
 /// # Ok::<(), tribunal::ScenarioError>(())
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -190,7 +190,7 @@ impl Verdict {
         // Only `--strict` turns a doubt into a failure.
         let mut failures = self.listed(&|finding| match finding.standing {
             Standing::Fails => true,
-            Standing::Undecided => !finding.kind.is_doubt(),
+            Standing::Undecided => !finding.is_doubt,
             _ => false,
         });
         failures.stable_sort_by_key(|failure| failure.standing);
@@ -215,7 +215,7 @@ impl Verdict {
     }
 
     fn open_doubts(&self) -> impl Iterator<Item = &Finding> {
-        let doubts = self.detected.iter().filter(|finding| finding.kind.is_doubt());
+        let doubts = self.detected.iter().filter(|finding| finding.is_doubt);
         doubts.filter(|doubt| !doubt.standing.is_accepted())
     }
 
@@ -228,9 +228,9 @@ impl Verdict {
         };
         let mut listed = Vec::<&Finding>::new();
         for finding in self.detected.iter().filter(|finding| is_wanted(finding)) {
-            let is_repeatable = finding.violation.is_some() || finding.kind == FailureKind::Damage;
+            let is_repeatable = finding.violation.is_some() || finding.is_count;
             let same = listed.iter_mut().find(|known| {
-                let is_alike = known.violation.is_some() || known.kind == finding.kind;
+                let is_alike = known.violation.is_some() || known.is_count == finding.is_count;
                 is_repeatable && is_alike && known.check == finding.check
             });
             match same {
@@ -239,12 +239,12 @@ impl Verdict {
                 None => listed.push(finding),
             }
         }
-        let others = listed.iter().filter(|finding| finding.kind != FailureKind::Damage);
-        let others = others.filter(|finding| !finding.kind.is_doubt());
+        let others = listed.iter().filter(|finding| !finding.is_count);
+        let others = others.filter(|finding| !finding.is_doubt);
         let reported = Vec::from_iter(others.filter_map(|finding| finding.harm.allowed_as()));
         listed.retain(|finding| {
             let is_reported = finding.allowance().is_some_and(|harm| reported.contains(&harm));
-            finding.kind != FailureKind::Damage || !is_reported
+            !finding.is_count || !is_reported
         });
         listed
     }
@@ -313,7 +313,7 @@ impl Verdict {
     #[doc(hidden)]
     pub fn dismiss(&mut self, mut is_dismissed: impl FnMut(&Finding) -> bool) {
         self.detected.retain(|finding| {
-            finding.standing.is_accepted() || finding.kind.is_doubt() || !is_dismissed(finding)
+            finding.standing.is_accepted() || finding.is_doubt || !is_dismissed(finding)
         });
     }
 

@@ -1,6 +1,6 @@
 //! The verdicts on searches and Jepsen histories.
 
-use super::{FailureKind, Finding, Standing, Verdict};
+use super::{FailureKey, Finding, Standing, Verdict};
 use crate::check::Harm;
 use crate::event::counted;
 use crate::history::{CheckerResult, Severity, Validity};
@@ -17,7 +17,7 @@ impl Verdict {
         if batch.seeds == 0 && batch.failures.is_empty() {
             verdict.add(Finding::new(
                 "seeds",
-                FailureKind::NothingTested,
+                Harm::NothingTested,
                 "no seed was run, so nothing was tested",
             ));
         }
@@ -27,23 +27,23 @@ impl Verdict {
             let kind = group
                 .kind
                 .cloned()
-                .unwrap_or_else(|| FailureKind::Violation(failure.check.to_owned()));
-            let summary = match &kind {
-                FailureKind::Violation(_) | FailureKind::Damage | FailureKind::Stuck => {
-                    format!("{} in {runs}", super::describe_failure(failure.check))
-                }
-                FailureKind::WrongCount(name) => format!("{runs} had a wrong count of {name}"),
-                FailureKind::SkippedRecords => {
+                .unwrap_or_else(|| FailureKey::violation(failure.check.to_owned()));
+            let summary = match kind.harm {
+                Harm::WrongCount => format!("{runs} had a wrong count of {}", kind.variety),
+                Harm::Skipped => {
                     format!("a consumer group skipped records in {runs}")
                 }
-                FailureKind::NothingTested
-                | FailureKind::MissingViolation
-                | FailureKind::UnknownTopic => failure.detail.clone(),
+                Harm::NothingTested | Harm::MissingViolation | Harm::UnknownTopic => {
+                    failure.detail.clone()
+                }
+                harm if harm.is_damage() || matches!(harm, Harm::Inconsistent | Harm::Stalled) => {
+                    format!("{} in {runs}", super::describe_failure(failure.check))
+                }
                 _ => format!("in {runs}, {}", failure.detail),
             };
-            verdict.add(
-                Finding::new(failure.check, kind, summary).with_detail(failure.detail.clone()),
-            );
+            let is_count = kind.harm.is_damage() && kind.harm != Harm::Skipped;
+            let finding = Finding { is_count, ..Finding::new(failure.check, kind, summary) };
+            verdict.add(finding.with_detail(failure.detail.clone()));
         }
         let untested = verdict.guarantees.failures().into_iter();
         verdict.detected.extend(
@@ -97,7 +97,7 @@ impl Verdict {
         for (name, verdict) in clusters {
             if let Some(first) = verdict.failures().first() {
                 let summary = format!("the test failed in cluster {name}");
-                let failure = Finding::new(first.check, first.kind.clone(), summary);
+                let failure = Finding::new(first.check, first.key(), summary);
                 whole.add(
                     failure.with_detail(first.detail.clone()).about(&first.about).at(first.step),
                 );
@@ -116,20 +116,20 @@ impl Verdict {
         let mut verdict =
             Self { confirmed: vec!["the history is valid".to_owned()], ..Self::default() };
         for anomaly in &evaluation.anomalies {
-            let kind = FailureKind::Violation(anomaly.name.to_owned());
+            let kind = FailureKey::violation(anomaly.name.to_owned());
             let invalid = Finding::new(anomaly.name, kind, "the history is invalid");
             let finding = match (&anomaly.standing, anomaly.damage) {
                 (Severity::Bad, _) => invalid,
                 (_, Some(harm)) => {
                     let check = harm.allow_name().unwrap_or(anomaly.name);
-                    Finding::new(check, FailureKind::Damage, super::describe_failure(check))
+                    Finding::damage(harm, 0, super::describe_failure(check))
                 }
                 (_, None) => Finding { standing: Standing::Allowed, ..invalid },
             };
             verdict.detected.push(finding.with_detail(anomaly.sentence.to_owned()));
         }
         if let Validity::Untested(cause) = evaluation.validity {
-            verdict.add(Finding::new("history", FailureKind::NothingTested, cause));
+            verdict.add(Finding::new("history", Harm::NothingTested, cause));
         }
         verdict.not_tested = evaluation.untested.iter().map(|name| (*name).to_owned()).collect();
         verdict
@@ -138,7 +138,7 @@ impl Verdict {
     /// Adds a failure because planned runs of a search are missing. `summary` says which runs are
     /// missing.
     pub fn add_missing_runs(&mut self, summary: String) {
-        self.add(Finding::new("seeds", FailureKind::Incomplete, summary));
+        self.add(Finding::new("seeds", Harm::Incomplete, summary));
     }
 
     /// Adds a failure because the replay of a session differs from its recording at `step`. The
@@ -152,8 +152,6 @@ impl Verdict {
         );
         // The other findings do not describe the recorded session.
         self.detected.clear();
-        self.fail_first(
-            Finding::new("replay", FailureKind::ReplayDiverged, summary).at(Some(step)),
-        );
+        self.fail_first(Finding::new("replay", Harm::ReplayDiverged, summary).at(Some(step)));
     }
 }

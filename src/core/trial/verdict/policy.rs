@@ -5,7 +5,7 @@
 //!
 //! Tests: `tests/runs/verdicts/policy.rs`.
 
-use super::{FailureKind, Finding, Standing};
+use super::{Finding, Standing};
 use crate::check::{Harm, check_info};
 use tribunal_checks::internal::Debtor;
 
@@ -16,7 +16,8 @@ pub(super) enum Selector {
     Harm(Harm),
     /// The harm that a check, a guarantee or a rule reports.
     Check(String),
-    Kind(FailureKind),
+    /// The findings with exactly this harm.
+    Kind(Harm),
     /// The records that precede the start of this consumer or group.
     Start(String),
     /// The stuck work of one kind of process.
@@ -29,11 +30,11 @@ impl Selector {
     pub fn matches(&self, finding: &Finding) -> bool {
         match self {
             Self::Harm(harm) => finding.is_allowable && finding.allowance() == harm.allowed_as(),
-            Self::Check(name) => finding.check == name && finding.kind.is_harm(),
-            Self::Kind(kind) => finding.kind == *kind,
+            Self::Check(name) => finding.check == name && !finding.is_about_test(),
+            Self::Kind(kind) => finding.harm == *kind,
             Self::Start(name) => finding.harm == Harm::BeforeStart && finding.about == *name,
             Self::Stuck(debtor) => finding.debtor == Some(*debtor),
-            Self::TestError => finding.harm.is_untested() && !finding.kind.is_doubt(),
+            Self::TestError => finding.harm.is_untested() && !finding.is_doubt,
         }
     }
 }
@@ -76,10 +77,11 @@ fn by_default(finding: &Finding) -> Standing {
         let is_excused = is_advisory || violation.excuse.is_some();
         return if is_excused { Standing::Allowed } else { Standing::Fails };
     }
-    match finding.kind {
-        FailureKind::Doubt | FailureKind::Blocked => Standing::Undecided,
-        FailureKind::Damage if !finding.harm.is_damage() => Standing::Allowed,
-        FailureKind::Removed => Standing::Allowed,
-        _ => Standing::Fails,
+    if finding.is_doubt {
+        Standing::Undecided
+    } else if finding.is_removal || (finding.is_count && !finding.harm.is_damage()) {
+        Standing::Allowed
+    } else {
+        Standing::Fails
     }
 }

@@ -1,6 +1,6 @@
 //! The rules for a test's own properties.
 
-use super::{FailureKind, Finding, Standing, Verdict};
+use super::{Finding, Standing, Verdict};
 use crate::check::{Evidence, Fate, Harm, KnownKafkaBug, PropertyNote, Violation};
 
 impl Verdict {
@@ -20,7 +20,7 @@ _ => {}
     /// Replaces the result of a property that the run cannot decide.
     pub(in crate::trial) fn add_undecided(&mut self, check: &'static str, reason: &str) {
         let summary = format!("{check} cannot be decided, because {reason}");
-        let failure = Finding::new(check, FailureKind::Undecided, summary);
+        let failure = Finding::new(check, Harm::Undecided, summary);
         self.dismiss(|other| other.check == check);
         self.detected.push(Finding { standing: Standing::Undecided, ..failure });
     }
@@ -68,7 +68,7 @@ _ => {}
                 Some(violation) => is_accepted(&violation),
                 None if finding.is_violated_check => self.is_caused_by(finding.check, bugs),
                 None => {
-                    finding.kind.is_harm()
+                    !finding.is_about_test()
                         && accepted.any(|violation| self.can_cause(violation, finding.harm))
                 }
             };

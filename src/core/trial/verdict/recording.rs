@@ -1,6 +1,6 @@
 //! Evaluates the applications in a saved trace or session.
 
-use super::{FailureKind, Finding, Policy, Standing, Verdict};
+use super::{Finding, Policy, Standing, Verdict};
 use crate::check::Harm;
 use crate::check::client_summary::applications::Applications;
 use crate::client::service::SENDS_PER_CLIENT;
@@ -58,9 +58,11 @@ impl Verdict {
     /// Holds the applications of a recording without a stored verdict to the rules of a test.
     fn add_applications(&mut self, scenario: &Scenario, trace: &Trace) {
         // Every served cluster expects `acks-all-durable`, even if no client uses `acks=all`.
-        self.dismiss(|failure| failure.kind == FailureKind::NothingTested);
+        self.dismiss(|failure| failure.harm == Harm::NothingTested);
         // The file does not say which faults were optional.
-        for failure in self.problems_mut().filter(|failure| failure.harm == Harm::Unused) {
+        for failure in
+            self.problems_mut().filter(|failure| failure.allowance() == Some(Harm::Unused))
+        {
             failure.standing = Standing::Undecided;
         }
         "the recording does not say which faults were optional"

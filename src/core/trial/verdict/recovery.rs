@@ -5,9 +5,9 @@
 
 use std::fmt;
 
-use super::kind::{RECOVERY_COMPLETES, STUCK};
+use super::key::{RECOVERY_COMPLETES, STUCK};
 use super::test_gaps::{TestGap, unfinished_work, unmet_replication};
-use super::{FailureKind, Finding, RunEvidence, Verdict};
+use super::{Finding, RunEvidence, Verdict};
 use crate::check::{
     CheckId, CheckResult, Checks, ExcuseReason, Harm, Impact, RecordAccount, Status, Violation,
 };
@@ -267,16 +267,16 @@ impl Verdict {
                 (Explanation::Reported, Some(violation)) => Finding {
                     subject: violation.subject.clone(),
                     violation: Some(violation.clone()),
-                    ..Finding::new(STUCK, FailureKind::Stuck, detail).at(violation.step)
+                    ..Finding::new(STUCK, Harm::Stalled, detail).at(violation.step)
                 },
                 // The clients' work shows whether the cluster can do without a blocked server.
                 (Explanation::PermanentFault, _) if *debtor != Debtor::Cluster => Finding {
-                    kind: FailureKind::Blocked,
+                    harm: Harm::Blocked,
                     ..unrecovered(format!("{detail}, and a fault or a denial never ends"))
                 },
                 _ => continue,
             };
-            if self.open_doubts().all(|doubt| doubt.kind != finding.kind) {
+            if self.open_doubts().all(|doubt| doubt.harm != Harm::Blocked || !finding.is_doubt) {
                 self.add(Finding { debtor: Some(*debtor), ..finding });
             }
         }

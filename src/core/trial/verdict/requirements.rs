@@ -1,7 +1,7 @@
 //! The optional requirements of an application test, such as the number of records in a topic.
 
 use super::hidden_gaps::inputs_without_output;
-use super::{FailureKind, Finding, OutputDifference};
+use super::{FailureKey, Finding, OutputDifference};
 use crate::check::Harm;
 use crate::check::client_summary::applications::{
     Applications, Contents, Findings, Mismatch, TopicRecords,
@@ -242,7 +242,7 @@ fn unknown_topic(check: &'static str, topic: &str, names: &Names) -> Option<Find
         let hint = nearest(topic, known())
             .map(|suggestion| format!(" (did you mean `{suggestion}`?)"))
             .unwrap_or_default();
-        Finding::new(check, FailureKind::UnknownTopic, format!("there is no topic `{topic}`{hint}"))
+        Finding::new(check, Harm::UnknownTopic, format!("there is no topic `{topic}`{hint}"))
             .about(topic)
     })
 }
@@ -262,7 +262,7 @@ fn count(
             let summary = format!("{topic} has {} instead of {expected}", counted(found, "record"));
             let detail =
                 format!("expected {} in `{topic}`, but found {found}", counted(expected, "record"));
-            Finding::new("count", FailureKind::WrongCount(topic.to_owned()), summary)
+            Finding::new("count", FailureKey::new(Harm::WrongCount, topic.to_owned()), summary)
                 .with_detail(detail)
                 .about(topic)
         });
@@ -292,7 +292,7 @@ impl OneToOne {
             let reason =
                 if is_same { "is both the input and the output" } else { "has no records" };
             let summary = format!("{from} {reason}, so there is nothing to compare with {to}");
-            Finding::new("each", FailureKind::NothingTested, summary).about(from)
+            Finding::new("each", Harm::NothingTested, summary).about(from)
         });
         let mismatch_failure = input.first_mismatch(&output, allows_duplicates).map(|mismatch| {
             let (kind, found) = describe_mismatch(&mismatch, from);
@@ -343,19 +343,18 @@ impl OneToOne {
              has duplicates",
             counted(missing.len(), "record")
         );
-        Some(Finding::new("each", FailureKind::MissingOutput, summary).about(to))
+        Some(Finding::new("each", Harm::MissingOutput, summary).about(to))
     }
 }
 
 /// Classifies a mismatch and describes it with a clause such as ``key `k838` has 2``. `from` is the
 /// input topic.
-fn describe_mismatch(mismatch: &Mismatch, from: &str) -> (FailureKind, String) {
+fn describe_mismatch(mismatch: &Mismatch, from: &str) -> (Harm, String) {
     let Mismatch { name, is_key, inputs, outputs, .. } = mismatch;
     let subject = format!("{} `{name}`", if *is_key { "key" } else { "value" });
-    let kind =
-        if outputs < inputs { FailureKind::MissingOutput } else { FailureKind::DuplicateOutput };
+    let kind = if outputs < inputs { Harm::MissingOutput } else { Harm::DuplicateOutput };
     match (inputs, outputs) {
-        (0, _) => (FailureKind::UnexpectedOutput, format!("{subject} does not occur in `{from}`")),
+        (0, _) => (Harm::UnexpectedOutput, format!("{subject} does not occur in `{from}`")),
         (_, 0) => (kind, format!("{subject} has none")),
         (1, _) => (kind, format!("{subject} has {outputs}")),
         _ => (kind, format!("{subject} has {outputs} instead of {inputs}")),
@@ -404,7 +403,7 @@ fn last_values(
         let omitted = if omitted > 0 { format!("; and {omitted} more") } else { String::new() };
         Finding::new(
             "expect",
-            FailureKind::WrongValues,
+            Harm::WrongValues,
             format!("the last values in {topic} are not as expected: {listed}{omitted}"),
         )
     });
@@ -413,7 +412,7 @@ fn last_values(
     let empty = (applications.count(names, topic) == 0).then(|| {
         Finding::new(
             "expect",
-            FailureKind::NothingTested,
+            Harm::NothingTested,
             format!("{topic} has no records, so there are no values to compare"),
         )
     });
@@ -460,7 +459,7 @@ fn within(limit: Duration, findings: &Findings) -> Requirement {
             )
         })
     };
-    let failure = too_slow.map(|summary| Finding::new("within", FailureKind::TooSlow, summary));
+    let failure = too_slow.map(|summary| Finding::new("within", Harm::TooSlow, summary));
     Requirement { description: format!("no wait exceeded {}", seconds(limit)), failure }
 }
 

@@ -2,9 +2,9 @@
 //! its expected results.
 
 use super::expectation::{self, has_predictions, prevents_prediction, unmet_counts};
-use super::kind::{RECORDS, SERVICE, TOPICS};
+use super::key::{RECORDS, SERVICE, TOPICS};
 use super::{
-    FailureKind, Finding, Policy, Recovery, Standing, Verdict, describe_failure, faults,
+    FailureKey, Finding, Policy, Recovery, Standing, Verdict, describe_failure, faults,
     lost_clause, test_gaps,
 };
 use crate::check::{
@@ -115,7 +115,7 @@ impl Verdict {
 
         // A search fails for any failure, so the replay of its finding does too.
         if verdict.failures().iter().any(|failure| Some(failure.check) == verdict.followed_check) {
-            let failures = verdict.problems_mut().filter(|finding| !finding.kind.is_doubt());
+            let failures = verdict.problems_mut().filter(|finding| !finding.is_doubt);
             failures.for_each(|failure| failure.standing = Standing::Fails);
         }
         if prevents_prediction(scenario, expectation) {
@@ -145,9 +145,7 @@ impl Verdict {
     /// Removes the failures that depend on the part of the run that a short tail omits.
     fn skip_tail(&mut self) {
         self.skips_tail = true;
-        self.dismiss(|failure| {
-            matches!(failure.kind, FailureKind::WrongCount(_) | FailureKind::FaultNotFired)
-        });
+        self.dismiss(|failure| matches!(failure.harm, Harm::WrongCount | Harm::FaultNotFired));
     }
 
     fn add_expectation(&mut self, evidence: &RunEvidence<'_>, expectation: &Expectation) {
@@ -168,13 +166,13 @@ impl Verdict {
                 let violation = describe_failure(name);
                 let summary =
                     format!("{subject} expects that {violation}, but that did not happen");
-                Finding::new(name, FailureKind::MissingViolation, summary)
+                Finding::new(name, Harm::MissingViolation, summary)
             } else if check.status == Status::NotExercised
                 && (is_listed(&expectation.holds) || check_info(name).is_none())
             {
                 Finding::new(
                     name,
-                    FailureKind::NothingTested,
+                    Harm::NothingTested,
                     format!("the run never exercised the check {name}"),
                 )
                 .with_detail("no run exercised this check, so nothing was tested".to_owned())
@@ -191,7 +189,7 @@ impl Verdict {
         for (name, detail) in unmet_counts(scenario, counts) {
             let summary = format!("in {}, the count of {detail}", self.subject);
             self.add(
-                Finding::new(COUNTS, FailureKind::WrongCount(name.to_owned()), summary)
+                Finding::new(COUNTS, FailureKey::new(Harm::WrongCount, name.to_owned()), summary)
                     .with_detail(detail),
             );
         }
@@ -216,7 +214,7 @@ impl Verdict {
                 self.warnings.push(summary);
             } else {
                 self.add(
-                    Finding::new(TOPICS, FailureKind::UnknownTopic, summary)
+                    Finding::new(TOPICS, Harm::UnknownTopic, summary)
                         .about(topic)
                         .depending_on_seed(),
                 );
@@ -245,9 +243,7 @@ impl Verdict {
                 Some(errors) => format!("every send failed ({errors}), so nothing was tested"),
                 None => format!("no record was acknowledged or read{when}, so nothing was tested"),
             };
-            self.add(
-                Finding::new(RECORDS, FailureKind::NothingTested, summary).depending_on_seed(),
-            );
+            self.add(Finding::new(RECORDS, Harm::NothingTested, summary).depending_on_seed());
         } else {
             self.not_tested.push(
                 "the guarantees for records, because no record was acknowledged or read".to_owned(),
@@ -268,7 +264,7 @@ impl Verdict {
                 let name = names.process(halt.process);
                 let summary = format!("`{name}` stopped at {}, because {}", halt.at, halt.why);
                 self.add(
-                    Finding::new(SERVICE, FailureKind::ServiceError, summary)
+                    Finding::new(SERVICE, Harm::ServiceError, summary)
                         .about(&name)
                         .at(Some(halt.step)),
                 );
@@ -278,14 +274,14 @@ impl Verdict {
             let name = service.name.as_str();
             let (kind, summary) = match services {
                 ServiceCode::Provided([]) => (
-                    FailureKind::ServiceWithoutFunction,
+                    Harm::ServiceWithoutFunction,
                     format!(
                         "service `{name}` does nothing in this run, because only a Rust test can \
                          provide a service's code"
                     ),
                 ),
                 ServiceCode::Provided(functions) if !functions.contains(&name) => (
-                    FailureKind::ServiceWithoutFunction,
+                    Harm::ServiceWithoutFunction,
                     format!(
                         "the scenario declares the service `{name}`, but the test has functions \
                          only for `{}`",
@@ -293,7 +289,7 @@ impl Verdict {
                     ),
                 ),
                 _ if !client_summary.activity.active.contains(&service.process) => (
-                    FailureKind::NothingTested,
+                    Harm::NothingTested,
                     format!(
                         "`{name}` neither produced nor consumed a record, so nothing was tested"
                     ),

@@ -6,8 +6,9 @@
 //! Invariant: the encoding is a stored format. A reader ignores trailing bytes, so new data can be
 //! appended, but no existing field may change.
 
+use super::FailureKey;
 use super::requirements::ExpectedRecords;
-use super::{FailureKind, Finding, Requirement, Standing, Verdict};
+use super::{Finding, Requirement, Standing, Verdict};
 use crate::check::Harm;
 use crate::error::StorageError;
 use crate::event::canonical::{Field, record_fields};
@@ -72,11 +73,8 @@ record_fields!(Requirement { description, failure });
 
 impl Field for Finding {
     fn put(&self, out: &mut Vec<u8>) {
-        let value = match &self.kind {
-            FailureKind::Violation(value) | FailureKind::WrongCount(value) => value.as_str(),
-            _ => "",
-        };
-        for text in [self.check, self.kind.name(), value, &self.summary, &self.detail, &self.about]
+        for text in
+            [self.check, self.kind_name(), &self.variety, &self.summary, &self.detail, &self.about]
         {
             text.to_owned().put(out);
         }
@@ -86,11 +84,8 @@ impl Field for Finding {
     fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
         let mut text = || String::take(input);
         let (check, kind, value) = (text()?, text()?, text()?);
-        let kind = match FailureKind::from_name(&kind) {
-            Some(kind) => kind,
-            None if kind == "wrong-count" => FailureKind::WrongCount(value),
-            None => FailureKind::Violation(value),
-        };
+        let unknown = FailureKey::violation(&kind);
+        let kind = FailureKey::from_name(&kind, value).unwrap_or(unknown);
         // The name must be static, and the file may come from a release with other checks.
         let reason = Self::new(check.leak(), kind, text()?).with_detail(text()?);
         Ok(reason.about(&text()?).at(Field::take(input)?))

@@ -6,7 +6,7 @@
 
 use super::damage::reader_name;
 use super::expectation::has_predictions;
-use super::{FailureKind, Finding, RunEvidence, Verdict};
+use super::{Finding, RunEvidence, Verdict};
 use crate::check::Harm;
 use crate::check::client_summary::applications::Findings;
 use crate::check::client_summary::{Activity, SkipCause};
@@ -59,7 +59,7 @@ impl Verdict {
             problems.extend(self.open_doubts());
         }
         let mut harms = Vec::from_iter(problems.into_iter().filter_map(|problem| {
-            let is_repeated = problem.kind == FailureKind::DuplicateOutput;
+            let is_repeated = problem.harm == Harm::DuplicateOutput;
             problem.allowance().or(is_repeated.then_some(Harm::Reprocessed))
         }));
         harms.sort_unstable();
@@ -74,10 +74,8 @@ impl Verdict {
             Some(failure) => failure.allowance(),
             None => self.open_doubts().find_map(Finding::allowance),
         }?;
-        let change = match (failure.map(|failure| &failure.kind), kind) {
-            (Some(FailureKind::AdminRejected | FailureKind::UnknownClient), _) => {
-                "Correct the command"
-            }
+        let change = match (failure.map(|failure| failure.harm), kind) {
+            (Some(Harm::AdminRejected | Harm::UnknownClient), _) => "Correct the command",
             (Some(_), Harm::Unused) => "Give the fault a trigger and a target that occur",
             (None, Harm::Unused) => "Add a fault that hits the records",
             (_, Harm::Idle) => "Add a producer whose records arrive",

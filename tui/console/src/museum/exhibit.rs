@@ -4,6 +4,7 @@
 use std::ops::{ControlFlow, Range};
 
 use serde_json::{Value, json};
+use tribunal_core::Finding;
 use tribunal_core::check::Harm;
 use tribunal_core::check::{CheckResult, Status};
 use tribunal_core::choice::Randomness;
@@ -13,7 +14,6 @@ use tribunal_core::scenario::{CountSpec, Expectation, Scenario};
 use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_core::trial::explore::{Plan, explore};
 use tribunal_core::trial::{Outcome, Trial};
-use tribunal_core::{FailureKind, Finding};
 
 use crate::problem::Problem;
 
@@ -265,8 +265,7 @@ impl SeedResults {
             // A trigger can depend on a random choice, such as which controller is elected first.
             let failures = &outcome.verdict.failures();
             let is_untested = failures.iter().any(|failure| {
-                failure.allowance() == Some(Harm::Unused)
-                    || failure.kind == FailureKind::NothingTested
+                failure.allowance() == Some(Harm::Unused) || failure.harm == Harm::NothingTested
             }) && !failures.iter().any(|failure| failure.is_violated_check());
             (is_untested, (outcome.met != Some(true)).then(|| differences(&outcome).join("; ")))
         };

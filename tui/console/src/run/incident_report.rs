@@ -6,7 +6,7 @@ use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::internal::CommandLine;
 use tribunal_core::trace::narration::capitalized;
-use tribunal_core::trial::diagnosis::{Diagnosis, Experiments, Incident, IncidentKind};
+use tribunal_core::trial::diagnosis::{Diagnosis, Experiments, Incident};
 use tribunal_core::trial::verdict::{RecoveryStatus, Standing};
 
 use super::page::{Page, Rank};
@@ -16,6 +16,7 @@ use crate::output;
 use crate::problem::Problem;
 use crate::progress::ProgressBar;
 use crate::verdict::{add_clients, add_recovery};
+use tribunal_core::check::Harm;
 use tribunal_core::internal::{Label, Report, RowKind};
 
 /// The number of incidents that `explain` prints without `--all`.
@@ -179,10 +180,10 @@ impl IncidentReport<'_> {
 
     /// Returns what happened to the clients, if the leading incident is a violation in the cluster.
     fn client_harm(&self) -> Option<&Incident> {
-        let leading = self.diagnosis.leading().filter(|it| it.kind == IncidentKind::Violation)?;
+        let leading = self.diagnosis.leading().filter(|it| it.kind == Harm::Inconsistent)?;
         let mut incidents = self.diagnosis.incidents.iter();
         incidents
-            .find(|it| it.kind != IncidentKind::Violation && it.kind <= IncidentKind::NoLeader)
+            .find(|it| it.kind != Harm::Inconsistent && it.kind < Harm::NeverDeleted)
             .filter(|_| self.diagnosis.finding(leading).is_none_or(|finding| finding.records == 0))
     }
 

@@ -7,7 +7,7 @@ use tribunal_core::internal::{Guarantee, failure_named};
 use tribunal_core::scenario::Scenario;
 use tribunal_core::scenario::internal::following;
 use tribunal_core::sorted::{SortedSet, StableSort};
-use tribunal_core::trial::batch::{Batch, FailureKind, Kind};
+use tribunal_core::trial::batch::{Batch, FailureKey, Kind};
 use tribunal_core::{Trial, Verdict};
 
 /// The kinds of failure in a search, starting with the one that its report explains.
@@ -88,5 +88,5 @@ fn seeds(batch: &Batch, kind: &Kind<'_>) -> SortedSet<u64> {
 
 pub(super) fn is_guarantee(kind: &Kind<'_>) -> bool {
     Guarantee::from_name(kind.shortest.check).is_some()
-        && matches!(kind.kind, Some(FailureKind::Violation(_)))
+        && kind.kind.is_some_and(FailureKey::is_violation)
 }

@@ -4,11 +4,12 @@
 //! madsim replaces the system's clock and randomness, so such a run has a different hash there.
 
 use serde_json::{Value, json};
+use tribunal_core::check::Harm;
 use tribunal_core::event::counted;
 use tribunal_core::internal::scripted_trial;
 use tribunal_core::sim::host::HostKind;
 use tribunal_core::sorted::SortedMap;
-use tribunal_core::{FailureKind, Finding, Scenario};
+use tribunal_core::{Finding, Scenario};
 
 #[derive(Debug)]
 struct Hashes {
@@ -44,7 +45,7 @@ impl HostComparison {
             "seed {seed:#x} has the hash {plain:016x}, but {nodes:016x} on madsim's nodes host, \
              which is a bug in Tribunal"
         );
-        Some(Finding::new("replay", FailureKind::ReplayDiverged, summary))
+        Some(Finding::new("replay", Harm::ReplayDiverged, summary))
     }
 
     /// Returns the result as a sentence, or `None` if no run was repeated.
@@ -79,9 +80,7 @@ mod tests {
         comparison.0.insert(1, Hashes { plain: 5, nodes: 5 });
         assert_eq!(comparison.failure(), None);
         comparison.0.insert(2, Hashes { plain: 5, nodes: 6 });
-        assert!(
-            comparison.failure().is_some_and(|failure| failure.kind == FailureKind::ReplayDiverged)
-        );
+        assert!(comparison.failure().is_some_and(|failure| failure.harm == Harm::ReplayDiverged));
         assert!(comparison.summary().is_some_and(|it| it.contains("not repeat: seed 0x2 ")));
     }
 }

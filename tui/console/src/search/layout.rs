@@ -3,7 +3,7 @@
 use tribunal_core::Verdict;
 use tribunal_core::event::counted;
 use tribunal_core::internal::{GuaranteeLine, describe_failure, guarantee_lines};
-use tribunal_core::trial::batch::{Batch, Failure, FailureKind, Kind};
+use tribunal_core::trial::batch::{Batch, Failure, Kind};
 
 use super::commands::ReplayCommands;
 use super::diagnosis::{ExplainedExample, SeedIncident};
@@ -14,6 +14,7 @@ use crate::problem::Problem;
 use crate::run::page::{Page, Rank};
 use crate::run::printer::{Color, Printer};
 use crate::verdict;
+use tribunal_core::check::Harm;
 
 /// What a report says about its first failure.
 #[derive(Clone, Copy)]
@@ -75,7 +76,7 @@ impl FailureList<'_> {
         let repeated = self.failures.repeated.iter().filter(|_| is_long);
         // The line of a guarantee already says that it was not tested.
         let is_untested = |kind: &&Kind<'_>| {
-            kind.kind == Some(&FailureKind::NothingTested)
+            kind.kind.is_some_and(|key| key.harm == Harm::NothingTested)
                 && lines.iter().any(|line| line.name == kind.shortest.check)
         };
         let mut kinds =
@@ -121,13 +122,10 @@ impl FailureList<'_> {
     fn heading(&self, kind: &Kind<'_>) -> String {
         let Failure { seed, check, .. } = kind.shortest;
         let count = counted(kind.count, "seed");
-        match kind.kind {
+        match kind.kind.map(|key| key.harm) {
             _ if !self.batch.lengths.contains_key(seed) => format!("{check} failed in every run"),
-            Some(FailureKind::WrongCount(_)) => format!("a count was wrong with {count}"),
-            None
-            | Some(
-                FailureKind::Violation(_) | FailureKind::SkippedRecords | FailureKind::NoLeader,
-            ) => {
+            Some(Harm::WrongCount) => format!("a count was wrong with {count}"),
+            None | Some(Harm::Inconsistent | Harm::Skipped | Harm::Leaderless) => {
                 format!("{} with {count}", describe_failure(check))
             }
             Some(_) => format!("{count} had the problem `{check}`"),

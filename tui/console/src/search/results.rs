@@ -18,7 +18,7 @@ use tribunal_core::time::Duration;
 use tribunal_core::trace::REVISION;
 use tribunal_core::trace::internal::RunReference;
 use tribunal_core::trial::batch::{
-    Batch, Duplicates, Failure, FailureKind, LittleWork, Loss, ProtectedDisks, Wait,
+    Batch, Duplicates, Failure, FailureKey, LittleWork, Loss, ProtectedDisks, Wait,
 };
 use tribunal_core::trial::verdict::Verdict;
 
@@ -29,6 +29,7 @@ use crate::guarantees::StoredGuarantees;
 use crate::json::counts_json;
 use crate::output::escape_line;
 use crate::verdict;
+use tribunal_core::check::Harm;
 
 /// The first line of a results file, which describes the search.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -250,7 +251,7 @@ pub(super) fn format_line_with(batch: &Batch, digests: &BTreeMap<u64, u64>) -> S
     line.to_string()
 }
 
-/// The JSON form of a [`FailureKind`], such as `{"violation":"record-lost"}`.
+/// The JSON form of a [`FailureKey`], such as `{"violation":"record-lost"}`.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum StoredKind {
@@ -261,20 +262,20 @@ enum StoredKind {
 }
 
 impl StoredKind {
-    fn new(kind: &FailureKind) -> Self {
-        match kind {
-            FailureKind::Violation(kind) => Self::Violation(kind.clone()),
-            FailureKind::WrongCount(name) => Self::WrongCount(name.clone()),
-            other => Self::Rule(other.name().to_owned()),
+    fn new(kind: &FailureKey) -> Self {
+        match kind.harm {
+            Harm::Inconsistent => Self::Violation(kind.variety.clone()),
+            Harm::WrongCount => Self::WrongCount(kind.variety.clone()),
+            _ => Self::Rule(kind.name().to_owned()),
         }
     }
 
     /// Returns `None` for a kind that this version does not know.
-    fn into_kind(self) -> Option<FailureKind> {
+    fn into_kind(self) -> Option<FailureKey> {
         match self {
-            Self::Violation(kind) => Some(FailureKind::Violation(kind)),
-            Self::WrongCount(name) => Some(FailureKind::WrongCount(name)),
-            Self::Rule(name) => FailureKind::from_name(&name),
+            Self::Violation(kind) => Some(FailureKey::violation(kind)),
+            Self::WrongCount(name) => Some(FailureKey::new(Harm::WrongCount, name)),
+            Self::Rule(name) => FailureKey::from_name(&name, String::new()),
         }
     }
 }
@@ -449,13 +450,15 @@ mod tests {
         let failure = |seed, check| Failure { seed, check, detail: "the same text".to_owned() };
         batch.add_failure(
             failure(1, "converges"),
-            FailureKind::Violation("incomplete-isr".to_owned()),
+            FailureKey::violation("incomplete-isr".to_owned()),
         );
-        batch.add_failure(failure(1, COUNTS), FailureKind::WrongCount("acked".to_owned()));
-        batch.add_failure(failure(1, COUNTS), FailureKind::WrongCount("reads".to_owned()));
+        batch
+            .add_failure(failure(1, COUNTS), FailureKey::new(Harm::WrongCount, "acked".to_owned()));
+        batch
+            .add_failure(failure(1, COUNTS), FailureKey::new(Harm::WrongCount, "reads".to_owned()));
         batch.add_failure(
             failure(2, "converges"),
-            FailureKind::Violation("no-partition-leader".to_owned()),
+            FailureKey::violation("no-partition-leader".to_owned()),
         );
         let parsed = read_line(&format_line(&batch)).expect("the line is valid");
         assert_eq!(

@@ -17,7 +17,7 @@ use tribunal_core::scenario::internal::following;
 use tribunal_core::sorted::SortedMap;
 use tribunal_core::trace::REVISION;
 use tribunal_core::trace::internal::Verb;
-use tribunal_core::trial::batch::{Batch, Failure, FailureKind};
+use tribunal_core::trial::batch::{Batch, Failure, FailureKey};
 use tribunal_core::trial::diagnosis::Remedy;
 use tribunal_core::trial::explore::{Plan, Shard};
 
@@ -330,9 +330,8 @@ impl SeedSearch<'_> {
 }
 
 /// A smaller run would only test less, or have other counts.
-fn can_be_reduced(kind: &FailureKind) -> bool {
-    !kind.is_error_in_test()
-        && !matches!(kind, FailureKind::WrongCount(_) | FailureKind::UnknownTopic)
+fn can_be_reduced(kind: &FailureKey) -> bool {
+    !kind.harm.is_error_in_test() && !matches!(kind.harm, Harm::WrongCount | Harm::UnknownTopic)
 }
 
 /// Returns the path for the next shrunk scenario of a check, such as `converges.toml` or

@@ -13,11 +13,12 @@ use tribunal_core::scenario::FigureKind;
 use tribunal_core::sorted::{SortedMap, SortedSet};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::View;
-use tribunal_core::trial::diagnosis::{Incident, IncidentKind};
+use tribunal_core::trial::diagnosis::Incident;
 
 use super::diagram::Selection;
 use super::subject::{self, Caption, Subject};
 use super::{Flow, FlowOptions, FlowStep, SentRecord, StepKind, caption, steps};
+use tribunal_core::check::Harm;
 
 /// The number of steps up to which context and waits are added to the steps of an incident.
 pub(super) const SHOWN_MAX: usize = 12;
@@ -52,7 +53,6 @@ impl Walkthrough {
         place: Option<(TopicPartition, Offset)>,
         about: Option<&tribunal_core::check::Subject>,
     ) -> Self {
-        use IncidentKind as Kind;
         let steps: SortedSet<Step> = incident
             .timeline
             .iter()
@@ -66,7 +66,7 @@ impl Walkthrough {
             about.and_then(|it| Some((it.partition?, it.offsets.as_ref().map(|all| all.start))));
         let place = place
             .map(|(partition, offset)| (partition, Some(offset)))
-            .filter(|_| incident.kind == Kind::Violation || shown.is_none());
+            .filter(|_| incident.kind == Harm::Inconsistent || shown.is_none());
         let (partition, offset) = named
             .filter(|it| it.1.is_some())
             .or(place)
@@ -77,7 +77,7 @@ impl Walkthrough {
             .iter()
             .filter_map(|step| event_at(events, *step))
             .any(|event| matches!(event.fact, Fact::Raft(_)));
-        let is_about_quorum = incident.kind == Kind::NoController
+        let is_about_quorum = incident.kind == Harm::NoController
             || partition == Some(TopicPartition::METADATA)
             || (has_quorum && offset.flatten().is_none());
         let has = |is_match: fn(&Fact) -> bool| {
@@ -87,35 +87,35 @@ impl Walkthrough {
         let figure = match incident.kind {
             _ if is_about_quorum => FigureKind::Quorum,
             _ if about.is_some_and(|it| it.transactional_id.is_some()) => FigureKind::Transactions,
-            Kind::HangingTransaction | Kind::AbortedReads => FigureKind::Transactions,
-            Kind::Lost | Kind::NoLeader | Kind::StalledWrites | Kind::UnderReplicated => {
+            Harm::Open | Harm::AbortedReads => FigureKind::Transactions,
+            Harm::Lost | Harm::Leaderless | Harm::StalledWrites | Harm::UnderReplicated => {
                 FigureKind::Replication
             }
-            Kind::Duplicated | Kind::Reordered | Kind::FailedSends => FigureKind::Retries,
-            Kind::DeletedEarly | Kind::NeverDeleted => FigureKind::Retention,
-            Kind::TimestampsGoBack => FigureKind::Clocks,
-            Kind::Scattered => FigureKind::Keys,
-            Kind::StalledReads | Kind::Rebalances => FigureKind::Ownership,
-            Kind::Violation
+            Harm::Duplicated | Harm::Reordered | Harm::FailedSends => FigureKind::Retries,
+            Harm::DeletedEarly | Harm::NeverDeleted => FigureKind::Retention,
+            Harm::TimestampsGoBack => FigureKind::Clocks,
+            Harm::Scattered => FigureKind::Keys,
+            Harm::StalledReads | Harm::Rebalances => FigureKind::Ownership,
+            Harm::Inconsistent
                 if has(|it| {
                     matches!(it, Fact::Transaction(_) | Fact::Log(LogFact::TransactionEnded { .. }))
                 }) =>
             {
                 FigureKind::Transactions
             }
-            Kind::Violation
+            Harm::Inconsistent
                 if has_group
                     && offset.flatten().is_none()
                     && !has(|it| matches!(it, Fact::Group(GroupFact::OffsetCommitted { .. }))) =>
             {
                 FigureKind::Ownership
             }
-            Kind::Violation
+            Harm::Inconsistent
                 if has(|it| matches!(it, Fact::Log(LogFact::SegmentCleaned { .. }))) =>
             {
                 FigureKind::Compaction
             }
-            Kind::Violation if !has_group => FigureKind::Replication,
+            Harm::Inconsistent if !has_group => FigureKind::Replication,
             _ => FigureKind::Commits,
         };
         Self {

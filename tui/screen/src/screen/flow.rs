@@ -10,7 +10,7 @@ use tribunal_core::internal::{Note, NoteKind, RecordHeaders, has_applications};
 use tribunal_core::time::Duration;
 use tribunal_core::trace::internal::read_notes;
 use tribunal_core::trace::record_index::RecordIndex;
-use tribunal_core::trial::diagnosis::{Diagnosis, Incident, IncidentKind};
+use tribunal_core::trial::diagnosis::{Diagnosis, Incident};
 
 use super::model::Zoom;
 use super::update::step_duration;
@@ -18,6 +18,7 @@ use super::{Model, Recording};
 use crate::flow::record::find_headers;
 use crate::flow::{CellSize, Flow, FlowInput, FlowOptions, SentRecord, Walkthrough};
 use crate::panes::ViewKind;
+use tribunal_core::check::Harm;
 
 /// The factor by which playback is slower in the Flow view, where every step has a caption to read.
 const SLOWDOWN: u64 = 4;
@@ -174,16 +175,14 @@ impl Model {
     fn step_of_problem(&self) -> Option<&FlowStep> {
         let (incident, mut steps) = (self.recording.incident()?, self.flow().steps().iter());
         match incident.kind {
-            IncidentKind::Violation => {
+            Harm::Inconsistent => {
                 let (at, _) = self
                     .recording
                     .violated_checks()
                     .find(|it| incident.check == Some(it.1.name.as_str()))?;
                 steps.find(|it| it.events.contains(&at))
             }
-            IncidentKind::NoLeader | IncidentKind::NoController => {
-                steps.rfind(|it| it.at <= incident.at)
-            }
+            Harm::Leaderless | Harm::NoController => steps.rfind(|it| it.at <= incident.at),
             _ => None,
         }
     }

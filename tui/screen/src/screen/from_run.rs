@@ -8,7 +8,7 @@ use tribunal_core::check::{CheckResult, Impact, Status, check_info};
 use tribunal_core::event::Event;
 use tribunal_core::guide::Guide;
 use tribunal_core::ids::Step;
-use tribunal_core::{FailureKind, Outcome, Verdict};
+use tribunal_core::{Outcome, Verdict};
 
 use tribunal_core::scenario::Scenario;
 use tribunal_core::trace::Trace;
@@ -69,9 +69,7 @@ impl Recording {
         let stored = Verdict::from_stored(&trace).unwrap_or_default();
         let stored = stored.failures().into_iter().cloned();
         let properties = stored.filter(|it| {
-            check_info(it.check).is_none()
-                && !violated.contains(&it.check)
-                && matches!(it.kind, FailureKind::Violation(_))
+            check_info(it.check).is_none() && !violated.contains(&it.check) && it.is_violation()
         });
         let properties = properties.map(|failure| CheckFinding {
             name: failure.check.to_owned(),

@@ -2,7 +2,6 @@
 
 use tribunal_core::ids::{Step, TopicPartition};
 use tribunal_core::internal::measure_outcomes;
-use tribunal_core::trial::diagnosis::IncidentKind;
 use tribunal_core::trial::diagnosis::{Incident, Measurement};
 use tribunal_core::trial::verdict::Standing;
 
@@ -10,6 +9,7 @@ use super::{Model, Recording, ScreenMessage};
 use crate::flow::diagram::Label;
 use crate::flow::{FlowStep, StepKind, Tone, align};
 use crate::panes::ViewKind;
+use tribunal_core::check::Harm;
 
 /// The positions of the original run and of the changed run at one of their common steps.
 #[derive(Clone, Copy, Debug)]
@@ -20,15 +20,15 @@ pub(crate) struct PairedStep {
 }
 
 /// Describes a number of harmed records, such as `1 record lost`.
-fn harm(kind: IncidentKind, count: u64) -> Option<String> {
+fn harm(kind: Harm, count: u64) -> Option<String> {
     let state = match kind {
-        IncidentKind::Lost => "lost",
-        IncidentKind::DeletedEarly => "deleted early",
-        IncidentKind::Skipped => "skipped",
-        IncidentKind::Duplicated => "stored twice",
-        IncidentKind::Reordered => "out of order",
-        IncidentKind::Reprocessed => "processed again",
-        IncidentKind::AbortedReads => "aborted but read",
+        Harm::Lost => "lost",
+        Harm::DeletedEarly => "deleted early",
+        Harm::Skipped => "skipped",
+        Harm::Duplicated => "stored twice",
+        Harm::Reordered => "out of order",
+        Harm::Reprocessed => "processed again",
+        Harm::AbortedReads => "aborted but read",
         _ => return None,
     };
     Some(match count {
@@ -42,7 +42,7 @@ impl Recording {
     pub(super) fn measured_incident(&self) -> Option<&Incident> {
         let declared = self.scenario.as_deref()?.lesson().direction.measure;
         let mut all = self.affordable_diagnosis()?.incidents.iter();
-        all.find(|it| Some(it.kind.name()) == declared.as_deref()).or(self.incident())
+        all.find(|it| Some(it.kind.incident_name()) == declared.as_deref()).or(self.incident())
     }
 
     /// Measures this run's incident here and in another run.
@@ -99,12 +99,12 @@ impl Recording {
         let is_delay = |kind| {
             matches!(
                 kind,
-                IncidentKind::StalledWrites
-                    | IncidentKind::StalledReads
-                    | IncidentKind::NoLeader
-                    | IncidentKind::NoController
-                    | IncidentKind::Rebalances
-                    | IncidentKind::Lag
+                Harm::StalledWrites
+                    | Harm::StalledReads
+                    | Harm::Leaderless
+                    | Harm::NoController
+                    | Harm::Rebalances
+                    | Harm::Lag
             )
         };
         let (text, tone) = match self.incident() {

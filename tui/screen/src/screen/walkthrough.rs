@@ -1,12 +1,13 @@
 //! Selects the incident that a run is about, and provides the list of its steps and its ending.
 
 use tribunal_core::scenario::internal::followed_check;
-use tribunal_core::trial::diagnosis::{Diagnosis, Experiments, Incident, IncidentKind};
+use tribunal_core::trial::diagnosis::{Diagnosis, Experiments, Incident};
 use tribunal_core::trial::verdict::Standing;
 
 use super::{Model, Recording};
 use crate::flow::{FlowStep, Walkthrough};
 use crate::panes::stage::{LISTED_STEPS, StepList};
+use tribunal_core::check::Harm;
 use tribunal_core::internal::{Label, Report};
 
 /// The number of events above which only a run that violates a check is diagnosed when it opens.
@@ -44,7 +45,7 @@ impl Recording {
             self.diagnosis()?.finding(incident).map(|it| &it.subject),
         );
         walkthrough.events.extend(
-            violation.filter(|_| incident.kind == IncidentKind::Violation).map(|(step, _)| step),
+            violation.filter(|_| incident.kind == Harm::Inconsistent).map(|(step, _)| step),
         );
         // The last event belongs to the ending.
         walkthrough.events.remove(&self.last());

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use tribunal_core::check;
-use tribunal_core::trial::diagnosis::{Diagnosis, IncidentKind};
+use tribunal_core::trial::diagnosis::Diagnosis;
 use tribunal_core::trial::verdict::Standing;
 use tribunal_tests::generated::{cases, list};
 
 use super::generated_reports::{GeneratedRun, unplain_sentences};
+use tribunal_core::check::Harm;
 
 const SECOND: u64 = 1_000_000;
 
@@ -104,7 +105,7 @@ fn reported_harm(report: &str, diagnosis: &Diagnosis, run: &Harms) -> Harm {
     else {
         return Harm::Failure;
     };
-    let is_rebalance = incident.kind == IncidentKind::Rebalances;
+    let is_rebalance = incident.kind == Harm::Rebalances;
     let Some(entry) = incident.entry(&diagnosis.impact).filter(|_| !is_rebalance) else {
         let json = run.incidents.iter().find(|json| json["symptom"] == *incident.symptom);
         let json = json.filter(|_| incident.standing != Standing::Fails);

@@ -4,13 +4,14 @@ use super::super::statement::{Name, Statement, time};
 use super::outputs::{self, Explained};
 use super::reads::{self, Interruption};
 use super::traffic::{Attempt, Content, Traffic};
-use super::{Incident, IncidentKind, Mechanism, incident, writes};
+use super::{Incident, Mechanism, incident, writes};
+use crate::check::Harm;
 use crate::check::client_summary::TEST_INPUT;
 use crate::event::{Event, Fact, WorldFact};
 use crate::ids::{ProcessId, TopicId};
 use crate::sorted::StableSort;
 use crate::trial::diagnosis::rules::CauseRule;
-use crate::trial::verdict::{DifferenceKind, OutputDifference};
+use crate::trial::verdict::OutputDifference;
 
 const STORE_STATE: &str = "Store the state before or with the commit of its inputs, and load it \
                            whenever a partition is assigned.";
@@ -35,17 +36,18 @@ pub(super) fn incidents<'a>(
             let event =
                 found.map(|it| it.event).or_else(first_stop).or(traffic.run.events.last())?;
             let kind = match difference.kind {
-                DifferenceKind::Missing => IncidentKind::MissingOutput,
-                DifferenceKind::Repeated => IncidentKind::Reprocessed,
-                DifferenceKind::Reordered => IncidentKind::Reordered,
-                _ => IncidentKind::UnexpectedOutput,
+                kind @ (Harm::MissingOutput | Harm::Reordered) => kind,
+                Harm::DuplicateOutput => Harm::Reprocessed,
+                _ => Harm::UnexpectedOutput,
             };
             Some(incident(kind, &difference.topic, event, Statement::default(), mechanism))
         })?;
         let specific = match difference.kind {
-            DifferenceKind::Extra => found.and_then(|found| diverted(traffic, topic?, found.event)),
-            DifferenceKind::Changed => found.and_then(|found| changed_retry(traffic, &sent, found)),
-            DifferenceKind::Missing | DifferenceKind::TooLow => {
+            Harm::UnexpectedOutput => {
+                found.and_then(|found| diverted(traffic, topic?, found.event))
+            }
+            Harm::WrongValues => found.and_then(|found| changed_retry(traffic, &sent, found)),
+            Harm::MissingOutput | Harm::TooLow => {
                 stalled(traffic).or_else(|| unfinished(traffic, difference, &result))
             }
             _ => None,
@@ -242,11 +244,7 @@ fn first_repeated_fetch<'a>(traffic: &'a Traffic<'a>) -> Option<&'a Event> {
 
 /// Explains a difference that cannot be traced to one input. The application's state is not
 /// visible, so each text separates the events from the design that fits them.
-fn wrong_state(
-    traffic: &Traffic<'_>,
-    kind: DifferenceKind,
-    sent: &[&Content<'_>],
-) -> Option<Mechanism> {
+fn wrong_state(traffic: &Traffic<'_>, kind: Harm, sent: &[&Content<'_>]) -> Option<Mechanism> {
     let interruption = first_interruption(traffic);
     let stop = interruption.as_ref().map(|(_, stop)| stop.event.step);
     let event = interruption.map(|(fetch, stop)| {
@@ -257,7 +255,7 @@ fn wrong_state(
         )
     });
     match kind {
-        DifferenceKind::TooHigh | DifferenceKind::Repeated => {
+        Harm::TooHigh | Harm::DuplicateOutput => {
             let again = first_repeated_fetch(traffic)?;
             let text = statement!(
                 "{client} fetched inputs again that the group had already received. The result is that \
@@ -270,7 +268,7 @@ fn wrong_state(
             let steps = stop.filter(|stop| *stop < again.step).into_iter().chain([again.step]);
             Some(Mechanism::new(CauseRule::AppliedTwice, text, steps).with_advice(advice))
         }
-        DifferenceKind::Overwritten => {
+        Harm::Overwritten => {
             let right =
                 sent.iter().find(|it| !writes::is_unwritten(traffic, it))?.attempts.first()?;
             let text = "The application wrote the right final value, and an older value was \
@@ -283,7 +281,7 @@ fn wrong_state(
                     .with_advice(advice),
             )
         }
-        DifferenceKind::Restarted => {
+        Harm::Restarted => {
             let text = statement!(
                 "{event}, and the value went back although it only grows without faults. That happens \
                  if the state is only in memory, or is not loaded in full for a new assignment.",
@@ -291,7 +289,7 @@ fn wrong_state(
             );
             Some(Mechanism::new(CauseRule::StateLost, text, stop).with_advice(STORE_STATE))
         }
-        DifferenceKind::Missing | DifferenceKind::TooLow => {
+        Harm::MissingOutput | Harm::TooLow => {
             let text = statement!(
                 "{event}, and the group resumed at its committed offsets. The result is that of a \
                  service that commits inputs while their effect is only in memory.",
@@ -304,7 +302,7 @@ fn wrong_state(
                 .is_none()
                 .then(|| Mechanism::new(CauseRule::StateLost, text, stop).with_advice(STORE_STATE))
         }
-        DifferenceKind::Changed => {
+        Harm::WrongValues => {
             let text = statement!(
                 "{event}, and the output then changed. It may depend on state that is only in memory, \
                  or on an input that is applied twice.",
@@ -312,6 +310,6 @@ fn wrong_state(
             );
             Some(Mechanism::new(CauseRule::StateLost, text, stop).with_advice(STORE_STATE))
         }
-        DifferenceKind::Extra | DifferenceKind::Reordered => None,
+        _ => None,
     }
 }

@@ -18,7 +18,7 @@ mod writes;
 
 use super::run::Run;
 use super::statement::{Statement, tally};
-use super::{Diagnosis, Incident, IncidentKind, Mechanism};
+use super::{Diagnosis, Incident, Mechanism};
 use crate::check::Harm;
 use crate::check::{CheckResult, ClientSummary};
 use crate::event::{Event, counted};
@@ -98,22 +98,27 @@ pub(super) fn revise(run: &Run<'_>, incidents: &mut Vec<Incident>) -> bool {
     let differences = differences::incidents(&traffic, incidents, &mut explained);
     found.extend(writes::incidents(&traffic, &explained));
     found.extend(reads::incidents(&traffic, &explained));
-    for kind in [IncidentKind::Reprocessed, IncidentKind::HangingTransaction] {
+    for kind in [Harm::Reprocessed, Harm::Open] {
         if found.iter().any(|specific| specific.kind == kind) {
             incidents.retain(|general| general.kind != kind);
         }
     }
     // An application's lag lasts until its commit, so most errors also cause a lag.
     incidents.retain(|incident| {
-        found.is_empty() || incident.kind != IncidentKind::Lag || incident.mechanism.is_some()
+        found.is_empty() || incident.kind != Harm::Lag || incident.mechanism.is_some()
     });
     incidents.splice(0..0, found);
     let allowed = run.verdict.expected_records.iter().flat_map(|expected| &expected.allowed);
-    incidents
-        .retain(|incident| allowed.clone().all(|allowed| allowance(incident) != Some(*allowed)));
-    incidents.stable_sort_by_key(|incident| (incident.is_minor, incident.kind));
+    incidents.retain(|incident| {
+        allowed
+            .clone()
+            .all(|allowed| incident.kind != *allowed || incident.kind == Harm::Leaderless)
+    });
+    incidents.stable_sort_by_key(|incident| {
+        (incident.is_minor, !incident.kind.concerns_records(), incident.kind)
+    });
     // An acknowledged record that was lost explains the missing output.
-    let lost = incidents.iter().take_while(|incident| incident.kind == IncidentKind::Lost).count();
+    let lost = incidents.iter().take_while(|incident| incident.kind == Harm::Lost).count();
     incidents.splice(lost..lost, differences);
     for incident in incidents.iter_mut().filter(|incident| incident.entry.is_none()) {
         super::symptoms::attach_entry(run, incident);
@@ -125,29 +130,15 @@ fn is_replaced(traffic: &Traffic<'_>, incident: &Incident) -> bool {
     let is_application = traffic.is_application(&incident.subject)
         || traffic.groups.contains_key(incident.subject.as_str());
     match incident.kind {
-        IncidentKind::Duplicated | IncidentKind::Reordered => true,
-        IncidentKind::FailedSends | IncidentKind::Skipped => is_application,
+        Harm::Duplicated | Harm::Reordered => true,
+        Harm::FailedSends | Harm::Skipped => is_application,
         _ => false,
     }
 }
 
-fn allowance(incident: &Incident) -> Option<Harm> {
-    Some(match incident.kind {
-        IncidentKind::Lost => Harm::Lost,
-        IncidentKind::Skipped => Harm::Skipped,
-        IncidentKind::Duplicated => Harm::Duplicated,
-        IncidentKind::Reordered => Harm::Reordered,
-        IncidentKind::Reprocessed => Harm::Reprocessed,
-        IncidentKind::Scattered => Harm::Scattered,
-        IncidentKind::Unread => Harm::Unread,
-        IncidentKind::HangingTransaction => Harm::Open,
-        _ => return None,
-    })
-}
-
 /// Creates the incident of one record, which `event` shows.
 fn incident(
-    kind: IncidentKind,
+    kind: Harm,
     subject: &str,
     event: &Event,
     symptom: Statement,

@@ -6,7 +6,7 @@
 
 use super::super::statement::{Name, Statement, count_among, time};
 use super::traffic::{Append, Content, Group, Traffic};
-use super::{Incident, IncidentKind, Mechanism, explain_each, incident, reads, writes};
+use super::{Incident, Mechanism, explain_each, incident, reads, writes};
 use crate::check::Harm;
 use crate::event::{Event, Fact, GroupFact, LeaveReason, TransactionFact};
 use crate::ids::{ProcessId, TopicId};
@@ -15,7 +15,7 @@ use crate::time::Duration;
 use crate::trial::claims::{Counted, Filter, Occurrence};
 use crate::trial::diagnosis::rules::CauseRule;
 use crate::trial::remedies::catalog;
-use crate::trial::verdict::{DifferenceKind, OutputDifference};
+use crate::trial::verdict::OutputDifference;
 
 /// The topics and names of the records that already have an incident.
 pub(super) type Explained<'a> = SortedSet<(TopicId, &'a [u8])>;
@@ -126,7 +126,7 @@ pub(super) fn incidents<'a>(
                 }
                 // The retries have a separate incident unless the test allows them.
                 _ if allows_retries => Some(Incident {
-                    kind: IncidentKind::Reprocessed,
+                    kind: Harm::Reprocessed,
                     ..writes::duplicate(traffic, *retries.first()?)?
                 }),
                 _ => None,
@@ -166,10 +166,10 @@ pub(super) fn for_difference<'a>(
         sends: Vec::new(),
     });
     match (difference.kind, input) {
-        (DifferenceKind::Missing, Some(input)) => {
+        (Harm::MissingOutput, Some(input)) => {
             pipeline.dropped(&input, &output).or_else(|| pipeline.missing(&input, &output))
         }
-        (DifferenceKind::Repeated, Some(input)) => pipeline.repeated(&input, &output),
+        (Harm::DuplicateOutput, Some(input)) => pipeline.repeated(&input, &output),
         _ if output.visible.is_empty() => pipeline.unwritten(sent.first()?, None),
         _ => None,
     }
@@ -253,7 +253,7 @@ impl Pipeline<'_> {
             return self.unwritten(content, (input.visible.len() == 1).then_some(last));
         }
         let report = |subject: &str, event, symptom, mechanism| {
-            Some(incident(IncidentKind::MissingOutput, subject, event, symptom, mechanism))
+            Some(incident(Harm::MissingOutput, subject, event, symptom, mechanism))
         };
         let is_unread = |record: &&Append<'_>| {
             !traffic.has_unseen_reads && traffic.fetches_of(*group, record).is_empty()
@@ -436,13 +436,7 @@ impl Pipeline<'_> {
                     .with_advice("After an error, seek back to the first input that has no output.")
             }
         };
-        Some(incident(
-            IncidentKind::MissingOutput,
-            &client,
-            commit,
-            Statement::default(),
-            Some(mechanism),
-        ))
+        Some(incident(Harm::MissingOutput, &client, commit, Statement::default(), Some(mechanism)))
     }
 
     /// Returns whether the output of a later input was sent before `stop`, in which case the stop
@@ -465,7 +459,7 @@ impl Pipeline<'_> {
         let (attempt, label) = (output.attempts.last()?, output.label());
         let (sent, client) = (attempt.event, traffic.run.name(attempt.event.process));
         let report = |event, symptom, mechanism| {
-            Some(incident(IncidentKind::MissingOutput, &client, event, symptom, mechanism))
+            Some(incident(Harm::MissingOutput, &client, event, symptom, mechanism))
         };
         let symptom = statement!(
             "{client} sent the output for {label} with {acks} at {at}, but it is missing from {to}.",
@@ -479,7 +473,7 @@ impl Pipeline<'_> {
             let losses: Vec<_> = self
                 .known
                 .iter()
-                .filter(|it| it.kind == IncidentKind::Lost && it.subject == client)
+                .filter(|it| it.kind == Harm::Lost && it.subject == client)
                 .collect();
             let is_lost = attempt.outcome.is_some() && !losses.is_empty();
             let text = statement!(
@@ -605,7 +599,7 @@ impl Pipeline<'_> {
         let mechanism = self
             .aborted_input(input, output)
             .or_else(|| input.visible.iter().take(super::EXAMINED_MAX).find_map(redelivery));
-        let mut found = incident(IncidentKind::Reprocessed, &client, last, symptom, mechanism);
+        let mut found = incident(Harm::Reprocessed, &client, last, symptom, mechanism);
         found.evidence.extend(found.mechanism.is_none().then_some(first.step));
         Some(found)
     }
@@ -622,7 +616,7 @@ impl Pipeline<'_> {
             from = self.from
         );
         Some(incident(
-            IncidentKind::UnexpectedOutput,
+            Harm::UnexpectedOutput,
             &client,
             sent,
             symptom,

@@ -4,7 +4,8 @@
 use super::super::statement::{Name, count_among, offset_of, time};
 use super::outputs::Explained;
 use super::traffic::{Append, Group, Traffic};
-use super::{Incident, IncidentKind, Mechanism, explain_each, incident};
+use super::{Incident, Mechanism, explain_each, incident};
+use crate::check::Harm;
 use crate::check::client_summary::SkipCause;
 use crate::event::{
     ApiKey, ClientFact, Event, Fact, GroupFact, GroupState, LeaveReason, LogFact, NetworkFact,
@@ -22,7 +23,7 @@ pub(super) fn incidents(traffic: &Traffic<'_>, explained: &Explained<'_>) -> Vec
             .filter(|it| it.cause != SkipCause::BeforeStart || reader.received == 0);
         ranges.extend(skipped.filter_map(|it| {
             Some((
-                IncidentKind::Skipped,
+                Harm::Skipped,
                 reader.name.as_str(),
                 traffic.run.partition(&it.partition)?,
                 it.first,
@@ -31,18 +32,14 @@ pub(super) fn incidents(traffic: &Traffic<'_>, explained: &Explained<'_>) -> Vec
         }));
     }
     for (group, first, count) in traffic.tracker.unread_ranges(&traffic.run.verdict.names) {
-        ranges.push((IncidentKind::Unread, group, first.partition, first.offset, count));
+        ranges.push((Harm::Unread, group, first.partition, first.offset, count));
     }
     explain_each(&ranges, "partition", |&(kind, name, partition, offset, count)| {
         let (group, (content, record)) =
             traffic.groups.get(name).zip(traffic.record_at(partition, offset))?;
         let is_unread =
             !traffic.has_unseen_reads && traffic.fetches_of(Some(group), record).is_empty();
-        let verb = if kind == IncidentKind::Skipped || is_unread {
-            "never read"
-        } else {
-            "did not commit"
-        };
+        let verb = if kind == Harm::Skipped || is_unread { "never read" } else { "did not commit" };
         let appends = Counted::from(Occurrence::Appends).in_partition(partition);
         let records = count_among(appends, count).of("record");
         let location = traffic.run.partition_name(partition);

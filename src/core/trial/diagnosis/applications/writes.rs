@@ -3,7 +3,8 @@
 use super::super::statement::{Name, Statement, count_among, time};
 use super::outputs::Explained;
 use super::traffic::{Append, Attempt, Content, Traffic};
-use super::{Incident, IncidentKind, Mechanism, explain_each, incident};
+use super::{Incident, Mechanism, explain_each, incident};
+use crate::check::Harm;
 use crate::check::LogPosition;
 use crate::error::ErrorCode;
 use crate::event::{
@@ -262,13 +263,7 @@ fn failed_send(traffic: &Traffic<'_>, content: &Content<'_>) -> Option<Incident>
         topic,
         at = time(sent)
     );
-    Some(incident(
-        IncidentKind::FailedSends,
-        &client,
-        sent,
-        symptom,
-        Some(unwritten(traffic, content)?),
-    ))
+    Some(incident(Harm::FailedSends, &client, sent, symptom, Some(unwritten(traffic, content)?)))
 }
 
 /// Reports a topic that received too few sends to reach its expected number of records.
@@ -304,13 +299,7 @@ fn never_sent(traffic: &Traffic<'_>, topic: TopicId, expected: u64) -> Option<In
         .with_advice(advice);
     let mechanism = fenced_producer(traffic, topic).unwrap_or(mechanism);
     let at = last.or(traffic.run.events.last())?.at;
-    Some(Incident::new(
-        IncidentKind::FailedSends,
-        &name,
-        (at, expected - count),
-        symptom,
-        Some(mechanism),
-    ))
+    Some(Incident::new(Harm::FailedSends, &name, (at, expected - count), symptom, Some(mechanism)))
 }
 
 /// Matches a topic's transactional producer that was fenced, unless a new producer started later.
@@ -359,7 +348,7 @@ fn open_transaction(traffic: &Traffic<'_>, content: &Content<'_>) -> Option<Inci
         at = time(append.event)
     );
     Some(incident(
-        IncidentKind::HangingTransaction,
+        Harm::Open,
         &client,
         append.event,
         symptom,
@@ -466,7 +455,7 @@ pub(super) fn duplicate(traffic: &Traffic<'_>, position: LogPosition) -> Option<
         "a leader cannot recognize a batch that it has already stored",
     );
     Some(incident(
-        IncidentKind::Duplicated,
+        Harm::Duplicated,
         &client,
         second.event,
         symptom,
@@ -499,7 +488,7 @@ fn reordering(traffic: &Traffic<'_>, position: LogPosition) -> Option<Incident> 
         "a leader accepts later batches while an earlier batch is missing",
     );
     Some(incident(
-        IncidentKind::Reordered,
+        Harm::Reordered,
         &client,
         append.event,
         symptom,
@@ -555,6 +544,6 @@ fn scattered_keys(traffic: &Traffic<'_>) -> Vec<Incident> {
                     .with_advice(advice),
             )
         };
-        Some(incident(IncidentKind::Scattered, &client, second.event, symptom, mechanism))
+        Some(incident(Harm::Scattered, &client, second.event, symptom, mechanism))
     })
 }

@@ -26,7 +26,8 @@ use tribunal_model::internal::{
 use super::period::Period;
 use super::rules::CauseRule;
 use super::run::{Run, seconds};
-use super::{Incident, IncidentKind, Mechanism};
+use super::{Incident, Mechanism};
+use crate::check::Harm;
 use crate::check::Subject;
 use crate::ids::ProcessId;
 use crate::sorted::StableSort;
@@ -204,9 +205,7 @@ impl Incident {
         let Some(cause) = &self.mechanism else { return };
         let length: u64 = cause.waited.iter().map(|part| part.length.0).sum();
         let is_queued = cause.has_rule(CauseRule::ProducerQueue);
-        if (self.kind == IncidentKind::FailedSends || is_queued)
-            && length >= super::period::MIN_WAIT.0
-        {
+        if (self.kind == Harm::FailedSends || is_queued) && length >= super::period::MIN_WAIT.0 {
             self.waited.clone_from(&cause.waited);
         }
     }

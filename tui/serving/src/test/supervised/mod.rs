@@ -30,7 +30,7 @@ use tribunal_core::sorted::SortedSet;
 use tribunal_core::time::Duration;
 use tribunal_core::trace::REVISION;
 use tribunal_core::trial::explore::{Plan, Shard, explore};
-use tribunal_core::trial::verdict::{FailureKind, VerdictStatus};
+use tribunal_core::trial::verdict::VerdictStatus;
 use tribunal_serve::control::OutageSchedule;
 use tribunal_serve::runner::Interrupt;
 use tribunal_serve::runner::supervised::{Run, RunError, RunResult, SupervisedTest};
@@ -75,7 +75,7 @@ fn failure_kind(run: &RunResult) -> Option<(String, String)> {
     let verdict = &run.result.verdict;
     let failures = verdict.failures();
     let failure = failures.first().filter(|_| verdict.status() == VerdictStatus::Failed)?;
-    Some((failure.check.to_owned(), failure.kind.name().to_owned()))
+    Some((failure.check.to_owned(), failure.kind_name().to_owned()))
 }
 
 /// Reads a scenario, and explains how to declare an instance if the scenario names one that it does
@@ -343,7 +343,7 @@ impl Search<'_> {
         bar: &ProgressBar,
     ) -> Result<RunRecord, Problem> {
         let (failure, verdict) = (failure_kind(result), &result.result.verdict);
-        if verdict.allowed().into_iter().any(|it| it.kind == FailureKind::DuplicateOutput) {
+        if verdict.allowed().into_iter().any(|it| it.harm == Harm::DuplicateOutput) {
             self.repeating.lock().unwrap_or_else(PoisonError::into_inner).insert(seed);
         }
         let mut repeats = None;
@@ -691,7 +691,7 @@ fn finding(result: &RunResult) -> String {
 fn explanation(result: &RunResult) -> String {
     let mut text = result.result.rows.trim_end().to_owned();
     let failures = &result.result.verdict.failures();
-    let never_active = failures.iter().any(|failure| failure.kind == FailureKind::NothingTested);
+    let never_active = failures.iter().any(|failure| failure.harm == Harm::NothingTested);
     let has_failed = |name: &str| {
         failures.iter().any(|failure| failure.about == name) || (never_active && name == "app1")
     };
