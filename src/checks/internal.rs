@@ -4,7 +4,7 @@
 pub use crate::check::call_results::table::{Call, CallInfo};
 pub use crate::check::custom::requiring;
 pub use crate::check::final_read::{FinalImpact, final_impact};
-pub use crate::check::impact::{MIN_WAIT, seconds};
+pub use crate::check::impact::seconds;
 pub use crate::check::obligations::table::{
     Direction, Obligation, ObligationInfo, SETTINGS_WITHOUT_OBLIGATION,
 };
@@ -17,6 +17,7 @@ pub use crate::check::records::required::{
 pub use crate::check::recovery::{
     Debtor, Explanation, RecoveryState, RunResults, StuckWork, recovery_state, scripted_results,
 };
+pub use tribunal_trace::history::MIN_WAIT;
 
 pub use crate::check::loss::safeguards::{Safeguard, safeguards};
 

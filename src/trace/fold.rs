@@ -20,6 +20,7 @@ use tribunal_model::event::{
 };
 use tribunal_model::event::{counted, event_at, is_internal};
 use tribunal_model::ids::{Step, TopicId, TopicPartition};
+use tribunal_model::time::Duration;
 
 /// The default number of event lines. A user is unlikely to scroll through more lines than this.
 pub const LINES: usize = 200;
@@ -590,6 +591,21 @@ fn describe_setup<'e>(events: impl Iterator<Item = &'e Event>, names: &Names) ->
         topics => Some(format!("{} topics are created", topics.len())),
     };
     [brokers, leader, topics].into_iter().flatten().collect::<Vec<_>>().join(", ")
+}
+
+/// Formats a time as `350ms` or `7.2s`. The value is rounded down.
+#[doc(hidden)]
+#[must_use]
+pub fn format_seconds(length: Duration) -> String {
+    let tenths = length.0 / 100_000;
+    if tenths == 0 {
+        return if length.0 < 1_000 {
+            length.to_string()
+        } else {
+            Duration::from_millis(length.as_millis()).to_string()
+        };
+    }
+    format!("{}.{}s", tenths / 10, tenths % 10)
 }
 
 /// Formats a number with thousands separators, as in `1,204`.

@@ -4,6 +4,7 @@
 //! * [`recorder`] hashes every event as it occurs and optionally retains the events.
 //! * [`trace`](mod@trace) holds a recorded run in memory, and [`file`](mod@file) stores it on disk
 //!   in the format that [`container`] defines.
+//! * [`history`] follows every record from its send to its fate.
 //! * [`narration`] turns events into English.
 //! * [`view`] reconstructs the state of the cluster at one step, and [`cursor`] provides that state
 //!   for any step.
@@ -42,12 +43,12 @@ pub mod fold;
 #[doc(hidden)]
 pub mod groups;
 #[doc(hidden)]
+pub mod history;
+#[doc(hidden)]
 pub mod internal;
 #[doc(hidden)]
 pub mod metrics;
 pub mod narration;
-#[doc(hidden)]
-pub mod record_index;
 #[doc(hidden)]
 pub mod recorder;
 #[doc(hidden)]

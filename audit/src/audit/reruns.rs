@@ -255,7 +255,7 @@ impl<'s> AuditRuns<'s> {
             seed - seed % RUNS_PER_TARGET
         };
         let is_new =
-            |damage: Damage| self.row(finding.failure).is_some_and(|row| row.worst(damage).0 == 0);
+            |damage: Harm| self.row(finding.failure).is_some_and(|row| row.worst(damage).0 == 0);
         match self.run(changes, finding.failure, seed) {
             Some(run) if !run.is_valid || run.amount(Harm::Stalled) > 0 => BROKEN,
             Some(run)

@@ -14,7 +14,7 @@ use tribunal_core::check::Harm;
 #[derive(Clone, Debug, Default)]
 pub struct Policy {
     /// The damage that the user forbids instead of the loss of data.
-    pub fail_on: Vec<Damage>,
+    pub fail_on: Vec<Harm>,
     /// The failures that the user has named, for which all forbidden damage counts.
     pub named: Vec<Failure>,
     /// Whether an incomplete audit fails.

@@ -8,7 +8,7 @@
 use super::clients::sends::{ForeignRecord, Reordering, StoredCounts};
 use crate::check::shared::comparison::IsrComparison;
 use crate::check::shared::ledger::CommitAdvance;
-use tribunal_trace::record_index::Acknowledgment;
+use tribunal_trace::history::Acknowledgment;
 
 use crate::check::shared::replica_log::{AppendResult, ComparedRecord};
 use tribunal_model::event::{BatchFacts, GroupId, PartitionFacts, RecoveryFacts, TruncationReason};

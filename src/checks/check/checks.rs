@@ -4,12 +4,11 @@
 //! at each resulting state change (`on_change`), and after the event has been applied (`observe`).
 //! Each check implements only the methods that it needs.
 
-use super::client_summary::sends::SendTracker;
 use super::client_summary::{ClientSummary, SummaryBuilder};
 use super::final_read::FinalRead;
 use super::group::idle_time::IdleTime;
 use super::list::CheckList;
-use super::records::RecordHistory;
+use super::records::RecordQueries;
 use super::recovery::{Phase, Snapshots};
 use super::{CheckReport, CheckResult, Tolerances};
 use crate::check::shared::run_state::RunState;
@@ -29,7 +28,7 @@ pub struct Checks {
     pub(super) state: SharedState,
     pub(super) checks: CheckList,
     pub(super) client_summary: Option<Box<SummaryBuilder>>,
-    pub(super) records: Option<Box<RecordHistory>>,
+    pub(super) records: Option<Box<RecordQueries>>,
     /// The results that the recovery phase must not change, once that phase has begun.
     pub(super) snapshots: Option<Box<Snapshots>>,
 }
@@ -59,16 +58,20 @@ impl Checks {
     /// started.
     pub fn reconfigure(&mut self, guarantees: Guarantees, names: Names) {
         self.checks.reconfigure(&guarantees);
-        (self.state.guarantees, self.state.names) = (guarantees, names);
+        self.state.history.setting.names = names.clone();
+        self.state.names = names;
+        self.state.guarantees = guarantees;
     }
 
     /// Sets the deadlines and planned faults of the scenario.
     pub fn set_tolerances(&mut self, tolerances: Tolerances) {
+        self.state.history.setting.plan = tolerances.clients.clone();
         self.state.tolerances = tolerances;
     }
 
     /// Starts collecting the records that [`RunState::sent`] and similar methods return.
     pub fn enable_records(&mut self) {
+        self.state.history.keep_stages();
         self.records.get_or_insert_default();
     }
 
@@ -83,20 +86,17 @@ impl Checks {
 
     /// Starts collecting the client summary.
     pub fn enable_client_summary(&mut self) {
-        self.client_summary = Some(Box::new(SummaryBuilder::new(&self.state.guarantees.begins)));
+        self.client_summary = Some(Box::default());
     }
 
     /// Starts collecting the client summary for external clients that connect over TCP.
     pub(super) fn enable_external_client_summary(&mut self) {
-        self.client_summary = Some(Box::new(SummaryBuilder::for_applications()));
+        self.state.history.follow_applications();
+        self.enable_client_summary();
     }
 
     pub(super) fn final_read(&self) -> &FinalRead {
         &self.checks.final_read
-    }
-
-    pub(super) fn sends(&self) -> Option<&SendTracker> {
-        self.client_summary.as_ref().map(|client_summary| &client_summary.sends)
     }
 
     /// Returns the client summary so far, or `None` if no summary is being collected.
@@ -105,10 +105,7 @@ impl Checks {
         if let Some(damage) = self.final_damage() {
             return damage.client_summary.clone();
         }
-        let mut summary = self.client_summary.as_ref()?.report(&self.state);
-        for consumer in &mut summary.readers {
-            consumer.never_processed = self.abandoned_records(consumer);
-        }
+        let summary = self.client_summary.as_ref()?.report(&self.state, self.is_drained());
         let leaderless = self
             .state
             .counts
@@ -143,7 +140,7 @@ impl Checks {
     pub fn lost_records(&self) -> u64 {
         match self.final_damage() {
             Some(damage) => damage.lost_records,
-            None => self.state.index.lost_after_response().count() as u64,
+            None => self.state.history.logs.lost_after_response().count() as u64,
         }
     }
 
@@ -153,7 +150,7 @@ impl Checks {
     pub fn duplicate_records(&self) -> u64 {
         match self.final_damage() {
             Some(damage) => damage.duplicate_records,
-            None => self.state.index.duplicates(Step(u32::MAX)).count() as u64,
+            None => self.state.history.logs.duplicates(Step(u32::MAX)).count() as u64,
         }
     }
 
@@ -174,6 +171,7 @@ impl Checks {
 
     pub(crate) fn observe_note(&mut self, note: &Note) {
         if let NoteContent::FinalRead(read) = &note.content {
+            self.state.history.reads.observe_final_read(read);
             self.checks.final_read.observe_read(note, read, &self.state);
         }
     }
@@ -201,7 +199,7 @@ impl Checks {
         if let (true, NetworkFact::MessageSent { .. })
         | (false, NetworkFact::MessageDelivered { .. }) = (IS_SENT, fact)
         {
-            self.evaluate(event);
+            self.evaluate(event, ConnectionNumber::default());
             if let Some(client_summary) = &mut self.client_summary {
                 client_summary.observe_message(event, fact);
             }
@@ -213,13 +211,14 @@ impl Checks {
         if let Fact::World(WorldFact::IdleTimeSkipped { length_us }) = event.fact {
             self.evaluate_idle_time(event, Duration(length_us));
         }
-        self.evaluate(event);
+        self.evaluate(event, sender);
         if let Some(client_summary) = &mut self.client_summary {
-            client_summary.observe(event, &self.state, sender);
+            client_summary.observe(event, &self.state);
         }
+        // The recovery phase adds work and an outage of its own.
         let is_workload = self.records.is_some() && self.final_damage().is_none();
-        if let Some(records) = &mut self.records {
-            records.observe(event, &self.state, is_workload);
+        if let Some(records) = self.records.as_mut().filter(|_| is_workload) {
+            records.disturbances.observe(event, &self.state);
         }
     }
 
@@ -239,16 +238,16 @@ impl Checks {
             if at == event.at {
                 return;
             }
-            self.evaluate(&Event { at, ..event.clone() });
+            self.evaluate(&Event { at, ..event.clone() }, ConnectionNumber::default());
         }
     }
 
     #[inline(always)]
-    fn evaluate(&mut self, event: &Event) {
+    fn evaluate(&mut self, event: &Event, sender: ConnectionNumber) {
         let Self { state, checks, .. } = self;
         state.end_disk_stall(&mut Listeners { event, checks });
         checks.before(event, state);
-        state.apply(&mut Listeners { event, checks });
+        state.apply(&mut Listeners { event, checks }, sender);
         checks.observe(event, state);
         checks.count(&mut state.counts);
     }

@@ -41,8 +41,7 @@ impl<'a> CheckContext<'a> {
         offset: Offset,
         digest: Digest,
     ) -> bool {
-        let progress = self.state.readers.progress(self.event.process, partition);
-        progress.is_some_and(|progress| progress.has_processed(offset, digest))
+        self.state.history.reads.has_processed(self.event.process, partition, offset, digest)
     }
 
     /// Describes a violation by the current event. The subject includes the event's group and, if a

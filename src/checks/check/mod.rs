@@ -75,14 +75,12 @@ pub use client_summary::ClientSummary;
 pub use custom::CustomCheckSet;
 pub use custom::{CustomCheck, CustomCheckRunner};
 pub use excuse::{Excuse, ExcuseReason};
-pub use final_read::RecordAccount;
 pub use group::idle_time::{IdleTime, RebalanceProtocol};
 pub use impact::{ClientImpact, ClientRole, Impact, ImpactEntry, ImpactRank};
 pub use known_kafka_bug::KnownKafkaBug;
 pub use list::CLAIMS;
-pub use records::{CommittedOffset, Record, Transaction};
 #[doc(hidden)]
-pub use records::{Evidence, Fate, PropertyNote};
+pub use records::{Evidence, Objection, PropertyNote};
 pub use report::{CheckReport, OpenQuestion};
 pub use shared::run_state::{CommittedRecord, RunState};
 pub use tribunal_model::expect::{Counts, Harm};
@@ -91,6 +89,7 @@ pub use tribunal_model::plan::{
 };
 #[doc(hidden)]
 pub use tribunal_model::{expect::CheckId, plan::PROBE_KEY};
+pub use tribunal_trace::history::{CommittedOffset, Record, RecordAccount, Transaction};
 pub use violation::{Subject, Violation};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

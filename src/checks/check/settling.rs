@@ -18,7 +18,7 @@ impl Checks {
     pub fn has_recovered(&self, send_time: Duration) -> bool {
         let state = &self.state;
         let is_replicating = |stall: &Stall| REPLICATING.contains(&stall.detection.kind.0);
-        let mut pending = state.index.sends.oldest_pending();
+        let mut pending = state.history.sends.oldest_pending();
         pending.all(|send| state.now.since(state.sends.queued(send).at) <= send_time)
             && cluster_stalls(state, state.now).iter().all(is_replicating)
             && group_stalls(state).is_empty()

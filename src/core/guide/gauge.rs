@@ -9,7 +9,7 @@ use crate::ids::{BrokerId, BrokerSet, Offset, ProcessId, Step, TopicPartition};
 use crate::protocol::NamedPartition;
 use crate::scenario::{ConsumerSelector, Measure, QuestionOptions, QuestionSpec, Scenario};
 use crate::trace::View;
-use crate::trace::record_index::RecordIndex;
+use crate::trace::history::History;
 use crate::trace::view::{PartitionView, ReplicaView};
 
 use super::{Answer, Question, choices, text};
@@ -60,7 +60,7 @@ pub(super) struct Gauge<'a> {
 /// Replays the run's events to update the value of each [`Gauge`].
 pub(super) fn replay(mut gauges: Vec<&mut Gauge<'_>>, events: &[Event], checks: &[CheckResult]) {
     let Some(end) = gauges.iter().map(|gauge| gauge.until).max() else { return };
-    let (mut view, mut index) = (View::new(), RecordIndex::default());
+    let (mut view, mut index) = (View::new(), History::default());
     for event in events.iter().take_while(|event| event.step <= end) {
         view.apply(event);
         index.observe(event);
@@ -103,12 +103,12 @@ impl<'a> Gauge<'a> {
             explained_by: None,
             other: None,
         };
-        gauge.value = gauge.measure(&View::new(), &RecordIndex::default(), &[], Step(0));
+        gauge.value = gauge.measure(&View::new(), &History::default(), &[], Step(0));
         gauge.initial_value = gauge.value;
         gauge
     }
 
-    fn observe(&mut self, event: &Event, view: &View, index: &RecordIndex, checks: &[CheckResult]) {
+    fn observe(&mut self, event: &Event, view: &View, index: &History, checks: &[CheckResult]) {
         self.count += self.increment(event, view, index);
         if let Measure::Stopped(group) = &self.spec.measure
             && self.revoked(event, group) > 0
@@ -156,7 +156,7 @@ impl<'a> Gauge<'a> {
     }
 
     /// Returns the amount that an event adds to the running total.
-    fn increment(&self, event: &Event, view: &View, index: &RecordIndex) -> u64 {
+    fn increment(&self, event: &Event, view: &View, index: &History) -> u64 {
         let is_from_consumer =
             |consumers: &ConsumerSelector| consumers.consumers.contains(&event.process);
         let processed = match &event.fact {
@@ -211,7 +211,7 @@ impl<'a> Gauge<'a> {
     /// Returns a plausible wrong answer. If the question asks how many records were consumed, the
     /// wrong answer is the number of records available. If the question asks for an offset, the
     /// wrong answer is another of the leader's offsets that is easily confused with it.
-    fn distractor(&self, view: &View, index: &RecordIndex) -> Option<u64> {
+    fn distractor(&self, view: &View, index: &History) -> Option<u64> {
         let acknowledged = index.sends.acknowledged().count() as u64;
         let readable = |consumers: &ConsumerSelector| {
             let is_read = |partition: &&PartitionView| {
@@ -225,6 +225,7 @@ impl<'a> Gauge<'a> {
                 .filter(is_read)
                 .map(|partition| {
                     index
+                        .logs
                         .surviving_offsets(partition.partition, Offset::ZERO, Offset(u64::MAX))
                         .count()
                 })
@@ -290,7 +291,7 @@ impl<'a> Gauge<'a> {
     fn measure(
         &self,
         view: &View,
-        index: &RecordIndex,
+        index: &History,
         checks: &[CheckResult],
         step: Step,
     ) -> GaugeValue {
@@ -336,8 +337,10 @@ impl<'a> Gauge<'a> {
             ),
             Measure::Lost(target) => {
                 let target = resolve_partition(view, target);
-                let lost =
-                    index.lost_after_response().filter(|(partition, _)| Some(*partition) == target);
+                let lost = index
+                    .logs
+                    .lost_after_response()
+                    .filter(|(partition, _)| Some(*partition) == target);
                 GaugeValue::Number(lost.count() as u64)
             }
             Measure::Acknowledged(_)

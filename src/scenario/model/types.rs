@@ -321,7 +321,7 @@ pub struct ConsumerSpec {
     /// The ID of the `[[consumers]]` table, if the table uses `count` to define several consumers.
     pub crew: Option<String>,
     pub promise: ProcessingGuarantee,
-    /// Whether the user has chosen where the consumer starts, with `from` or a reset policy.
+    /// Whether the user has chosen a start with `from`, or a reset policy other than `earliest`.
     pub states_start: bool,
 }
 

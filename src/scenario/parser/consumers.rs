@@ -131,8 +131,9 @@ impl ClientParser<'_, '_> {
         let from = overlay.get("from", |item| start_from(item, &inputs))?;
         let mut share_settings = share.iter().flat_map(|share| &share.group_config);
         let states_start = from.is_some()
-            || states_reset
-            || share_settings.any(|(key, _)| key == "share.auto.offset.reset");
+            || (states_reset && config.auto_offset_reset != AutoOffsetReset::Earliest)
+            || share_settings
+                .any(|(key, value)| key == "share.auto.offset.reset" && value != "earliest");
         let from = match from {
             Some(from) => from,
             None => Self::default_start(table, &config, &inputs, &name)?,

@@ -1,5 +1,5 @@
 //! The history of one record. A history shows how the record was sent, appended, replicated,
-//! committed, acknowledged, consumed and removed. The [`RecordIndex`] determines when the record
+//! committed, acknowledged, consumed and removed. The [`History`] determines when the record
 //! was committed and how a replica lost it.
 //!
 //! Invariant: a record is identified by both its offset and its content. If an offset is truncated
@@ -7,7 +7,7 @@
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use crate::record_index::{RecordIndex, Removal, RemovalKind, TrackedSend};
+use crate::history::{History, Removal, RemovalKind, TrackedSend};
 use tribunal_model::event::keys::one_line;
 use tribunal_model::event::{
     BatchFacts, CleaningReason, ClientFact, Event, Fact, GroupFact, GroupId, LogFact, Names,
@@ -107,14 +107,15 @@ fn appended_records(events: &[Event]) -> impl Iterator<Item = (RecordId, Option<
 /// Returns a record's history in chronological order. `events` must contain all events of the run.
 #[must_use]
 pub fn record_history(events: &[Event], record: RecordId, names: &Names) -> Vec<HistoryEntry> {
-    let index = RecordIndex::for_partition(events, record.partition);
-    let stored = index.stored(record.partition, record.offset, record.epoch);
+    let index = History::for_partition(events, record.partition);
+    let stored = index.logs.stored(record.partition, record.offset, record.epoch);
     let mut builder = HistoryBuilder {
         record,
         names,
         replicas_with_record: SortedSet::new(),
         committed_by: SortedMap::new(),
         commit: index
+            .logs
             .partition(record.partition)
             .and_then(|history| history.commit(record.offset, &stored))
             .map(|(step, _)| step),
@@ -133,9 +134,9 @@ pub fn record_history(events: &[Event], record: RecordId, names: &Names) -> Vec<
 /// Returns the `send` call that produced a record. An acknowledged send is matched by its offset.
 /// For an unacknowledged record, the function returns the last send that had the same content and
 /// preceded the append.
-fn find_send(index: &RecordIndex, record: RecordId, append: Option<Step>) -> Option<&TrackedSend> {
+fn find_send(index: &History, record: RecordId, append: Option<Step>) -> Option<&TrackedSend> {
     let RecordId { partition, offset, digest, .. } = record;
-    let mut acks = index.acknowledged(partition).iter().map(|record| record.ack);
+    let mut acks = index.logs.acknowledged(partition).iter().map(|record| record.ack);
     let ack = acks.find(|ack| (ack.offset, ack.digest) == (offset, digest));
     ack.and_then(|ack| index.sends.completed_at(ack.time.step)).or_else(|| {
         let mut sends = index.sends.with_content(partition, digest);

@@ -9,6 +9,7 @@ use crate::audit::damage::{MEASURED, json_key};
 use crate::audit::procedure::Procedure;
 use crate::audit::reruns::{TradeOff, settings_of};
 use crate::audit::{Finding, Row};
+use tribunal_core::check::Harm;
 
 fn steps_json(procedure: &Procedure) -> Value {
     let steps = procedure.instructions.iter().enumerate().map(|(index, step)| {
@@ -29,7 +30,7 @@ fn steps_json(procedure: &Procedure) -> Value {
 }
 
 fn trade_off_json(TradeOff { damage, before, after }: &TradeOff) -> Value {
-    json!({ "kind": json_key(damage), "before": before, "after": after })
+    json!({ "kind": json_key(*damage), "before": before, "after": after })
 }
 
 impl Report<'_> {
@@ -77,9 +78,8 @@ impl Report<'_> {
         let findings = self.audit.findings.iter().filter(|finding| finding.failure == row.failure);
         let mut keys = vec![("failure", json!(row.failure.name())), ("runs", json!(row.tested()))];
         // A failure that was never tested has no figure of zero.
-        let metric = |damage: Damage| {
-            Some(row.worst(damage).0).filter(|value| *value > 0 || row.tested() > 0)
-        };
+        let metric =
+            |damage: Harm| Some(row.worst(damage).0).filter(|value| *value > 0 || row.tested() > 0);
         keys.extend(MEASURED.map(|(damage, _)| (json_key(damage), json!(metric(damage)))));
         keys.push(("counted", json!(self.audit.policy.covers(row.failure))));
         keys.push(("findings", findings.map(|finding| self.finding_json(finding)).collect()));

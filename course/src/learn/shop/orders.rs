@@ -6,7 +6,7 @@ use tribunal_core::event::{ClientFact, Event, Fact};
 use tribunal_core::ids::{Digest, Step};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::Trace;
-use tribunal_core::trace::record_index::RecordIndex;
+use tribunal_core::trace::history::History;
 
 /// The maximum time from placing a customer order to packing it. An order that exceeds this limit
 /// counts as late.
@@ -65,7 +65,7 @@ impl Orders {
         // Each customer order is identified by the digest of its record key and value, which is
         // unique.
         let mut orders: BTreeMap<Digest, ShopOrder> = BTreeMap::new();
-        let index = RecordIndex::from_events(&trace.events);
+        let index = History::from_events(&trace.events);
         let sends = index.sends.all().iter();
         for send in sends.filter(|send| names.process(send.producer).starts_with(ORDER_PRODUCER)) {
             let placed = (send.sent.at, send.sent.step);

@@ -13,8 +13,8 @@ use tribunal_core::event::keys::one_line;
 use tribunal_core::ids::Step;
 use tribunal_core::live::Live;
 use tribunal_core::time::Duration;
+use tribunal_core::trace::history::History;
 use tribunal_core::trace::internal::{RunReference, Verb};
-use tribunal_core::trace::record_index::RecordIndex;
 use tribunal_core::trial::diagnosis::Diagnosis;
 use tribunal_core::trial::verdict::{Requirements, Verdict, VerdictStatus};
 
@@ -174,7 +174,7 @@ pub(crate) fn watch_command(trace: &str, verdict: &Verdict) -> String {
 /// record is in the logs.
 fn acknowledgment_after(trace: &str, sent: Step) -> Option<Step> {
     let trace = Trace::read(Path::new(trace)).ok()?;
-    let index = RecordIndex::from_events(&trace.events);
+    let index = History::from_events(&trace.events);
     let send = index.sends.acknowledged().find(|send| send.sent.step == sent)?;
     Some(send.ended?.step)
 }

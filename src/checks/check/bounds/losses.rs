@@ -10,7 +10,7 @@ use tribunal_model::event::{
 };
 use tribunal_model::ids::{BrokerId, BrokerSet, Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::sorted::SortedMap;
-use tribunal_trace::record_index::{Acknowledgment, PartitionHistory, RemovalKind, StoredRecord};
+use tribunal_trace::history::{Acknowledgment, PartitionHistory, RemovalKind, StoredRecord};
 
 /// Verifies that a leader appended a record before it acknowledged the record with `acks=1`.
 pub(super) fn evaluate_acknowledgment(
@@ -22,8 +22,8 @@ pub(super) fn evaluate_acknowledgment(
 ) {
     finding.count_case();
     if ack.acks == Acks::Leader
-        && let Some(history) = shared.index.partition(partition)
-        && history.deleted.is_none()
+        && let Some(history) = shared.history.logs.partition(partition)
+        && history.committed.deleted.is_none()
         && history.append_of(ack).is_none()
     {
         let detail = format!(
@@ -42,12 +42,12 @@ pub(super) fn evaluate_leader(
     partition: TopicPartition,
     finding: &mut Finding,
 ) {
-    let Some(history) = shared.index.partition(partition) else { return };
+    let Some(history) = shared.history.logs.partition(partition) else { return };
     let leader = ctx.event.process;
     for record in history.acknowledged.iter().filter(|it| it.lost == Some(ctx.event.step)) {
         let Some(epoch) = record.epoch else { continue };
         let offset = record.ack.offset;
-        let copies = shared.index.stored(partition, offset, epoch);
+        let copies = shared.history.logs.stored(partition, offset, epoch);
         let Some(copy) = copies.iter().rfind(|copy| copy.server == leader) else { continue };
         if let Some(truncation) = needless_truncation(history, offset, copy) {
             let detail = format!(

@@ -87,7 +87,7 @@ fn excessive_rewind(
     epoch: Option<LeaderEpoch>,
 ) -> Option<(ViolationKind, String)> {
     let epoch = epoch?;
-    let history = shared.index.partition(ledger.partition)?;
+    let history = shared.history.logs.partition(ledger.partition)?;
     // A leader that restarts in the same epoch counts as a later leader.
     let began = history.leaderships.iter().find(|it| it.epoch == epoch).map(|it| it.since.step);
     let later =

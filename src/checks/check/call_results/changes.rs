@@ -175,7 +175,7 @@ impl Call<'_> {
 
     fn has_had(&self, partition: &NamedPartition, holds: &dyn Fn(&PartitionFacts) -> bool) -> bool {
         let namesakes = named(self.state, &partition.topic, partition.partition);
-        namesakes.filter_map(|id| self.state.index.partition(id)).any(|history| {
+        namesakes.filter_map(|id| self.state.history.logs.partition(id)).any(|history| {
             let changes =
                 history.metadata.iter().map(|change| (change.time.at, holds(&change.facts)));
             has_held(self.issued, false, changes)

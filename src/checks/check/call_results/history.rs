@@ -120,7 +120,7 @@ pub(super) fn last_known_offset(
     issued: Instant,
 ) -> Option<Offset> {
     state.ledger.partition(partition).filter(|ledger| !ledger.has_lost_committed)?;
-    let history = state.index.partition(partition)?;
+    let history = state.history.logs.partition(partition)?;
     let elections = history.leaderships.iter().skip(1).map(|leadership| leadership.since.at);
     let until =
         elections.filter(|at| at.plus(STALE_LEADER_MAX) > issued).fold(issued, Instant::min);

@@ -118,7 +118,8 @@ fn has_had_metadata(row: Row<'_>, state: Shared<'_>) -> Option<bool> {
             && replicas == list(&mut facts.replicas.iter().copied())
             && isr == list(&mut facts.isr.iter())
     };
-    let histories = row.partitions(state)?.into_iter().filter_map(|id| state.index.partition(id));
+    let histories =
+        row.partitions(state)?.into_iter().filter_map(|id| state.history.logs.partition(id));
     Some(histories.flat_map(|history| &history.metadata).any(|change| is_match(&change.facts)))
 }
 

@@ -6,12 +6,12 @@
 
 use std::collections::VecDeque;
 
-use super::text::MIN_REPORTED_WAIT;
 use crate::check::shared::state::SharedState;
 use tribunal_model::event::{BatchFacts, is_internal};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Timestamp};
+use tribunal_trace::history::MIN_WAIT;
 
 /// The number of batches that are kept for a partition, because a new leader may lack the last
 /// ones.
@@ -61,7 +61,7 @@ impl AppendTimes {
         let by = Duration::from_millis(
             u64::try_from(previous.0.saturating_sub(record.timestamp.0)).unwrap_or(0),
         );
-        let is_largest = by >= MIN_REPORTED_WAIT
+        let is_largest = by >= MIN_WAIT
             && self.regressions.get(&partition).is_none_or(|largest| by > largest.by);
         if is_largest && !is_internal(&state.names.topic(partition.topic)) {
             let (name, broker) = (state.names.partition(partition), leader.to_string());

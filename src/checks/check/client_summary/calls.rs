@@ -3,20 +3,20 @@
 
 use std::collections::BTreeMap;
 
-use super::waits::Waits;
-use super::{CallSummary, GRACE_PERIOD, POLL, TransactionCounts};
+use super::{CallSummary, POLL, TransactionCounts};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, Event, TransactionCall, TransactionFact, TransactionalId};
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::Instant;
 use tribunal_trace::Names;
+use tribunal_trace::history::{GRACE_PERIOD, LongestWaits};
 
 #[derive(Clone, Debug, Default)]
 struct CallStats {
     failed: BTreeMap<(String, ErrorCode), u64>,
     /// The name and start time of the client's pending call.
     pending_call: Option<(&'static str, Instant)>,
-    waits: Waits,
+    waits: LongestWaits,
     transactions: TransactionCounts,
     began_at: Option<Instant>,
     /// The error that prevents the client from continuing until it reinitializes or rejoins its
@@ -75,7 +75,7 @@ impl CallTracker {
     }
 
     /// Returns the times for which a client was blocked in a transactional call.
-    pub(super) fn waits(&self, client: ProcessId, now: Instant) -> Option<Waits> {
+    pub(super) fn waits(&self, client: ProcessId, now: Instant) -> Option<LongestWaits> {
         let CallStats { mut waits, pending_call, .. } = *self.callers.get(&client)?;
         waits.add(pending_call.map_or(now, |(_, since)| since), now);
         Some(waits)

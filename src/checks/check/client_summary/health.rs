@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use super::GRACE_PERIOD;
 use super::append_times::{AppendTimes, TimestampRegression};
 use crate::check::loss::Loss;
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
@@ -15,6 +14,7 @@ use tribunal_model::event::{
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId, TopicPartition};
 use tribunal_model::sorted::{SortedMap, StableSort};
 use tribunal_model::time::{Duration, Instant};
+use tribunal_trace::history::GRACE_PERIOD;
 
 /// The replicas on one broker that were outside the ISR for the same reason at the end of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]

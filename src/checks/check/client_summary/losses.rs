@@ -1,21 +1,21 @@
-//! Groups the lost records of the [`RecordIndex`] into losses, and describes them.
+//! Groups the lost records of the [`History`] into losses, and describes them.
 
 use std::collections::BTreeMap;
 
-use super::{GRACE_PERIOD, MissingRecords};
+use super::MissingRecords;
 use crate::check::loss::{Acknowledgment, Loss};
 use tribunal_model::event::{Acks, counted};
 use tribunal_model::ids::{Offset, Step};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::Instant;
 use tribunal_trace::Names;
-use tribunal_trace::record_index::{RecordIndex, TrackedSend};
+use tribunal_trace::history::History;
 
 /// Returns the separate losses and their causes, in chronological order.
-pub(super) fn explain(index: &RecordIndex) -> Vec<Loss> {
+pub(super) fn explain(history: &History) -> Vec<Loss> {
     let mut losses = SortedMap::<_, Loss>::new();
-    for (partition, record) in index.lost() {
-        let loss = Loss::new(index, partition, record.ack, record.lost.unwrap_or(Step(u32::MAX)));
+    for (partition, record) in history.logs.lost() {
+        let loss = Loss::new(history, partition, record.ack, record.lost.unwrap_or(Step(u32::MAX)));
         losses.entry(loss.key()).and_modify(|first| first.add(&loss)).or_insert(loss);
     }
     losses.into_values().collect()
@@ -23,8 +23,8 @@ pub(super) fn explain(index: &RecordIndex) -> Vec<Loss> {
 
 /// Returns the acknowledged records that are currently lost, grouped by partition, and the causes
 /// of their loss.
-pub(super) fn by_partition(index: &RecordIndex, names: &Names) -> BTreeMap<String, MissingRecords> {
-    let losses = explain(index);
+pub(super) fn by_partition(history: &History, names: &Names) -> BTreeMap<String, MissingRecords> {
+    let losses = explain(history);
     let mut partitions = BTreeMap::<String, Vec<&Loss>>::new();
     for loss in losses.iter().filter(|loss| loss.first.acks != Acks::None) {
         partitions.entry(names.partition(loss.partition)).or_default().push(loss);
@@ -32,29 +32,19 @@ pub(super) fn by_partition(index: &RecordIndex, names: &Names) -> BTreeMap<Strin
     partitions.into_iter().map(|(name, losses)| (name, describe(&losses, names))).collect()
 }
 
-/// Returns whether a send with `acks=0` has had time to reach a log, but has not.
-fn is_never_stored(index: &RecordIndex, send: &TrackedSend, now: Instant) -> bool {
-    send.acks == Acks::None
-        && now.since(send.sent.at) >= GRACE_PERIOD
-        && !index.sends.is_written(send)
-}
-
 /// Returns the successful sends with `acks=0` that no leader stored. Consecutive sends to a
 /// partition are one loss.
-pub(super) fn never_stored(index: &RecordIndex, now: Instant) -> Vec<Loss> {
+pub(super) fn never_stored(history: &History, now: Instant) -> Vec<Loss> {
     let mut queues = SortedMap::<_, (Vec<Loss>, bool)>::new();
-    for send in index.sends.acknowledged().filter(|it| it.acks == Acks::None) {
-        let deleted = index.partition(send.partition).and_then(|history| history.deleted);
-        let Some(time) = send.ended.filter(|it| deleted.is_none_or(|step| it.step < step)) else {
-            continue;
-        };
+    for send in history.sends.acknowledged().filter(|it| it.acks == Acks::None) {
+        let Some(time) = send.ended else { continue };
         let (losses, is_lost) = queues.entry((send.producer, send.partition)).or_default();
-        let follows_loss = std::mem::replace(is_lost, is_never_stored(index, send, now));
+        let follows_loss = std::mem::replace(is_lost, history.is_never_stored(send, now));
         let ack = Acknowledgment::without_response(send, Offset::ZERO, time);
         match losses.last_mut() {
             _ if !*is_lost => {}
             Some(loss) if follows_loss => loss.records += 1,
-            _ => losses.push(Loss::never_stored(index, send.partition, ack)),
+            _ => losses.push(Loss::never_stored(history, send.partition, ack)),
         }
     }
     queues.into_values().flat_map(|(losses, _)| losses).collect()

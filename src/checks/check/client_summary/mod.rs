@@ -2,9 +2,10 @@
 //! without writes, reads or a leader. Unlike the checks, which report whether Kafka's guarantees
 //! were upheld, the summary reports the impact on clients even if no guarantee applied.
 //!
-//! The summary is computed by folding over events and shares the checks' [`Ledger`], so it works on
-//! both live runs and saved traces. It has the causes and the partitions of the harm that
-//! [`Impact`](super::Impact) counts. Call [`super::Checks::enable_client_summary`] to enable it.
+//! The summary reads the records, the readers and the waits from the run's
+//! [`History`](tribunal_trace::history::History), and follows only the calls and the cluster's
+//! health itself. It has the causes and the partitions of the harm that [`Impact`](super::Impact)
+//! counts. Call [`super::Checks::enable_client_summary`] to enable it.
 //!
 //! Invariant: the cost of processing an event depends only on the records in that event.
 
@@ -12,63 +13,35 @@ mod activity;
 mod append_times;
 pub mod applications;
 mod calls;
-mod external;
 mod health;
-mod history;
-mod lag;
 mod late_writes;
 mod leaders;
 mod losses;
-mod queue_times;
-mod readable;
-mod reads;
-pub(super) mod sends;
+mod producers;
+mod readers;
 mod shares;
-mod skips;
 pub(crate) mod text;
-mod waits;
-mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::state::SharedState;
 use calls::CallTracker;
 use health::HealthTracker;
 use late_writes::LateWrites;
-use leaders::LeaderTracker;
-use reads::ReadTracker;
-use sends::SendTracker;
-use text::MIN_REPORTED_WAIT;
 use tribunal_model::error::ErrorCode;
-use tribunal_model::event::{
-    ConnectionNumber, ControllerFact, Event, Fact, LogFact, ReplicaFact, WorldFact,
-};
-use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
-use tribunal_model::plan::ClientStart;
+use tribunal_model::event::{Event, Fact, LogFact, NetworkFact, ReplicaFact};
+use tribunal_model::ids::{Offset, ProcessId};
 use tribunal_model::time::{Duration, Instant};
-use writes::WriteTracker;
+use tribunal_trace::history::{CommittedLog, History, Reader};
 
 pub use activity::{Activity, AdminResult, ClientHalt};
 pub use append_times::TimestampRegression;
 pub use health::{ExpiredCertificate, Health, OutOfSync};
-pub use lag::{LagEndpoint, TopicLag};
 pub use shares::ShareGroupSummary;
-pub use skips::{SkipCause, SkippedRecords};
-
-/// The grace period at the end of a run. Records written during the grace period may still be in
-/// flight and do not count as missing.
-const GRACE_PERIOD: Duration = Duration(5_000_000);
+pub use tribunal_trace::history::{LagEndpoint, SkipCause, SkippedRecords, Span, TopicLag};
 
 /// The name of a poll in [`CallSummary::failed`].
 pub(super) const POLL: &str = "poll";
-
-/// A span of simulated time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Span {
-    pub from: Instant,
-    pub length: Duration,
-}
 
 /// A count of records that were lost for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -168,7 +141,7 @@ impl ConsumerSummary {
     /// log. A group that has missed every record has not merely started late.
     #[must_use]
     pub fn is_late_start(&self, skipped: &SkippedRecords) -> bool {
-        skipped.cause == SkipCause::BeforeStart && (self.received > 0 || !self.is_group)
+        skipped.is_late_start(self.received > 0 || !self.is_group)
     }
 }
 
@@ -257,59 +230,30 @@ impl ClientSummary {
     }
 }
 
-/// The state from which the client summary is built during a run.
+/// What the client summary needs besides the history.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SummaryBuilder {
-    pub(super) sends: SendTracker,
-    producers: WriteTracker,
     late_writes: LateWrites,
-    consumers: ReadTracker,
-    leaders: LeaderTracker,
     calls: CallTracker,
     health: HealthTracker,
     activity: Activity,
-    now: Instant,
+    /// The time of the latest event, including messages.
+    pub(super) now: Instant,
 }
 
 impl SummaryBuilder {
-    /// Creates the initial state. `client_starts` specifies when each client starts and which
-    /// topics it reads.
-    pub(super) fn new(client_starts: &BTreeMap<ProcessId, ClientStart>) -> Self {
-        Self {
-            producers: WriteTracker::new(client_starts),
-            consumers: ReadTracker::new(client_starts),
-            ..Self::default()
-        }
-    }
-
-    /// Creates the initial state for external applications, which produce a separate event for
-    /// every send attempt.
-    pub(super) fn for_applications() -> Self {
-        Self {
-            sends: SendTracker::for_applications(),
-            consumers: ReadTracker::for_applications(),
-            ..Self::default()
-        }
-    }
-
     /// Processes a `MessageSent` or `MessageDelivered` event. These events do not change any log,
     /// so this method is called instead of `observe`.
     #[inline(always)]
-    pub(super) fn observe_message(
-        &mut self,
-        event: &Event,
-        fact: &tribunal_model::event::NetworkFact,
-    ) {
-        self.sends.observe_message(event.process, fact);
+    pub(super) fn observe_message(&mut self, event: &Event, fact: &NetworkFact) {
         self.now = event.at;
         self.activity.observe_message(event, fact);
         self.late_writes.observe(event, fact);
     }
 
-    /// Processes an event after the `Ledger` has applied it. See [`SendTracker`] for the meaning of
-    /// `sender`.
+    /// Processes an event after the shared state has applied it.
     #[inline(always)]
-    pub(super) fn observe(&mut self, event: &Event, state: &SharedState, sender: ConnectionNumber) {
+    pub(super) fn observe(&mut self, event: &Event, state: &SharedState) {
         self.now = event.at;
         // No client can notice these frequent events of followers.
         if !matches!(
@@ -317,143 +261,73 @@ impl SummaryBuilder {
             Fact::Log(LogFact::RecordsReplicated { .. })
                 | Fact::Replica(ReplicaFact::HighWatermarkLearned { .. })
         ) {
-            self.apply(event, state, sender);
+            self.apply(event, state);
         }
     }
 
     #[inline(never)]
-    fn apply(&mut self, event: &Event, state: &SharedState, sender: ConnectionNumber) {
-        let ledger = &state.ledger;
+    fn apply(&mut self, event: &Event, state: &SharedState) {
         self.activity.observe(event);
         self.health.observe(event, state);
         match &event.fact {
-            Fact::Client(fact) => {
-                self.sends.observe(event, fact, (state, &self.leaders), sender);
-                self.producers.observe(event, fact);
-                self.consumers.observe(event, fact, state);
-                self.calls.observe(event, fact);
-            }
+            Fact::Client(fact) => self.calls.observe(event, fact),
             Fact::Log(LogFact::RecordsAppended { batch, .. }) => {
                 self.late_writes.append(event, batch.records.len());
             }
             Fact::Network(fact) => self.late_writes.observe(event, fact),
-            Fact::Group(fact) => self.consumers.observe_group(event, fact, ledger),
             Fact::Transaction(fact) => self.calls.observe_transaction(fact),
-            Fact::Replica(fact) => {
-                if let ReplicaFact::BecameLeader { partition, .. }
-                | ReplicaFact::HighWatermarkAdvanced { partition, .. }
-                | ReplicaFact::ProduceCommitted { partition, .. } = fact
-                {
-                    self.consumers.commit(event.at, ledger.partition(*partition));
-                }
-                self.leaders.observe_replica(event.at, fact, ledger);
+            Fact::World(fact) if fact.is_end_of_process() => {
+                self.calls.end_incarnation(event.process);
             }
-            Fact::Controller(fact) => {
-                if let ControllerFact::TopicDeleted { topic } = fact {
-                    self.producers.delete(*topic, event.at);
-                }
-                self.leaders.observe_controller(event.at, fact, ledger);
-            }
-            Fact::World(fact) => self.observe_world(event, fact, ledger),
             _ => {}
         }
     }
 
-    fn observe_world(&mut self, event: &Event, fact: &WorldFact, ledger: &Ledger) {
-        // Scenarios never set a client's clock, so this event describes the host clock of an
-        // external client.
-        if let (ProcessId::Client(_), WorldFact::ClockSet { offset_us, .. }) = (event.process, fact)
-        {
-            self.sends.set_clock(*offset_us);
-        }
-        if fact.is_end_of_process() {
-            self.sends.end_incarnation(event.process);
-            self.producers.end_incarnation(event.process, event.at);
-            self.calls.end_incarnation(event.process);
-            self.consumers
-                .end_incarnation(event.process, matches!(fact, WorldFact::ProcessStopped { .. }));
-            self.leaders.update_all(event.at, ledger);
-        }
-    }
-
     /// Returns a producer's longest time without progress, apart from its normal start.
-    pub(super) fn producer_wait(&self, producer: ProcessId) -> Duration {
-        let waits = self.producers.waits(producer, self.now);
+    pub(super) fn producer_wait(&self, producer: ProcessId, history: &History) -> Duration {
+        let writes = history.waits.producers.get(&producer).into_iter();
+        let waits = writes.flat_map(|waits| waits.all(self.now));
         let waits = waits.chain(self.calls.waits(producer, self.now));
-        waits.map(|waits| waits.harmful(self.first_fault())).max().unwrap_or_default()
+        waits.map(|waits| waits.harmful(self.activity.first_fault)).max().unwrap_or_default()
     }
 
     /// Like [`SummaryBuilder::producer_wait`], for a standalone consumer or for a group.
-    pub(super) fn consumer_wait(
-        &self,
-        summary: &ConsumerSummary,
-        standalone: Option<ProcessId>,
-        state: &SharedState,
-    ) -> Duration {
-        let waits = self.consumers.waits(&summary.name, standalone, self.now, state);
-        waits.harmful(self.first_fault())
+    pub(super) fn consumer_wait(&self, reader: &Reader, history: &History) -> Duration {
+        let (_, longest) = reader.backlog(history, self.now);
+        longest.waits.harmful(self.activity.first_fault)
     }
 
-    /// Returns the offset below which a consumer or a group will process no further record.
-    pub(super) fn settled_end(
-        &self,
-        name: &str,
-        standalone: Option<ProcessId>,
-        partition: TopicPartition,
-    ) -> Offset {
-        self.consumers.settled_end(name, standalone, partition, self.now).unwrap_or_default()
-    }
+    /// Returns the client summary for the run so far. Once the run `is_drained`, no application is
+    /// about to process a record.
+    pub(super) fn report(&self, state: &SharedState, is_drained: bool) -> ClientSummary {
+        let SharedState { history, names, .. } = state;
+        let now = self.now;
+        let mut losses = losses::explain(history);
+        losses.extend(losses::never_stored(history, now));
+        let readers = history.reads.listed().into_iter();
+        let used = history.logs.partitions().filter(|(_, log)| has_had_record(&log.committed));
 
-    fn first_fault(&self) -> Option<Instant> {
-        self.activity.first_fault
-    }
-
-    /// Returns the number of sends that a producer rejected before they had a partition.
-    pub(super) fn refused_sends(&self, producer: ProcessId) -> u64 {
-        self.producers.refused(producer)
-    }
-
-    /// Returns the client summary for the run so far.
-    pub(super) fn report(&self, state: &SharedState) -> ClientSummary {
-        let SharedState { ledger, names, .. } = state;
-        let mut losses = losses::explain(&state.index);
-        losses.extend(losses::never_stored(&state.index, self.now));
-        let producers =
-            self.producers.report(self.now, state, &losses, &self.late_writes, &self.sends);
-
-        let has_record = |ledger: &&PartitionLedger| {
-            ledger.is_deleted
-                || ledger.has_lost_committed
-                || (0..ledger.committed_end().0)
-                    .any(|offset| !ledger.transactions.is_hidden(Offset(offset)))
-        };
         ClientSummary {
-            producers,
-            readers: self.consumers.report(self.now, state),
+            producers: producers::report(history, &losses, &self.late_writes, now),
+            readers: readers.map(|own| readers::summarize(own, history, now, is_drained)).collect(),
             share_groups: shares::report(state),
             missing_share_state: state.shares.insufficient_brokers,
-            topics: self.leaders.report(self.now, names),
-            calls: self.calls.report(self.now, names),
+            topics: leaders::report(history, now),
+            calls: self.calls.report(now, names),
             without_quorum: Duration::ZERO,
             duplicates: 0,
-            unwritable: self.producers.unwritable(state),
-            topics_with_records: ledger
-                .data_partitions()
-                .filter(has_record)
-                .map(|partition_ledger| names.topic(partition_ledger.partition.topic).into_owned())
-                .collect(),
-            health: self.health.report(self.now, state, losses),
+            unwritable: producers::unwritable(state),
+            topics_with_records: used.map(|(id, _)| names.topic(id.topic).into_owned()).collect(),
+            health: self.health.report(now, state, losses),
             activity: self.activity.clone(),
         }
     }
 }
 
-/// Updates `longest` if the span from `from` to `to` is longer. On a tie, the earlier span is kept.
-fn keep_longest(longest: &mut Span, from: Instant, to: Instant) {
-    let length = to.since(from);
-    if length > longest.length {
-        *longest = Span { from, length };
-    }
+fn has_had_record(log: &CommittedLog) -> bool {
+    log.deleted.is_some()
+        || log.has_lost_records
+        || (0..log.end().0).any(|offset| !log.transactions.is_hidden(Offset(offset)))
 }
 
 /// The name of the external client with which Tribunal writes the input of a test.

@@ -1,10 +1,10 @@
 //! The client summary for share groups.
 
-use crate::check::shared::ranges::Ranges;
 use crate::check::shared::state::SharedState;
 use tribunal_model::event::counted;
 use tribunal_model::ids::Offset;
 use tribunal_model::sorted::SortedMap;
+use tribunal_trace::history::Ranges;
 
 /// What a share group did with its records. Each number counts distinct records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -90,8 +90,11 @@ pub(super) fn report(state: &SharedState) -> Vec<ShareGroupSummary> {
         let is_undelivered = |offset: &Offset| !outcomes.delivered.contains(*offset);
         summary.skipped +=
             outcomes.skipped.iter().filter(is_record).filter(is_undelivered).count() as u64;
-        let early =
-            state.index.surviving_offsets(*partition, ledger.highest_start, outcomes.first_start);
+        let early = state.history.logs.surviving_offsets(
+            *partition,
+            ledger.highest_start,
+            outcomes.first_start,
+        );
         summary.before_start += early.filter(is_record).filter(is_undelivered).count() as u64;
         summary.redelivered += records(&outcomes.redelivered);
         summary.processed_twice += records(&outcomes.reprocessed);

@@ -5,18 +5,15 @@ use std::fmt;
 
 use super::{
     CallSummary, ClientSummary, ConsumerSummary, ExpiredCertificate, MissingRecords, OutOfSync,
-    ProducerSummary, SkippedRecords, Span, TimestampRegression, TopicLag, TopicSummary,
-    TransactionCounts, UnwritableTopic,
+    ProducerSummary, Span, TimestampRegression, TopicLag, TopicSummary, TransactionCounts,
+    UnwritableTopic,
 };
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::keys::escaped;
 use tribunal_model::event::{SHARE_STATE_TOPIC, counted};
-use tribunal_model::time::Duration;
 
-use tribunal_trace::fold::thousands;
-
-/// The shortest wait that the summary reports.
-pub(crate) const MIN_REPORTED_WAIT: Duration = Duration(1_000_000);
+use tribunal_trace::fold::{format_seconds, thousands};
+use tribunal_trace::history::MIN_WAIT;
 
 /// The maximum number of partitions to list for failed sends.
 const PARTITIONS_MAX: usize = 3;
@@ -52,7 +49,7 @@ impl ClientSummary {
         };
         let others = self.calls.iter().filter(|caller| !is_producer(caller));
         let calls = others.map(|caller| (caller.client.clone(), caller.lines()));
-        let quorum = (self.without_quorum >= MIN_REPORTED_WAIT)
+        let quorum = (self.without_quorum >= MIN_WAIT)
             .then(|| format!("no leader for a total of {}", format_seconds(self.without_quorum)));
         let quorum = [("metadata quorum".to_owned(), quorum.into_iter().collect::<Vec<_>>())];
         let topics = self
@@ -249,8 +246,8 @@ impl ProducerSummary {
         lines.extend(format_wait("nothing sent", self.without_sends));
         let total = format_wait("no write acknowledged", self.without_writes);
         // Name a partition only if its wait was much longer than the producer's overall wait.
-        let is_much_longer = self.partition_without_writes.length
-            > self.without_writes.length.plus(MIN_REPORTED_WAIT);
+        let is_much_longer =
+            self.partition_without_writes.length > self.without_writes.length.plus(MIN_WAIT);
         let partition_wait = format_wait("no write acknowledged", self.partition_without_writes)
             .filter(|_| is_much_longer);
         lines.extend(total);
@@ -310,37 +307,9 @@ impl ConsumerSummary {
                 .map(|wait| format!("{}: {wait}", self.longest_partition)),
         );
         lines.extend(
-            self.lag
-                .iter()
-                .filter(|lag| lag.longest_wait >= MIN_REPORTED_WAIT)
-                .map(ToString::to_string),
+            self.lag.iter().filter(|lag| lag.longest_wait >= MIN_WAIT).map(TopicLag::to_string),
         );
         lines
-    }
-}
-
-impl fmt::Display for TopicLag {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { topic, longest_wait, until, peak, peak_at } = self;
-        let (wait, until, peak) = (format_seconds(*longest_wait), until.as_str(), thousands(*peak));
-        write!(
-            f,
-            "records in {topic} waited up to {wait} to be {until}; the lag peaked at {peak} at \
-             {peak_at}"
-        )
-    }
-}
-
-impl fmt::Display for SkippedRecords {
-    /// Writes a phrase such as `9 records in orders-0 (offsets 1 to 9)`.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { partition, records, first, last, .. } = self;
-        let offsets = if first == last {
-            format!("offset {first}")
-        } else {
-            format!("offsets {first} to {last}")
-        };
-        write!(f, "{} in {partition} ({offsets})", counted(records, "record"))
     }
 }
 
@@ -386,21 +355,9 @@ impl TopicSummary {
 }
 
 pub(crate) fn format_wait(description: &str, span: Span) -> Option<String> {
-    (span.length >= MIN_REPORTED_WAIT).then(|| {
+    (span.length >= MIN_WAIT).then(|| {
         format!("{description} for {}, starting at {}", format_seconds(span.length), span.from)
     })
-}
-
-fn format_seconds(length: Duration) -> String {
-    let tenths = length.0 / 100_000;
-    if tenths == 0 {
-        return if length.0 < 1_000 {
-            length.to_string()
-        } else {
-            Duration::from_millis(length.as_millis()).to_string()
-        };
-    }
-    format!("{}.{}s", tenths / 10, tenths % 10)
 }
 
 fn format_by_code(codes: &BTreeMap<ErrorCode, u64>, noun: &str, verb: &str) -> Option<String> {

@@ -26,7 +26,7 @@ use tribunal_model::event::{
 };
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
-use tribunal_trace::record_index::TrackedSend;
+use tribunal_trace::history::TrackedSend;
 
 /// The longest acceptable wait for an acknowledgment. This limit is not based on measurements of
 /// Apache Kafka. The value was chosen to be far below the 55 s that a stalled transaction takes to
@@ -54,7 +54,7 @@ pub(in crate::check) struct Healthy {
 
 impl Healthy {
     fn end_send(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-        let Some(send) = shared.index.sends.completed_at(ctx.event.step) else { return };
+        let Some(send) = shared.history.sends.completed_at(ctx.event.step) else { return };
         self.finding.count_case();
         let waited = ctx.event.at.since(send.sent.at);
         if waited > MAX_ACK_WAIT {
@@ -193,7 +193,7 @@ impl Check for Healthy {
 /// Returns the oldest send that has had no outcome for too long, even if its producer has
 /// terminated.
 fn overdue_send(shared: Shared<'_>, now: Instant) -> Option<&TrackedSend> {
-    let oldest = shared.index.sends.all().iter().find(|it| !it.is_acknowledged && !it.has_failed);
+    let oldest = shared.history.sends.all().iter().find(|it| !it.is_acknowledged && !it.has_failed);
     oldest.filter(|send| now.since(send.sent.at) > MAX_ACK_WAIT)
 }
 

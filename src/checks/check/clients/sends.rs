@@ -11,7 +11,7 @@ use crate::check::shared::replica_log::{ComparedRecord, ReplicaLog};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, Event, Fact, PollFacts};
 use tribunal_model::ids::{Digest, Offset, ProcessId, ProducerId, SendId, Step, TopicPartition};
-use tribunal_trace::record_index::{EventTime, RecordIndex, Sends, TrackedSend};
+use tribunal_trace::history::{EventTime, History, Sends, TrackedSend};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct ClientSends {
@@ -213,7 +213,7 @@ impl ClientSends {
     /// Counts the newly committed records and detects duplicates among them.
     pub(in crate::check) fn store(
         &mut self,
-        records: &RecordIndex,
+        records: &History,
         ledger: &PartitionLedger,
         commit: &CommitAdvance,
         step: Step,
@@ -232,8 +232,8 @@ impl ClientSends {
             } += 1;
             if counts.stored <= sent {
                 // An identical send that was never stored must not hide a duplicate.
-                let own =
-                    (sent > 1).then(|| records.duplicate(ledger.partition, offset, entry.epoch));
+                let own = (sent > 1)
+                    .then(|| records.logs.duplicate(ledger.partition, offset, entry.epoch));
                 if let Some(duplicate) = own.flatten() {
                     let producer = Some(duplicate.send.producer);
                     stored.duplicates.push(Duplicate { producer, offset, sent: 1, stored: 2 });

@@ -16,7 +16,7 @@ use crate::check::violation::{Detection, Particulars};
 use tribunal_model::event::{Acks, counted};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, ProcessId, Step};
 use tribunal_trace::Names;
-use tribunal_trace::record_index::{AcknowledgedRecord, Acknowledgment};
+use tribunal_trace::history::{AcknowledgedRecord, Acknowledgment};
 
 /// The state of one check. Records with `acks=1` are covered only if `ANY_ACK` is true.
 #[derive(Clone, Debug, Default)]
@@ -35,7 +35,8 @@ impl<const ANY_ACK: bool> AckedRecords<ANY_ACK> {
         is_match: impl Fn(&Acknowledgment) -> bool,
     ) -> impl DoubleEndedIterator<Item = &'a AcknowledgedRecord> {
         // Deleting a partition also deletes its acknowledged records.
-        let all = if ledger.is_deleted { &[] } else { state.index.acknowledged(ledger.partition) };
+        let all =
+            if ledger.is_deleted { &[] } else { state.history.logs.acknowledged(ledger.partition) };
         all.iter().filter(move |AcknowledgedRecord { ack, .. }| {
             let is_covered = ack.acks == Acks::All || (ANY_ACK && ack.acks == Acks::Leader);
             is_covered && is_match(ack) && !self.reported.contains(&ack.time.step)

@@ -6,7 +6,7 @@ use tribunal_model::event::{ControllerFact, DiskFault, Event, Fact, WorldFact};
 use tribunal_model::files::{DirectoryPath, FileName};
 use tribunal_model::ids::{Digest, LeaderEpoch, ProcessId, Step, TopicPartition};
 use tribunal_model::sorted::SortedMap;
-use tribunal_trace::record_index::Leadership;
+use tribunal_trace::history::Leadership;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct FinalReadEvidence {
@@ -61,14 +61,15 @@ impl FinalReadEvidence {
 
 /// Returns the leaderships of the subject's partition, latest first.
 fn leaderships(case: Case<'_>) -> impl Iterator<Item = &Leadership> {
-    let history = case.subject.partition.and_then(|it| case.state.index.partition(it));
+    let history = case.subject.partition.and_then(|it| case.state.history.logs.partition(it));
     history.into_iter().flat_map(|it| it.leaderships.iter().rev()).filter(|it| !it.is_stale)
 }
 
 /// Returns the latest epoch in which a leader appended this content at the subject's offset.
 pub(super) fn written_in(case: Case<'_>, digest: Digest) -> Option<LeaderEpoch> {
     let position = case.subject.position()?;
-    let appends = case.state.index.partition(position.partition)?.appends_at(position.offset);
+    let appends =
+        case.state.history.logs.partition(position.partition)?.appends_at(position.offset);
     appends.filter(|(_, own)| *own == digest).map(|(append, _)| append.epoch).max()
 }
 

@@ -547,7 +547,7 @@ impl GroupEvidence {
         let group = case.subject.group.clone()?;
         let log = case.state.coordinator_log(OFFSETS_TOPIC, &group)?;
         let ledger = case.state.ledger.partition(log)?;
-        let history = case.state.index.partition(log)?;
+        let history = case.state.history.logs.partition(log)?;
         // The new coordinator may have compacted a commit in favor of one that it then lost.
         let leader = ledger.replica(ledger.newest_leader?.0)?;
         if (0..leader.end().0).any(|offset| leader.gaps.contains(Offset(offset))) {

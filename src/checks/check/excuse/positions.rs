@@ -24,7 +24,7 @@ impl ConsumerPosition {
         state: Shared<'_>,
         ledger: &PartitionLedger,
     ) -> bool {
-        let Some(history) = state.index.partition(ledger.partition) else { return false };
+        let Some(history) = state.history.logs.partition(ledger.partition) else { return false };
         if self.offset < ledger.highest_start || ledger.has_lost_committed {
             return true;
         }

@@ -14,7 +14,7 @@ use tribunal_model::event::{
 };
 use tribunal_model::ids::{Digest, LeaderEpoch, Offset, ProducerId, Step, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
-use tribunal_trace::record_index::StoredRecord;
+use tribunal_trace::history::StoredRecord;
 
 /// Kafka's `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.
 const REMEMBERED_BATCHES: usize = 5;
@@ -106,7 +106,7 @@ impl ProducerEvidence {
         let mut evidence = vec![*self.interruptions.get(partition).or(copy)?];
         // No event reports the sends of an external application.
         if let Some(producer) = case.subject.process {
-            let sends = &case.state.index.sends;
+            let sends = &case.state.history.sends;
             let oldest = sends.pending(producer, *partition).next()?;
             let mut candidates = sends.with_content(*partition, batch.records.first()?.digest);
             candidates.find(|it| {
@@ -121,7 +121,7 @@ impl ProducerEvidence {
     pub(super) fn forgotten_batch(&self, case: Case<'_>) -> Option<Excuse> {
         let (producer, partition) = case.subject.process.zip(case.subject.partition)?;
         let rejection = (*self.out_of_order.get(&partition)?)?;
-        let sends = &case.state.index.sends;
+        let sends = &case.state.history.sends;
         let oldest = sends.pending(producer, partition).next()?;
         let ledger = case.state.ledger.partition(partition)?;
         if let Some(restart) =
@@ -164,7 +164,8 @@ impl ProducerEvidence {
         offset: Offset,
         digest: Option<Digest>,
     ) -> Option<(StoredRecord, Digest, Step)> {
-        let appends = case.state.index.partition(case.subject.partition?)?.appends_at(offset);
+        let appends =
+            case.state.history.logs.partition(case.subject.partition?)?.appends_at(offset);
         let (stored, digest) = appends
             .filter(|(_, own)| digest.is_none_or(|it| it == *own))
             .max_by_key(|(it, _)| (it.epoch, it.written))?;
@@ -181,7 +182,7 @@ impl ProducerEvidence {
         let position = case.subject.position()?;
         let digest =
             case.state.ledger.partition(position.partition)?.committed(position.offset)?.digest;
-        let content = case.state.index.sends.content(position.partition, digest)?;
+        let content = case.state.history.sends.content(position.partition, digest)?;
         let (sent, counts) = (content.times_sent(), case.state.sends.digests.get(content));
         // Some causes are noted for every pending send, even if it is never transmitted again.
         let unexplained =
@@ -222,7 +223,7 @@ impl ProducerEvidence {
             | ResendCause::Renumbered => false,
         };
         // Only a resend of the earlier record can place it after the later record.
-        let content = case.state.index.sends.content(partition, reordering.first.digest)?;
+        let content = case.state.history.sends.content(partition, reordering.first.digest)?;
         let resend = sends.digests.get(content).resend.filter(can_reorder)?;
         if resend.cause == ResendCause::WithoutIdempotence
             && self.exceeds_flight(case, reordering, resend) == Some(true)
@@ -260,7 +261,7 @@ impl ProducerEvidence {
         }
         // The limit applies to one connection, so any number of batches can reach a new leader while
         // an attempt waits for the former one. Splitting multiplies the batches.
-        let history = case.state.index.partition(partition)?;
+        let history = case.state.history.logs.partition(partition)?;
         let leaders: SortedSet<_> =
             history.metadata.iter().filter_map(|it| it.facts.leader).collect();
         if leaders.len() > 1 || case.state.sends.splitting_producers.contains(&producer) {
@@ -295,7 +296,7 @@ impl ProducerEvidence {
         let (stored, digest, request) = self.append(case, position.offset, None)?;
         let mut ends = case
             .state
-            .index
+            .history
             .sends
             .with_content(position.partition, digest)
             .filter_map(|it| it.ended);

@@ -4,12 +4,12 @@
 use super::{Case, Excuse};
 use crate::check::KnownKafkaBug;
 use crate::check::list::Shared;
-use crate::check::transactions::log::TransactionStatus;
 use crate::check::violation::Particulars;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ApiKey, Event, Fact, OFFSETS_TOPIC, ReplicaFact, TransactionalId};
 use tribunal_model::expect::CheckId;
 use tribunal_model::ids::{Offset, Step, TopicPartition};
+use tribunal_trace::history::TransactionStatus;
 
 #[derive(Clone, Debug)]
 struct SkippedMarker {
@@ -101,7 +101,7 @@ impl SkippedMarker {
                             .is_some_and(|it| state.groups.is_member(*reader, it))
                 });
                 let is_sender = ledger.committed(self.first).is_some_and(|record| {
-                    let mut sends = state.index.sends.with_content(self.partition, record.digest);
+                    let mut sends = state.history.sends.with_content(self.partition, record.digest);
                     sends.any(|send| Some(send.producer) == subject.process)
                 });
                 (is_reader && is_needed) || is_sender || group_log == Some(self.partition)

@@ -8,7 +8,6 @@ use std::cell::OnceCell;
 
 use super::FinalRead;
 use super::discrepancy::DiscrepancyKind;
-use super::sends::ClientSend;
 use super::snapshot::PartitionSnapshot;
 use crate::check::list::Shared;
 use tribunal_model::config::{TimestampType, TopicConfig};
@@ -16,6 +15,7 @@ use tribunal_model::event::{Acks, ApiKey, ReadRecord};
 use tribunal_model::ids::{Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant, Timestamp};
+use tribunal_trace::history::{ClientSend, RemovalCause};
 
 /// An upper bound on the bytes that a batch of one record adds to the key and the value, including
 /// the framing of a compression codec.
@@ -52,14 +52,6 @@ impl ClockSkew {
     pub(super) fn latest(self, at: Instant) -> Timestamp {
         Timestamp(true_time(at).saturating_add(self.highest))
     }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum RemovalCause {
-    Retention,
-    Compaction,
-    /// An admin client deleted the record or its topic.
-    Deletion,
 }
 
 /// A DeleteRecords call for one partition.
@@ -199,12 +191,12 @@ impl<'a> Cleanup<'a> {
             return Err(DiscrepancyKind::CompactedEarly);
         }
         // The log cleaner discards a record without a key.
-        let Some(key) = send.result.key.as_deref() else { return Ok(RemovalCause::Compaction) };
+        let Some(key) = send.key.map(|key| &key[..]) else { return Ok(RemovalCause::Compaction) };
         let key = self.keys().get(key).ok_or(DiscrepancyKind::CompactedEarly)?;
         match key.last_read {
             Some(last) if last.offset > offset => Ok(RemovalCause::Compaction),
             Some(last)
-                if send.result.is_tombstone
+                if send.call.is_tombstone
                     && last.digest != send.call.digest
                     && self.read.is_complete() =>
             {
@@ -226,7 +218,7 @@ impl<'a> Cleanup<'a> {
     /// Returns the earliest time from which a broker can have measured the age of a record.
     fn earliest_timestamp(&self, send: ClientSend<'_>) -> Timestamp {
         let appended = self.skew.earliest(send.call.sent.at);
-        let created = send.result.timestamp;
+        let created = send.call.timestamp;
         let uses_record_time = self.state.guarantees.variants.retention_by_record_time.is_on();
         if uses_record_time && self.keeps_timestamps() { created } else { created.min(appended) }
     }
@@ -240,7 +232,7 @@ impl<'a> Cleanup<'a> {
                 }
             }
             for send in self.sends.iter().filter(|send| send.may_be_visible()) {
-                if let Some((key, offset)) = send.result.key.as_ref().zip(self.hidden_at(*send)) {
+                if let Some((key, offset)) = send.key.zip(self.hidden_at(*send)) {
                     let key = keys.entry(key).or_default();
                     key.last_hidden = key.last_hidden.max(Some(offset));
                 }
@@ -252,7 +244,7 @@ impl<'a> Cleanup<'a> {
     /// Returns the highest offset at which a record may have replaced earlier values of its key
     /// without appearing in the final read.
     fn hidden_at(&self, send: ClientSend<'_>) -> Option<Offset> {
-        let result = send.result;
+        let result = send.call;
         let is_stored_once =
             result.resends == 0 || self.state.guarantees.idempotent.contains(&send.call.producer);
         let only_offset = result.offset.filter(|_| is_stored_once);
@@ -287,9 +279,9 @@ impl<'a> Cleanup<'a> {
                 if !plan.simulated.contains(&send.call.producer) {
                     return None;
                 }
-                largest = largest.max(send.result.size as u64);
+                largest = largest.max(send.call.size as u64);
                 // Such a record may have been in a part of the log that was later truncated.
-                let may_be_truncated = send.result.offset.is_none() || send.call.acks != Acks::All;
+                let may_be_truncated = send.call.offset.is_none() || send.call.acks != Acks::All;
                 end = end.saturating_add(may_be_truncated.into());
             }
             Some(SizeBound { end, bytes_per_record: largest + plan.header_bytes + BATCH_OVERHEAD })

@@ -10,7 +10,6 @@ use super::FinalRead;
 use super::discrepancy::{Discrepancies, DiscrepancyKind};
 use super::records::RecordComparison;
 use super::requests::{Call, NEVER};
-use super::sends::{SendResults, TransactionResult};
 use super::snapshot::{PartitionSnapshot, Snapshot};
 use crate::check::list::Shared;
 use tribunal_model::context::{Command, GroupAdminCommand, SeekTo};
@@ -20,6 +19,7 @@ use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::protocol::OffsetToCommit;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::Instant;
+use tribunal_trace::history::TransactionResult;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum WriteResult {
@@ -60,13 +60,7 @@ pub(super) struct Commits {
 }
 
 impl Commits {
-    pub(super) fn observe(
-        &mut self,
-        event: &Event,
-        fact: &ClientFact,
-        sends: &SendResults,
-        state: Shared<'_>,
-    ) {
+    pub(super) fn observe(&mut self, event: &Event, fact: &ClientFact, state: Shared<'_>) {
         let client = event.process;
         match fact {
             ClientFact::CommitInvoked { commit } => {
@@ -85,7 +79,8 @@ impl Commits {
                 self.consumed.insert(client, positions.into_iter().collect());
             }
             ClientFact::TransactionCalled { call: TransactionCall::SendOffsets, .. } => {
-                self.send_offsets(event, sends.current.get(&client).copied(), state);
+                let transaction = state.history.sends.results.current.get(&client);
+                self.send_offsets(event, transaction.copied(), state);
             }
             ClientFact::TransactionCallRefused { call: TransactionCall::SendOffsets, .. } => {
                 *self.scripted_calls.entry(client).or_default() += 1;
@@ -369,7 +364,8 @@ impl<'a> OffsetComparison<'a> {
         let name = self.state.names.partition(partition);
         let detail = format!("group {group} has {actual} for {name}, although {expected}");
         let transaction = matching().take(1).chain(last).find_map(|it| it.commit?.transaction);
-        let transaction = transaction.and_then(|it| self.account.sends.transactions.get(it));
+        let transaction =
+            transaction.and_then(|it| self.state.history.sends.results.transactions.get(it));
         let detection = found.add(DiscrepancyKind::WrongOffset, None, detail);
         detection.subject.partition = Some(partition);
         detection.subject.group = Some(group.clone());
@@ -386,14 +382,14 @@ impl<'a> OffsetComparison<'a> {
         if commit.result == WriteResult::Rejected && deliveries.count == 1 {
             return false;
         }
-        let transactions = &self.account.sends.transactions;
+        let transactions = &self.state.history.sends.results.transactions;
         let Some(transaction) = commit.transaction.and_then(|it| transactions.get(it)) else {
             return is_late;
         };
         match self.transaction_result(commit) {
             // Before transaction version 2, a late request joins the next transaction (KIP-890).
             TransactionResult::Open | TransactionResult::Aborted => {
-                is_late && transaction.ended < delivered
+                is_late && transaction.ended.is_some_and(|ended| ended < delivered)
             }
             // The coordinator appends the offsets only after it has verified the transaction.
             TransactionResult::Unknown | TransactionResult::Committed => {

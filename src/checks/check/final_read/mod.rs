@@ -13,30 +13,27 @@
 //! A discrepancy that another check has already reported is not reported again. The check is not
 //! exercised if the run has no final read, or if a part of the account could not be read.
 //!
-//! * `sends`, `commits` and `admin` keep the account, and `requests` follows the
+//! * The history's sends, `commits` and `admin` are the account, and `requests` follows the
 //!   requests that can take effect after their call has returned.
 //! * `snapshot` indexes the final read.
 //! * `records` compares the records, with the rules in `cleanup` for retention and compaction.
 //! * `shares` compares the acknowledgments of share groups.
 //! * `discrepancy` recognizes what other checks have reported.
-//! * `consumption` and `fates` count the records.
+//! * `fates` completes the fates of the records with the read.
 //!
 //! Tests: `tests/runs/verdicts/final_read.rs`.
 
 mod admin;
 mod cleanup;
 mod commits;
-mod consumption;
 mod discrepancy;
 mod fates;
 mod records;
 mod requests;
-mod sends;
 mod shares;
 mod snapshot;
 
-pub(super) use consumption::{Consumption, consumption_by, count_consumption};
-pub use fates::{FinalImpact, RecordAccount, final_impact};
+pub use fates::{FinalImpact, final_impact};
 
 use super::CheckText;
 use super::finding::{CheckContext, Finding};
@@ -47,7 +44,6 @@ use commits::Commits;
 use discrepancy::{Discrepancies, Reports};
 use records::RecordComparison;
 use requests::Requests;
-use sends::SendResults;
 use snapshot::Snapshot;
 use tribunal_model::event::{Event, Fact, NetworkFact, WorldFact, counted};
 use tribunal_model::ids::ProcessId;
@@ -55,7 +51,6 @@ use tribunal_model::internal::{FinalRead as ClusterRead, Note};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct FinalRead {
-    sends: SendResults,
     commits: Commits,
     admin: AdminCalls,
     requests: Requests,
@@ -80,9 +75,6 @@ impl FinalRead {
                 }
             }
             NetworkFact::MessageDelivered { sent, .. } => self.requests.deliver(*sent, event.step),
-            NetworkFact::MessageDuplicated { sent, .. } => {
-                self.sends.observe_duplicate(event.process, *sent, state);
-            }
             _ => {}
         }
     }
@@ -116,10 +108,7 @@ impl Check for FinalRead {
             Fact::Network(NetworkFact::MessageSent { message, .. }) => {
                 requests::is_followed(message.api)
             }
-            Fact::Network(
-                NetworkFact::MessageDelivered { from: ProcessId::Client(_), .. }
-                | NetworkFact::MessageDuplicated { .. },
-            )
+            Fact::Network(NetworkFact::MessageDelivered { from: ProcessId::Client(_), .. })
             | Fact::Client(_)
             | Fact::Fault(_)
             | Fact::World(_) => true,
@@ -132,13 +121,11 @@ impl Check for FinalRead {
         match &event.fact {
             Fact::Network(fact) => self.observe_network(event, fact, shared),
             Fact::Client(fact) => {
-                self.sends.observe(event, fact, shared);
-                self.commits.observe(event, fact, &self.sends, shared);
+                self.commits.observe(event, fact, shared);
                 self.admin.observe_client(event, fact, shared);
             }
             Fact::Fault(fact) => self.admin.observe_fault(event, fact, shared),
             Fact::World(fact) if fact.is_end_of_process() => {
-                self.sends.end_process(event.process);
                 self.commits.end_process(event);
                 self.admin.end_process(event.process, shared);
             }

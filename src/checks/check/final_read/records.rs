@@ -6,9 +6,8 @@
 //! readable record shows that the transaction committed, so its other records must be there too.
 
 use super::FinalRead;
-use super::cleanup::{Cleanup, RemovalCause};
+use super::cleanup::Cleanup;
 use super::discrepancy::{Discrepancies, DiscrepancyKind};
-use super::sends::{ClientSend, TransactionResult};
 use super::snapshot::{PartitionSnapshot, Snapshot};
 use crate::check::LogPosition;
 use crate::check::clients::sends::{AcknowledgedSend, Reordering};
@@ -18,19 +17,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ReadRecord, is_internal};
 use tribunal_model::ids::{Digest, Offset, ProcessId, TopicPartition};
 use tribunal_model::sorted::SortedMap;
-
-/// What the final read shows about an acknowledged record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Presence {
-    Readable,
-    Removed(RemovalCause),
-    Missing,
-    /// The final read did not reach the record's offset.
-    Unreadable,
-    Aborted,
-    /// The record's transaction is not known to have ended.
-    Uncommitted,
-}
+use tribunal_trace::history::{ClientSend, Presence, RemovalCause, TransactionResult};
 
 pub(super) struct RecordComparison {
     /// The presence of each acknowledged record, indexed by the number of its send.
@@ -46,16 +33,17 @@ impl RecordComparison {
         state: Shared<'_>,
         found: &mut Discrepancies,
     ) -> Self {
+        let all = &state.history.sends;
         let mut comparison = Self {
-            presence: vec![None; account.sends.results.len()],
-            transactions: account.sends.transactions.iter().map(|it| it.result).collect(),
+            presence: vec![None; all.all().len()],
+            transactions: all.results.transactions.iter().map(|it| it.result).collect(),
         };
         let mut partitions: SortedMap<_, _> =
             snapshot.partitions.keys().map(|partition| (*partition, Vec::new())).collect();
-        for send in account.sends.iter(state) {
+        for send in all.iter() {
             partitions.entry(send.call.partition).or_default().push(send);
             if comparison.result(send) == TransactionResult::Unknown
-                && proves_commit(account, send, snapshot, state)
+                && proves_commit(send, snapshot, state)
             {
                 comparison.resolve(send, TransactionResult::Committed);
             }
@@ -66,7 +54,7 @@ impl RecordComparison {
                 continue;
             };
             let cleanup = Cleanup::new(account, partition, read, sends, snapshot.at, state);
-            let mut log = LogComparison { account, state, partition, read, cleanup, found };
+            let mut log = LogComparison { state, partition, read, cleanup, found };
             let is_claimed = log.compare_acknowledged(sends, &mut comparison);
             log.compare_unclaimed(&is_claimed, &comparison);
             log.compare_polled(sends, &comparison);
@@ -79,12 +67,12 @@ impl RecordComparison {
 
     /// Returns the result of a send's transaction. A send outside a transaction needs no commit.
     fn result(&self, send: ClientSend<'_>) -> TransactionResult {
-        let result = send.result.transaction.and_then(|index| self.transactions.get(index));
+        let result = send.call.transaction.and_then(|index| self.transactions.get(index));
         result.copied().unwrap_or(TransactionResult::Committed)
     }
 
     fn resolve(&mut self, send: ClientSend<'_>, result: TransactionResult) {
-        if let Some(own) = send.result.transaction.and_then(|it| self.transactions.get_mut(it)) {
+        if let Some(own) = send.call.transaction.and_then(|it| self.transactions.get_mut(it)) {
             *own = result;
         }
     }
@@ -109,7 +97,7 @@ impl RecordComparison {
         found: &mut Discrepancies,
     ) {
         let topic = state.names.topic(partition.topic);
-        let first = sends.iter().find(|send| send.result.offset.is_some());
+        let first = sends.iter().find(|send| send.call.offset.is_some());
         let Some(first) = first.filter(|_| !is_internal(&topic)) else { return };
         let mut presence = Presence::Removed(RemovalCause::Deletion);
         found.cases += 1;
@@ -131,27 +119,20 @@ impl RecordComparison {
 }
 
 /// Returns whether the final read has a record that can only come from this send.
-fn proves_commit(
-    account: &FinalRead,
-    send: ClientSend<'_>,
-    snapshot: &Snapshot,
-    state: Shared<'_>,
-) -> bool {
+fn proves_commit(send: ClientSend<'_>, snapshot: &Snapshot, state: Shared<'_>) -> bool {
     let call = send.call;
     let read = snapshot.partitions.get(&call.partition);
-    let record = read.zip(send.result.offset).and_then(|(read, offset)| read.record(offset));
+    let record = read.zip(send.call.offset).and_then(|(read, offset)| read.record(offset));
     // After a loss, an identical record can be acknowledged at the same offset.
-    let identical = state.index.sends.with_content(call.partition, call.digest);
-    let mut others =
-        identical.filter(|it| it.number != call.number).filter_map(|it| account.sends.get(it));
+    let identical = state.history.sends.with_content(call.partition, call.digest);
+    let mut others = identical.filter(|it| it.number != call.number);
     send.transaction.is_some_and(|transaction| transaction.has_known_sends)
         && record.is_some_and(|record| record.digest == call.digest)
-        && others.all(|other| other.result.offset != send.result.offset)
+        && others.all(|other| other.offset != call.offset)
 }
 
 /// The comparison of one partition.
 struct LogComparison<'a> {
-    account: &'a FinalRead,
     state: Shared<'a>,
     partition: TopicPartition,
     read: &'a PartitionSnapshot,
@@ -169,8 +150,8 @@ impl<'a> LogComparison<'a> {
         let mut is_claimed = vec![false; self.read.records().len()];
         let mut previous: SortedMap<ProcessId, AcknowledgedSend> = SortedMap::new();
         for &send in sends {
-            self.found.cases += u64::from(!send.result.is_probe());
-            let Some(offset) = send.result.offset else { continue };
+            self.found.cases += u64::from(!send.is_probe());
+            let Some(offset) = send.call.offset else { continue };
             let digest = send.call.digest;
             let index = self.read.index_from(offset);
             let record = self.read.records().get(index).filter(|record| {
@@ -208,13 +189,13 @@ impl<'a> LogComparison<'a> {
             self.report(DiscrepancyKind::NotDeleted, offset, None, problem).earlier_step =
                 Some(deletion);
         }
-        if record.timestamp != send.result.timestamp
+        if record.timestamp != send.call.timestamp
             && self.cleanup.keeps_timestamps()
-            && self.identical(record.digest).all(|it| it.result.timestamp != record.timestamp)
+            && self.identical(record.digest).all(|it| it.call.timestamp != record.timestamp)
         {
             let problem = format!(
                 "has the timestamp {}, but was sent with {}",
-                record.timestamp.0, send.result.timestamp.0
+                record.timestamp.0, send.call.timestamp.0
             );
             self.report(DiscrepancyKind::WrongTimestamp, offset, Some(send), &problem);
         }
@@ -269,13 +250,13 @@ impl<'a> LogComparison<'a> {
             let spare =
                 spare.entry(digest).or_insert_with(|| self.spare_copies(digest, comparison));
             let mut candidates = self.identical(digest).take_while(|_| has_transactions);
-            let aborted = candidates.find(|send| send.result.offset == Some(offset));
+            let aborted = candidates.find(|send| send.call.offset == Some(offset));
             if aborted.is_none() && *spare > 0 {
                 *spare -= 1;
                 continue;
             }
             // A send without an acknowledgment is the most likely source of the record.
-            let send = aborted.or_else(|| self.identical(digest).min_by_key(|it| it.result.offset));
+            let send = aborted.or_else(|| self.identical(digest).min_by_key(|it| it.call.offset));
             let (kind, problem) = match send {
                 None => (DiscrepancyKind::NeverSent, "has a record that no producer sent"),
                 Some(send) if send.may_be_visible() => {
@@ -314,7 +295,7 @@ impl<'a> LogComparison<'a> {
         for send in self.identical(digest).filter(|send| send.may_be_visible()) {
             copies += u32::from(!comparison.is_readable(send));
             if is_ambiguous {
-                copies += send.result.resends;
+                copies += send.call.resends;
             }
         }
         copies
@@ -324,9 +305,9 @@ impl<'a> LogComparison<'a> {
     fn compare_polled(&mut self, sends: &[ClientSend<'a>], comparison: &RecordComparison) {
         let mut absent = SortedMap::new();
         for &send in sends.iter().filter(|send| !comparison.is_readable(**send)) {
-            absent.extend(send.result.offset.map(|offset| ((offset, send.call.digest), send)));
+            absent.extend(send.call.offset.map(|offset| ((offset, send.call.digest), send)));
         }
-        for polled in self.state.readers.polled(self.partition) {
+        for polled in self.state.history.reads.polled(self.partition) {
             let offset = polled.offset;
             if let Some(record) =
                 self.read.record(offset).filter(|read| read.digest == polled.digest)
@@ -336,7 +317,7 @@ impl<'a> LogComparison<'a> {
                     && self.cleanup.keeps_timestamps()
                     && self
                         .identical(record.digest)
-                        .all(|send| send.result.timestamp != polled.timestamp)
+                        .all(|send| send.call.timestamp != polled.timestamp)
                 {
                     let problem = format!(
                         "has the timestamp {}, but a poll returned it with {}",
@@ -372,8 +353,8 @@ impl<'a> LogComparison<'a> {
 
     /// Returns the sends to the partition that have a given key and value.
     fn identical(&self, digest: Digest) -> impl Iterator<Item = ClientSend<'a>> + use<'a> {
-        let sends = &self.account.sends;
-        self.state.index.sends.with_content(self.partition, digest).filter_map(|it| sends.get(it))
+        let sends = &self.state.history.sends;
+        sends.with_content(self.partition, digest).map(|send| sends.details(send))
     }
 
     /// Returns whether several sends have this key and value, as the tombstones of a key do.

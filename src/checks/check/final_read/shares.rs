@@ -18,7 +18,7 @@ pub(super) fn compare(
     state: Shared<'_>,
     found: &mut Discrepancies,
 ) {
-    for reader in &state.readers.all {
+    for reader in &state.history.reads.all {
         let Some(group) = reader.group.as_ref().filter(|it| !may_reset(admin, it)) else {
             continue;
         };
@@ -52,7 +52,7 @@ pub(super) fn compare(
     }
 }
 
-pub(super) fn includes(ranges: &[(Offset, Offset)], offset: Offset) -> bool {
+fn includes(ranges: &[(Offset, Offset)], offset: Offset) -> bool {
     ranges.iter().any(|(first, last)| (*first..=*last).contains(&offset))
 }
 

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use crate::check::shared::readers::OffsetRanges;
 use tribunal_model::event::{GroupId, ReadRecord};
 use tribunal_model::ids::{Offset, Step, TopicPartition};
 use tribunal_model::internal::{FinalRead, Note, PartitionRead};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::Instant;
+use tribunal_trace::history::OffsetRanges;
 
 #[derive(Clone, Debug)]
 pub(super) struct Snapshot {

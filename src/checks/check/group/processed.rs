@@ -21,7 +21,7 @@
 //! that retention or compaction deleted before they were read, or truncated records. An offset
 //! reset does not count as a seek.
 //!
-//! Both checks take the processed records from [`Readers`](crate::check::shared::readers::Readers),
+//! Both checks take the processed records from [`Reads`](tribunal_trace::history::Reads),
 //! as the required guarantees do. They add the step at which a violation becomes final.
 //!
 //! A check is exercised only if a group with the corresponding guarantee processed a record.
@@ -32,11 +32,11 @@ use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckText, LogPosition, ViolationKind};
 use crate::check::change::ObservedChange;
-use crate::check::shared::ranges::Ranges;
 use crate::check::violation::Particulars;
 use tribunal_model::event::{ClientFact, Fact, PollFacts, PositionReason};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::plan::ProcessingGuarantees;
+use tribunal_trace::history::Ranges;
 
 /// A group's progress in a partition. A standalone consumer is treated as a group with one member.
 #[derive(Clone, Debug, Default)]
@@ -414,7 +414,8 @@ impl Check for ProcessedAtMostOnce {
             return;
         };
         self.finding.count_case();
-        let progress = shared.readers.progress(ctx.event.process, *partition);
+        let reader = shared.history.reads.of_process(ctx.event.process);
+        let progress = reader.and_then(|reader| reader.partitions.get(partition));
         let repetition = progress.and_then(|progress| progress.repetitions.last());
         // A producer can store a lost record at its former offset again.
         let is_truncated_since = |previous: Step| {

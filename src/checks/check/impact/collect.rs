@@ -1,14 +1,14 @@
-//! Computes the impact from the record index and from the progress of the clients.
+//! Computes the impact from the history.
 
-use super::{ClientImpact, ClientRole, Harm, Impact, MIN_WAIT};
+use super::{ClientImpact, ClientRole, Harm, Impact};
 use crate::check::client_summary::{ConsumerSummary, POLL, ProducerSummary, ShareGroupSummary};
-use crate::check::final_read::count_consumption;
 use crate::check::recovery::scripted_results;
 use crate::check::{Checks, ClientSummary};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::Acks;
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_trace::history::{MIN_WAIT, Reader};
 
 impl Checks {
     /// Returns the harm to each client so far. The result is empty unless the client summary is
@@ -26,7 +26,7 @@ impl Checks {
         let state = &self.state;
         // A real client has no name in the events.
         let senders =
-            SortedSet::from_iter(state.index.sends.all().iter().map(|send| send.producer));
+            SortedSet::from_iter(state.history.sends.all().iter().map(|send| send.producer));
         let named = state.names.processes().map(|(id, _)| id);
         let processes = named.chain(senders).map(|id| (state.names.process(id), id));
         let processes = SortedMap::from_iter(processes);
@@ -37,8 +37,8 @@ impl Checks {
         }
         self.count_records(&mut producers);
         let mut impact = Impact { clients: producers.into_values().collect() };
-        for consumer in &summary.readers {
-            impact.clients.push(self.consumer(consumer, process(&consumer.name)));
+        for (reader, consumer) in state.history.reads.listed().into_iter().zip(&summary.readers) {
+            impact.clients.push(self.consumer(reader, consumer));
         }
         impact.clients.extend(summary.share_groups.iter().map(share_group));
 
@@ -59,24 +59,18 @@ impl Checks {
         impact
     }
 
-    /// Returns the number of records that a consumer or group received and will never process.
-    pub(in crate::check) fn abandoned_records(&self, summary: &ConsumerSummary) -> u64 {
-        let mut processes = self.state.names.processes().map(|(id, _)| id);
-        let standalone =
-            processes.find(|id| !summary.is_group && self.state.names.process(*id) == summary.name);
-        count_consumption(self, summary, standalone).map_or(0, |records| records.abandoned)
-    }
-
-    fn is_drained(&self) -> bool {
+    pub(in crate::check) fn is_drained(&self) -> bool {
         scripted_results(self).is_some()
     }
 
     fn producer(&self, process: ProcessId, summary: &ProducerSummary) -> ClientImpact {
         let mut client = ClientImpact::new(ClientRole::Producer, &summary.client);
+        let history = &self.state.history;
         client.sent = summary.sends;
         client.set(Harm::Lost, summary.lost.iter().map(|lost| lost.records).sum());
         client.set(Harm::Dropped, summary.never_stored + summary.stored_and_lost);
-        let wait = self.client_summary.iter().map(|builder| builder.producer_wait(process));
+        let wait =
+            self.client_summary.iter().map(|builder| builder.producer_wait(process, history));
         client.set(Harm::Wait, wait.max().unwrap_or_default().0);
         // The events of a real client show its attempts, and not the results of its calls.
         if self.state.tolerances.clients.simulated.contains(&process) {
@@ -84,19 +78,20 @@ impl Checks {
             let errors = summary.failed.iter().chain(&summary.unknown);
             let errors = errors.filter(|(code, _)| **code != ErrorCode::TransactionAbortable);
             client.set(Harm::FailedSends, errors.map(|(_, count)| count).sum());
-            // A record that the producer did not accept has no entry in the index.
-            client.sent +=
-                self.client_summary.as_ref().map_or(0, |builder| builder.refused_sends(process));
+            // A record that the producer did not accept has no send.
+            let failures = history.sends.results.failures.iter();
+            let refused = failures.filter(|own| own.producer == process && own.partition.is_none());
+            client.sent += refused.count() as u64;
         }
         client
     }
 
-    /// Adds what the index says about the records of the producers.
+    /// Adds what the history says about the records of the producers.
     fn count_records(&self, producers: &mut SortedMap<ProcessId, ClientImpact>) {
-        let index = &self.state.index;
+        let history = &self.state.history;
         let is_simulated = |process| self.state.tolerances.clients.simulated.contains(&process);
         let mut harmed = Vec::new();
-        for send in index.sends.all().iter().filter(|send| is_simulated(send.producer)) {
+        for send in history.sends.all().iter().filter(|send| is_simulated(send.producer)) {
             if let Some(producer) = producers.get_mut(&send.producer) {
                 producer.completed += u64::from(send.is_acknowledged);
                 producer.unconfirmed += u64::from(send.acks == Acks::None);
@@ -105,17 +100,17 @@ impl Checks {
                 harmed.push((send.producer, Harm::Unread));
             }
         }
-        let duplicates = index.duplicates(Step(u32::MAX));
+        let duplicates = history.logs.duplicates(Step(u32::MAX));
         harmed.extend(duplicates.map(|record| (record.send.producer, Harm::Duplicated)));
-        let late = index.reordered().into_iter();
+        let late = history.reordered().into_iter();
         harmed.extend(late.map(|record| (record.send.producer, Harm::Reordered)));
         for (process, kind) in harmed.into_iter().filter(|(process, _)| is_simulated(*process)) {
             if let Some(producer) = producers.get_mut(&process) {
                 producer.add(kind, 1);
             }
         }
-        // The index has one acknowledgment for all attempts of a real client.
-        for record in index.partitions().flat_map(|(_, history)| &history.acknowledged) {
+        // The history has one acknowledgment for all attempts of a real client.
+        for record in history.logs.partitions().flat_map(|(_, history)| &history.acknowledged) {
             if !is_simulated(record.ack.producer)
                 && let Some(producer) = producers.get_mut(&record.ack.producer)
             {
@@ -124,35 +119,26 @@ impl Checks {
         }
     }
 
-    fn consumer(&self, summary: &ConsumerSummary, process: Option<ProcessId>) -> ClientImpact {
+    fn consumer(&self, reader: &Reader, summary: &ConsumerSummary) -> ClientImpact {
         let role = if summary.is_group { ClientRole::Group } else { ClientRole::Consumer };
         let mut client = ClientImpact::new(role, &summary.name);
-        let process = process.filter(|_| !summary.is_group);
-        if let Some(records) = count_consumption(self, summary, process) {
-            client.reports_processing = records.reports_processing;
-            client.completed = records.completed;
-            client.compacted = records.compacted;
-            client.set(Harm::Skipped, records.never_processed);
-            client.set(Harm::Reprocessed, records.repeated);
-            client.set(Harm::Unread, records.unfinished);
-            client.set(Harm::BeforeStart, records.before_start);
-        } else {
-            // Only the brokers' responses show what a group of real clients has received.
-            client.completed = summary.received;
-            for skipped in &summary.skipped {
-                let kind =
-                    if summary.is_late_start(skipped) { Harm::BeforeStart } else { Harm::Skipped };
-                client.add(kind, skipped.records);
-            }
-        }
+        let Some(builder) = &self.client_summary else { return client };
+        let history = &self.state.history;
+        let ongoing_at = (!self.is_drained()).then_some(builder.now);
+        let records = reader.count(&summary.skipped, ongoing_at, history);
+        client.reports_processing = reader.reports_processing;
+        client.completed = records.completed;
+        client.compacted = records.compacted;
+        client.set(Harm::Skipped, records.never_processed);
+        client.set(Harm::Reprocessed, records.repeated);
+        client.set(Harm::Unread, records.unfinished);
+        client.set(Harm::BeforeStart, records.before_start);
         if !self.is_drained() {
             // Without a recovery phase, only a record that has waited for a while is not in flight.
             client.set(Harm::Unread, summary.unread + summary.unread_after_stop);
         }
         client.set(Harm::FailedCalls, summary.failed_commits.values().sum());
-        if let Some(builder) = &self.client_summary {
-            client.set(Harm::Wait, builder.consumer_wait(summary, process, &self.state).0);
-        }
+        client.set(Harm::Wait, builder.consumer_wait(reader, history).0);
         // A stall delays records too, so only a longer lag is news.
         let stall = summary.without_reads.length.0;
         let lags = summary.lag.iter().map(|lag| lag.longest_wait.0);

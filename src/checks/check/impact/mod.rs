@@ -19,12 +19,9 @@ use crate::check::Harm;
 use tribunal_model::error::StorageError;
 use tribunal_model::event::canonical::{Field, record_fields, tagged_enum};
 use tribunal_model::sorted::StableSort;
-use tribunal_model::time::Duration;
+use tribunal_trace::history::MIN_WAIT;
 
 pub use text::seconds;
-
-/// The shortest wait that counts as harm.
-pub const MIN_WAIT: Duration = Duration::from_secs(1);
 
 /// The harms that a client's line counts. A saved trace stores the position in this list.
 const STORED_HARMS: [Harm; 12] = [

@@ -5,7 +5,7 @@
 //! it. If a committed record is missing on a leader, that leader either lost the record after it
 //! had become electable, or became electable without the record.
 //!
-//! Invariant: every cause needs its own evidence in the [`RecordIndex`]. Without such evidence, the
+//! Invariant: every cause needs its own evidence in the [`History`]. Without such evidence, the
 //! cause is unknown.
 
 use std::sync::Arc;
@@ -15,9 +15,9 @@ use tribunal_model::event::{Acks, PartitionFacts, TruncationReason};
 use tribunal_model::ids::{
     BrokerId, BrokerSet, LeaderEpoch, Offset, ProcessId, Step, TopicPartition,
 };
-use tribunal_trace::record_index::{
-    Acknowledgment, Crash, DiskFailure, EventTime, Leadership, MetadataChange, PartitionHistory,
-    RecordIndex, Removal, RemovalKind, StoredRecord,
+use tribunal_trace::history::{
+    Acknowledgment, Crash, DiskFailure, EventTime, History, Leadership, MetadataChange,
+    PartitionHistory, Removal, RemovalKind, StoredRecord,
 };
 
 pub(super) const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
@@ -83,13 +83,13 @@ pub struct Loss {
 impl Loss {
     /// Explains the loss of one record. `detected` is a step at which the record was missing.
     pub(in crate::check) fn new(
-        index: &RecordIndex,
+        index: &History,
         partition: TopicPartition,
         record: Acknowledgment,
         detected: Step,
     ) -> Self {
         let mut loss = Self::unexplained(index, partition, record);
-        let Some(history) = index.partition(partition) else { return loss };
+        let Some(history) = index.logs.partition(partition) else { return loss };
         let Acknowledgment { offset, time, .. } = record;
         let Some(append) = history.append_of(&record) else {
             let duplicate = history
@@ -99,7 +99,7 @@ impl Loss {
             loss.evidence.extend(duplicate.map(|(_, found)| found.step));
             return Self { cause: duplicate.map(|_| LossCause::ReusedSequence), ..loss };
         };
-        loss.stored = index.stored(partition, offset, append.epoch);
+        loss.stored = index.logs.stored(partition, offset, append.epoch);
         let append = loss.stored.first().copied().unwrap_or(append);
         let takeover = first_leader_without(history, &loss.stored, append, detected);
         loss.takeover = takeover.map(|leadership| (leadership.leader, leadership.since));
@@ -116,11 +116,11 @@ impl Loss {
     }
 
     pub(in crate::check) fn never_stored(
-        index: &RecordIndex,
+        index: &History,
         partition: TopicPartition,
         record: Acknowledgment,
     ) -> Self {
-        let metadata = index.partition(partition).map_or(&[][..], |history| &history.metadata);
+        let metadata = index.logs.partition(partition).map_or(&[][..], |history| &history.metadata);
         let by = metadata
             .iter()
             .rev()
@@ -132,7 +132,7 @@ impl Loss {
         }
     }
 
-    fn unexplained(index: &RecordIndex, partition: TopicPartition, first: Acknowledgment) -> Self {
+    fn unexplained(index: &History, partition: TopicPartition, first: Acknowledgment) -> Self {
         Self {
             partition,
             first,
@@ -153,7 +153,7 @@ impl Loss {
             was_leader_alone: false,
             is_unclean: false,
             is_fallback: false,
-            has_unclean_override: index.has_override(partition.topic, UNCLEAN_ELECTION),
+            has_unclean_override: index.logs.has_override(partition.topic, UNCLEAN_ELECTION),
         }
     }
 
@@ -222,7 +222,7 @@ fn first_leader_without<'a>(
 }
 
 struct Classifier<'a> {
-    index: &'a RecordIndex,
+    index: &'a History,
     history: &'a PartitionHistory,
     append: StoredRecord,
     takeover: Option<&'a Leadership>,
@@ -442,7 +442,7 @@ impl<'a> Classifier<'a> {
     }
 
     fn crash(&self, removal: Removal) -> Option<&'a Crash> {
-        self.index.crashes().iter().find(|crash| crash.time == removal.origin)
+        self.index.logs.crashes().iter().find(|crash| crash.time == removal.origin)
     }
 
     /// Explains why the other replicas did not make up for the failure of one replica's storage.
@@ -460,6 +460,7 @@ impl<'a> Classifier<'a> {
             };
             let overlapping = self
                 .index
+                .logs
                 .crashes()
                 .iter()
                 .filter(|it| precedes_restart(it, own) && precedes_restart(own, it));
@@ -510,7 +511,8 @@ impl<'a> Classifier<'a> {
                 LossCause::LastReplicaStanding
             }
         };
-        let mut racks = failed.iter().map(|replica| self.index.rack(ProcessId::Broker(replica)));
+        let mut racks =
+            failed.iter().map(|replica| self.index.logs.rack(ProcessId::Broker(replica)));
         self.loss.rack = racks
             .next()
             .flatten()

@@ -1,4 +1,4 @@
-//! Looks up a lost record in the [`RecordIndex`], and adds the details that only the events
+//! Looks up a lost record in the [`History`], and adds the details that only the events
 //! contain, such as the record's key.
 
 use std::sync::Arc;
@@ -14,9 +14,9 @@ use tribunal_model::event::{
 use tribunal_model::ids::{BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, Step};
 use tribunal_model::sorted::{SortedSet, StableSort};
 use tribunal_trace::Names;
+use tribunal_trace::history::{History, PartitionHistory, Removal, StoredRecord};
 use tribunal_trace::keys::escaped;
 use tribunal_trace::narration::timeline::FollowedRecord;
-use tribunal_trace::record_index::{PartitionHistory, RecordIndex, Removal, StoredRecord};
 
 /// The history of an acknowledged record that was lost.
 pub(super) struct LossHistory<'a> {
@@ -66,8 +66,8 @@ impl<'a> LossHistory<'a> {
                 .then_some((event, record))
         })?;
         let (index, end) =
-            (RecordIndex::for_partition(events, location.partition), events.last()?.step);
-        let history = index.partition(location.partition)?;
+            (History::for_partition(events, location.partition), events.last()?.step);
+        let history = index.logs.partition(location.partition)?;
         let loss = Loss::new(&index, location.partition, record, result.step.unwrap_or(end));
         let response = response_step(events, event).unwrap_or(event.step);
         let (with_record, metadata) = (loss.replicas_at(response), history.metadata_at(response));

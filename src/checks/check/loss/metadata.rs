@@ -9,7 +9,7 @@ use crate::check::CheckId;
 use tribunal_model::event::{Event, Fact, RaftFact};
 use tribunal_model::ids::{LeaderEpoch, ProcessId, Step, TopicPartition};
 use tribunal_model::sorted::SortedSet;
-use tribunal_trace::record_index::{RecordIndex, Removal};
+use tribunal_trace::history::{History, Removal};
 
 /// The history of a committed metadata record that was lost.
 pub struct MetadataLossHistory {
@@ -55,13 +55,13 @@ impl MetadataLossHistory {
             }
             _ => None,
         })?;
-        let index = RecordIndex::for_partition(events, location.partition);
-        let record = index.partition(location.partition)?.record_at(
+        let index = History::for_partition(events, location.partition);
+        let record = index.logs.partition(location.partition)?.record_at(
             committed.process,
             location.offset,
             committed.step,
         )?;
-        let stored = index.stored(location.partition, location.offset, record.epoch);
+        let stored = index.logs.stored(location.partition, location.offset, record.epoch);
         let replicas_with_record = stored
             .iter()
             .filter(|stored| stored.exists_at(committed.step))

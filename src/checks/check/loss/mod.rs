@@ -29,12 +29,12 @@ use tribunal_model::event::{Event, Fact, RunFacts, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_trace::Names;
 use tribunal_trace::fingerprint::Fingerprint;
+#[doc(hidden)]
+pub use tribunal_trace::history::Acknowledgment;
+use tribunal_trace::history::Removal;
 use tribunal_trace::internal::{CommandLine, RunReference, Verb};
 use tribunal_trace::narration::join_names;
 use tribunal_trace::narration::timeline::FollowedRecord;
-#[doc(hidden)]
-pub use tribunal_trace::record_index::Acknowledgment;
-use tribunal_trace::record_index::Removal;
 
 /// The explanation of a violated check. [`fmt::Display`] prints its [lines](Explanation::lines).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 use super::{Loss, LossCause};
 use tribunal_model::ids::{BrokerSet, ProcessId};
 use tribunal_trace::Names;
+use tribunal_trace::history::{DiskFailure, RemovalKind};
 use tribunal_trace::narration::join_names;
-use tribunal_trace::record_index::{DiskFailure, RemovalKind};
 
 impl LossCause {
     /// Returns the name of the rule. The name of an old Kafka behavior is the name of its variant.

@@ -112,7 +112,7 @@ impl ClientTimeouts {
         {
             return;
         }
-        let mut pending = scope.shared.index.sends.oldest_pending();
+        let mut pending = scope.shared.history.sends.oldest_pending();
         if let Some(send) =
             pending.find(|it| it.producer == scope.process && it.partition == partition)
         {
@@ -197,7 +197,7 @@ impl ClientTimeouts {
 
     pub(super) fn scan(&self, scope: &mut Scope<'_>) -> usize {
         let shared = scope.shared;
-        for send in shared.index.sends.oldest_pending() {
+        for send in shared.history.sends.oldest_pending() {
             let Some(config) = scope.settings.producers.get(&send.producer) else { continue };
             scope.process = send.producer;
             let since = shared.sends.queued(send).at;

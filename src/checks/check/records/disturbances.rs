@@ -36,7 +36,7 @@ enum Victim {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Disturbances {
+pub(in crate::check) struct Disturbances {
     /// The start of each victim's first fault, and the end of its last fault.
     faults: BTreeMap<Victim, (Instant, Option<Instant>)>,
     /// The start and the end of each fault that the scenario lists, in the order of their starts.
@@ -52,7 +52,7 @@ pub(super) struct Disturbances {
 }
 
 impl Disturbances {
-    pub(super) fn observe(&mut self, event: &Event, state: Shared<'_>) {
+    pub(in crate::check) fn observe(&mut self, event: &Event, state: Shared<'_>) {
         self.latest = event.at;
         let process = Victim::Process(event.process);
         if let Fact::Fault(fact) = &event.fact {
@@ -144,7 +144,7 @@ impl RunState<'_> {
             partitions
                 .any(|it| self.metadata(it).is_some_and(|facts| facts.replicas.contains(&broker)))
         };
-        self.history().disturbances.faults.iter().any(|(victim, (start, end))| {
+        self.queries().disturbances.faults.iter().any(|(victim, (start, end))| {
             let is_relevant = match *victim {
                 Victim::Cluster(_) | Victim::Process(ProcessId::Client(_)) => true,
                 Victim::Process(ProcessId::Broker(broker)) => {
@@ -160,18 +160,18 @@ impl RunState<'_> {
     /// Returns the time from the first send until the last record was acknowledged, processed or
     /// committed.
     fn traffic(self) -> Option<Range<Instant>> {
-        let history = self.history();
+        let stages = self.stages();
         let last = |records: &[Record]| Some(records.iter().rfind(|record| !record.is_probe())?.at);
-        let processed = history.processed.iter().rfind(|record| !record.is_probe());
+        let processed = stages.processed.iter().rfind(|record| !record.is_probe());
         let commit = processed.and_then(|record| {
-            let mut commits = history.commits.iter().filter(|commit| commit.step > record.step);
+            let mut commits = stages.commits.iter().filter(|commit| commit.step > record.step);
             Some(
                 Instant::ZERO
                     .plus(commits.find(|commit| commit.id == record.partition)?.time.into()),
             )
         });
-        let end = last(&history.acknowledged).max(last(&history.processed)).max(commit)?;
-        Some(history.sent.first()?.at..end)
+        let end = last(&stages.acknowledged).max(last(&stages.processed)).max(commit)?;
+        Some(stages.sent.first()?.at..end)
     }
 
     /// Describes a scripted fault or admin command that met no record which it could have harmed.
@@ -191,8 +191,9 @@ impl RunState<'_> {
         // A fault can expose the damage of an earlier one, and a lost disk or page cache can
         // destroy old records.
         let mut exposed_until = traffic.end;
-        for &(_, start, end) in &self.history().disturbances.scripted {
-            let destroys_data = state.index.crashes().iter().any(|crash| crash.time.at == start);
+        for &(_, start, end) in &self.queries().disturbances.scripted {
+            let destroys_data =
+                state.history.logs.crashes().iter().any(|crash| crash.time.at == start);
             let is_late = start > exposed_until && !destroys_data;
             if is_late
                 || (!destroys_data && end.is_some_and(|end| end > start && end < traffic.start))
@@ -201,7 +202,7 @@ impl RunState<'_> {
             }
             exposed_until = exposed_until.max(end.unwrap_or(state.now));
         }
-        let last_send = self.history().sent.iter().rfind(|record| !record.is_probe());
+        let last_send = self.stages().sent.iter().rfind(|record| !record.is_probe());
         let mut commands = state.tolerances.clients.admin_commands.iter();
         let idle = commands.find(|(at, command)| match command {
             Command::Ask(Request::IncrementalAlterConfigs(_)) => *at > exposed_until,
@@ -224,7 +225,7 @@ impl RunState<'_> {
     }
 
     pub(super) fn leader_changes(self, topic: &str) -> usize {
-        let elections = self.history().disturbances.elections.iter();
+        let elections = self.queries().disturbances.elections.iter();
         elections
             .filter(|(partition, epoch)| {
                 epoch.0 > 0 && self.names().topic(partition.topic) == topic
@@ -233,14 +234,14 @@ impl RunState<'_> {
     }
 
     pub(super) fn retries(self, topic: &str) -> usize {
-        let retries = self.history().disturbances.retries.iter();
+        let retries = self.queries().disturbances.retries.iter();
         retries.filter(|(id, _)| self.names().topic(**id) == topic).map(|(_, count)| count).sum()
     }
 
     /// Returns how often a group, or any group, has started to read a partition again.
     pub(super) fn resumptions(self, topic: &str, group: Option<&str>) -> usize {
         let mut starts = BTreeMap::new();
-        for ((partition, process), count) in &self.history().disturbances.starts {
+        for ((partition, process), count) in &self.queries().disturbances.starts {
             let name =
                 self.0.state.tolerances.clients.readers.get(process).map(|it| it.name.as_str());
             if self.names().topic(partition.topic) == topic
@@ -253,10 +254,10 @@ impl RunState<'_> {
     }
 
     pub(super) fn workload_end(self) -> Instant {
-        self.history().disturbances.latest
+        self.queries().disturbances.latest
     }
 
     pub(super) fn clock_error(self) -> Duration {
-        self.history().disturbances.clock_error
+        self.queries().disturbances.clock_error
     }
 }

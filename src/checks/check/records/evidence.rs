@@ -7,11 +7,11 @@ use tribunal_model::error::StorageError;
 use tribunal_model::event::canonical::{Field, record_fields};
 use tribunal_model::ids::{Offset, Step, TopicPartition};
 
-/// Something that happened to a record and that a property may object to.
+/// What a property may object to in a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[doc(hidden)]
-pub enum Fate {
+pub enum Objection {
     Lost,
     Deleted,
     Compacted,
@@ -26,7 +26,7 @@ pub enum Fate {
     Delayed,
 }
 
-impl Fate {
+impl Objection {
     /// Traces store the position in this list.
     const ALL: [Self; 11] = [
         Self::Lost,
@@ -43,7 +43,7 @@ impl Fate {
     ];
 }
 
-impl Field for Fate {
+impl Field for Objection {
     fn put(&self, out: &mut Vec<u8>) {
         (*self as u8).put(out);
     }
@@ -60,7 +60,7 @@ impl Field for Fate {
 pub struct Evidence {
     pub check: String,
     /// What happened to the first record, starting with what the property most likely objects to.
-    pub fates: Vec<Fate>,
+    pub fates: Vec<Objection>,
     /// The partition of each record, and the offsets at which it was appended.
     pub records: Vec<(TopicPartition, Vec<Offset>)>,
     /// Whether the property itself has listed the records. Otherwise, the only record is the last
@@ -98,7 +98,7 @@ pub enum PropertyNote {
 #[doc(hidden)]
 impl Checks {
     pub fn property_notes(&self) -> Vec<PropertyNote> {
-        self.records.iter().flat_map(|history| history.log.lock().notes.clone()).collect()
+        self.records.iter().flat_map(|queries| queries.log.lock().notes.clone()).collect()
     }
 }
 
@@ -106,7 +106,7 @@ impl Checks {
 impl RunState<'_> {
     /// Notes why the latest queries cannot decide a property, and returns whether that is the case.
     pub fn note_obstacle(self, check: &'static str) -> bool {
-        let mut log = self.history().log.lock();
+        let mut log = self.queries().log.lock();
         let Some(reason) = log.obstacle.take() else { return false };
         log.notes.push(PropertyNote::Undecided(check, reason));
         true
@@ -117,24 +117,24 @@ impl RunState<'_> {
         self,
         check: &str,
         (records, events): (&[Record], &[Step]),
-        fate: Option<Fate>,
+        fate: Option<Objection>,
     ) {
         let evidence = self.evidence(check, (records, events), fate);
-        self.history().log.lock().notes.push(PropertyNote::Violated(evidence));
+        self.queries().log.lock().notes.push(PropertyNote::Violated(evidence));
     }
 
     pub(super) fn evidence(
         self,
         check: &str,
         (records, events): (&[Record], &[Step]),
-        fate: Option<Fate>,
+        fate: Option<Objection>,
     ) -> Evidence {
-        let history = self.history();
+        let stages = self.stages();
         let (mut queries, last) = {
-            let log = history.log.lock();
+            let log = self.queries().log.lock();
             (log.flags, log.last_record)
         };
-        let last = last.and_then(|number| history.sent.get(number)).filter(|_| events.is_empty());
+        let last = last.and_then(|number| stages.sent.get(number)).filter(|_| events.is_empty());
         let is_complete = !records.is_empty();
         let records =
             if is_complete { records } else { last.map_or(&[][..], std::slice::from_ref) };
@@ -142,8 +142,8 @@ impl RunState<'_> {
         let is_intact =
             |record: &&Record| fate.is_none() && self.fates(record, queries).next().is_none();
         let input = records.first().filter(is_intact).and_then(|output| self.input_of(output));
-        let input =
-            input.filter(|it| self.fates(it, CONSUMPTION).any(|fate| fate == Fate::Reprocessed));
+        let input = input
+            .filter(|it| self.fates(it, CONSUMPTION).any(|fate| fate == Objection::Reprocessed));
         let records = input.map_or(records, std::slice::from_ref);
         if input.is_some() {
             queries |= CONSUMPTION;
@@ -152,13 +152,10 @@ impl RunState<'_> {
         let (mut fates, mut steps) = (Vec::from_iter(fate), events.to_vec());
         if let Some(first) = records.first() {
             fates.extend(self.fates(first, queries));
-            let processed = history.processed.iter().filter(|_| queries & CONSUMPTION != 0);
-            let stages =
-                [&history.sent, &history.acknowledged, &history.failed].into_iter().flatten();
-            let stages = stages.chain(self.appends(first)).chain(processed);
-            steps.extend(
-                stages.filter(|it| it.number() == first.number()).take(6).map(|it| it.step),
-            );
+            let processed = stages.processed.iter().filter(|_| queries & CONSUMPTION != 0);
+            let all = [&stages.sent, &stages.acknowledged, &stages.failed].into_iter().flatten();
+            let all = all.chain(self.appends(first)).chain(processed);
+            steps.extend(all.filter(|it| it.number() == first.number()).take(6).map(|it| it.step));
         }
         let position = |record: &Record| {
             (record.partition, self.appends(record).iter().filter_map(|it| it.offset).collect())
@@ -167,26 +164,26 @@ impl RunState<'_> {
         Evidence { check: check.to_owned(), fates, records, is_complete, steps }
     }
 
-    fn fates(self, record: &Record, queries: u8) -> impl Iterator<Item = Fate> {
+    fn fates(self, record: &Record, queries: u8) -> impl Iterator<Item = Objection> {
         let written = self.appends(record).iter().filter(|it| self.is_committed(it)).count();
         let (is_acknowledged, is_consumed) =
             (self.is_acknowledged(record), queries & CONSUMPTION != 0);
-        let processed = self.history().processed.iter().filter(|it| it.number() == record.number());
+        let processed = self.stages().processed.iter().filter(|it| it.number() == record.number());
         let mut seen = tribunal_model::sorted::SortedSet::new();
         let repetitions = processed.filter(|it| !seen.insert((it.reader(), it.offset))).count();
         // A consumer does not miss a record that is removed after it has been processed.
         let removal = self
             .removal(record)
             .map(|(fate, _)| fate)
-            .filter(|fate| !is_consumed || seen.is_empty() || *fate == Fate::Aborted);
+            .filter(|fate| !is_consumed || seen.is_empty() || *fate == Objection::Aborted);
         [
-            (queries & REPLICAS != 0).then_some(Fate::Unreplicated),
+            (queries & REPLICAS != 0).then_some(Objection::Unreplicated),
             (!is_acknowledged && (written == 0 || queries & SENDS != 0))
-                .then_some(Fate::Unacknowledged),
+                .then_some(Objection::Unacknowledged),
             removal.filter(|_| is_acknowledged || written > 0),
-            (is_consumed && repetitions > 0).then_some(Fate::Reprocessed),
-            (written > 1).then_some(Fate::Duplicated),
-            (is_consumed && seen.is_empty()).then_some(Fate::Unprocessed),
+            (is_consumed && repetitions > 0).then_some(Objection::Reprocessed),
+            (written > 1).then_some(Objection::Duplicated),
+            (is_consumed && seen.is_empty()).then_some(Objection::Unprocessed),
         ]
         .into_iter()
         .flatten()
@@ -213,7 +210,7 @@ pub fn describe_records(problem: &str, records: &[Record]) -> Option<String> {
 
 /// Notes a property whose latest evaluation only listed the sent or the acknowledged records.
 pub fn note_if_superficial(run: RunState<'_>, check: &'static str) {
-    let mut log = run.history().log.lock();
+    let mut log = run.queries().log.lock();
     if log.queries == 1 && log.lists == 1 {
         log.notes.push(PropertyNote::Superficial(check));
     }

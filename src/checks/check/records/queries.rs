@@ -3,13 +3,16 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::vec::IntoIter;
 
-use super::{PropertyNote, Record, RecordHistory, SendHistory};
+use super::{PropertyNote, Record, RecordQueries};
 use crate::check::RunState;
 use tribunal_model::event::{PartitionFacts, is_internal};
 use tribunal_model::ids::{BrokerId, PartitionIndex, TopicPartition};
 use tribunal_model::internal::named_input;
 use tribunal_model::plan::ReaderPlan;
 use tribunal_model::time::Instant;
+use tribunal_trace::history::{SendStages, Stages};
+
+const NOT_ENABLED: &str = "`Checks::enable_records` must be called before the run starts";
 
 pub(super) const FOUND: u8 = 1;
 pub(super) const EMPTY: u8 = 2;
@@ -54,15 +57,15 @@ impl Clone for SharedQueryLog {
 impl<'a> RunState<'a> {
     /// Returns the records that producers have sent to a topic, in that order.
     pub fn sent(self, topic: &str) -> IntoIter<&'a Record> {
-        self.history().log.lock().lists += 1;
-        self.select(topic, self.history().sent.iter())
+        self.queries().log.lock().lists += 1;
+        self.select(topic, self.stages().sent.iter())
     }
 
     /// Returns the records whose sends have succeeded, in that order. With `acks=0`, a send
     /// succeeds without a response.
     pub fn acknowledged(self, topic: &str) -> IntoIter<&'a Record> {
-        self.history().log.lock().lists += 1;
-        self.select(topic, self.history().acknowledged.iter())
+        self.queries().log.lock().lists += 1;
+        self.select(topic, self.stages().acknowledged.iter())
     }
 
     /// Returns the sent records for which the producer has reported an error. Such a record may
@@ -71,7 +74,7 @@ impl<'a> RunState<'a> {
         // A topic without failed sends is a meaningful result if anything was sent to the topic.
         _ = self.sent(topic);
         self.note(SENDS);
-        self.select(topic, self.history().failed.iter())
+        self.select(topic, self.stages().failed.iter())
     }
 
     /// Returns the records that a new `read_committed` consumer would read now, ordered by
@@ -82,7 +85,7 @@ impl<'a> RunState<'a> {
     pub fn stored(self, topic: &str) -> IntoIter<&'a Record> {
         self.select(
             topic,
-            self.history().appended.values().flatten().filter(|record| self.is_visible(record)),
+            self.stages().appended.values().flatten().filter(|record| self.is_visible(record)),
         )
     }
 
@@ -91,7 +94,7 @@ impl<'a> RunState<'a> {
     pub fn written(self, topic: &str) -> IntoIter<&'a Record> {
         self.select(
             topic,
-            self.history().appended.values().flatten().filter(|record| self.is_committed(record)),
+            self.stages().appended.values().flatten().filter(|record| self.is_committed(record)),
         )
     }
 
@@ -99,27 +102,27 @@ impl<'a> RunState<'a> {
     /// consumers are not included.
     pub fn received(self, topic: &str) -> IntoIter<&'a Record> {
         self.note(CONSUMPTION);
-        self.select(topic, self.history().received.iter())
+        self.select(topic, self.stages().received.iter())
     }
 
     /// Returns the records that simulated consumers have processed, in that order. A reprocessed
     /// record appears again.
     pub fn processed(self, topic: &str) -> IntoIter<&'a Record> {
         self.note(CONSUMPTION);
-        self.select(topic, self.history().processed.iter())
+        self.select(topic, self.stages().processed.iter())
     }
 
     /// Like [`RunState::processed`], for one group or for one consumer without a group.
     pub fn processed_by(self, topic: &str, group: &str) -> IntoIter<&'a Record> {
         self.note(CONSUMPTION);
-        let processed = self.history().processed.iter();
+        let processed = self.stages().processed.iter();
         self.select(topic, processed.filter(|it| it.reader() == Some(group)))
     }
 
     pub fn is_acknowledged(self, record: &Record) -> bool {
         self.note_record(record, SENDS);
-        let number = self.history().earlier_sends + record.number();
-        self.0.state.index.sends.all().get(number).is_some_and(|send| send.is_acknowledged)
+        let number = self.stages().earlier_sends + record.number();
+        self.0.state.history.sends.all().get(number).is_some_and(|send| send.is_acknowledged)
     }
 
     /// Returns how often a record appears in [`RunState::stored`].
@@ -131,7 +134,7 @@ impl<'a> RunState<'a> {
     /// Returns how often a record appears in [`RunState::processed`], in all groups together.
     pub fn times_processed(self, record: &Record) -> usize {
         self.note_record(record, CONSUMPTION);
-        self.send_history(record).map_or(0, |history| history.times_processed)
+        self.send_stages(record).map_or(0, |stages| stages.times_processed)
     }
 
     /// Returns the number of replicas whose logs contain a record. A broker that is down counts
@@ -154,11 +157,11 @@ impl<'a> RunState<'a> {
     /// `output` is a tombstone.
     pub fn input_of(self, output: &Record) -> Option<&'a Record> {
         let (source, offset) = named_input(output.value_bytes()?)?;
-        let history = self.history();
-        let indexes = history.received_at.get(&offset)?;
-        let polled = indexes.iter().filter_map(|index| history.received.get(*index));
+        let stages = self.stages();
+        let indexes = stages.received_at.get(&offset)?;
+        let polled = indexes.iter().filter_map(|index| stages.received.get(*index));
         let mut polled = polled.filter(|input| input.consumer() == Some(output.producer()));
-        let sent_at = self.history().sent.get(output.number())?.at;
+        let sent_at = self.stages().sent.get(output.number())?.at;
         polled.rfind(|input| {
             input.at <= sent_at && source == format!("{}-{}", input.topic(), input.partition())
         })
@@ -184,7 +187,7 @@ impl<'a> RunState<'a> {
     /// all returned no record.
     #[doc(hidden)]
     pub fn take_is_vacuous(self) -> bool {
-        let mut log = self.history().log.lock();
+        let mut log = self.queries().log.lock();
         (log.last_record, log.obstacle) = (None, None);
         log.queries = 0;
         log.lists = 0;
@@ -196,22 +199,23 @@ impl<'a> RunState<'a> {
         self.0.state.tolerances.clients.readers.values()
     }
 
-    pub(super) fn history(self) -> &'a RecordHistory {
-        self.0
-            .records
-            .as_deref()
-            .expect("`Checks::enable_records` must be called before the run starts")
+    pub(super) fn stages(self) -> &'a Stages {
+        self.0.state.history.stages.as_deref().expect(NOT_ENABLED)
+    }
+
+    pub(super) fn queries(self) -> &'a RecordQueries {
+        self.0.records.as_deref().expect(NOT_ENABLED)
     }
 
     pub(super) fn note(self, flag: u8) {
-        let mut log = self.history().log.lock();
+        let mut log = self.queries().log.lock();
         log.flags |= flag;
         log.queries += 1;
     }
 
     fn note_record(self, record: &Record, flag: u8) {
         self.note(flag);
-        self.history().log.lock().last_record = Some(record.number());
+        self.queries().log.lock().last_record = Some(record.number());
     }
 
     /// Notes a topic that does not exist or cannot be read, and returns whether it exists.
@@ -229,7 +233,7 @@ impl<'a> RunState<'a> {
             ))
         };
         if obstacle.is_some() {
-            self.history().log.lock().obstacle = obstacle;
+            self.queries().log.lock().obstacle = obstacle;
         }
         exists
     }
@@ -262,11 +266,11 @@ impl<'a> RunState<'a> {
         metadata
     }
 
-    pub(super) fn send_history(self, record: &Record) -> Option<&'a SendHistory> {
-        self.history().histories.get(record.number())
+    pub(super) fn send_stages(self, record: &Record) -> Option<&'a SendStages> {
+        self.stages().by_send.get(record.number())
     }
 
     pub(super) fn appends(self, record: &Record) -> &'a [Record] {
-        self.send_history(record).map_or(&[], |history| &history.appends)
+        self.send_stages(record).map_or(&[], |stages| &stages.appends)
     }
 }

@@ -5,13 +5,14 @@
 //!
 //! Tests: `tests/runs/properties/oracle.rs`.
 
-use super::{Fate, Record};
+use super::{Objection, Record};
 use crate::check::RunState;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::ReplicaLog;
 use tribunal_model::event::CrashKind;
 use tribunal_model::ids::{Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
+use tribunal_trace::history::EventTime;
 
 impl<'a> RunState<'a> {
     pub(super) fn is_committed(self, append: &Record) -> bool {
@@ -27,7 +28,7 @@ impl<'a> RunState<'a> {
     fn sources(self, ledger: &'a PartitionLedger) -> impl Iterator<Item = &'a ReplicaLog> {
         // The loss of a disk has no event until its broker restarts.
         let has_disk = move |server| {
-            let crash = self.0.state.index.crashes().iter().rfind(|it| it.server == server);
+            let crash = self.0.state.history.logs.crashes().iter().rfind(|it| it.server == server);
             crash.is_none_or(|it| it.kind != CrashKind::DiskReplaced || it.restart.is_some())
         };
         ledger.replicas().iter().filter(move |replica| match ledger.newest_leader {
@@ -54,56 +55,57 @@ impl<'a> RunState<'a> {
 
     /// Returns why a record is not stored and, if it was removed, the time from its send until then.
     #[doc(hidden)]
-    pub fn removal(self, record: &Record) -> Option<(Fate, Duration)> {
+    pub fn removal(self, record: &Record) -> Option<(Objection, Duration)> {
         let appends = self.appends(record);
         if appends.iter().any(|append| self.is_visible(append)) {
             return None;
         }
-        let sent = self.history().sent.get(record.number())?.at;
+        let sent = self.stages().sent.get(record.number())?.at;
         let reason = |append: &Record| {
             let (ledger, offset) = self.position(append).filter(|_| self.is_committed(append))?;
             if ledger.transactions.is_hidden(offset) {
-                return Some((Fate::Aborted, Duration::ZERO));
+                return Some((Objection::Aborted, Duration::ZERO));
             }
             let replica = self.sources(ledger).find(|replica| offset < replica.end())?;
             let fate = match self.cleanup(append, replica) {
-                Some((fate, (at, _))) => (fate, at.since(sent)),
-                None if offset < replica.start => (Fate::Deleted, self.0.state.now.since(sent)),
-                None if replica.gaps.contains(offset) => {
-                    (Fate::Compacted, self.0.state.now.since(sent))
+                Some((fate, event)) => (fate, event.at.since(sent)),
+                None if offset < replica.start => {
+                    (Objection::Deleted, self.0.state.now.since(sent))
                 }
-                None => (Fate::Delayed, Duration::ZERO),
+                None if replica.gaps.contains(offset) => {
+                    (Objection::Compacted, self.0.state.now.since(sent))
+                }
+                None => (Objection::Delayed, Duration::ZERO),
             };
             Some(fate)
         };
-        appends.iter().rev().find_map(reason).or(Some((Fate::Lost, Duration::ZERO)))
+        appends.iter().rev().find_map(reason).or(Some((Objection::Lost, Duration::ZERO)))
     }
 
     /// Returns the event at which retention or compaction removed an appended record from a replica.
-    fn cleanup(self, append: &Record, replica: &ReplicaLog) -> Option<(Fate, (Instant, Step))> {
-        let history = self.history();
+    fn cleanup(self, append: &Record, replica: &ReplicaLog) -> Option<(Objection, EventTime)> {
+        let stages = self.stages();
         let offset =
             append.offset.filter(|it| *it < replica.start || replica.gaps.contains(*it))?;
-        if let Some(event) = history.compactions.get(&(append.partition, offset, replica.process)) {
-            return Some((Fate::Compacted, *event));
+        if let Some(event) = stages.compactions.get(&(append.partition, offset, replica.process)) {
+            return Some((Objection::Compacted, *event));
         }
-        let mut deletions = history.deletions.iter().filter(|_| offset < replica.start);
+        let mut deletions = stages.deletions.iter().filter(|_| offset < replica.start);
         let (.., event) = deletions
             .find(|(partition, start, _)| *partition == append.partition && *start > offset)?;
-        Some((Fate::Deleted, *event))
+        Some((Objection::Deleted, *event))
     }
 
     pub(super) fn cleanup_step(self, record: &Record) -> Option<Step> {
         let append = self.appends(record).iter().rfind(|append| self.is_committed(append))?;
         let (ledger, _) = self.position(append)?;
-        let (_, (_, step)) =
-            self.sources(ledger).find_map(|replica| self.cleanup(append, replica))?;
-        Some(step)
+        let (_, event) = self.sources(ledger).find_map(|replica| self.cleanup(append, replica))?;
+        Some(event.step)
     }
 
     /// Returns the time of the last acknowledged write to a topic, including the probes.
     pub(super) fn last_write(self, topic: &str) -> Instant {
-        let last = self.history().acknowledged.iter().rfind(|record| record.topic() == topic);
+        let last = self.stages().acknowledged.iter().rfind(|record| record.topic() == topic);
         last.map(|record| record.at).unwrap_or_default()
     }
 

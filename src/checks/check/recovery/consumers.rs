@@ -11,7 +11,6 @@ use crate::check::group::rejoins_after;
 use crate::check::list::Shared;
 use crate::check::share::completes::unfinished_records;
 use crate::check::shared::disruptions::Dependencies;
-use crate::check::shared::ranges::Ranges;
 use crate::check::shared::stalls::Stall;
 use crate::check::violation::Detection;
 use crate::check::{LogPosition, PROBE_KEY, ViolationKind};
@@ -24,6 +23,7 @@ use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::plan::ConsumerPlan;
 use tribunal_model::plan::TopicFilter;
 use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_trace::history::Ranges;
 
 const UNPROCESSED: ViolationKind = ViolationKind("unprocessed-records");
 const NO_COMMIT: ViolationKind = ViolationKind("cannot-commit");
@@ -159,7 +159,11 @@ impl ConsumerWork {
                 let is_owned = |partition| owned.contains(&(group, partition));
                 let wants = |(process, _, subscription): &&(ProcessId, _, &Subscription)| {
                     let topic = shared.names.topic(partition.topic);
-                    subscription.filter.includes_for(*process, &topic, &shared.access)
+                    subscription.filter.includes_for(
+                        *process,
+                        &topic,
+                        &shared.history.setting.access,
+                    )
                 };
                 if !is_owned(partition)
                     && let Some(&(process, consumer, _)) = members.iter().find(wants)

@@ -15,7 +15,7 @@ use tribunal_model::event::{
 use tribunal_model::ids::{ProcessId, SendId, Step, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::Instant;
-use tribunal_trace::record_index::TrackedSend;
+use tribunal_trace::history::TrackedSend;
 
 /// The number of partitions to which one producer must write.
 const PROBED_PARTITIONS_MAX: usize = 16;
@@ -88,7 +88,7 @@ impl ProducerWork {
         producer: ProcessId,
         by: Instant,
     ) -> bool {
-        let mut sends = shared.index.sends.all().iter();
+        let mut sends = shared.history.sends.all().iter();
         sends
             .rfind(|it| it.producer == producer && !self.is_probe(it))
             .is_some_and(|it| it.is_acknowledged || it.ended.is_some_and(|end| end.at < by))
@@ -96,7 +96,7 @@ impl ProducerWork {
 
     pub(super) fn outstanding(&self, shared: Shared<'_>) -> Vec<Owed> {
         let mut owed = Vec::new();
-        for send in shared.index.sends.oldest_pending() {
+        for send in shared.history.sends.oldest_pending() {
             let partition = shared.names.partition(send.partition);
             let (kind, problem) = if self.is_probe(send) {
                 ("cannot-write", format!("cannot write to {partition}"))

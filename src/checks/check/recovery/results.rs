@@ -107,7 +107,7 @@ impl Checks {
             Some(Box::new(Snapshots { scripted, began_at, drained: None, unfinished: None }));
         self.state.phase = Phase::Recovery;
         self.state.guarantees.skips_tail = false;
-        self.state.index.spares_disks = false;
+        self.state.history.logs.spares_disks = false;
     }
 
     pub(super) fn end_draining(&mut self, at: Instant) {

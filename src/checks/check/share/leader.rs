@@ -1,12 +1,12 @@
 //! One broker's view of a share partition, as its events describe it.
 
 use super::{each_offset, offsets};
-use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::{Event, MemberId};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId};
 use tribunal_model::protocol::{AcquiredRecords, StateBatch};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant};
+use tribunal_trace::history::Ranges;
 
 /// The lock on one record.
 #[derive(Clone, Debug)]

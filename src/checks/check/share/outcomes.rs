@@ -1,11 +1,11 @@
 //! The final result of each record in a share partition, which the client summary reports.
 
-use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::SettleReason;
 use tribunal_model::expect::Counts;
 use tribunal_model::ids::Offset;
 use tribunal_model::protocol::RecordState;
 use tribunal_model::sorted::SortedMap;
+use tribunal_trace::history::Ranges;
 
 /// What a share group did with the records of one partition, regardless of which broker served
 /// them.

@@ -6,7 +6,6 @@ use super::members::MemberProgress;
 use super::outcomes::Outcomes;
 use super::{each_offset, offsets, terminal_offsets};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::shared::ranges::Ranges;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{Event, SettleReason, ShareFact};
 use tribunal_model::expect::Counts;
@@ -14,6 +13,7 @@ use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step};
 use tribunal_model::protocol::{RecordState, StateBatch};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::Instant;
+use tribunal_trace::history::Ranges;
 
 /// The states that writes contain, summarized for each offset.
 #[derive(Clone, Debug, Default)]

@@ -60,7 +60,7 @@ pub(in crate::check) fn cluster_stalls(state: &SharedState, now: Instant) -> Vec
             add(Detection::new(kind, Some(ledger.position(offset)), detail), progress);
         }
     }
-    for send in state.index.sends.oldest_pending() {
+    for send in state.history.sends.oldest_pending() {
         let (producer, partition, oldest) =
             (send.producer, send.partition, state.sends.queued(send));
         let (name, partition_name) =

@@ -1,7 +1,7 @@
 //! Counts how often each record was committed, read and resent.
 
 use tribunal_model::ids::{Offset, Step};
-use tribunal_trace::record_index::Content;
+use tribunal_trace::history::Content;
 
 /// The number of times that one record was stored, read and resent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -6,8 +6,7 @@
 //!   difference from that log.
 //! * [`liveness`], [`quiet_period`], [`electable`] and [`convergence`] track which processes are
 //!   running and how long the cluster has been free of faults.
-//! * [`comparison`] compares replicas. [`digests`] and [`ranges`] are collections of records and
-//!   offsets.
+//! * [`comparison`] compares replicas. [`digests`] is a collection of records.
 
 pub(super) mod admin_script;
 pub(super) mod comparison;
@@ -18,8 +17,6 @@ pub(super) mod electable;
 pub(super) mod ledger;
 pub(super) mod liveness;
 pub(super) mod quiet_period;
-pub(super) mod ranges;
-pub(super) mod readers;
 pub(super) mod replica_log;
 pub(super) mod run_state;
 pub(super) mod stalls;

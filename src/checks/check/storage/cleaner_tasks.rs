@@ -9,12 +9,12 @@ use super::segment_list::ListedSegment;
 use crate::check::obligations::monitor::{Duty, Scope, Target};
 use crate::check::obligations::table::Obligation;
 use crate::check::shared::replica_log::ReplicaLog;
-use crate::check::transactions::log::TransactionStatus;
 use tribunal_model::config::{TombstoneClock, TopicConfig};
 use tribunal_model::event::CleanedFacts;
 use tribunal_model::ids::Offset;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Duration, Instant, Timestamp};
+use tribunal_trace::history::TransactionStatus;
 
 /// The size of an entry in the cleaner's offset map.
 const BYTES_PER_KEY: u64 = 24;

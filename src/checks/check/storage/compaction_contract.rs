@@ -36,13 +36,13 @@ use super::super::{CheckText, LogPosition, ViolationKind};
 use super::stale_keys::StaleKeys;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::replica_log::{AppendResult, ComparedRecord, ReplicaLog};
-use crate::check::transactions::log::TransactionStatus;
 use crate::check::violation::Particulars;
 use tribunal_model::event::{
     BatchFacts, CleanedFacts, CleaningReason, Fact, LogFact, OFFSETS_TOPIC, WorldFact,
 };
 use tribunal_model::ids::{Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::time::{Duration, Timestamp};
+use tribunal_trace::history::TransactionStatus;
 
 /// The cleaning history of one log.
 #[derive(Clone, Debug, Default)]

@@ -29,9 +29,9 @@ use super::super::{CheckText, ViolationKind};
 use super::key_chains::KeyChains;
 use crate::check::change::ObservedChange;
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::{ClientFact, Fact, PollFacts};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_trace::history::Ranges;
 
 /// The state of a key after the consumer missed its latest record.
 #[derive(Clone, Copy, Debug)]

@@ -3,9 +3,9 @@
 
 use tribunal_model::sorted::SortedMap;
 
-use super::log::TransactionStatus;
 use tribunal_model::event::{ClientFact, TransactionCall, TransactionalId};
 use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, TopicPartition};
+use tribunal_trace::history::TransactionStatus;
 
 /// The outcome of a transaction as reported to the application.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -19,13 +19,13 @@ use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckText, LogPosition, ViolationKind};
-use super::log::TransactionStatus;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::violation::{Detection, Particulars};
 use tribunal_model::event::{ClientFact, Fact, GroupFact, GroupId, SentRecord};
 use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
 use tribunal_model::internal::named_input;
 use tribunal_model::sorted::SortedSet;
+use tribunal_trace::history::TransactionStatus;
 
 /// An input record, identified by the consuming group, the partition and the offset.
 type InputRecord = (GroupId, TopicPartition, Offset);
@@ -84,7 +84,7 @@ impl ExactlyOnce {
     ) -> Option<()> {
         let plan = shared.tolerances.clients.readers.get(&consumer)?;
         let (name, offset) = named_input(record.value.as_deref()?)?;
-        let inputs = shared.readers.find("", Some(consumer))?.partitions.keys();
+        let inputs = shared.history.reads.of_process(consumer)?.partitions.keys();
         let source = inputs.rev().find(|input| shared.names.partition(**input) == name)?;
         let input = (GroupId::from(plan.name.clone()), *source, offset);
         self.contents.insert((partition, record.digest), input);

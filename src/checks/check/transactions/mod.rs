@@ -2,14 +2,13 @@
 //!
 //! The checks compare three views of each transaction: the outcome that the application received
 //! ([`applications`]), the coordinator's decision ([`CoordinatorTransactions`]) and the contents of
-//! the logs ([`log`]).
+//! the logs ([`PartitionTransactions`](tribunal_trace::history::PartitionTransactions)).
 
 pub(super) mod applications;
 pub(super) mod atomic;
 pub(super) mod boundaries;
 pub(super) mod exactly_once;
 pub(super) mod fencing;
-pub(super) mod log;
 pub(super) mod progress;
 pub(super) mod read_committed;
 

@@ -12,12 +12,12 @@ use super::super::finding::{CheckContext, Finding};
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckText, LogPosition, ViolationKind};
 use super::applications::{ApplicationTransactions, KnownOutcome};
-use super::log::TransactionStatus;
 use crate::check::share::settings_of;
 use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::event::{ClientFact, Fact, PollFacts, ShareFact};
 use tribunal_model::ids::{Digest, Offset};
 use tribunal_model::protocol::AcquiredRecords;
+use tribunal_trace::history::TransactionStatus;
 
 const OPEN: ViolationKind = ViolationKind("open-transaction");
 

@@ -10,7 +10,7 @@ use super::statement::number;
 use super::waits::{Work, explain};
 use super::{Incident, Mechanism, causes, placement, reads, retention, stalls, transactions};
 use crate::check::Harm;
-use crate::check::{Evidence, Fate, Subject};
+use crate::check::{Evidence, Objection, Subject};
 use crate::event::{Acks, ClientFact, ControllerFact, Event, Fact, GroupFact, LogFact, event_at};
 use crate::ids::ProcessId;
 use crate::sorted::StableSort;
@@ -20,7 +20,7 @@ use crate::trial::remedies::catalog;
 use tribunal_checks::internal::Guarantee;
 
 /// The explanations for a record to which nothing obvious has happened.
-const OTHER_FATES: [Fate; 2] = [Fate::Reordered, Fate::Delayed];
+const OTHER_FATES: [Objection; 2] = [Objection::Reordered, Objection::Delayed];
 
 pub(super) fn incidents(run: &Run<'_>, others: &[Incident]) -> Vec<Incident> {
     let mut found: Vec<Incident> = Vec::new();
@@ -124,7 +124,7 @@ fn add_cause(
             return;
         }
         incident.mechanism = for_record(run, fate, &subject, events)
-            .filter(|_| fate != Fate::Delayed || !has_damage(others));
+            .filter(|_| fate != Objection::Delayed || !has_damage(others));
         if incident.mechanism.is_some() {
             return;
         }
@@ -149,15 +149,15 @@ fn has_damage(incidents: &[Incident]) -> bool {
     incidents.iter().any(|it| it.kind <= Harm::FailedSends && !it.is_minor)
 }
 
-fn kinds(fate: Fate) -> &'static [Harm] {
+fn kinds(fate: Objection) -> &'static [Harm] {
     match fate {
-        Fate::Lost => &[Harm::Lost],
-        Fate::Aborted => &[Harm::AbortedReads],
-        Fate::Unacknowledged => &[Harm::FailedSends],
-        Fate::Duplicated => &[Harm::Duplicated],
-        Fate::Reordered => &[Harm::Reordered],
-        Fate::Reprocessed => &[Harm::Reprocessed],
-        Fate::Unprocessed => &[Harm::Skipped],
+        Objection::Lost => &[Harm::Lost],
+        Objection::Aborted => &[Harm::AbortedReads],
+        Objection::Unacknowledged => &[Harm::FailedSends],
+        Objection::Duplicated => &[Harm::Duplicated],
+        Objection::Reordered => &[Harm::Reordered],
+        Objection::Reprocessed => &[Harm::Reprocessed],
+        Objection::Unprocessed => &[Harm::Skipped],
 
         _ => &[],
     }
@@ -166,7 +166,7 @@ fn kinds(fate: Fate) -> &'static [Harm] {
 /// Explains a fate that is no incident by itself. The first event is the record's send.
 fn for_record(
     run: &Run<'_>,
-    fate: Fate,
+    fate: Objection,
     subject: &Subject,
     events: &[&Event],
 ) -> Option<Mechanism> {
@@ -175,7 +175,7 @@ fn for_record(
     let Fact::Client(ClientFact::SendInvoked { acks, .. }) = sent.fact else { return None };
     let later = || after(run.index.logs.get(partition), sent.step);
     match fate {
-        Fate::Deleted => {
+        Objection::Deleted => {
             let rule = retention::deletion(run, partition, position.offset)?;
             let unread = run.period(sent, event_at(run.events, *rule.steps.last()?));
             let mut readers =
@@ -185,8 +185,8 @@ fn for_record(
             });
             Some(rule.caused_by(wait))
         }
-        Fate::Lost => stalls::deleted_topic(run, partition),
-        Fate::Compacted => {
+        Objection::Lost => stalls::deleted_topic(run, partition),
+        Objection::Compacted => {
             let cleaning = later().find(|event| matches!(&event.fact, Fact::Log(LogFact::SegmentCleaned { cleaned }) if cleaned.dropped.iter().any(|(offset, _)| *offset == position.offset)))?;
             let text = "Compaction removes a record once a later one has the same key and \
                         min.compaction.lag.ms has passed.";
@@ -195,7 +195,7 @@ fn for_record(
                 .with_fix(run.for_topic(partition, catalog::DELETE_ONLY));
             Some(rule.caused_by(retention::wrong_clock(run, cleaning.process, cleaning)))
         }
-        Fate::Aborted => {
+        Objection::Aborted => {
             let abort = later().find(|it| {
                 matches!(it.fact, Fact::Log(LogFact::TransactionEnded { is_committed: false, .. }))
             })?;
@@ -222,7 +222,7 @@ fn for_record(
                     .caused_by(cause),
             )
         }
-        Fate::Unacknowledged => {
+        Objection::Unacknowledged => {
             let stop = after(run.index.processes.get(producer), sent.step).find(|it| is_end(it))?;
             let text = "A producer keeps its unacknowledged records only in memory.";
             Some(
@@ -231,14 +231,14 @@ fn for_record(
                     .caused_by(Some(causes::stop(run, stop))),
             )
         }
-        Fate::Unreplicated if acks != Acks::All => {
+        Objection::Unreplicated if acks != Acks::All => {
             let text = "Without acks=all, a send succeeds before any follower has the record.";
             Some(
                 Mechanism::new(CauseRule::Unreplicated, text, [])
                     .with_fix(run.for_producer(producer, catalog::ACKS_ALL)),
             )
         }
-        Fate::Unreplicated => {
+        Objection::Unreplicated => {
             let state = run
                 .state(partition, last.at)
                 .filter(|it| it.facts.isr.len() < it.facts.replicas.len())?;
@@ -251,7 +251,7 @@ fn for_record(
                 .with_fix(run.for_topic(partition, catalog::HIGHER_MIN_ISR.to(size + 1)));
             Some(rule.caused_by(for_event(run, state.change)))
         }
-        Fate::Delayed => {
+        Objection::Delayed => {
             let groups = run.summary.readers.iter().map(|summary| Group::new(run, summary));
             let reads = groups
                 .filter(|it| it.processes.contains(&last.process))

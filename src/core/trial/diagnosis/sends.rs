@@ -16,7 +16,7 @@ use crate::event::{
 use crate::ids::{ProcessId, Step, TopicPartition};
 use crate::sorted::SortedMap;
 use crate::time::{Duration, Instant};
-use crate::trace::record_index::RecordIndex;
+use crate::trace::history::History;
 use crate::trial::claims::{Counted, Filter, Occurrence, SettingOwner};
 use crate::trial::remedies::{Target, catalog};
 use crate::trial::verdict::Standing;
@@ -575,7 +575,7 @@ pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
     if impact.total(Harm::Duplicated) + impact.total(Harm::Reordered) == 0 {
         return Vec::new();
     }
-    let index = RecordIndex::from_events(run.events);
+    let index = History::from_events(run.events);
     let reordered = index.reordered();
     for (partition, _) in run.index.sends.iter() {
         let mut add = |kind, [sent, append, other]: [Step; 3], check, consequence| {
@@ -590,7 +590,9 @@ pub(super) fn anomalies(run: &Run<'_>) -> Vec<Incident> {
             cases.add(run, (append.step, append), 1, cause);
             Some(())
         };
-        for copy in index.duplicates(Step(u32::MAX)).filter(|it| it.send.partition == partition) {
+        for copy in
+            index.logs.duplicates(Step(u32::MAX)).filter(|it| it.send.partition == partition)
+        {
             add(
                 Harm::Duplicated,
                 [copy.send.sent.step, copy.written, copy.original],

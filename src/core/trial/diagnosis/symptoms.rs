@@ -17,8 +17,8 @@ use crate::event::event_at;
 use crate::ids::Offset;
 use crate::sorted::{SortedSet, StableSort};
 use crate::time::{Duration, Instant};
+use crate::trace::history::Acknowledgment;
 use crate::trace::narration::capitalized;
-use crate::trace::record_index::Acknowledgment;
 use crate::trial::verdict::{Finding, Standing};
 use tribunal_checks::internal::describe_violation;
 

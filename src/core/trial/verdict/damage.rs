@@ -5,7 +5,7 @@ use super::key::{LEADERLESS, RECORDS, SKIPPED};
 use super::{Finding, RecoveryStatus, Verdict, lost_clause};
 use crate::check::client_summary::{ConsumerSummary, ShareGroupSummary, SkippedRecords};
 use crate::check::loss::LossCause;
-use crate::check::{ClientImpact, ClientRole, ClientSummary, Harm, Subject};
+use crate::check::{ClientImpact, ClientRole, ClientSummary, Harm, Impact, Subject};
 use crate::event::{Acks, counted};
 use crate::scenario::{ConsumerSpec, ProcessingGuarantee};
 
@@ -25,7 +25,7 @@ impl Verdict {
     /// the consumers whose settings are known.
     pub(super) fn add_damage(&mut self, summary: &ClientSummary, simulated: &[ConsumerSpec]) {
         let impact = self.impact().clone();
-        self.add_losses(summary, impact.total(Harm::Lost));
+        self.add_losses(summary, &impact);
         for client in &impact.clients {
             let spec = simulated.iter().find(|spec| reader_name(spec) == client.name);
             let findings = match client.role {
@@ -37,23 +37,7 @@ impl Verdict {
                 self.add(Finding { subject: subject.clone(), ..finding.about(&client.name) });
             }
         }
-        self.add_other_skips(summary);
         self.add_missing_share_state(summary);
-    }
-
-    /// The fates of the records also show the skips that no client's line counts, such as a seek.
-    fn add_other_skips(&mut self, summary: &ClientSummary) {
-        let is_skip = |finding: &&Finding| {
-            !finding.is_violated_check && matches!(finding.harm, Harm::Skipped | Harm::BeforeStart)
-        };
-        let reported: u64 = self.detected.iter().filter(is_skip).map(|skip| skip.records).sum();
-        let rejected: u64 = summary.share_groups.iter().map(|group| group.rejected).sum();
-        let skipped = self.records.map_or(0, |records| records.skipped);
-        if let others @ 1.. = skipped.saturating_sub(reported + rejected) {
-            let records = counted(others, "record");
-            let clause = format!("a consumer moved past {records} that it never processed");
-            self.add(Finding::damage(Harm::Skipped, others, clause));
-        }
     }
 
     fn subject_of(&self, client: &ClientImpact) -> Subject {
@@ -67,8 +51,9 @@ impl Verdict {
         subject
     }
 
-    /// `total` also counts the lost records that only the final read has revealed.
-    fn add_losses(&mut self, summary: &ClientSummary, total: u64) {
+    /// The impact also counts the lost records that only the final read has revealed.
+    fn add_losses(&mut self, summary: &ClientSummary, impact: &Impact) {
+        let total = impact.total(Harm::Lost);
         let explained = summary.lost_records();
         self.lost_records = explained.max(total);
         for loss in &summary.health.losses {
@@ -90,6 +75,10 @@ impl Verdict {
         let unexplained = total.saturating_sub(explained);
         if let Some(clause) = lost_clause(unexplained) {
             self.add(Finding::damage(Harm::Lost, unexplained, clause));
+        }
+        let dropped = summary.producers.iter().map(|own| own.never_stored + own.stored_and_lost);
+        if let recent @ 1.. = impact.total(Harm::Dropped).saturating_sub(dropped.sum()) {
+            self.add(Finding::damage(Harm::Dropped, recent, dropped_clause(recent)));
         }
     }
 

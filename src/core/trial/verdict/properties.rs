@@ -1,7 +1,7 @@
 //! The rules for a test's own properties.
 
 use super::{Finding, Standing, Verdict};
-use crate::check::{Evidence, Fate, Harm, KnownKafkaBug, PropertyNote, Violation};
+use crate::check::{Evidence, Harm, KnownKafkaBug, Objection, PropertyNote, Violation};
 
 impl Verdict {
     pub(in crate::trial) fn add_property_notes(&mut self, notes: Vec<PropertyNote>) {
@@ -43,11 +43,11 @@ _ => {}
                 .any(|it| it.step.is_some_and(|step| evidence.steps.last() == Some(&step)));
         }
         let harms: &[Harm] = match evidence.fates.first() {
-            Some(Fate::Lost) => &[Harm::Lost],
-            Some(Fate::Duplicated) => &[Harm::Duplicated],
-            Some(Fate::Reprocessed) => &[Harm::Reprocessed, Harm::Duplicated],
-            Some(Fate::Unprocessed) => &[Harm::Skipped],
-            Some(Fate::Reordered) | None => &[Harm::Reordered],
+            Some(Objection::Lost) => &[Harm::Lost],
+            Some(Objection::Duplicated) => &[Harm::Duplicated],
+            Some(Objection::Reprocessed) => &[Harm::Reprocessed, Harm::Duplicated],
+            Some(Objection::Unprocessed) => &[Harm::Skipped],
+            Some(Objection::Reordered) | None => &[Harm::Reordered],
             Some(_) => &[],
         };
         let known = || known().filter(|it| harms.contains(&Harm::from_check(it.check)));

@@ -1,8 +1,8 @@
 //! Describes the meaning of an event, using the state of the cluster before and after the event.
 
+use crate::history::{Acknowledgment, History};
 use crate::narration::capitalized;
 use crate::narration::fault::event_text;
-use crate::record_index::{Acknowledgment, RecordIndex};
 use crate::view::{AckedRecord, PartitionView, View};
 use tribunal_model::event::{
     Acks, BatchFacts, ClientFact, ControllerFact, CrashKind, Event, Fact, FaultFact, KeyEncoding,
@@ -246,9 +246,9 @@ impl ExplanationContext<'_> {
                     self.partition(*partition),
                     epoch = epoch.0
                 );
-                let index = RecordIndex::for_partition(self.history, *partition);
+                let index = History::for_partition(self.history, *partition);
                 if let Some(ack) =
-                    index.lost_at(*partition, self.event.step).min_by_key(|ack| ack.offset)
+                    index.logs.lost_at(*partition, self.event.step).min_by_key(|ack| ack.offset)
                 {
                     let producer = self.names.process(ack.producer);
                     text.push_str(&format!(
@@ -423,15 +423,17 @@ impl ExplanationContext<'_> {
     }
 
     fn run_ended(&self) -> String {
-        let index = RecordIndex::from_events(self.history);
+        let index = History::from_events(self.history);
         let mut lost = Vec::new();
-        for (id, record) in index.lost_after_response() {
+        for (id, record) in index.logs.lost_after_response() {
             let label = self.acknowledged_label(id, &record.ack);
             lost.push(format!("offset {label} of {}", self.partition(id)));
         }
         let mut deleted = 0;
-        for (id, _) in index.partitions().filter(|(_, history)| history.deleted.is_some()) {
-            deleted += index.surviving_offsets(id, Offset::ZERO, Offset(u64::MAX)).count();
+        for (id, _) in
+            index.logs.partitions().filter(|(_, history)| history.committed.deleted.is_some())
+        {
+            deleted += index.logs.surviving_offsets(id, Offset::ZERO, Offset(u64::MAX)).count();
         }
         let deleted_text = match deleted {
             0 => String::new(),

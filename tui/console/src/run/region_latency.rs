@@ -9,7 +9,7 @@ use tribunal_core::event::{Acks, ApiKey, ClientFact, Event, Fact, NetworkFact};
 use tribunal_core::ids::ProcessId;
 use tribunal_core::scenario::{Geography, Region};
 use tribunal_core::time::Duration;
-use tribunal_core::trace::record_index::RecordIndex;
+use tribunal_core::trace::history::History;
 use tribunal_core::trace::{Names, Trace};
 
 pub struct RegionLatencies<'s> {
@@ -50,7 +50,7 @@ impl<'s> RegionLatencies<'s> {
     }
 
     fn measure(&mut self, events: &[Event]) {
-        let mut index = RecordIndex::default();
+        let mut index = History::default();
         for event in events {
             index.observe(event);
             match &event.fact {

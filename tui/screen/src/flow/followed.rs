@@ -130,9 +130,10 @@ impl Flow {
         is_match: impl Fn(TopicPartition) -> bool,
     ) -> Option<SentRecord> {
         let history = &self.history;
-        let lost: SortedSet<Digest> = history.index.losses().map(|loss| loss.ack.digest).collect();
+        let lost: SortedSet<Digest> =
+            history.index.logs.losses().map(|loss| loss.ack.digest).collect();
         let duplicated: SortedSet<Digest> =
-            history.index.duplicates(Step(u32::MAX)).map(|it| it.send.digest).collect();
+            history.index.logs.duplicates(Step(u32::MAX)).map(|it| it.send.digest).collect();
         let retries = events
             .iter()
             .filter(|event| matches!(event.fact, Fact::Client(ClientFact::SendRetried { .. })));

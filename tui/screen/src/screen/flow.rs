@@ -8,8 +8,8 @@ use std::sync::{Arc, OnceLock};
 use tribunal_core::ids::{Digest, Offset, Step};
 use tribunal_core::internal::{Note, NoteKind, RecordHeaders, has_applications};
 use tribunal_core::time::Duration;
+use tribunal_core::trace::history::History as RecordHistory;
 use tribunal_core::trace::internal::read_notes;
-use tribunal_core::trace::record_index::RecordIndex;
 use tribunal_core::trial::diagnosis::{Diagnosis, Incident};
 
 use super::model::Zoom;
@@ -35,7 +35,7 @@ pub struct FlowCache(pub(crate) CachedValues);
 pub(crate) struct CachedValues {
     pub(crate) share_groups: OnceLock<Arc<crate::panes::groups::ShareGroups>>,
     index: OnceLock<Arc<Flow>>,
-    records: OnceLock<Arc<RecordIndex>>,
+    records: OnceLock<Arc<RecordHistory>>,
     pub(super) headers: OnceLock<Vec<Note>>,
     has_applications: OnceLock<bool>,
     theme: Option<crate::flow::Theme>,
@@ -49,8 +49,8 @@ pub(crate) struct CachedValues {
 }
 
 impl Recording {
-    pub(crate) fn record_index(&self) -> &RecordIndex {
-        self.flow.0.records.get_or_init(|| Arc::new(RecordIndex::from_events(self.events())))
+    pub(crate) fn record_index(&self) -> &RecordHistory {
+        self.flow.0.records.get_or_init(|| Arc::new(RecordHistory::from_events(self.events())))
     }
 
     /// Returns the headers that an external application has sent with a record.

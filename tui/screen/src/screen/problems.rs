@@ -8,7 +8,7 @@ use tribunal_core::event::{ClientFact, Event, Fact};
 use tribunal_core::ids::{ProcessId, Step};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::fold;
-use tribunal_core::trace::record_index::RecordIndex;
+use tribunal_core::trace::history::History as RecordHistory;
 
 use super::recording::CheckFinding;
 
@@ -27,8 +27,10 @@ pub fn problems(events: &[Event], findings: &[CheckFinding]) -> Vec<Step> {
     // start.
     let opening = fold::first_activity(events).unwrap_or(Step(0));
     // Each election that loses records is one problem, however many acknowledgments arrive later.
-    let index = RecordIndex::from_events(events);
-    steps.extend(index.losses().filter(|it| it.since > it.ack.time.step).map(|loss| loss.since));
+    let index = RecordHistory::from_events(events);
+    steps.extend(
+        index.logs.losses().filter(|it| it.since > it.ack.time.step).map(|loss| loss.since),
+    );
     // The time of each client's last error, and whether the client has succeeded since then.
     let mut errors: BTreeMap<ProcessId, (Instant, bool)> = BTreeMap::new();
     for event in events {

@@ -155,7 +155,7 @@ impl RunResult {
 /// the first few.
 fn lost_records(recording: &Recording) -> (u64, Vec<String>) {
     let (names, index) = (&recording.names, recording.record_index());
-    let named = index.lost_after_response().take(NAMES_MAX).map(|(partition, record)| {
+    let named = index.logs.lost_after_response().take(NAMES_MAX).map(|(partition, record)| {
         let send = index.sends.with_content(partition, record.ack.digest).next();
         let key = match send
             .and_then(|send| recording.trace.event(send.sent.step))
@@ -167,5 +167,5 @@ fn lost_records(recording: &Recording) -> (u64, Vec<String>) {
         let key = key.map(|key| format!(" ({})", names.keys(partition).format_key(key, 12)));
         format!("{}@{}{}", names.partition(partition), record.ack.offset, key.unwrap_or_default())
     });
-    (index.lost_after_response().count() as u64, named.collect())
+    (index.logs.lost_after_response().count() as u64, named.collect())
 }

@@ -317,7 +317,8 @@ fn session_replays_without_clients() {
     let run = |arguments: &[&str]| finish(&mut program(arguments));
     let (status, output_text) = run(&["replay", &session, "--trace", &replayed]);
     assert!(
-        status == Some(0) && output_text.starts_with("PASSED: the replay produced the same "),
+        status == Some(0)
+            && output_text.contains("PASSED: no record was lost (the replay produced the same "),
         "{output_text}"
     );
     // The trace was saved before the session ended, so it is a prefix of the replayed trace.

@@ -9,7 +9,6 @@ use tribunal_core::trial::verdict::Standing;
 use tribunal_tests::generated::{cases, list};
 
 use super::generated_reports::{GeneratedRun, unplain_sentences};
-use tribunal_core::check::Harm;
 
 const SECOND: u64 = 1_000_000;
 
@@ -105,7 +104,7 @@ fn reported_harm(report: &str, diagnosis: &Diagnosis, run: &Harms) -> Harm {
     else {
         return Harm::Failure;
     };
-    let is_rebalance = incident.kind == Harm::Rebalances;
+    let is_rebalance = incident.kind == check::Harm::Rebalances;
     let Some(entry) = incident.entry(&diagnosis.impact).filter(|_| !is_rebalance) else {
         let json = run.incidents.iter().find(|json| json["symptom"] == *incident.symptom);
         let json = json.filter(|_| incident.standing != Standing::Fails);

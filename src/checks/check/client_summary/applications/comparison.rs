@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 
 use super::Applications;
-use crate::check::client_summary::history::SentContent;
 use tribunal_model::ids::{Step, TopicPartition};
 use tribunal_model::sorted::StableSort;
 use tribunal_trace::Names;
+use tribunal_trace::history::SentContent;
 
 /// The maximum number of records that a comparison lists for each kind of difference.
 const LISTED_MAX: usize = 3;

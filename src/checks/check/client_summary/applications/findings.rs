@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Applications, readable_offsets, visible_offsets};
+use super::Applications;
 use crate::check::LogPosition;
 use crate::check::client_summary::MissingRecords;
-use crate::check::client_summary::history::{SendHistory, SentContent};
 use crate::check::client_summary::losses;
 use tribunal_model::event::{Acks, FaultIndex, TransactionState, is_internal, keys};
 use tribunal_model::ids::{Digest, Offset, PartitionIndex, Step, TopicId, TopicPartition};
 use tribunal_model::time::Duration;
 use tribunal_trace::Names;
+use tribunal_trace::history::SentContent;
 
 /// The maximum number of records that are named for each kind of problem.
 const EXAMPLES_MAX: usize = 3;
@@ -134,22 +134,20 @@ impl Applications {
     /// the time before any client connected.
     #[must_use]
     pub fn findings(&self, names: &Names) -> Findings {
-        let index = &self.checks.state.index;
-        let existing = index.partitions().filter(|(_, history)| history.deleted.is_none());
-        let acknowledged = existing.flat_map(|(_, history)| &history.acknowledged);
+        let history = self.history();
+        let summary = self.checks.client_summary().unwrap_or_default();
+        let longest_sends = summary.producers.iter().map(|producer| producer.longest_send.length);
+        let acknowledged = self.partitions().flat_map(|id| history.logs.acknowledged(id));
         let mut findings = Findings {
             clients: self.clients.len(),
-            groups: self.group_progress.groups().count(),
+            groups: history.groups.all.values().filter(|group| group.has_assignment).count(),
             errors: self.errors.clone(),
-            longest_wait: self
-                .sends()
-                .map(|sends| sends.longest(&index.sends, self.now).length)
-                .unwrap_or_default(),
+            longest_wait: longest_sends.max().unwrap_or_default(),
             struck: self.fired_faults.clone(),
             too_early: self.early_faults.clone(),
             written: acknowledged.filter(|record| record.ack.acks != Acks::None).count() as u64,
-            lost: losses::by_partition(index, names),
-            unjudged: self.group_progress.partially_checked_groups(),
+            lost: losses::by_partition(history, names),
+            unjudged: self.partially_checked_groups(),
             ..Findings::default()
         };
         let (stored, duplicates) = self.duplicates();
@@ -157,7 +155,7 @@ impl Applications {
         let total_lost = findings.lost.values().map(|lost| lost.records).sum();
         findings.never_stored =
             self.missing_from_logs().values().sum::<u64>().saturating_sub(total_lost);
-        for (partition, record) in index.lost_after_response().take(EXAMPLES_MAX) {
+        for (partition, record) in history.logs.lost_after_response().take(EXAMPLES_MAX) {
             let location = LogPosition::new(partition, record.ack.offset);
             let example = self.name_record(names, location, Some(record.ack.digest));
             findings.examples.entry("lost").or_default().push(example);
@@ -171,13 +169,7 @@ impl Applications {
             self.add_example(names, "disorder", location, &mut findings);
         }
         findings.scattered = self.multi_partition_keys(names);
-        let groups = self
-            .checks
-            .client_summary()
-            .unwrap_or_default()
-            .readers
-            .into_iter()
-            .filter(|consumer| consumer.is_group);
+        let groups = summary.readers.into_iter().filter(|consumer| consumer.is_group);
         findings.slowest = groups
             .filter_map(|group| {
                 Some((group.name, group.lag.iter().map(|lag| lag.longest_wait).max()?))
@@ -198,7 +190,7 @@ impl Applications {
     #[doc(hidden)]
     #[must_use]
     pub fn is_visible(&self, partition: TopicPartition, offset: Offset) -> bool {
-        visible_offsets(&self.checks, partition, offset..offset.next()).next().is_some()
+        self.history().logs.committed(partition).is_visible(offset)
     }
 
     #[doc(hidden)]
@@ -215,8 +207,7 @@ impl Applications {
             let stored = self
                 .stored_with_offsets(partition)
                 .map(|(offset, sent)| (offset, sent.record.digest));
-            let offsets =
-                self.history().map(|sends| sends.reordered(partition, stored)).unwrap_or_default();
+            let offsets = self.attempts().reordered(partition, stored);
             positions.extend(offsets.into_iter().map(|offset| LogPosition::new(partition, offset)));
         }
         positions
@@ -227,33 +218,37 @@ impl Applications {
     #[doc(hidden)]
     #[must_use]
     pub fn unread_ranges(&self, names: &Names) -> Vec<(&str, LogPosition, u64)> {
-        let (state, mut ranges) = (self.checks.state(), Vec::new());
-        for (group, partitions) in self.group_progress.groups() {
-            for partition in
-                partitions.iter().filter(|partition| !is_internal(&names.topic(partition.topic)))
-            {
-                let Some(from) = self
-                    .group_progress
-                    .first_unread_offset(group, *partition)
-                    .filter(|_| !self.is_deleted(partition.topic))
-                else {
-                    continue;
-                };
-                let unread: Vec<Offset> = readable_offsets(
-                    &self.checks,
-                    *partition,
-                    from..state.committed_end(*partition),
-                )
-                .collect();
-                let Some(oldest) = unread.first() else { continue };
-                ranges.push((
-                    group.as_str(),
-                    LogPosition::new(*partition, *oldest),
-                    unread.len() as u64,
-                ));
+        let history = self.history();
+        let mut ranges = Vec::new();
+        for (name, group) in &history.groups.all {
+            for partition in group.assigned().filter(|id| !is_internal(&names.topic(id.topic))) {
+                let log = history.logs.committed(partition);
+                let from = group.first_unread(partition).filter(|_| log.deleted.is_none());
+                let mut unread = log.readable_offsets(from.unwrap_or(log.end())..log.end());
+                if let Some(oldest) = unread.next() {
+                    let count = 1 + unread.count() as u64;
+                    ranges.push((name.as_str(), LogPosition::new(partition, oldest), count));
+                }
             }
         }
         ranges
+    }
+
+    /// Returns the groups whose settings leave open which records they have to read, with the reason.
+    fn partially_checked_groups(&self) -> BTreeMap<String, &'static str> {
+        let mut groups = BTreeMap::new();
+        for (name, group) in &self.history().groups.all {
+            let reason = if group.has_commits() && !group.has_assignment {
+                "unread records, because it committed offsets without joining, as a consumer that \
+                 uses assign does"
+            } else if group.starts_at_end {
+                "records before its first commit, because it started at the end of the log"
+            } else {
+                continue;
+            };
+            groups.insert(name.to_string(), reason);
+        }
+        groups
     }
 
     /// Counts a share group's records as unread if they are neither acknowledged nor archived.
@@ -282,14 +277,12 @@ impl Applications {
     #[doc(hidden)]
     #[must_use]
     pub fn missing_from_logs(&self) -> BTreeMap<TopicId, u64> {
-        let state = self.checks.state();
         let mut stored: BTreeMap<TopicId, BTreeSet<Digest>> = BTreeMap::new();
         for partition in self.partitions() {
-            let records = (0..state.committed_end(partition).0)
-                .filter_map(|offset| state.committed(partition, Offset(offset)));
-            stored.entry(partition.topic).or_default().extend(records.map(|record| record.digest));
+            let digests = self.committed_digests(partition).map(|(_, digest)| digest);
+            stored.entry(partition.topic).or_default().extend(digests);
         }
-        let sent = self.history().into_iter().flat_map(SendHistory::contents);
+        let sent = self.attempts().contents();
         let mut missing = BTreeMap::new();
         for (topic, _) in sent.filter(|(topic, digest)| {
             stored.get(topic).is_some_and(|stored| !stored.contains(digest))
@@ -308,11 +301,7 @@ impl Applications {
     ) {
         let examples = findings.examples.entry(problem).or_default();
         if examples.len() < EXAMPLES_MAX {
-            let digest = self
-                .checks
-                .state()
-                .committed(location.partition, location.offset)
-                .map(|record| record.digest);
+            let digest = self.history().logs.committed_digest(location.partition, location.offset);
             examples.push(self.name_record(names, location, digest));
         }
     }
@@ -323,7 +312,7 @@ impl Applications {
         LogPosition { partition, offset }: LogPosition,
         digest: Option<Digest>,
     ) -> NamedRecord {
-        let sent = digest.and_then(|digest| self.history()?.get(partition.topic, digest));
+        let sent = digest.and_then(|digest| self.attempts().get(partition.topic, digest));
         let content = sent.map(|sent| {
             format!(
                 "{} `{}` at ",
@@ -344,20 +333,14 @@ impl Applications {
     /// different partitions.
     pub(super) fn duplicates(&self) -> (u64, Vec<LogPosition>) {
         let (mut stored, mut duplicates) = (0, Vec::new());
-        let (state, mut occurrences) =
-            (self.checks.state(), BTreeMap::<(TopicId, Digest), usize>::new());
+        let mut occurrences = BTreeMap::<(TopicId, Digest), usize>::new();
         for partition in self.partitions() {
-            for offset in (0..state.committed_end(partition).0).map(Offset) {
-                let Some(record) = state.committed(partition, offset) else { continue };
-                let Some(sent) =
-                    self.history().and_then(|sends| sends.get(partition.topic, record.digest))
-                else {
-                    continue;
-                };
+            for (offset, digest) in self.committed_digests(partition) {
+                let Some(sent) = self.attempts().get(partition.topic, digest) else { continue };
                 stored += 1;
                 // If an application writes a record again after its transaction was aborted,
                 // consumers see the record only once.
-                let occurrences = occurrences.entry((partition.topic, record.digest)).or_default();
+                let occurrences = occurrences.entry((partition.topic, digest)).or_default();
                 let is_readable = self.is_visible(partition, offset);
                 *occurrences += usize::from(is_readable);
                 if is_readable && *occurrences > sent.send_count() {
@@ -381,15 +364,19 @@ impl Applications {
         &self,
         partition: TopicPartition,
     ) -> impl Iterator<Item = (Offset, &SentContent)> {
-        let state = self.checks.state();
-        visible_offsets(&self.checks, partition, Offset::ZERO..state.committed_end(partition))
-            .filter_map(move |offset| {
-                Some((
-                    offset,
-                    self.history()?
-                        .get(partition.topic, state.committed(partition, offset)?.digest)?,
-                ))
-            })
+        let committed = self.committed_digests(partition);
+        committed.filter(move |(offset, _)| self.is_visible(partition, *offset)).filter_map(
+            move |(offset, digest)| Some((offset, self.attempts().get(partition.topic, digest)?)),
+        )
+    }
+
+    fn committed_digests(
+        &self,
+        partition: TopicPartition,
+    ) -> impl Iterator<Item = (Offset, Digest)> {
+        let logs = &self.history().logs;
+        let offsets = (0..logs.committed(partition).end().0).map(Offset);
+        offsets.filter_map(move |offset| Some((offset, logs.committed_digest(partition, offset)?)))
     }
 
     fn multi_partition_keys(&self, names: &Names) -> BTreeMap<String, u64> {

@@ -1,33 +1,30 @@
-//! Tracks the records of external applications, which connect over TCP. The tracker reports which
-//! records were written, lost, duplicated or left unread.
+//! Reports which records of external applications were written, lost, duplicated or left unread,
+//! according to the run's [`History`].
 //!
 //! The results are derived from events alone. An application's processing is therefore visible only
 //! through the records that the application writes (see [`Applications::compare`]).
 
 mod comparison;
 mod findings;
-mod group_progress;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::history::SendHistory;
-use super::sends::SendTracker;
-use crate::check::transactions::log::TransactionStatus;
 use crate::check::{
     CheckResult, Checks, ClientRole, ClientSummary, CustomCheckRunner, Guarantees, Harm, Impact,
     LogPosition,
 };
 use tribunal_model::error::ErrorCode;
+use tribunal_model::event::MessageFacts;
 use tribunal_model::event::{
-    ApiKey, ClientFact, ConnectionNumber, Event, Fact, FaultFact, FaultIndex, GroupFact,
-    NetworkFact, TransactionFact, TransactionState, TransactionalId,
+    ApiKey, ClientFact, ConnectionNumber, Event, Fact, FaultFact, FaultIndex, NetworkFact,
+    TransactionFact, TransactionState, TransactionalId,
 };
-use tribunal_model::ids::{Offset, ProcessId, TopicId, TopicPartition};
+use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::time::Instant;
+use tribunal_trace::history::{Attempts, History};
 
 pub use comparison::{Contents, Mismatch, StoredRecord, TopicComparison, TopicRecords};
 pub use findings::{Findings, NamedRecord, Problem};
-use group_progress::GroupProgress;
 
 /// The state of the external applications, derived from a cluster's events.
 #[derive(Debug)]
@@ -35,11 +32,8 @@ pub struct Applications {
     checks: Checks,
     /// The connected clients and their `client.id` values.
     clients: BTreeMap<ProcessId, String>,
-    /// The further `client.id` values of the clients that stand for an instance of an application.
-    client_ids: BTreeMap<ProcessId, BTreeSet<String>>,
     /// The process that writes the test's input.
     input: Option<ProcessId>,
-    group_progress: GroupProgress,
     transactions: BTreeMap<TransactionalId, TransactionState>,
     now: Instant,
     has_ended: bool,
@@ -74,9 +68,7 @@ impl Applications {
         Self {
             checks,
             clients: BTreeMap::new(),
-            client_ids: BTreeMap::new(),
             input: None,
-            group_progress: GroupProgress::default(),
             transactions: BTreeMap::new(),
             now: Instant::ZERO,
             has_ended: false,
@@ -90,6 +82,7 @@ impl Applications {
     /// Registers a client that connected with a new `client.id`.
     pub fn register_client(&mut self, name: &str, client: ProcessId) {
         self.clients.insert(client, name.to_owned());
+        self.add_client_id(client, name);
     }
 
     /// Registers the process that writes the test's input, whose errors are not the application's.
@@ -101,10 +94,7 @@ impl Applications {
     /// Notes a `client.id` that a client uses in addition to its name.
     #[doc(hidden)]
     pub fn add_client_id(&mut self, client: ProcessId, id: &str) {
-        let ids = self.client_ids.entry(client).or_default();
-        if !ids.contains(id) && self.clients.get(&client).is_none_or(|name| name != id) {
-            ids.insert(id.to_owned());
-        }
+        self.checks.state.history.groups.register(client, id);
     }
 
     /// Returns whether a process is a client that has connected. The process that writes a test's
@@ -139,7 +129,7 @@ impl Applications {
     #[must_use]
     pub fn summary(&self) -> ClientSummary {
         // Each attempt of an external producer looks like a new send to the checks, so only the
-        // send history can count duplicates.
+        // attempts of the history can count duplicates.
         let duplicates = self.duplicates().1.len() as u64;
         ClientSummary { duplicates, ..self.checks.client_summary().unwrap_or_default() }
     }
@@ -149,15 +139,13 @@ impl Applications {
     pub fn impact(&self) -> Impact {
         let state = &self.checks.state;
         let mut impact = self.checks.impact();
-        // Only the send history can distinguish the attempts of a real client from its sends.
+        // The attempts of a real client are not its sends.
         let duplicated = (Harm::Duplicated, self.duplicate_positions());
         for (kind, positions) in [duplicated, (Harm::Reordered, self.reordered_positions())] {
             for LogPosition { partition, offset } in positions {
-                let record = self.checks.state().committed(partition, offset);
-                let send = record
-                    .and_then(|record| {
-                        state.index.sends.with_content(partition, record.digest).next()
-                    })
+                let digest = state.history.logs.committed_digest(partition, offset);
+                let send = digest
+                    .and_then(|digest| state.history.sends.with_content(partition, digest).next())
                     .filter(|send| !state.tolerances.clients.simulated.contains(&send.producer));
                 if let Some(send) = send {
                     let name = state.names.process(send.producer);
@@ -240,14 +228,11 @@ impl Applications {
             self.late_faults.clear();
         }
         match &event.fact {
-            Fact::Network(fact) => self.observe_network(event, fact),
-            // The event of a Fetch request names only one partition, so the responses reveal where
-            // the others were first read.
-            Fact::Client(ClientFact::RecordsFetched { partition, from, client, .. }) => {
-                self.add_client_id(event.process, client);
-                self.observe_fetch(event.process, *partition, *from);
+            Fact::Network(NetworkFact::MessageSent { to: to @ ProcessId::Client(_), message })
+                if message.is_response =>
+            {
+                self.count_error(*to, message);
             }
-            Fact::Group(fact) => self.observe_group(fact),
             Fact::Transaction(TransactionFact::TransactionChanged { id, now }) => {
                 self.transactions.insert(id.clone(), now.state);
             }
@@ -262,70 +247,28 @@ impl Applications {
         }
     }
 
-    fn observe_network(&mut self, event: &Event, fact: &NetworkFact) {
-        match fact {
-            NetworkFact::MessageSent { to: to @ ProcessId::Client(_), message }
-                if message.is_response =>
-            {
-                if self.input == Some(*to) {
-                    return;
-                }
-                // Ignore `MEMBER_ID_REQUIRED`, because every new group member receives it in the
-                // first response.
-                if let Some(error) =
-                    message.error.filter(|error| *error != ErrorCode::MemberIdRequired)
-                {
-                    *self.errors.entry((message.api.text(), error.name())).or_default() += 1;
-                }
-            }
-            NetworkFact::MessageSent { message, .. } if message.api == ApiKey::Fetch => {
-                if let (Some(partition), Some(offset)) = (message.partition, message.offset) {
-                    self.observe_fetch(event.process, partition, offset);
-                }
-            }
-            _ => {}
+    fn count_error(&mut self, client: ProcessId, response: &MessageFacts) {
+        // Every new group member receives `MEMBER_ID_REQUIRED` in its first response.
+        if let Some(error) = response.error.filter(|error| *error != ErrorCode::MemberIdRequired)
+            && self.input != Some(client)
+        {
+            *self.errors.entry((response.api.text(), error.name())).or_default() += 1;
         }
     }
 
-    fn observe_fetch(&mut self, client: ProcessId, partition: TopicPartition, offset: Offset) {
-        let Some(name) = self.clients.get(&client) else { return };
-        let skips_records =
-            || readable_offsets(&self.checks, partition, Offset::ZERO..offset).next().is_some();
-        for name in self.client_ids.get(&client).into_iter().flatten().chain([name]) {
-            self.group_progress.on_fetch((client, name), partition, skips_records);
-        }
+    fn history(&self) -> &History {
+        &self.checks.state.history
     }
 
-    fn observe_group(&mut self, fact: &GroupFact) {
-        match fact {
-            GroupFact::OffsetCommitted { group, partition, offset, .. } => {
-                self.group_progress.on_commit(group, *partition, *offset);
-            }
-            GroupFact::MemberJoined { group, member } => {
-                self.group_progress.on_join(group, &member.client);
-            }
-            GroupFact::AssignmentDecided { group, assignment } => {
-                let partitions =
-                    assignment.members.iter().flat_map(|(_, partitions)| partitions).copied();
-                self.group_progress.on_assignment(group, partitions);
-            }
-            _ => {}
-        }
-    }
-
-    fn sends(&self) -> Option<&SendTracker> {
-        self.checks.sends()
-    }
-
-    fn history(&self) -> Option<&SendHistory> {
-        self.sends()?.history.as_ref()
+    fn attempts(&self) -> &Attempts {
+        self.history().sends.attempts.as_deref().expect("the history follows applications")
     }
 
     /// Returns the partitions of all topics that have not been deleted. A recreated topic counts as
     /// a different topic.
     pub fn partitions(&self) -> impl Iterator<Item = TopicPartition> {
-        let ledgers = self.checks.state.ledger.data_partitions();
-        ledgers.filter(|ledger| !ledger.is_deleted).map(|ledger| ledger.partition)
+        let partitions = self.history().logs.partitions();
+        partitions.filter(|(_, log)| log.committed.deleted.is_none()).map(|(id, _)| id)
     }
 
     /// Returns the number of committed records in a range of offsets, excluding transaction markers
@@ -336,42 +279,8 @@ impl Applications {
         partition: TopicPartition,
         offsets: std::ops::Range<Offset>,
     ) -> u64 {
-        readable_offsets(&self.checks, partition, offsets).count() as u64
+        self.history().logs.committed(partition).readable_offsets(offsets).count() as u64
     }
-
-    fn is_deleted(&self, topic: TopicId) -> bool {
-        !self.partitions().any(|partition| partition.topic == topic)
-    }
-}
-
-/// Returns the offsets in a range that a `read_committed` consumer can read. The result excludes
-/// transaction markers and the records of aborted or open transactions.
-fn readable_offsets(
-    checks: &Checks,
-    partition: TopicPartition,
-    offsets: std::ops::Range<Offset>,
-) -> impl Iterator<Item = Offset> {
-    let ledger = checks.state.ledger.partition(partition);
-    visible_offsets(checks, partition, offsets)
-        .filter(move |offset| ledger.is_some_and(|ledger| ledger.is_readable(*offset)))
-}
-
-/// Like [`readable_offsets`], but includes records that retention or compaction has since removed.
-fn visible_offsets(
-    checks: &Checks,
-    partition: TopicPartition,
-    offsets: std::ops::Range<Offset>,
-) -> impl Iterator<Item = Offset> {
-    let ledger = checks.state.ledger.partition(partition);
-    let is_visible = move |offset: &Offset| {
-        ledger.is_some_and(|ledger| {
-            let transactions = &ledger.transactions;
-            ledger.committed(*offset).is_some()
-                && !transactions.is_hidden(*offset)
-                && transactions.status(*offset) != Some(TransactionStatus::Open)
-        })
-    };
-    (offsets.start.0..offsets.end.0).map(Offset).filter(is_visible)
 }
 
 #[cfg(test)]

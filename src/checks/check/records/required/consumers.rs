@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::examination::{Breach, BreachKind, Examination, Test};
 use super::logs::{DUPLICATE, LOST};
-use crate::check::final_read::Consumption;
 use crate::check::records::disturbances::Reach;
 use crate::check::recovery::recovery_state;
-use crate::check::{Fate, Harm, Record};
+use crate::check::{Harm, Objection, Record};
 use tribunal_model::event::counted;
+use tribunal_trace::history::Consumption;
 
 const EXPIRED: BreachKind = BreachKind { name: "expired", harm: Harm::Skipped };
 const COMPACTED: BreachKind = BreachKind { name: "compacted", harm: Harm::Skipped };
@@ -61,10 +61,10 @@ fn reject_missed(test: Test<'_>, problem: &str, missed: &[&Record], found: &mut 
     let Some(first) = missed.first() else { return };
     let mut received = test.run.received(first.topic());
     let kind = match test.fate(first) {
-        Some(Fate::Lost | Fate::Aborted) => LOST,
+        Some(Objection::Lost | Objection::Aborted) => LOST,
         _ if received.any(|it| it.number() == first.number()) => SKIPPED,
-        Some(Fate::Deleted) => EXPIRED,
-        Some(Fate::Compacted) => COMPACTED,
+        Some(Objection::Deleted) => EXPIRED,
+        Some(Objection::Compacted) => COMPACTED,
         _ => NEVER_RECEIVED,
     };
     found.reject(kind, problem, &mut missed.iter().copied());
@@ -88,7 +88,7 @@ pub(super) fn at_least_once(test: Test<'_>, found: &mut Examination) {
             count(test, topic, Some(group), records.len(), found);
         }
         let is_overdue = |record: &Record| {
-            let sent = test.run.history().sent.get(record.number()).unwrap_or(record);
+            let sent = test.run.stages().sent.get(record.number()).unwrap_or(record);
             test.run.retention(record).is_some_and(|period| record.at.since(sent.at) > period)
         };
         if test.run.processed_by(topic, group).any(is_overdue) {
@@ -120,7 +120,7 @@ pub(super) fn at_most_once(test: Test<'_>, found: &mut Examination) {
         let reader = test.reader(group);
         let processed = Vec::from_iter(test.run.processed_by(topic, group));
         let problem = format!("was processed again by {group}");
-        let repetitions = Test::repetitions(reader);
+        let repetitions = test.repetitions(reader);
         let is_repeated = |record: &Record| repetitions.contains(&(record.step, record.offset));
         let is_copy = |record: &Record| test.follows_original(reader, record);
         let mut repeated = processed
@@ -234,7 +234,7 @@ pub(super) fn commits_advance(test: Test<'_>, found: &mut Examination) {
     let mut latest = BTreeMap::new();
     let mut advances = BTreeMap::new();
     for new in
-        test.run.history().commits.iter().filter(|it| named.is_none_or(|named| named == it.group))
+        test.run.stages().commits.iter().filter(|it| named.is_none_or(|named| named == it.group))
     {
         let Some(old) = latest.insert((&new.group, new.id), new) else { continue };
         if new.offset < old.offset {

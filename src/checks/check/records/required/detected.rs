@@ -5,18 +5,17 @@
 //! |---|---|---|
 //! | Is the record lost? | `AckedRecords` | `any-ack-durable` |
 //! | Is it a duplicate? | `NoDuplicates` | `no-duplicates` |
-//! | Was it processed? | `Readers` | `processed-at-least-once` |
-//! | Was it processed again? | `Readers` | `processed-at-most-once` |
+//! | Was it processed? | `Reads` | `processed-at-least-once` |
+//! | Was it processed again? | `Reads` | `processed-at-most-once` |
 //! | How many outputs does it have? | `ExactlyOnce` | `exactly-once` |
 //! | Was it aborted? | `read_committed` | `read-committed` |
 
 use super::examination::Test;
-use crate::check::final_read::{Consumption, consumption_by};
-use crate::check::shared::readers::Reader;
 use crate::check::transactions::read_committed;
-use crate::check::{Fate, LogPosition, Record};
+use crate::check::{LogPosition, Objection, Record};
 use tribunal_model::ids::{Offset, Step};
 use tribunal_model::sorted::{SortedMap, SortedSet};
+use tribunal_trace::history::{Consumption, Reader, ReaderKind};
 
 fn position(record: &Record) -> Option<LogPosition> {
     Some(LogPosition::new(record.partition, record.offset?))
@@ -42,7 +41,7 @@ impl<'a> Test<'a> {
         let checks = self.run.0;
         // With `acks=0`, no broker has acknowledged the record, so only its absence shows a loss.
         if record.offset.is_none() {
-            return matches!(self.fate(record), Some(Fate::Lost | Fate::Aborted));
+            return matches!(self.fate(record), Some(Objection::Lost | Objection::Aborted));
         }
         checks.checks.any_ack_durable.0.is_lost(record.step)
             || self.run.is_aborted(record)
@@ -72,14 +71,17 @@ impl<'a> Test<'a> {
     /// Returns a group, or a consumer without a group.
     pub fn reader(self, name: &str) -> Option<&'a Reader> {
         let state = &self.run.0.state;
-        state.readers.find(name, None).or_else(|| {
+        let reads = &state.history.reads;
+        let mut known = reads.all.iter().filter(|reader| reader.kind != ReaderKind::External);
+        known.find(|reader| reader.group.as_deref().is_some_and(|id| id == name)).or_else(|| {
             let (process, _) = state.names.processes().find(|(_, other)| *other == name)?;
-            state.readers.find(name, Some(process))
+            reads.of_process(process)
         })
     }
 
     fn consumption_of_copy(self, reader: Option<&Reader>, append: &Record) -> Option<Consumption> {
-        Some(consumption_by(self.run.0, reader?, position(append)?, append.digest()))
+        let position = (append.partition, append.offset?);
+        Some(reader?.consumption(position, append.digest(), &self.run.0.state.history))
     }
 
     /// Returns how far a reader got with the copy of a record that it came closest to processing.
@@ -100,8 +102,10 @@ impl<'a> Test<'a> {
     }
 
     /// Returns the step and the offset of each record that a reader has processed again.
-    pub fn repetitions(reader: Option<&Reader>) -> SortedSet<(Step, Option<Offset>)> {
-        let partitions = reader.into_iter().flat_map(|reader| reader.partitions.values());
+    pub fn repetitions(self, reader: Option<&Reader>) -> SortedSet<(Step, Option<Offset>)> {
+        let reads = &self.run.0.state.history.reads;
+        let team = reader.into_iter().flat_map(|reader| reads.team(reader));
+        let partitions = team.flat_map(|reader| reader.partitions.values());
         let repetitions = partitions.flat_map(|progress| &progress.repetitions);
         repetitions.map(|repetition| (repetition.step, Some(repetition.offset))).collect()
     }

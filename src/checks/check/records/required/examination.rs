@@ -2,7 +2,7 @@
 
 use super::{EVIDENCE_WAIT_MAX, RequiredGuarantee};
 use crate::check::records::evidence::describe_records;
-use crate::check::{Fate, Harm, Record, RunState};
+use crate::check::{Harm, Objection, Record, RunState};
 use tribunal_model::event::is_internal;
 use tribunal_model::ids::Step;
 use tribunal_model::plan::EvidenceWait;
@@ -22,11 +22,11 @@ impl<'a> Test<'a> {
         if let Some(topic) = &self.required.topic {
             return vec![topic];
         }
-        let topics = self.run.history().sent.iter().map(Record::topic);
+        let topics = self.run.stages().sent.iter().map(Record::topic);
         SortedSet::from_iter(topics).into_iter().filter(|topic| !is_internal(topic)).collect()
     }
 
-    pub fn fate(self, record: &Record) -> Option<Fate> {
+    pub fn fate(self, record: &Record) -> Option<Objection> {
         self.run.removal(record).map(|(fate, _)| fate)
     }
 
@@ -113,8 +113,7 @@ impl Examination {
     /// Returns whether the run has reached a time, and asks it to wait otherwise.
     pub fn has_reached(&mut self, test: Test<'_>, until: Instant) -> bool {
         let state = &test.run.0.state;
-        let workload_end =
-            test.run.history().sent.iter().rfind(|it| !it.is_probe()).map(|it| it.at);
+        let workload_end = test.run.stages().sent.iter().rfind(|it| !it.is_probe()).map(|it| it.at);
         if until > state.now && until.since(workload_end.unwrap_or_default()) <= EVIDENCE_WAIT_MAX {
             self.waits.push(EvidenceWait { until, writes: None });
         }

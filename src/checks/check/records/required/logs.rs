@@ -53,7 +53,7 @@ pub(super) fn stored_once(test: Test<'_>, found: &mut Examination) {
             count_sends(test, topic, records.len(), found);
         }
         let is_output = test.run.readers().any(|it| it.output.as_deref() == Some(topic));
-        let mut required = test.run.history().required.iter();
+        let mut required = test.run.queries().required.iter();
         if is_output && !required.any(|it| it.guarantee == super::Guarantee::OutputExactlyOnce) {
             found.limits.push(format!(
                 "repeated outputs in {topic}, because each is a new send; require output-exactly-once \

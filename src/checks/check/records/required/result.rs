@@ -2,7 +2,7 @@
 
 use super::examination::{Breach, Examination, Test};
 use super::{Guarantee, Parameter, Stress};
-use crate::check::{CheckResult, Evidence, Fate, Harm, Status, ViolationKind};
+use crate::check::{CheckResult, Evidence, Harm, Objection, Status, ViolationKind};
 use tribunal_model::error::StorageError;
 use tribunal_model::event::canonical::{Field, record_fields, tagged_enum};
 use tribunal_model::event::keys::one_line;
@@ -67,7 +67,7 @@ impl GuaranteeResult {
             lacks_fault: !found.has_fault && required.guarantee.info().stress != Stress::Cleanup,
             limits: Vec::new(),
         };
-        let obstacle = run.history().log.lock().obstacle.take();
+        let obstacle = run.queries().log.lock().obstacle.take();
         if let Some(obstacle) = obstacle {
             result.status = GuaranteeStatus::Undecided;
             result.detail = obstacle;
@@ -100,8 +100,8 @@ impl GuaranteeResult {
     fn add_breach(&mut self, test: Test<'_>, Breach { kind, detail, records, events }: Breach) {
         let is_about_log = matches!(self.guarantee, Guarantee::StoredOnce | Guarantee::OrderPerKey);
         let fate = match kind.harm {
-            Harm::Duplicated if is_about_log => Some(Fate::Duplicated),
-            Harm::Reordered if is_about_log => Some(Fate::Reordered),
+            Harm::Duplicated if is_about_log => Some(Objection::Duplicated),
+            Harm::Reordered if is_about_log => Some(Objection::Reordered),
             _ => None,
         };
         self.step = match (records.first(), kind.harm) {

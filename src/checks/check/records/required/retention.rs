@@ -6,7 +6,7 @@ use super::examination::{BreachKind, Examination, Test};
 use super::logs::{self, LOST};
 use super::{EVIDENCE_WAIT_MAX, period_text};
 use crate::check::recovery::probe_targets;
-use crate::check::{Fate, Harm, Record};
+use crate::check::{Harm, Objection, Record};
 use tribunal_model::config::TopicConfig;
 use tribunal_model::plan::EvidenceWait;
 use tribunal_model::time::{Duration, Instant};
@@ -32,14 +32,14 @@ fn after_cleanup(test: Test<'_>, due: Instant) -> Instant {
     due.plus(state.guarantees.retention_patience.max(state.tolerances.plan.cleaner_patience))
 }
 
-fn is_early(test: Test<'_>, record: &Record, fate: Fate) -> bool {
+fn is_early(test: Test<'_>, record: &Record, fate: Objection) -> bool {
     let period = test.required.period.or(test.run.retention(record));
     let removal = test.run.removal(record).filter(|(actual, _)| *actual == fate);
     removal.zip(period).is_some_and(|((_, age), period)| age.plus(TIMESTAMP_UNIT) < period)
 }
 
 pub(super) fn reject_early(test: Test<'_>, records: &[&Record], found: &mut Examination) {
-    let mut early = records.iter().copied().filter(|it| is_early(test, it, Fate::Deleted));
+    let mut early = records.iter().copied().filter(|it| is_early(test, it, Objection::Deleted));
     let problem = match test.required.period {
         Some(period) => &format!("was deleted before it was {} old", period_text(period)),
         None => "was deleted before its retention period ended",
@@ -50,7 +50,7 @@ pub(super) fn reject_early(test: Test<'_>, records: &[&Record], found: &mut Exam
 /// Returns whether a record was removed by a cleanup that every recovery phase waits for. A later one
 /// occurs only if another guarantee makes the run skip ahead.
 pub(super) fn is_removed_in_run(test: Test<'_>, record: &Record) -> bool {
-    let sent = test.run.history().sent.get(record.number()).unwrap_or(record);
+    let sent = test.run.stages().sent.get(record.number()).unwrap_or(record);
     let removal = test.run.removal(record).map(|(_, age)| sent.at.plus(age));
     removal.is_some_and(|at| at <= after_cleanup(test, test.run.workload_end()))
 }
@@ -105,7 +105,7 @@ pub(super) fn retained(test: Test<'_>, found: &mut Examination) {
         logs::reject_lost(test, &records, found);
         reject_early(test, &records, found);
         let mut compacted =
-            records.iter().copied().filter(|it| is_early(test, it, Fate::Compacted));
+            records.iter().copied().filter(|it| is_early(test, it, Objection::Compacted));
         found.reject(COMPACTED, "was compacted before the period ended", &mut compacted);
         note_size_limit(topic, config, found);
         let until = last_time(&records).plus(period);
@@ -162,7 +162,7 @@ pub(super) fn latest_value(test: Test<'_>, found: &mut Examination) {
             let period = if expires { config.retention_ms } else { Duration::ZERO };
             let due = test.run.last_write(topic).plus(period);
             count_at(test, topic, keys, after_cleanup(test, due), found);
-        } else if records.iter().any(|record| test.fate(record) == Some(Fate::Compacted)) {
+        } else if records.iter().any(|record| test.fate(record) == Some(Objection::Compacted)) {
             found.cases += keys;
         } else {
             await_compaction(test, &records, config, found);
@@ -217,8 +217,8 @@ fn reject_missing_values(
         }
     }
     let kind = match missing.values().next().and_then(|first| test.fate(first)) {
-        Some(Fate::Lost | Fate::Aborted) => LOST,
-        Some(Fate::Deleted) => DELETED,
+        Some(Objection::Lost | Objection::Aborted) => LOST,
+        Some(Objection::Deleted) => DELETED,
         _ => OVERWRITTEN,
     };
     let problem = "is its key's latest value, but a new consumer does not end with it";

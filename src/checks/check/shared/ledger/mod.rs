@@ -23,16 +23,16 @@ use recent_ends::RecentLogEnds;
 use crate::check::LogPosition;
 use crate::check::replicas::epoch_model::EpochModel;
 use crate::check::shared::electable::clean_candidates;
-use crate::check::shared::ranges::Ranges;
 use crate::check::shared::replica_log::{
     ComparedRecord, DiskState, LeaderIsrState, ReplicaLog, end_offset, entry_at,
 };
-use crate::check::transactions::log::{EndedTransaction, PartitionTransactions};
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{
     BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, Step, TopicId, TopicPartition,
 };
 use tribunal_model::time::Instant;
+use tribunal_trace::history::Ranges;
+use tribunal_trace::history::{EndedTransaction, PartitionTransactions};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Ledger {

@@ -22,12 +22,12 @@ pub(in crate::check) use entry::{ComparedRecord, end_offset, entry_at, key_diges
 use removed_records::RemovedRecords;
 
 use crate::check::replicas::epoch_model::EpochModel;
-use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::BatchFacts;
 use tribunal_model::ids::{
     BrokerSet, Digest, LeaderEpoch, Offset, PartitionEpoch, ProcessId, Step,
 };
 use tribunal_model::time::Instant;
+use tribunal_trace::history::Ranges;
 
 /// The reason why an append did not start at the log end offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,8 +7,8 @@
 use std::collections::VecDeque;
 
 use super::entry::{ComparedRecord, entry_at};
-use crate::check::shared::ranges::Ranges;
 use tribunal_model::ids::Offset;
+use tribunal_trace::history::Ranges;
 
 /// The records that a replica has truncated, deleted or lost. Log recovery may still find these
 /// records on disk.

@@ -9,28 +9,24 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::TransactionCall;
 use tribunal_model::event::{ClientFact, Event, NetworkFact, PollFacts};
 use tribunal_model::ids::{ProcessId, TopicPartition};
+use tribunal_trace::history::Acknowledgment;
 use tribunal_trace::internal::OwnershipChange;
-use tribunal_trace::record_index::Acknowledgment;
 
 impl SharedState {
     pub(super) fn apply_network(&mut self, event: &Event, fact: &NetworkFact) {
-        if let NetworkFact::ClientAuthenticated { client, identity, access, .. } = fact {
-            self.access.authenticate(*client, identity, *access);
-        }
         // If a request is delivered twice, the broker stores its records twice unless sequence
         // numbers reveal the duplicate (KIP-98).
         if let (NetworkFact::MessageDuplicated { sent, .. }, ProcessId::Client(_)) =
             (fact, event.process)
             && !self.guarantees.idempotent.contains(&event.process)
         {
-            self.sends.mark_producer_retried(&self.index.sends, event, *sent);
+            self.sends.mark_producer_retried(&self.history.sends, event, *sent);
         }
     }
 
     pub(super) fn apply_client(&mut self, checks: &mut Listeners<'_>, fact: &ClientFact) {
         let event = checks.event;
         self.ownership.apply(event, fact, &self.groups);
-        self.readers.observe(event, fact, &self.tolerances.clients);
         if let Some(transaction) = self.applications.apply(event.process, fact) {
             checks.notify(self, ObservedChange::TransactionOutcomeReported { transaction });
         }
@@ -40,7 +36,7 @@ impl SharedState {
         {
             self.sends.end_renumbering(event.process);
         }
-        let index = &self.index.sends;
+        let index = &self.history.sends;
         match fact {
             ClientFact::SendInvoked { partition, .. } => {
                 let sends = self.sends.count(*partition);

@@ -11,9 +11,6 @@ impl SharedState {
     pub(super) fn apply_controller(&mut self, checks: &mut Listeners<'_>, fact: &ControllerFact) {
         self.liveness.metadata_changed_at = checks.event.at;
         match fact {
-            ControllerFact::AclChanged { acl, is_created, .. } => {
-                self.access.change_acl(acl, *is_created);
-            }
             ControllerFact::TopicCreated { topic } => {
                 self.names.observe(checks.event);
                 self.retention_state.create(topic);

@@ -31,22 +31,20 @@ use crate::check::shared::disruptions::Disruptions;
 use crate::check::shared::ledger::Ledger;
 use crate::check::shared::liveness::Liveness;
 use crate::check::shared::quiet_period::QuietPeriod;
-use crate::check::shared::readers::Readers;
 use crate::check::storage::RetentionState;
 use crate::check::transactions::CoordinatorTransactions;
 use crate::check::transactions::applications::ApplicationTransactions;
 use tribunal_model::event::{
-    ApiKey, Event, Fact, MessageFacts, NetworkFact, SHARE_STATE_TOPIC, offsets_partition,
-    share_coordinator_key,
+    ApiKey, ConnectionNumber, Event, Fact, MessageFacts, NetworkFact, SHARE_STATE_TOPIC,
+    offsets_partition, share_coordinator_key,
 };
 use tribunal_model::expect::Counts;
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicId, TopicPartition};
 use tribunal_model::plan::Guarantees;
-use tribunal_model::plan::TopicAccess;
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::Instant;
 use tribunal_trace::Names;
-use tribunal_trace::record_index::RecordIndex;
+use tribunal_trace::history::History;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct SharedState {
@@ -62,13 +60,11 @@ pub(in crate::check) struct SharedState {
     /// The committed records and each replica's log.
     pub(in crate::check) ledger: Ledger,
     /// What has happened to each record.
-    pub(in crate::check) index: RecordIndex,
+    pub(in crate::check) history: History,
     /// The order of the acknowledged sends, and the reasons why records were resent.
     pub(in crate::check) sends: ClientSends,
     pub(in crate::check) groups: ObservedGroups,
     pub(in crate::check) shares: ObservedShares,
-    pub(in crate::check) readers: Readers,
-    pub(in crate::check) access: TopicAccess,
     pub(in crate::check) idle_times: IdleTimes,
     /// The retention and compaction settings, and the clocks that brokers use to apply them.
     pub(in crate::check) retention_state: RetentionState,
@@ -152,6 +148,7 @@ impl SharedState {
         Self {
             retention_state: RetentionState::new(&guarantees),
             quiet_period: QuietPeriod::new(&guarantees),
+            history: History::for_clients(&guarantees.begins),
             guarantees,
             evidence: Some(Box::default()),
             ..Self::default()
@@ -169,9 +166,9 @@ impl SharedState {
         }
     }
 
-    /// Applies an event to the shared state.
+    /// Applies an event to the shared state. `sender` is the connection that carried a record.
     #[inline(always)]
-    pub(in crate::check) fn apply(&mut self, checks: &mut Listeners<'_>) {
+    pub(in crate::check) fn apply(&mut self, checks: &mut Listeners<'_>, sender: ConnectionNumber) {
         let event = checks.event;
         // Evaluate the state at the end of the quiet period before applying the event, which may be
         // the next disruption.
@@ -181,6 +178,9 @@ impl SharedState {
         match &event.fact {
             Fact::Network(NetworkFact::MessageSent { to, message }) => {
                 self.disruptions.last_message = Some((event.step, *to));
+                if self.history.needs_messages() {
+                    self.history.observe(event);
+                }
                 if matches!(
                     message.api,
                     ApiKey::JoinGroup
@@ -192,7 +192,7 @@ impl SharedState {
                 }
             }
             Fact::Network(NetworkFact::MessageDelivered { .. }) => {}
-            _ => self.apply_fact(checks),
+            _ => self.apply_fact(checks, sender),
         }
     }
 
@@ -211,10 +211,10 @@ impl SharedState {
         }
     }
 
-    fn apply_fact(&mut self, checks: &mut Listeners<'_>) {
+    fn apply_fact(&mut self, checks: &mut Listeners<'_>, sender: ConnectionNumber) {
         let event = checks.event;
         self.now = event.at;
-        self.index.observe(event);
+        self.history.observe_from(event, sender);
         if !matches!(event.fact, Fact::Log(_) | Fact::Replica(_)) {
             self.disruptions.observe(event, self.guarantees.heal_time);
         }
@@ -232,10 +232,7 @@ impl SharedState {
             Fact::Transaction(fact) => {
                 self.coordinator_transactions.apply(event, fact, &self.ledger);
             }
-            Fact::Share(fact) => {
-                self.shares.apply(event, fact, &mut self.counts);
-                self.readers.observe_share(event, fact, &self.ledger);
-            }
+            Fact::Share(fact) => self.shares.apply(event, fact, &mut self.counts),
             Fact::Fault(fact) => self.apply_fault(event, fact),
             Fact::World(fact) => self.apply_world(checks, fact),
         }
@@ -274,8 +271,8 @@ impl SharedState {
         let ledger = self.ledger.partition_mut(partition);
         let commit = ledger.advance_committed(leader, epoch, end);
         let has_advanced = commit.to > commit.from && ledger.is_data();
-        let stored =
-            has_advanced.then(|| self.sends.store(&self.index, ledger, &commit, checks.event.step));
+        let stored = has_advanced
+            .then(|| self.sends.store(&self.history, ledger, &commit, checks.event.step));
         if has_advanced {
             self.retention_state.commit(ledger, &commit);
         }

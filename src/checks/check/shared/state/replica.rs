@@ -130,7 +130,7 @@ impl SharedState {
         let lost = ledger.truncate_committed(process);
         let from = ledger.committed_end();
 
-        self.sends.remove_lost(&self.index.sends, partition, &lost);
+        self.sends.remove_lost(&self.history.sends, partition, &lost);
         self.retention_state.truncate_committed(ledger, &lost);
         checks.notify(
             self,

@@ -2,9 +2,9 @@
 
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
-use crate::check::transactions::log::{EndedTransaction, TransactionStatus};
 use tribunal_model::event::LogFact;
 use tribunal_model::ids::{Offset, TopicPartition};
+use tribunal_trace::history::{EndedTransaction, TransactionStatus};
 
 impl SharedState {
     /// Updates a partition's transaction state. This method must run before the ledger applies the

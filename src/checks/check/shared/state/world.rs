@@ -31,7 +31,7 @@ impl SharedState {
                 // a tail can end before that.
                 if self.guarantees.skips_tail {
                     self.liveness.lost_disks.clear();
-                    self.index.spares_disks = true;
+                    self.history.logs.spares_disks = true;
                 }
                 if self.phase == Phase::Scripted {
                     self.phase = Phase::Ended;

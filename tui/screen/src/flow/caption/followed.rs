@@ -157,6 +157,7 @@ impl CaptionWriter<'_> {
                 .flow
                 .history
                 .index
+                .logs
                 .duplicates(self.step.step)
                 .any(|duplicate| duplicate.send.digest == digest) =>
             {

@@ -480,8 +480,8 @@ impl CaptionWriter<'_> {
             (send_state().map(|it| it.acknowledged).sum(), send_state().map(|it| it.failed).sum());
         let is_waiting = send_state().any(|it| it.pending_since.is_some());
         // The end of the run can reveal a loss after this step, so all losses count.
-        let lost = history.index.losses().filter(|loss| loss.until.is_none()).count();
-        let duplicates = history.index.duplicates(Step(u32::MAX)).count();
+        let lost = history.index.logs.losses().filter(|loss| loss.until.is_none()).count();
+        let duplicates = history.index.logs.duplicates(Step(u32::MAX)).count();
         let mut clauses = vec![match (acknowledged, lost) {
             (0, _) => "no record was acknowledged".to_owned(),
             (_, 0) => format!("{} acknowledged", counted(acknowledged, "record")),

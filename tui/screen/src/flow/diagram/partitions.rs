@@ -411,7 +411,9 @@ impl Builder<'_> {
             Some(TransactionRole::Marker { is_commit: false }) => RecordState::AbortMarker,
             Some(TransactionRole::Record(TransactionOutcome::Open)) => RecordState::Open,
             Some(TransactionRole::Record(TransactionOutcome::Aborted)) => RecordState::Aborted,
-            _ if history.index.is_duplicate(id, offset, record.epoch) => RecordState::Duplicate,
+            _ if history.index.logs.is_duplicate(id, offset, record.epoch) => {
+                RecordState::Duplicate
+            }
             _ if is_diverged
                 || (offset >= log.high_watermark && offset >= source.view.committed_end()) =>
             {

@@ -90,8 +90,8 @@ impl Snapshot<'_> {
         let waits = send_state().filter_map(|state| state.pending_since);
         Totals {
             acknowledged: send_state().map(|state| state.acknowledged).sum(),
-            lost: history.index.losses().filter(|loss| loss.includes(step)).count() as u64,
-            duplicates: history.index.duplicates(step).count() as u64,
+            lost: history.index.logs.losses().filter(|loss| loss.includes(step)).count() as u64,
+            duplicates: history.index.logs.duplicates(step).count() as u64,
             repeated: history.consumption.iter().map(|own| own.repeated.total(step)).sum(),
             skipped: history.consumption.iter().map(|own| own.skipped.total(step)).sum(),
             failed: send_state().map(|state| state.failed).sum(),

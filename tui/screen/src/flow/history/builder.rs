@@ -269,7 +269,7 @@ impl HistoryBuilder<'_> {
                 .entry(event.step)
                 .or_insert(sender.unwrap_or(sent.producer));
             let is_duplicate =
-                history.index.is_duplicate(partition, record.offset, batch.leader_epoch);
+                history.index.logs.is_duplicate(partition, record.offset, batch.leader_epoch);
             sent.stored.push((partition, record.offset));
             sent.first_stored.get_or_insert(event.at);
             sent.batch.get_or_insert((event.step, batch.producer.map(|it| it.base_sequence)));

@@ -21,7 +21,7 @@ use tribunal_core::event::{
 use tribunal_core::ids::{BrokerSet, Digest, Offset, ProcessId, Sequence, Step, TopicPartition};
 use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::View;
-use tribunal_core::trace::record_index::{Acknowledgment, RecordIndex, TrackedSend};
+use tribunal_core::trace::history::{Acknowledgment, History as RecordHistory, TrackedSend};
 
 use super::participants::{Participants, Subscriber};
 pub(super) use activity::{RECENT_RECORDS, RecordStatus};
@@ -227,7 +227,7 @@ impl FaultScope {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
-    pub index: RecordIndex,
+    pub index: RecordHistory,
     pub activity: activity::Activity,
     pub sent: SortedMap<Digest, RecordSends>,
     pub keys: SortedMap<Bytes, Key>,
@@ -346,8 +346,8 @@ impl History {
         }
         // A loss that no election or truncation revealed is still found at the end of the run.
         if let Some(last) = events.last() {
-            history.index.spares_disks = skips_tail;
-            history.index.finish(last.step);
+            history.index.logs.spares_disks = skips_tail;
+            history.index.logs.finish(last.step);
             for partition_row in &participants.partition_rows {
                 history.reveal_losses(partition_row.id, last.step, false);
             }
@@ -356,7 +356,7 @@ impl History {
     }
 
     fn reveal_losses(&mut self, id: TopicPartition, step: Step, is_election: bool) {
-        let Some(partition) = self.index.partition(id) else { return };
+        let Some(partition) = self.index.logs.partition(id) else { return };
         if partition.losses.is_empty() {
             return;
         }
@@ -406,7 +406,8 @@ impl History {
         sends.sort_unstable();
         let oldest =
             sends.iter().rev().nth(SENDS_RETAINED).map_or(Step(0), |oldest| step.min(*oldest));
-        let lost: SortedSet<Digest> = self.index.losses().map(|loss| loss.ack.digest).collect();
+        let lost: SortedSet<Digest> =
+            self.index.logs.losses().map(|loss| loss.ack.digest).collect();
         self.sent.retain(|digest, sent| sent.step >= oldest || lost.contains(digest));
         if self.keys.len() > 2 * SENDS_RETAINED {
             let used: SortedSet<&Bytes> =
@@ -475,7 +476,7 @@ impl History {
         // A former leader can keep acknowledging records after the step that has revealed the first
         // loss. Those records count immediately.
         let is_revealed = self.losses.get(&id).is_some_and(|losses| losses.at(step).is_some());
-        let history = self.index.partition(id).filter(|_| is_revealed);
+        let history = self.index.logs.partition(id).filter(|_| is_revealed);
         let losses = history.into_iter().flat_map(|history| &history.losses);
         losses.filter(move |loss| loss.includes(step)).map(|loss| &loss.ack)
     }

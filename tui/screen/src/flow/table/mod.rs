@@ -175,7 +175,7 @@ impl<'a> Table<'a> {
     fn add_losses(&mut self) {
         let Snapshot { flow, view, .. } = self.run;
         let step = view.step().unwrap_or_default();
-        for (id, history) in flow.history.index.partitions() {
+        for (id, history) in flow.history.index.logs.partitions() {
             if history.losses.is_empty() {
                 continue;
             }

@@ -4,7 +4,7 @@
 use ratatui_core::style::Style;
 use tribunal_core::ids::{BrokerId, LeaderEpoch, Offset};
 use tribunal_core::sorted::StableSort;
-use tribunal_core::trace::record_index::Acknowledgment;
+use tribunal_core::trace::history::Acknowledgment;
 use tribunal_core::trace::view::{AckedRecord, PartitionView, ReplicaView};
 
 use super::super::canvas::{Pane, width};
@@ -170,7 +170,7 @@ pub(super) fn acked(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32) {
 }
 
 fn missing_on_leader<'a>(ctx: &LogsContext<'a>) -> impl Iterator<Item = &'a Acknowledgment> {
-    ctx.model.recording.record_index().lost_at(ctx.partition.partition, ctx.model.cursor())
+    ctx.model.recording.record_index().logs.lost_at(ctx.partition.partition, ctx.model.cursor())
 }
 
 /// Returns whether retention or compaction deleted a record from the leader's log.

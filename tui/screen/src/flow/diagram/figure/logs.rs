@@ -225,8 +225,11 @@ impl Builder<'_> {
 
     fn as_written(&self, source: &Source<'_>, offset: Offset) -> Option<Record> {
         let stored = source.main.record(offset).map(|it| it.digest);
-        let appended =
-            || Some(self.flow.history.index.partition(source.row.id)?.appends_at(offset).last()?.1);
+        let appended = || {
+            Some(
+                self.flow.history.index.logs.partition(source.row.id)?.appends_at(offset).last()?.1,
+            )
+        };
         self.sent_record(
             stored.or_else(appended).filter(|_| offset < source.main.end)?,
             RecordState::Stored,

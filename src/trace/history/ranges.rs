@@ -9,26 +9,26 @@ use tribunal_model::ids::Offset;
 
 /// A set of offsets, stored as a map from each range's first offset to its exclusive end.
 #[derive(Clone, Debug, Default)]
-pub(in crate::check) struct Ranges {
+pub struct Ranges {
     ranges: SortedMap<Offset, Offset>,
 }
 
 impl Ranges {
     /// Returns the lowest offset in the set.
-    pub(in crate::check) fn first(&self) -> Option<Offset> {
+    pub fn first(&self) -> Option<Offset> {
         self.ranges.iter().next().map(|(base, _)| *base)
     }
 
-    pub(in crate::check) fn iter(&self) -> impl Iterator<Item = Offset> {
+    pub fn iter(&self) -> impl Iterator<Item = Offset> {
         self.ranges.iter().flat_map(|(base, end)| base.0..end.0).map(Offset)
     }
 
-    pub(in crate::check) fn contains(&self, offset: Offset) -> bool {
+    pub fn contains(&self, offset: Offset) -> bool {
         self.ranges.range(..=offset).next_back().is_some_and(|(_, end)| offset < *end)
     }
 
     /// Adds an offset. Returns false if the offset was already in the set.
-    pub(in crate::check) fn insert(&mut self, offset: Offset) -> bool {
+    pub fn insert(&mut self, offset: Offset) -> bool {
         // Most offsets extend the last range.
         if let Some((&base, _)) = self.ranges.last_key_value().filter(|(_, end)| **end == offset) {
             self.ranges.insert(base, offset.next());
@@ -51,7 +51,7 @@ impl Ranges {
     }
 
     /// Adds a range of offsets.
-    pub(in crate::check) fn insert_range(&mut self, mut range: Range<Offset>) {
+    pub fn insert_range(&mut self, mut range: Range<Offset>) {
         if range.is_empty() {
             return;
         }
@@ -66,13 +66,13 @@ impl Ranges {
 
     /// Returns the first offset of the range that contains the offset just before `end`, or `end`
     /// if there is no such range.
-    pub(in crate::check) fn range_start_before(&self, end: Offset) -> Offset {
+    pub fn range_start_before(&self, end: Offset) -> Offset {
         let run = self.ranges.range(..end).next_back().filter(|(_, after)| **after >= end);
         run.map_or(end, |(base, _)| *base)
     }
 
     /// Adds all offsets of `other` that are at or after `from`.
-    pub(in crate::check) fn extend(&mut self, other: &Self, from: Offset) {
+    pub fn extend(&mut self, other: &Self, from: Offset) {
         let ranges = other.ranges.iter().map(|(base, end)| (base.0.max(from.0), end.0));
         ranges.flat_map(|(base, end)| base..end).for_each(|offset| {
             self.insert(Offset(offset));
@@ -80,7 +80,7 @@ impl Ranges {
     }
 
     /// Removes all offsets at or after `from`.
-    pub(in crate::check) fn truncate(&mut self, from: Offset) {
+    pub fn truncate(&mut self, from: Offset) {
         self.ranges.split_off(&from);
         if let Some((base, end)) = self.ranges.last_key_value().map(|(base, end)| (*base, *end)) {
             self.ranges.insert(base, end.min(from));

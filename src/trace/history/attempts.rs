@@ -1,5 +1,5 @@
-//! Tracks the records that external applications send, identified by their content. The history
-//! stores each record's send count, its position in the send order, and the connections that
+//! Decides which attempts of a real client belong to one record, which its content identifies. This
+//! module stores each record's send count, its position in the send order, and the connections that
 //! carried it.
 //!
 //! A retry arrives as a new request. The Java client and librdkafka keep the record's timestamp on
@@ -13,15 +13,15 @@
 
 use std::sync::Arc;
 
-use super::Span;
 use super::queue_times::QueueTimes;
-use tribunal_model::event::{ConnectionNumber, SentRecord};
-use tribunal_model::ids::{Digest, Offset, ProcessId, Step, TopicId, TopicPartition};
-use tribunal_model::sorted::SortedMap;
+use super::{EventTime, Logs, Span};
+use tribunal_model::event::{ApiKey, ClientFact, ConnectionNumber, Event, NetworkFact, SentRecord};
+use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, Step, TopicId, TopicPartition};
+use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Instant, Timestamp};
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct SendHistory {
+pub struct Attempts {
     contents: SortedMap<(TopicId, Digest), SentContent>,
     /// The counter that numbers records in the order in which they were sent.
     count: u64,
@@ -29,15 +29,18 @@ pub(super) struct SendHistory {
     failed_attempts: SortedMap<RetryIdentity, Vec<Attempt>>,
     /// The content and the arrival index of the send that was last acknowledged with each offset.
     acknowledged: SortedMap<(TopicPartition, Offset), (Digest, usize)>,
-    pub(super) queued: QueueTimes,
+    queued: QueueTimes,
+    pending: SortedMap<(ProcessId, SendId), Attempt>,
+    /// The applications that have used a transaction.
+    transactional: SortedSet<ProcessId>,
     /// Links each connection to an earlier connection from the same producer, if one is known.
     earlier: SortedMap<ConnectionNumber, ConnectionNumber>,
 }
 
 /// All records with identical content in one topic.
 #[derive(Clone, Debug)]
-pub(super) struct SentContent {
-    pub(super) record: Arc<SentRecord>,
+pub struct SentContent {
+    pub record: Arc<SentRecord>,
     arrivals: Vec<SendPosition>,
     /// The sender, timestamp and position in the send order of each send that counted as a retry
     /// although its timestamp was new.
@@ -69,28 +72,82 @@ struct RetryIdentity {
 
 /// An attempt to send a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Attempt {
-    /// The time at which the first attempt began.
-    pub(super) started_at: Instant,
-    pub(super) is_first: bool,
-    /// Whether the send has already been counted as slow.
-    pub(super) is_slow: bool,
-    /// The sender, timestamp and arrival index of a record from an external application.
-    origin: Option<(RetryIdentity, Timestamp, usize)>,
+struct Attempt {
+    /// The step of the record's first attempt, and the time since which the record has waited.
+    first: EventTime,
+    sender: RetryIdentity,
+    timestamp: Timestamp,
+    /// The index in [`SentContent::arrivals`].
+    arrival: usize,
 }
 
-impl Attempt {
-    /// Creates the `Attempt` that represents a simulated producer's send. A simulated producer
-    /// emits a send event only for its first attempt.
-    pub(super) fn first(at: Instant) -> Self {
-        Self { started_at: at, is_first: true, is_slow: false, origin: None }
+impl Attempts {
+    /// Follows an attempt. For a new one, returns [`TrackedSend::first_attempt`].
+    ///
+    /// [`TrackedSend::first_attempt`]: super::TrackedSend::first_attempt
+    pub(super) fn observe(
+        &mut self,
+        event: &Event,
+        fact: &ClientFact,
+        connection: ConnectionNumber,
+        logs: &Logs,
+    ) -> Option<EventTime> {
+        let producer = event.process;
+        match fact {
+            ClientFact::SendInvoked { partition, send, record, .. } => {
+                let leaderless =
+                    logs.partition(*partition).map(|log| log.longest_leaderless(event.at));
+                let destination = (*partition, leaderless.unwrap_or_default());
+                let attempt =
+                    self.begin((producer, event.at, event.step), destination, record, connection);
+                self.pending.insert((producer, *send), attempt);
+                return Some(attempt.first);
+            }
+            ClientFact::SendAcknowledged { partition, send, offset, .. } => {
+                let attempt = self.pending.remove(&(producer, *send))?;
+                self.acknowledge(attempt, *partition, (*offset)?);
+            }
+            ClientFact::SendUnknown { send, .. } | ClientFact::SendFailed { send, .. } => {
+                let attempt = self.pending.remove(&(producer, *send))?;
+                self.fail_attempt(attempt);
+            }
+            _ => {}
+        }
+        None
     }
-}
 
-impl SendHistory {
+    /// Follows the requests with which an application ends a transaction. The failed sends of that
+    /// transaction are never retried. If the application sends their content again, it is repeating
+    /// the aborted work, possibly in another order.
+    pub(super) fn observe_request(&mut self, process: ProcessId, fact: &NetworkFact) {
+        let NetworkFact::MessageSent { message, .. } = fact else { return };
+        match message.api {
+            ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::TxnOffsetCommit => {
+                self.transactional.insert(process);
+            }
+            ApiKey::EndTxn => self.forget_failed_attempts(process),
+            // An idempotent producer also sends this request, but its earlier records may still be
+            // stored.
+            ApiKey::InitProducerId if self.transactional.contains(&process) => {
+                self.forget_failed_attempts(process);
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn end_process(&mut self, process: ProcessId) {
+        self.pending.retain(|(producer, _), _| *producer != process);
+        self.forget_failed_attempts(process);
+    }
+
+    /// Sets how far the clock of the application's host is ahead of the simulated clock.
+    pub(super) fn set_clock(&mut self, offset_us: i64) {
+        self.queued.set_clock(offset_us);
+    }
+
     /// Tracks an application's attempt to send a record, whether it is the first attempt or a
     /// retry. See [`QueueTimes::send`] for the meaning of `leaderless`.
-    pub(super) fn begin(
+    fn begin(
         &mut self,
         (producer, at, step): (ProcessId, Instant, Step),
         (partition, leaderless): (TopicPartition, Span),
@@ -104,9 +161,7 @@ impl SendHistory {
             .or_insert_with(|| SentContent::new(record));
         content.last_step = step;
         let failed_attempts = self.failed_attempts.entry(sender).or_default();
-        let at_same_time = |attempt: &Attempt| {
-            attempt.origin.is_some_and(|(_, timestamp, _)| timestamp == record.timestamp)
-        };
+        let at_same_time = |attempt: &Attempt| attempt.timestamp == record.timestamp;
         let same_timestamp = failed_attempts.iter().position(at_same_time);
         let retried = same_timestamp.or_else(|| {
             (!content.is_intentional_duplicate && !failed_attempts.is_empty()).then_some(0)
@@ -115,11 +170,10 @@ impl SendHistory {
         content.send_count += usize::from(retried.is_none());
         content.send_count_by_timestamp += usize::from(same_timestamp.is_none());
         content.is_intentional_duplicate |= retried.is_none() && content.send_count > 1;
-        let before = retried.and_then(|attempt| Some((attempt.origin?.2, attempt)));
-        let before = before.filter(|(index, _)| {
+        let before = retried.map(|attempt| attempt.arrival).filter(|index| {
             content.arrivals.get(*index).is_some_and(|arrival| arrival.partition == partition)
         });
-        let index = before.map_or(content.arrivals.len(), |(index, _)| index);
+        let index = before.unwrap_or(content.arrivals.len());
         let first = if let Some(arrival) = content.arrivals.get(index) {
             content.assumed_retries.extend(same_timestamp.is_none().then_some((
                 producer,
@@ -146,51 +200,36 @@ impl SendHistory {
         if first != connection {
             self.earlier.insert(first.max(connection), first.min(connection));
         }
-        let started_at = match retried {
-            Some(first) => first.started_at,
-            None => Instant(at.0.saturating_sub(
-                self.queued.send(producer, partition.topic, record.timestamp, at, leaderless).0,
-            )),
-        };
-        Attempt {
-            started_at,
-            is_first: retried.is_none(),
-            is_slow: retried.is_some_and(|first| first.is_slow),
-            origin: Some((sender, record.timestamp, index)),
-        }
+        let first = retried.map(|attempt| attempt.first).unwrap_or_else(|| {
+            let queued =
+                self.queued.send(producer, partition.topic, record.timestamp, at, leaderless);
+            EventTime { step, at: Instant(at.0.saturating_sub(queued.0)) }
+        });
+        Attempt { first, sender, timestamp: record.timestamp, arrival: index }
     }
 
     /// Notes the offset with which an attempt was acknowledged.
-    pub(super) fn acknowledge(
-        &mut self,
-        attempt: Attempt,
-        partition: TopicPartition,
-        offset: Offset,
-    ) {
-        if let Some((sender, _, index)) = attempt.origin {
-            self.acknowledged.insert((partition, offset), (sender.digest, index));
-        }
+    fn acknowledge(&mut self, attempt: Attempt, partition: TopicPartition, offset: Offset) {
+        self.acknowledged.insert((partition, offset), (attempt.sender.digest, attempt.arrival));
     }
 
     /// Notes that an attempt was rejected or will never receive a response.
-    pub(super) fn fail_attempt(&mut self, attempt: Attempt) {
-        if let Some((sender, ..)) = attempt.origin {
-            self.failed_attempts.entry(sender).or_default().push(attempt);
-        }
+    fn fail_attempt(&mut self, attempt: Attempt) {
+        self.failed_attempts.entry(attempt.sender).or_default().push(attempt);
     }
 
     /// Notes that a process or its transaction has ended. If the process sends the same content
     /// again, that send is not a retry.
-    pub(super) fn forget_failed_attempts(&mut self, process: ProcessId) {
+    fn forget_failed_attempts(&mut self, process: ProcessId) {
         self.failed_attempts.retain(|sender, _| sender.producer != process);
     }
 
     /// Returns the topic and the digest of each distinct record that was sent.
-    pub(super) fn contents(&self) -> impl Iterator<Item = (TopicId, Digest)> {
+    pub fn contents(&self) -> impl Iterator<Item = (TopicId, Digest)> {
         self.contents.keys().copied()
     }
 
-    pub(super) fn get(&self, topic: TopicId, digest: Digest) -> Option<&SentContent> {
+    pub fn get(&self, topic: TopicId, digest: Digest) -> Option<&SentContent> {
         self.contents.get(&(topic, digest))
     }
 
@@ -204,7 +243,7 @@ impl SendHistory {
 
     /// Returns the offsets of the reordered records. A reordered record is stored after a later
     /// send from the same producer. `stored` yields the partition's records in offset order.
-    pub(super) fn reordered(
+    pub fn reordered(
         &self,
         partition: TopicPartition,
         stored: impl Iterator<Item = (Offset, Digest)>,
@@ -269,29 +308,29 @@ impl SentContent {
     }
 
     /// Returns the step of the latest attempt to send this content.
-    pub(super) fn last_step(&self) -> Step {
+    pub fn last_step(&self) -> Step {
         self.last_step
     }
 
     /// Returns how many times the application sent this content, excluding the producer's retries.
-    pub(super) fn send_count(&self) -> usize {
+    pub fn send_count(&self) -> usize {
         if self.is_intentional_duplicate { self.send_count_by_timestamp } else { self.send_count }
     }
 
     /// Returns the record's key, if any. An empty key counts as no key, because librdkafka sends an
     /// empty key for a keyless record and its partitioner treats both alike.
-    pub(super) fn key(&self) -> Option<&[u8]> {
+    pub fn key(&self) -> Option<&[u8]> {
         self.record.key.as_deref().filter(|key| !key.is_empty())
     }
 
     /// Returns the bytes that identify the record, which are its key or, if it has no key, its
     /// value.
-    pub(super) fn name(&self) -> &[u8] {
+    pub fn name(&self) -> &[u8] {
         self.key().or(self.record.value.as_deref()).unwrap_or_default()
     }
 
     /// Returns the position in the send order of the first record with this content.
-    pub(super) fn number(&self) -> u64 {
+    pub fn number(&self) -> u64 {
         self.arrivals.first().map(|arrival| arrival.number).unwrap_or_default()
     }
 }
@@ -319,8 +358,8 @@ mod tests {
 
     /// Builds a history from tuples of content, timestamp, connection and whether the send was
     /// acknowledged.
-    fn build_history(sends: &[(u64, i64, u32, bool)]) -> SendHistory {
-        let mut history = SendHistory::default();
+    fn build_history(sends: &[(u64, i64, u32, bool)]) -> Attempts {
+        let mut history = Attempts::default();
         for (second, (content, at, connection, is_acknowledged)) in (0..).zip(sends) {
             let sender = (ProcessId::Client(1), Instant(second * 1_000_000), Step(0));
             let attempt = history.begin(
@@ -336,13 +375,13 @@ mod tests {
         history
     }
 
-    fn reordered_count(sends: &SendHistory, stored: &[u64]) -> u64 {
+    fn reordered_count(sends: &Attempts, stored: &[u64]) -> u64 {
         sends
             .reordered(partition(0), (0..).map(Offset).zip(stored.iter().copied().map(Digest)))
             .len() as u64
     }
 
-    fn send_count(sends: &SendHistory, content: u64) -> Option<usize> {
+    fn send_count(sends: &Attempts, content: u64) -> Option<usize> {
         sends.get(TOPIC, Digest(content)).map(SentContent::send_count)
     }
 
@@ -371,10 +410,7 @@ mod tests {
             &record(1, 60),
             ConnectionNumber(2),
         );
-        assert_eq!(
-            (attempt.started_at, attempt.is_first, send_count(&history, 1)),
-            (Instant(0), false, Some(1))
-        );
+        assert_eq!((attempt.first.at, send_count(&history, 1)), (Instant(0), Some(1)));
     }
 
     #[test]
@@ -397,7 +433,7 @@ mod tests {
     fn acknowledgments_tell_apart_identical_records_of_two_producers() {
         // Each send has its content, its producer and its offset.
         let count = |sends: &[(u64, u32, u64)], stored: &[u64]| {
-            let mut history = SendHistory::default();
+            let mut history = Attempts::default();
             for (at, (content, producer, offset)) in (0..).zip(sends) {
                 let (sender, record) =
                     ((ProcessId::Client(1), Instant(0), Step(0)), record(*content, at));

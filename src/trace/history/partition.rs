@@ -3,11 +3,12 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use super::log::LogHistory;
 use super::order::AppendOrder;
+use super::replica::ReplicaHistory;
 use super::{
     AcknowledgedRecord, Acknowledgment, Crash, DuplicateRecord, EventTime, LossPeriod, StoredRecord,
 };
+use super::{CommittedLog, Span};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ControllerFact, Event, Fact, LogFact, PartitionFacts, ReplicaFact};
 use tribunal_model::ids::{BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, Step};
@@ -62,35 +63,43 @@ pub struct PartitionHistory {
     /// The losses of records that were acknowledged with `acks=1` or `acks=all`.
     pub losses: Vec<LossPeriod>,
     pub duplicate_records: SortedMap<(Offset, LeaderEpoch), DuplicateRecord>,
-    /// The step at which the topic was deleted. A deletion neither causes nor undoes a loss.
-    pub deleted: Option<Step>,
+    pub committed: CommittedLog,
+    leaderless_since: Option<Instant>,
+    longest_leaderless: Span,
     /// The retries that were not duplicates, because only another log had the original record. Each
     /// entry has the positions of the original and of the retry.
     pub(super) rewrites: Vec<([(Offset, LeaderEpoch); 2], DuplicateRecord)>,
     /// The broker that acts as the leader in the newest epoch.
     pub(super) leader: Option<(ProcessId, LeaderEpoch)>,
-    pub(super) logs: SortedMap<ProcessId, LogHistory>,
+    pub(super) logs: SortedMap<ProcessId, ReplicaHistory>,
     pub(super) order: AppendOrder,
 }
 
 impl PartitionHistory {
+    /// Applies an event. Returns the new end of the committed log if a leader lacks a part of it.
     pub(super) fn observe(
         &mut self,
         event: &Event,
         crashes: &[Crash],
         unclean_shutdown: Option<Instant>,
-    ) {
+    ) -> Option<Offset> {
+        let mut truncated = None;
         let (leader, time) = (event.process, EventTime::from(event));
         match &event.fact {
             Fact::Replica(ReplicaFact::HighWatermarkAdvanced { old, new, .. }) => {
                 self.commit_duplicates(event, *old, *new);
+                self.commit_to(leader, *new, event.at);
                 if let Some(leadership) =
                     self.leaderships.iter_mut().rfind(|leadership| leadership.leader == leader)
                 {
                     leadership.high_watermarks.push((*new, event.step));
                 }
             }
+            Fact::Replica(ReplicaFact::ProduceCommitted { last, .. }) => {
+                self.commit_to(leader, last.next(), event.at);
+            }
             Fact::Replica(ReplicaFact::BecameLeader { epoch, high_watermark, .. }) => {
+                self.committed.created_at.get_or_insert(event.at);
                 self.logs.entry(leader).or_default().observe(event, crashes);
                 let is_stale = self
                     .leaderships
@@ -108,18 +117,21 @@ impl PartitionHistory {
                     high_watermarks,
                 });
                 let is_replaced = self.metadata.last().is_some_and(|last| last.facts.epoch > epoch);
-                if !is_stale && !is_replaced && self.deleted.is_none() {
+                if !is_stale && !is_replaced && self.committed.deleted.is_none() {
                     self.leader = Some((leader, epoch));
                     self.evaluate_leader(leader, event.step);
                     // If the logs have diverged, the takeover itself exposes records.
                     self.commit_duplicates(event, Offset::ZERO, first_high_watermark);
+                    truncated =
+                        self.logs.get(&leader).and_then(|log| self.committed.follow(log, epoch));
                 }
+                self.measure_leaderless(event.at);
             }
             Fact::Replica(
                 ReplicaFact::BecameFollower { .. }
                 | ReplicaFact::ReplicaOffline { .. }
                 | ReplicaFact::ReplicaResigned { .. },
-            ) => self.resign(leader),
+            ) => self.resign(leader, event.at),
             Fact::Replica(ReplicaFact::IsrProposed { isr, .. }) => {
                 self.proposals.push(IsrProposal { step: event.step, leader, isr: *isr });
             }
@@ -128,13 +140,89 @@ impl PartitionHistory {
             }
             Fact::Controller(fact) => {
                 self.observe_controller(time, fact, unclean_shutdown == Some(event.at));
+                self.measure_leaderless(event.at);
             }
-            _ => self.logs.entry(event.process).or_default().observe(event, crashes),
+            _ => {
+                self.logs.entry(event.process).or_default().observe(event, crashes);
+                if let Fact::Log(fact) = &event.fact {
+                    self.observe_log(event.process, fact);
+                }
+            }
+        }
+        truncated
+    }
+
+    /// Applies the changes of one replica that affect what consumers can read.
+    fn observe_log(&mut self, server: ProcessId, fact: &LogFact) {
+        let committed = &mut self.committed;
+        match fact {
+            LogFact::RecordsAppended { batch, .. } => committed.transactions.append(batch),
+            LogFact::TransactionBegan { producer, .. } => committed.transactions.begin(*producer),
+            LogFact::TransactionEnded { producer, is_committed, .. } => {
+                committed.transactions.end(*producer, *is_committed);
+            }
+            LogFact::LogStartAdvanced { new, .. } => committed.start = committed.start.max(*new),
+            LogFact::SegmentCleaned { cleaned } => {
+                cleaned.dropped.iter().for_each(|(offset, _)| committed.clean(*offset));
+            }
+            LogFact::LogRecovered { recovery } => {
+                let replica = self.logs.get_mut(&server);
+                if replica.is_some_and(|replica| std::mem::take(&mut replica.is_cleaning)) {
+                    committed.clean_missing(recovery);
+                }
+            }
+            _ => {}
         }
     }
 
-    pub(super) fn resign(&mut self, server: ProcessId) {
+    fn commit_to(&mut self, leader: ProcessId, end: Offset, at: Instant) {
+        if let Some(log) = self.logs.get(&leader) {
+            self.committed.commit(log, end, at);
+        }
+    }
+
+    /// A record that a consumer has read counts as committed, even if no leader has reported that.
+    pub(super) fn commit_polled(&mut self, offset: Offset, digest: Digest, at: Instant) {
+        if offset < self.committed.end() {
+            return;
+        }
+        let has_record = |server: &ProcessId| self.find(*server, offset, digest).is_some();
+        let holder = self.logs.keys().copied().find(has_record);
+        if let Some(server) = holder {
+            self.commit_to(server, offset.next(), at);
+        }
+    }
+
+    pub(super) fn resign(&mut self, server: ProcessId, at: Instant) {
         self.leader.take_if(|(leader, _)| *leader == server);
+        self.measure_leaderless(at);
+    }
+
+    /// Clients can neither write nor read until the elected broker has taken on its role.
+    pub(super) fn measure_leaderless(&mut self, at: Instant) {
+        if self.leader.is_none() && self.committed.deleted.is_none() {
+            self.leaderless_since.get_or_insert(at);
+        } else if let Some(since) = self.leaderless_since.take() {
+            self.longest_leaderless.keep_longest(since, at);
+        }
+    }
+
+    /// Returns the longest period in which no broker acted as the leader.
+    #[must_use]
+    pub fn longest_leaderless(&self, now: Instant) -> Span {
+        let mut longest = self.longest_leaderless;
+        longest.keep_longest(self.leaderless_since.unwrap_or(now), now);
+        longest
+    }
+
+    /// Returns the broker that acts as the leader in the newest epoch.
+    #[must_use]
+    pub fn leader(&self) -> Option<ProcessId> {
+        self.leader.map(|(leader, _)| leader)
+    }
+
+    pub(super) fn leader_start(&self) -> Option<Offset> {
+        Some(self.logs.get(&self.leader()?)?.log_start)
     }
 
     fn observe_controller(

@@ -114,7 +114,7 @@ impl PartitionHistory {
             (it.ack.offset, it.ack.digest, it.ack.acks, it.epoch)
                 == (offset, digest, ack.acks, epoch)
         });
-        if is_repeated || self.deleted.is_some() {
+        if is_repeated || self.committed.deleted.is_some() {
             return;
         }
         // The response may arrive after another broker has become the leader.

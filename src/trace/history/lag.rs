@@ -3,8 +3,10 @@
 //! Lag only grows between two steps of a group's progress, so it is sampled just before each step
 //! and at the end of the run.
 
-use super::readable::ReadableTimes;
-use crate::check::shared::state::SharedState;
+use std::fmt;
+
+use super::{History, Logs};
+use crate::fold::{format_seconds, thousands};
 use tribunal_model::ids::{Offset, TopicId, TopicPartition};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant};
@@ -49,6 +51,17 @@ pub struct TopicLag {
     pub peak_at: Instant,
 }
 
+impl fmt::Display for TopicLag {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { topic, peak_at, .. } = self;
+        let wait = format_seconds(self.longest_wait);
+        let until = self.until.as_str();
+        let peak = thousands(self.peak);
+        write!(f, "records in {topic} waited up to {wait} to be {until}; ")?;
+        write!(f, "the lag peaked at {peak} at {peak_at}")
+    }
+}
+
 #[derive(Clone, Copy, Debug, Default)]
 struct PeakLag {
     wait: Duration,
@@ -66,36 +79,36 @@ pub(super) struct LagTracker {
 
 impl LagTracker {
     /// Moves past records that will never be handled. These records do not count as waiting.
-    pub(super) fn skip_to(&mut self, partition: TopicPartition, offset: Offset) {
+    pub fn skip_to(&mut self, partition: TopicPartition, offset: Offset) {
         let next = self.next.entry(partition).or_insert(offset);
         *next = offset.max(*next);
     }
 
     /// Notes that a partition was truncated, so that the records which reuse its offsets are
     /// measured.
-    pub(super) fn truncate(&mut self, partition: TopicPartition, end: Offset) {
+    pub fn truncate(&mut self, partition: TopicPartition, end: Offset) {
         if let Some(next) = self.next.get_mut(&partition) {
             *next = end.min(*next);
         }
     }
 
-    pub(super) fn next(&self, partition: TopicPartition) -> Option<Offset> {
+    pub fn next(&self, partition: TopicPartition) -> Option<Offset> {
         self.next.get(&partition).copied()
     }
 
     /// Notes that the records at `offsets` were handled at the time `at`, by a group that started
     /// at `started`.
-    pub(super) fn advance(
+    pub fn advance(
         &mut self,
         partition: TopicPartition,
         offsets: std::ops::Range<Offset>,
         (started, at): (Instant, Instant),
-        readable: &ReadableTimes,
+        logs: &Logs,
     ) {
         let oldest = self.next(partition).map_or(offsets.start, |next| next.max(offsets.start));
         if oldest < offsets.end {
             self.skip_to(partition, oldest);
-            self.sample(partition, oldest, (started, at), readable);
+            self.sample(partition, oldest, (started, at), logs);
             self.skip_to(partition, offsets.end);
         }
     }
@@ -105,14 +118,16 @@ impl LagTracker {
         partition: TopicPartition,
         oldest: Offset,
         (started, at): (Instant, Instant),
-        readable: &ReadableTimes,
+        logs: &Logs,
     ) {
         let in_topic = self.next.iter().filter(|(other, _)| other.topic == partition.topic);
-        let lag = in_topic.map(|(other, next)| readable.end(*other).0.saturating_sub(next.0)).sum();
+        let lag = in_topic
+            .map(|(other, next)| logs.committed(*other).end().0.saturating_sub(next.0))
+            .sum();
         let peak_lag = self.peaks.entry(partition.topic).or_default();
-        peak_lag.wait = peak_lag
-            .wait
-            .max(at.since(readable.readable_since(partition, oldest).unwrap_or(at).max(started)));
+        peak_lag.wait = peak_lag.wait.max(
+            at.since(logs.committed(partition).readable_since(oldest).unwrap_or(at).max(started)),
+        );
         if lag > peak_lag.peak {
             (peak_lag.peak, peak_lag.peak_at) = (lag, at);
         }
@@ -120,27 +135,23 @@ impl LagTracker {
 
     /// Returns the lag in each topic. If `waiting` holds the group's start time and the current
     /// time, the records that have not been handled yet are included.
-    pub(super) fn report(
+    pub fn report(
         &self,
         until: LagEndpoint,
         waiting: Option<(Instant, Instant)>,
-        readable: &ReadableTimes,
-        state: &SharedState,
+        history: &History,
     ) -> Vec<TopicLag> {
         let mut tracker = self.clone();
         for (partition, next) in self.next.iter() {
-            let Some((times, ledger)) = waiting.zip(state.ledger.partition(*partition)) else {
-                continue;
-            };
-            let mut remaining = (next.0..ledger.committed_end().0).map(Offset);
-            if let Some(oldest) =
-                remaining.find(|offset| !ledger.is_deleted && ledger.is_readable(*offset))
-            {
-                tracker.sample(*partition, oldest, times, readable);
+            let log = history.logs.committed(*partition);
+            let Some(times) = waiting.filter(|_| log.deleted.is_none()) else { continue };
+            let mut remaining = (next.0..log.end().0).map(Offset);
+            if let Some(oldest) = remaining.find(|offset| log.is_readable(*offset)) {
+                tracker.sample(*partition, oldest, times, &history.logs);
             }
         }
         let lag = |(topic, peak_lag): (&TopicId, &PeakLag)| TopicLag {
-            topic: state.names.topic(*topic).into_owned(),
+            topic: history.setting.names.topic(*topic).into_owned(),
             longest_wait: peak_lag.wait,
             until,
             peak: peak_lag.peak,

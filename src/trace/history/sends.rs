@@ -6,9 +6,14 @@
 use std::ops::Bound::{Excluded, Unbounded};
 use std::ops::Range;
 
-use super::{DuplicateRecord, EventTime};
-use tribunal_model::event::{Acks, ClientFact, Event, RecordFacts};
+use bytes::Bytes;
+
+use super::{
+    Attempts, ClientTransaction, DuplicateRecord, EventTime, Logs, SendResults, TransactionResult,
+};
+use tribunal_model::event::{Acks, ClientFact, ConnectionNumber, Event, NetworkFact, RecordFacts};
 use tribunal_model::ids::{Digest, LeaderEpoch, Offset, ProcessId, SendId, Step, TopicPartition};
+use tribunal_model::plan::{ClientPlan, PROBE_KEY};
 use tribunal_model::record::digest;
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Instant, Timestamp};
@@ -16,7 +21,7 @@ use tribunal_model::time::{Instant, Timestamp};
 /// The largest number of identical sends that are told apart by their timestamps.
 const IDENTICAL_MAX: usize = 64;
 
-/// One call of a producer's `send`. For an external application, each attempt is a separate send.
+/// One call of a producer's `send`, or one attempt of a real client.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct TrackedSend {
@@ -35,9 +40,60 @@ pub struct TrackedSend {
     pub is_acknowledged: bool,
     /// Whether the producer reported an error for the send. The record may still be stored.
     pub has_failed: bool,
-    timestamp: Timestamp,
+    /// Whether that error says that the record was not written.
+    pub is_rejected: bool,
+    /// The offset in the acknowledgment.
+    pub offset: Option<Offset>,
+    pub timestamp: Timestamp,
+    /// The size of the key and the value, in bytes.
+    pub size: usize,
+    pub is_tombstone: bool,
+    /// The index in [`SendResults::transactions`].
+    pub transaction: Option<usize>,
+    /// The number of times that the producer or the network may have resent the record.
+    pub resends: u32,
+    /// Whether the network may have delivered a request with the record twice. The producer sees
+    /// only one of the responses.
+    pub is_duplicated: bool,
+    /// The step of the first attempt to send the record, and the time since which it has waited.
+    pub first_attempt: EventTime,
     /// The latest append of a record with this send's key, value and timestamp.
     appended: Option<(Offset, LeaderEpoch, Step)>,
+}
+
+/// A send with its key and its transaction.
+#[derive(Clone, Copy)]
+pub struct ClientSend<'a> {
+    pub call: &'a TrackedSend,
+    pub key: Option<&'a Bytes>,
+    pub transaction: Option<&'a ClientTransaction>,
+}
+
+impl ClientSend<'_> {
+    /// Returns whether the record is a probe, or an output that has inherited the key of one.
+    #[must_use]
+    pub fn is_probe(self) -> bool {
+        self.key.is_some_and(|key| key == PROBE_KEY.as_bytes())
+    }
+
+    /// Returns whether the results allow a `read_committed` consumer to receive the record.
+    #[must_use]
+    pub fn may_be_visible(self) -> bool {
+        let is_uncommitted = self.transaction.is_some_and(|transaction| {
+            transaction.has_known_sends
+                && matches!(
+                    transaction.result,
+                    TransactionResult::Open | TransactionResult::Aborted
+                )
+        });
+        !is_uncommitted && (!self.call.is_rejected || self.call.is_duplicated)
+    }
+
+    /// Returns the step at which the application received the result.
+    #[must_use]
+    pub fn ended(self) -> Step {
+        self.call.ended.unwrap_or(self.call.sent).step
+    }
 }
 
 /// The sends of one key and value to one partition.
@@ -69,6 +125,11 @@ impl Content {
 #[derive(Clone, Debug, Default)]
 pub struct Sends {
     all: Vec<TrackedSend>,
+    /// The key of each send. Values are not kept, because they can be large.
+    keys: Vec<Option<Bytes>>,
+    pub results: SendResults,
+    /// The attempts that belong to one record, if real clients or services take part.
+    pub attempts: Option<Box<Attempts>>,
     pending: SortedMap<(ProcessId, TopicPartition, SendId), usize>,
     /// The sends that have succeeded or failed, in that order.
     completed: Vec<(Step, usize)>,
@@ -79,8 +140,18 @@ pub struct Sends {
 }
 
 impl Sends {
-    pub(super) fn observe(&mut self, event: &Event, fact: &ClientFact) -> Option<()> {
+    pub(super) fn observe(
+        &mut self,
+        event: &Event,
+        fact: &ClientFact,
+        sender: ConnectionNumber,
+        logs: &Logs,
+        plan: &ClientPlan,
+    ) -> Option<()> {
         let producer = event.process;
+        self.results.observe(event, fact, logs, plan);
+        let first_attempt =
+            self.attempts.as_mut().and_then(|attempts| attempts.observe(event, fact, sender, logs));
         match *fact {
             ClientFact::SendInvoked { partition, send, acks, ref record } => {
                 let send = TrackedSend {
@@ -95,10 +166,19 @@ impl Sends {
                     ended: None,
                     is_acknowledged: false,
                     has_failed: false,
+                    is_rejected: false,
+                    offset: None,
                     timestamp: record.timestamp,
+                    size: record.key.iter().chain(&record.value).map(Bytes::len).sum(),
+                    is_tombstone: record.value.is_none(),
+                    transaction: self.results.current.get(&producer).copied(),
+                    resends: 0,
+                    is_duplicated: false,
+                    first_attempt: first_attempt.unwrap_or(event.into()),
                     appended: None,
                 };
                 self.all.push(send);
+                self.keys.push(record.key.clone());
                 self.enqueue(&send)
             }
             ClientFact::SendMoved { from, to, send, .. } => {
@@ -113,10 +193,38 @@ impl Sends {
                 send.ended = Some(event.into());
                 send.is_acknowledged = matches!(fact, ClientFact::SendAcknowledged { .. });
                 send.has_failed = !send.is_acknowledged;
+                send.is_rejected = matches!(fact, ClientFact::SendFailed { .. });
+                if let ClientFact::SendAcknowledged { offset, .. } = fact {
+                    send.offset = *offset;
+                }
                 self.completed.push((event.step, send.number));
                 Some(())
             }
+            ClientFact::SendRetried { partition, first, records, .. } => {
+                let ids = (producer, partition, first)..=(producer, partition, SendId(u32::MAX));
+                for (_, number) in self.pending.range(ids).take(records as usize) {
+                    self.all.get_mut(*number)?.resends += 1;
+                }
+                Some(())
+            }
             _ => None,
+        }
+    }
+
+    pub(super) fn observe_network(&mut self, client: ProcessId, fact: &NetworkFact) {
+        if let Some(attempts) = &mut self.attempts {
+            attempts.observe_request(client, fact);
+        }
+        // A duplicated request may have contained any send that was pending when it was sent.
+        if let NetworkFact::MessageDuplicated { sent, .. } = *fact {
+            let completed = self.completed.iter().rev().take_while(|(ended, _)| *ended >= sent);
+            for number in self.pending.values().chain(completed.map(|(_, number)| number)) {
+                if let Some(send) = self.all.get_mut(*number).filter(|send| send.producer == client)
+                {
+                    send.is_duplicated = true;
+                    send.resends += 1;
+                }
+            }
         }
     }
 
@@ -157,6 +265,10 @@ impl Sends {
 
     /// Ends the pending sends of a process that has terminated.
     pub(super) fn abandon(&mut self, event: &Event) {
+        self.results.abandon(event.process);
+        if let Some(attempts) = &mut self.attempts {
+            attempts.end_process(event.process);
+        }
         self.pending.retain(|(producer, ..), number| {
             if let Some(send) = self.all.get_mut(*number).filter(|_| *producer == event.process) {
                 send.ended = Some(event.into());
@@ -169,6 +281,18 @@ impl Sends {
     #[must_use]
     pub fn all(&self) -> &[TrackedSend] {
         &self.all
+    }
+
+    /// Returns all sends with their keys and transactions, in order.
+    pub fn iter(&self) -> impl Iterator<Item = ClientSend<'_>> {
+        self.all.iter().map(|call| self.details(call))
+    }
+
+    #[must_use]
+    pub fn details<'a>(&'a self, call: &'a TrackedSend) -> ClientSend<'a> {
+        let key = self.keys.get(call.number).and_then(Option::as_ref);
+        let transaction = call.transaction.and_then(|index| self.results.transactions.get(index));
+        ClientSend { call, key, transaction }
     }
 
     /// Returns the sends that have succeeded, in the order in which they began.

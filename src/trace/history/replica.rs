@@ -40,10 +40,14 @@ struct Extent {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct LogHistory {
+pub(super) struct ReplicaHistory {
     extents: Vec<Extent>,
     /// The offset below which retention or compaction has removed records.
-    start: Offset,
+    pub(super) start: Offset,
+    /// The log start offset that the replica last reported.
+    pub(super) log_start: Offset,
+    /// Whether the log cleaner has started work that it has not reported as finished.
+    pub(super) is_cleaning: bool,
     pub(super) end: Offset,
     flushed: Offset,
     /// The step at which the log was last loaded from disk.
@@ -56,7 +60,7 @@ pub(super) struct LogHistory {
     lost_bytes: Option<EventTime>,
 }
 
-impl LogHistory {
+impl ReplicaHistory {
     pub(super) fn observe(&mut self, event: &Event, crashes: &[Crash]) {
         let is_segment = |file: &FilePath| matches!(file.name, FileName::Segment(_));
         match &event.fact {
@@ -75,7 +79,17 @@ impl LogHistory {
                     ),
                 );
             }
-            Fact::Log(LogFact::LogStartAdvanced { new, .. }) => self.start = *new,
+            Fact::Log(LogFact::LogStartAdvanced { new, .. }) => {
+                self.start = *new;
+                self.log_start = *new;
+            }
+            Fact::Log(
+                LogFact::CleaningStarted { .. }
+                | LogFact::SwapRecovered { was_completed: true, .. },
+            ) => self.is_cleaning = true,
+            Fact::Log(LogFact::CleaningFinished { .. } | LogFact::CleaningFailed { .. }) => {
+                self.is_cleaning = false
+            }
             Fact::Log(LogFact::LogFlushed { to, .. }) => self.flushed = *to,
             Fact::Log(LogFact::LogDeleted { .. }) => {
                 self.remove(Offset::ZERO, Removal::new(event, RemovalKind::Deleted));
@@ -153,6 +167,7 @@ impl LogHistory {
 
     fn remove(&mut self, from: Offset, removal: Removal) {
         self.start = self.start.min(from);
+        self.log_start = self.log_start.min(from);
         if from >= self.end {
             return;
         }
@@ -189,6 +204,7 @@ impl LogHistory {
         );
         recovery.batches.iter().skip(known).for_each(|batch| self.write(event, batch));
         self.start = recovery.start;
+        self.log_start = recovery.start;
     }
 
     /// Removes the records that a loaded log lacks, and attributes their loss to a failure of the
@@ -224,6 +240,12 @@ impl LogHistory {
         self.extents.iter().filter(|it| it.end > it.base).map(|it| (it.end, it.epoch))
     }
 
+    /// Like [`ReplicaHistory::epochs`], with the whole range of each part.
+    pub(super) fn extents(&self) -> impl Iterator<Item = (std::ops::Range<Offset>, LeaderEpoch)> {
+        let current = self.extents.iter().filter(|extent| extent.end > extent.base);
+        current.map(|extent| (extent.base..extent.end, extent.epoch))
+    }
+
     /// Returns the epoch of the current record at an offset and, unless the record was replicated,
     /// its digest.
     pub(super) fn current(&self, offset: Offset) -> Option<(LeaderEpoch, Option<Digest>)> {
@@ -245,7 +267,7 @@ impl LogHistory {
         self.extents.iter().filter_map(move |extent| extent.record(server, offset))
     }
 
-    /// Like [`LogHistory::records_at`], but omits replicated records and adds the digest.
+    /// Like [`ReplicaHistory::records_at`], but omits replicated records and adds the digest.
     pub(super) fn appends_at(
         &self,
         server: ProcessId,

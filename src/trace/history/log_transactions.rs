@@ -10,7 +10,7 @@ use tribunal_model::ids::{LeaderEpoch, Offset, ProducerId};
 
 /// The state of the transaction that a record belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in super::super) enum TransactionStatus {
+pub enum TransactionStatus {
     Open,
     Committed,
     Aborted,
@@ -28,9 +28,9 @@ struct LoggedTransaction {
 
 /// A completed transaction and its batches.
 #[derive(Clone, Debug)]
-pub(in super::super) struct EndedTransaction {
-    pub(in super::super) is_committed: bool,
-    pub(in super::super) batches: Vec<BatchOffsets>,
+pub struct EndedTransaction {
+    pub is_committed: bool,
+    pub batches: Vec<BatchOffsets>,
 }
 
 /// A batch or marker that a leader wrote.
@@ -50,7 +50,7 @@ enum LogWrite {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(in super::super) struct PartitionTransactions {
+pub struct PartitionTransactions {
     epoch: LeaderEpoch,
     /// The most recently appended batch and its leader epoch.
     last: Option<(BatchOffsets, LeaderEpoch)>,
@@ -76,7 +76,7 @@ impl PartitionTransactions {
     /// The predicate `is_in_log` returns whether the new leader's log contains the batch with a
     /// given base offset and epoch. A marker written by a former leader may not take effect until
     /// the new leader takes over.
-    pub(in super::super) fn rebuild_for_leader(
+    pub fn rebuild_for_leader(
         &mut self,
         epoch: LeaderEpoch,
         is_in_log: impl Fn(Offset, LeaderEpoch) -> bool,
@@ -96,7 +96,7 @@ impl PartitionTransactions {
     }
 
     /// Notes that a leader appended a batch.
-    pub(in super::super) fn append(&mut self, batch: &BatchFacts) {
+    pub fn append(&mut self, batch: &BatchFacts) {
         self.epoch = self.epoch.max(batch.leader_epoch);
         self.last = Some(((batch.base, batch.last), batch.leader_epoch));
         if let Some(producer) =
@@ -107,7 +107,7 @@ impl PartitionTransactions {
     }
 
     /// Marks the most recently appended batch as the start of a transaction.
-    pub(in super::super) fn begin(&mut self, producer: ProducerId) {
+    pub fn begin(&mut self, producer: ProducerId) {
         if let Some(((_, last), _)) = self.last {
             self.write(LogWrite::Batch { last, producer, begins_transaction: true });
         }
@@ -115,11 +115,7 @@ impl PartitionTransactions {
 
     /// Marks the most recently appended batch as a transaction marker. Returns the transaction that
     /// the marker ended, if any.
-    pub(in super::super) fn end(
-        &mut self,
-        producer: ProducerId,
-        is_committed: bool,
-    ) -> Option<EndedTransaction> {
+    pub fn end(&mut self, producer: ProducerId, is_committed: bool) -> Option<EndedTransaction> {
         self.write(LogWrite::Marker { producer, is_committed })
     }
 
@@ -173,7 +169,7 @@ impl PartitionTransactions {
     }
 
     /// Returns the state of the record's transaction, or `None` if the record is not transactional.
-    pub(in super::super) fn status(&self, offset: Offset) -> Option<TransactionStatus> {
+    pub fn status(&self, offset: Offset) -> Option<TransactionStatus> {
         let (_, (last, index)) = self.batches.range(..=offset).next_back()?;
         self.transactions
             .get(*index)
@@ -182,19 +178,19 @@ impl PartitionTransactions {
     }
 
     /// Returns the first offset of the record's transaction.
-    pub(in super::super) fn start_of(&self, offset: Offset) -> Option<Offset> {
+    pub fn start_of(&self, offset: Offset) -> Option<Offset> {
         let (_, (last, index)) = self.batches.range(..=offset).next_back()?;
         Some(self.transactions.get(*index).filter(|_| offset <= *last)?.first)
     }
 
     /// Returns the first offset of a producer's latest transaction.
-    pub(in super::super) fn latest_start(&self, producer: ProducerId) -> Option<Offset> {
+    pub fn latest_start(&self, producer: ProducerId) -> Option<Offset> {
         Some(self.transactions.iter().rfind(|it| it.producer == producer)?.first)
     }
 
     /// Returns whether `offset` lies between the first record and the marker of an aborted
     /// transaction.
-    pub(in super::super) fn is_within_aborted(&self, offset: Offset) -> bool {
+    pub fn is_within_aborted(&self, offset: Offset) -> bool {
         let mut ended_later =
             self.markers.range(offset..).filter_map(|(_, index)| self.transactions.get((*index)?));
         ended_later.any(|transaction| {
@@ -204,10 +200,7 @@ impl PartitionTransactions {
 
     /// Returns the offsets of the later markers of a transactional record's producer, and whether
     /// each is a commit marker.
-    pub(in super::super) fn markers_after(
-        &self,
-        offset: Offset,
-    ) -> Option<impl Iterator<Item = (Offset, bool)>> {
+    pub fn markers_after(&self, offset: Offset) -> Option<impl Iterator<Item = (Offset, bool)>> {
         let (_, (last, index)) = self.batches.range(..=offset).next_back()?;
         let owner = self.transactions.get(*index).filter(|_| offset <= *last)?.producer;
         let later = self.writes.range((offset, LeaderEpoch::ZERO)..);
@@ -221,12 +214,12 @@ impl PartitionTransactions {
         }))
     }
 
-    pub(in super::super) fn is_marker(&self, offset: Offset) -> bool {
+    pub fn is_marker(&self, offset: Offset) -> bool {
         self.markers.contains_key(&offset)
     }
 
     /// Returns the offsets of the records in the transaction that this marker ended.
-    pub(in super::super) fn ended_by(&self, marker: Offset) -> impl Iterator<Item = Offset> {
+    pub fn ended_by(&self, marker: Offset) -> impl Iterator<Item = Offset> {
         let ended = self.markers.get(&marker).copied().flatten();
         let first = ended
             .and_then(|index| self.transactions.get(index))
@@ -238,13 +231,13 @@ impl PartitionTransactions {
 
     /// Returns whether a record is a transaction marker or was aborted, so that an application does
     /// not need to see it.
-    pub(in super::super) fn is_hidden(&self, offset: Offset) -> bool {
+    pub fn is_hidden(&self, offset: Offset) -> bool {
         self.is_marker(offset) || self.status(offset) == Some(TransactionStatus::Aborted)
     }
 
     /// Returns each producer that has an open transaction, together with the transaction's first
     /// offset.
-    pub(in super::super) fn open(&self) -> impl Iterator<Item = (ProducerId, Offset)> {
+    pub fn open(&self) -> impl Iterator<Item = (ProducerId, Offset)> {
         self.open
             .iter()
             .filter_map(|(producer, index)| Some((*producer, self.transactions.get(*index)?.first)))

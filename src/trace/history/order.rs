@@ -1,6 +1,6 @@
 //! Finds the records that are stored after a record that the same producer sent later.
 
-use super::{RecordIndex, TrackedSend};
+use super::{History, TrackedSend};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -42,13 +42,15 @@ pub struct ReorderedRecord {
     pub overtaken: Step,
 }
 
-impl RecordIndex {
+impl History {
     /// Returns the records that are out of order, by partition and offset. Only the first copy of a
     /// duplicate counts. A key and value that were sent several times have no known order.
     #[must_use]
     pub fn reordered(&self) -> Vec<ReorderedRecord> {
         let mut found = Vec::new();
-        for (_, history) in self.partitions().filter(|(_, history)| history.order.has_inversion) {
+        for (_, history) in
+            self.logs.partitions().filter(|(_, history)| history.order.has_inversion)
+        {
             let mut stored = SortedSet::new();
             let mut newest = SortedMap::<ProcessId, Append>::new();
             for append in history.order.appends.iter().filter(|append| stored.insert(append.send)) {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tribunal_model::event::{GroupId, SentRecord};
 use tribunal_model::ids::{Digest, LeaderEpoch, Offset, Step, TopicPartition};
+use tribunal_model::plan::PROBE_KEY;
 use tribunal_model::time::{Instant, Timestamp};
 
 /// One call of a producer's `send`.
@@ -23,11 +24,16 @@ pub(super) struct SendCall {
 #[derive(Clone)]
 pub struct Record {
     pub(super) send: Arc<SendCall>,
-    pub(super) partition: TopicPartition,
-    pub(super) offset: Option<Offset>,
-    pub(super) epoch: Option<LeaderEpoch>,
-    pub(super) at: Instant,
-    pub(super) step: Step,
+    #[doc(hidden)]
+    pub partition: TopicPartition,
+    #[doc(hidden)]
+    pub offset: Option<Offset>,
+    #[doc(hidden)]
+    pub epoch: Option<LeaderEpoch>,
+    #[doc(hidden)]
+    pub at: Instant,
+    #[doc(hidden)]
+    pub step: Step,
     pub(super) timestamp: Timestamp,
     pub(super) consumer: Option<Arc<str>>,
     pub(super) group: Option<GroupId>,
@@ -110,15 +116,18 @@ impl Record {
     }
 
     /// Returns the group, or the name of a consumer without a group.
-    pub(super) fn reader(&self) -> Option<&str> {
+    #[doc(hidden)]
+    pub fn reader(&self) -> Option<&str> {
         self.group().or(self.consumer())
     }
 
-    pub(super) fn is_probe(&self) -> bool {
-        self.key_bytes() == Some(crate::check::PROBE_KEY.as_bytes())
+    #[doc(hidden)]
+    pub fn is_probe(&self) -> bool {
+        self.key_bytes() == Some(PROBE_KEY.as_bytes())
     }
 
-    pub(super) fn digest(&self) -> Digest {
+    #[doc(hidden)]
+    pub fn digest(&self) -> Digest {
         self.send.content.digest
     }
 }

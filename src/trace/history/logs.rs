@@ -1,60 +1,24 @@
-//! The index of what happened to a record. The checks build an index during the run, and the views
-//! and explanations build one from a trace, so that all of them share these definitions:
+//! The history of every partition's logs, and the crashes that affected them.
 //!
-//! * A record is *sent* when an application passes it to a producer, and *acknowledged* when that
-//!   send succeeds.
-//! * A replica *stores* a record from its write until a [`Removal`].
-//! * An acknowledged record is *lost* while the newest leader lacks it. If the partition has no
-//!   leader, the record is also lost if no replica has it.
-//! * A record is a *duplicate* if its leader's log already had it once for each send. Timestamps
-//!   distinguish the sends of one key and value. A duplicate counts once it is committed.
-//!
-//! An offset and a leader epoch identify a record (KIP-101), so the index stores ranges of offsets
+//! An offset and a leader epoch identify a record (KIP-101), so the history stores ranges of offsets
 //! for each replica.
-//!
-//! Invariant: the index reads only events that an [`Excerpt`](crate::excerpt::Excerpt) retains.
-//! Retention and compaction are not losses, so they do not remove a record from the index.
-//!
-//! Tests: `tests/runs/diagnosis/losses.rs`, `tests/runs/reports/record_history.rs`,
-//! `tui/screen/src/flow/count_tests.rs`.
 
-mod log;
-mod order;
-mod outcomes;
-mod partition;
-mod removal;
-mod sends;
-
+use std::ops::Range;
 use std::sync::Arc;
 
+use super::replica::ReplicaHistory;
+use super::{
+    AcknowledgedRecord, Acknowledgment, CommittedLog, DuplicateRecord, EventTime, LossPeriod,
+    PartitionHistory, Removal, RemovalKind, Sends, StoredRecord,
+};
 use tribunal_model::event::{
-    Acks, BatchFacts, ControllerFact, CrashKind, Event, Fact, LogFact, ReplicaFact, TopicFacts,
-    WorldFact,
+    Acks, BatchFacts, ClientFact, ControllerFact, CrashKind, Event, Fact, LogFact, ReplicaFact,
+    TopicFacts, WorldFact,
 };
 use tribunal_model::files::DirectoryPath;
-use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicId, TopicPartition};
+use tribunal_model::ids::{Digest, LeaderEpoch, Offset, ProcessId, Step, TopicId, TopicPartition};
 use tribunal_model::sorted::{SortedMap, StableSort};
 use tribunal_model::time::Instant;
-
-pub use log::StoredRecord;
-pub use order::ReorderedRecord;
-pub use outcomes::{AcknowledgedRecord, Acknowledgment, DuplicateRecord, LossPeriod};
-pub use partition::{IsrProposal, Leadership, MetadataChange, PartitionHistory};
-pub use removal::{DiskFailure, Removal, RemovalKind};
-pub use sends::{Content, Sends, TrackedSend};
-
-/// The step and the time of an event.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct EventTime {
-    pub step: Step,
-    pub at: Instant,
-}
-
-impl From<&Event> for EventTime {
-    fn from(event: &Event) -> Self {
-        Self { step: event.step, at: event.at }
-    }
-}
 
 /// A crash in which a server may have lost data.
 #[derive(Clone, Copy, Debug)]
@@ -66,10 +30,9 @@ pub struct Crash {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct RecordIndex {
-    pub sends: Sends,
+pub struct Logs {
     partitions: SortedMap<TopicPartition, PartitionHistory>,
-    /// The only partition to index. By default, the index covers all partitions except the metadata
+    /// The only partition to follow. By default, the history covers all partitions except the metadata
     /// log.
     only: Option<TopicPartition>,
     topics: SortedMap<TopicId, Arc<TopicFacts>>,
@@ -80,25 +43,22 @@ pub struct RecordIndex {
     /// Whether the disks of the servers that are down count as intact. Only the restart decides
     /// whether a random fault keeps a disk, and a run without a tail can end before that.
     pub spares_disks: bool,
+    /// The log of a partition that has had no event.
+    empty: CommittedLog,
 }
 
-impl RecordIndex {
-    #[must_use]
-    pub fn from_events(events: &[Event]) -> Self {
-        let mut index = Self::default();
-        events.iter().for_each(|event| index.observe(event));
-        index
+impl Logs {
+    pub(super) fn only(partition: TopicPartition) -> Self {
+        Self { only: Some(partition), ..Self::default() }
     }
 
-    /// Indexes one partition of a trace.
-    #[must_use]
-    pub fn for_partition(events: &[Event], partition: TopicPartition) -> Self {
-        let mut index = Self { only: Some(partition), ..Self::default() };
-        events.iter().for_each(|event| index.observe(event));
-        index
-    }
-
-    pub fn observe(&mut self, event: &Event) {
+    /// Applies an event of a server. Returns a partition that has lost committed records, with the
+    /// new end of its committed log.
+    pub(super) fn observe(
+        &mut self,
+        event: &Event,
+        sends: &mut Sends,
+    ) -> Option<(TopicPartition, Offset)> {
         let partition = match &event.fact {
             Fact::Log(
                 LogFact::RecordsAppended { partition, .. }
@@ -108,11 +68,18 @@ impl RecordIndex {
                 | LogFact::LogStartAdvanced { partition, .. }
                 | LogFact::LogCreated { partition }
                 | LogFact::LogDeleted { partition }
+                | LogFact::TransactionBegan { partition, .. }
+                | LogFact::TransactionEnded { partition, .. }
+                | LogFact::CleaningStarted { partition, .. }
+                | LogFact::CleaningFinished { partition, .. }
+                | LogFact::CleaningFailed { partition, .. }
+                | LogFact::SwapRecovered { partition, .. }
                 | LogFact::BatchRecognised { partition, .. },
             )
             | Fact::Replica(
                 ReplicaFact::BecameLeader { partition, .. }
                 | ReplicaFact::HighWatermarkAdvanced { partition, .. }
+                | ReplicaFact::ProduceCommitted { partition, .. }
                 | ReplicaFact::BecameFollower { partition, .. }
                 | ReplicaFact::ReplicaOffline { partition, .. }
                 | ReplicaFact::ReplicaResigned { partition, .. }
@@ -124,28 +91,23 @@ impl RecordIndex {
                 | ControllerFact::AlterPartitionRefused { partition, .. },
             ) => *partition,
             Fact::Log(LogFact::LogRecovered { recovery }) => recovery.partition,
+            Fact::Log(LogFact::SegmentCleaned { cleaned }) => cleaned.partition,
             Fact::World(
                 WorldFact::DiskLost { file, .. }
                 | WorldFact::DiskFaulted { file, .. }
                 | WorldFact::DiskCorrupted { file, .. },
             ) => match file.folder {
                 DirectoryPath::Log(_, partition) => partition,
-                _ => return,
+                _ => return None,
             },
-            Fact::World(_) | Fact::Controller(_) => return self.observe_cluster(event),
-            Fact::Client(fact) => {
-                self.sends.observe(event, fact);
-                if let Some((partition, ack)) = Acknowledgment::from_event(event)
-                    && self.covers(partition)
-                {
-                    self.partitions.entry(partition).or_default().acknowledge(ack);
-                }
-                return;
+            Fact::World(_) | Fact::Controller(_) => {
+                self.observe_cluster(event);
+                return None;
             }
-            _ => return,
+            _ => return None,
         };
         if !self.covers(partition) {
-            return;
+            return None;
         }
         let history = self.partitions.entry(partition).or_default();
         // A leader can crash after a write but before the event of the append.
@@ -157,16 +119,16 @@ impl RecordIndex {
                     && history.appends_at(batch.base).all(|(it, _)| it.epoch != batch.leader_epoch)
             }));
         }
-        history.observe(event, &self.crashes, self.unclean_shutdown);
+        let truncated = history.observe(event, &self.crashes, self.unclean_shutdown);
         let mut store = |batch: &BatchFacts| {
             for record in &batch.records {
                 let position = (record.offset, batch.leader_epoch);
                 let is_stored = |offset, epoch| history.has(event.process, offset, epoch);
                 if let Some(duplicate) =
-                    self.sends.attribute(event, partition, (record, batch.leader_epoch), &is_stored)
+                    sends.attribute(event, partition, (record, batch.leader_epoch), &is_stored)
                 {
                     history.duplicate_records.insert(position, duplicate);
-                } else if let Some(content) = self.sends.content_mut((partition, record.digest)) {
+                } else if let Some(content) = sends.content_mut((partition, record.digest)) {
                     history.store(event, position, content);
                 }
             }
@@ -174,6 +136,20 @@ impl RecordIndex {
         match &event.fact {
             Fact::Log(LogFact::RecordsAppended { batch, .. }) => store(batch),
             _ => unreported.iter().rev().for_each(|batch| store(batch)),
+        }
+        truncated.map(|end| (partition, end))
+    }
+
+    pub(super) fn observe_client(&mut self, event: &Event, fact: &ClientFact) {
+        if let Some((partition, ack)) = Acknowledgment::from_event(event)
+            && self.covers(partition)
+        {
+            self.partitions.entry(partition).or_default().acknowledge(ack);
+        } else if let ClientFact::PollReturned { poll } = fact
+            && let Some(last) = poll.records.last()
+            && let Some(history) = self.partitions.get_mut(&poll.partition)
+        {
+            history.commit_polled(last.offset, last.digest, event.at);
         }
     }
 
@@ -184,14 +160,14 @@ impl RecordIndex {
     fn observe_cluster(&mut self, event: &Event) {
         let (server, time) = (event.process, EventTime::from(event));
         if matches!(&event.fact, Fact::World(fact) if fact.is_end_of_process()) {
-            self.sends.abandon(event);
-            self.partitions.values_mut().for_each(|history| history.resign(server));
+            self.partitions.values_mut().for_each(|history| history.resign(server, event.at));
         }
         match &event.fact {
             Fact::Controller(ControllerFact::TopicDeleted { topic }) => {
                 for (_, history) in self.partitions.iter_mut().filter(|(id, _)| id.topic == *topic)
                 {
-                    history.deleted.get_or_insert(event.step);
+                    history.committed.deleted.get_or_insert(event.step);
+                    history.measure_leaderless(event.at);
                 }
             }
             Fact::Controller(ControllerFact::TopicCreated { topic }) => {
@@ -250,6 +226,35 @@ impl RecordIndex {
         self.partitions.iter().map(|(partition, history)| (*partition, history))
     }
 
+    /// Returns a partition's committed log, which is empty for an unknown partition.
+    #[must_use]
+    pub fn committed(&self, partition: TopicPartition) -> &CommittedLog {
+        self.partition(partition).map_or(&self.empty, |history| &history.committed)
+    }
+
+    /// Returns the digest of a committed record, even if the record has been cleaned up.
+    #[must_use]
+    pub fn committed_digest(&self, partition: TopicPartition, offset: Offset) -> Option<Digest> {
+        let history = self.partition(partition)?;
+        let epoch = history.committed.epoch_at(offset)?;
+        let appends = history.appends_at(offset).filter(|(append, _)| append.epoch == epoch);
+        appends.max_by_key(|(append, _)| append.written).map(|(_, digest)| digest)
+    }
+
+    /// Returns since when a range has had a record that a consumer needs, even if it is removed.
+    pub(super) fn first_readable_at(
+        &self,
+        partition: TopicPartition,
+        offsets: Range<Offset>,
+    ) -> Option<Instant> {
+        if offsets.is_empty() {
+            return None;
+        }
+        let log = self.committed(partition);
+        let mut records = self.surviving_offsets(partition, offsets.start, offsets.end);
+        log.readable_since(records.find(|offset| !log.transactions.is_hidden(*offset))?)
+    }
+
     /// Returns [`PartitionHistory::acknowledged`], which is empty for an unknown partition.
     #[must_use]
     pub fn acknowledged(&self, partition: TopicPartition) -> &[AcknowledgedRecord] {
@@ -279,7 +284,7 @@ impl RecordIndex {
         })
     }
 
-    /// Like [`RecordIndex::lost`], but omits the records with `acks=0`, which no broker
+    /// Like [`Logs::lost`], but omits the records with `acks=0`, which no broker
     /// acknowledged.
     pub fn lost_after_response(
         &self,
@@ -293,18 +298,18 @@ impl RecordIndex {
         losses.filter(move |loss| loss.includes(step)).map(|loss| &loss.ack)
     }
 
-    /// Returns whether a record of [`RecordIndex::acknowledged`] is lost now.
+    /// Returns whether a record of [`Logs::acknowledged`] is lost now.
     #[must_use]
     pub fn is_lost(&self, partition: TopicPartition, record: &AcknowledgedRecord) -> bool {
         let Some(history) = self.partition(partition) else { return false };
         let Acknowledgment { offset, digest, .. } = record.ack;
-        let has_record = |(server, log): (&ProcessId, &log::LogHistory)| {
+        let has_record = |(server, log): (&ProcessId, &ReplicaHistory)| {
             let is_stored = log.current(offset).is_some_and(|(it, _)| Some(it) == record.epoch)
                 || log.is_cleaned_up(offset)
                 || history.find(*server, offset, digest).is_some();
             is_stored && (self.spares_disks || self.lost_disk(*server).is_none())
         };
-        let is_leaderless = history.leader.is_none() && history.deleted.is_none();
+        let is_leaderless = history.leader.is_none() && history.committed.deleted.is_none();
         record.lost.is_some() || (is_leaderless && !history.logs.iter().any(has_record))
     }
 
@@ -330,7 +335,7 @@ impl RecordIndex {
         self.partition(id).is_some_and(|it| it.duplicate_records.contains_key(&(offset, epoch)))
     }
 
-    /// Like [`RecordIndex::is_duplicate`], but returns the duplicate.
+    /// Like [`Logs::is_duplicate`], but returns the duplicate.
     #[doc(hidden)]
     #[must_use]
     pub fn duplicate(

@@ -11,7 +11,7 @@
 //! their timestamps. A producer's timestamps are never trusted once it has reused a timestamp from
 //! another topic. Kafka Streams, for example, copies input timestamps to its output records.
 
-use super::{MIN_REPORTED_WAIT, Span};
+use super::{MIN_WAIT, Span};
 use tribunal_model::ids::{ProcessId, TopicId};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant, Timestamp};
@@ -67,7 +67,7 @@ impl QueueTimes {
             ..QueueDelays::default()
         });
         lags.copies_timestamps |= is_copied;
-        let threshold = i64::try_from(MIN_REPORTED_WAIT.0).unwrap_or(i64::MAX);
+        let threshold = i64::try_from(MIN_WAIT.0).unwrap_or(i64::MAX);
         let uses_wall_clock = lags.records >= MIN_SAMPLES
             && lags.max - lags.min < threshold
             && !lags.copies_timestamps;
@@ -82,7 +82,7 @@ impl QueueTimes {
         if lag >= threshold
             && !lags.copies_timestamps
             && lag.unsigned_abs() <= without_leader.plus(LEADER_DISCOVERY_TIME).0
-            && without_leader >= MIN_REPORTED_WAIT
+            && without_leader >= MIN_WAIT
         {
             return Duration(lag.unsigned_abs());
         }
