@@ -374,19 +374,12 @@ export class Cluster {
     return this.#verdict({});
   }
 
-  /**
-   * Returns the verdict so far, or saves the trace and throws `VerdictError` if the verdict fails.
-   *
-   * @param warn Receives the report if the status is `no-verdict`. By default, the report becomes a process warning.
-   */
-  async check(
-    warn = (report: string): void => process.emitWarning(report, "NoVerdictWarning"),
-  ): Promise<Required<Verdict>> {
+  /** Returns the verdict so far, or saves the trace and throws `VerdictError` unless the verdict passes. */
+  async check(): Promise<Required<Verdict>> {
     const verdict = await this.#verdict({ trace: this.#trace });
     if (!verdict.passed) {
       throw new VerdictError(this.#withLog(verdict.report), verdict);
     }
-    if (verdict.status === "no-verdict") warn(verdict.report);
     return verdict;
   }
 

@@ -156,7 +156,7 @@ export interface Incident {
 
 /** The result of the checks. */
 export interface Verdict {
-  /** This field is `false` only if `status` is `failed`. */
+  /** Whether a test accepts the verdict. */
   readonly passed: boolean;
   readonly status: "passed" | "failed" | "no-verdict";
   /** The text to show to the user. */

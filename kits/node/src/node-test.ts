@@ -77,7 +77,7 @@ function testFunction(options: FixtureOptions, body: KafkaTestBody, isOutageOpti
     t.signal.addEventListener("abort", () => (isRunning ? closeAfterHooks() : void kafka.close()));
     try {
       await runBody(kafka, () => body(kafka, t, options.outage));
-      const { outages } = await kafka.check((report) => t.diagnostic(report));
+      const { outages } = await kafka.check();
       const result = outages.find(({ name }) => name === options.outage);
       if (isOutageOptional && !result?.hit) t.skip(result?.text ?? "the outage did not hit the application");
     } finally {

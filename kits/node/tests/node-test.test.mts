@@ -20,7 +20,7 @@ const EXPECTED: Record<string, RegExp> = {
   "not ok killed server": /exited with signal SIGKILL/,
   "not ok closed cluster": /the cluster is closed/,
   "not ok swallowed verdict": /more than once.*watch /s,
-  "ok swallowed delivery error": /NO VERDICT/,
+  "not ok swallowed delivery error": /NO VERDICT/,
   "not ok strict and idle": /nothing was tested/,
   "not ok own assertion": /an order.*Kafka cluster.*watch /s,
   "not ok uncaught exception": /thrown in a callback.*watch /s,

@@ -94,6 +94,7 @@ EXPECTED_FAILURES = {
     "test_killed_server": ["exited with status -9"],
     "test_closed_cluster": ["the cluster is closed"],
     "test_swallowed_verdict": ["more than once", WATCH],
+    "test_swallowed_delivery_error": ["NO VERDICT", WATCH],
     "test_misspelled_allowance": ["duplicate-records"],
     "test_strict_and_idle": ["nothing was tested", WATCH],
     "test_own_assertion": ["an order", "Kafka cluster", WATCH],
@@ -104,7 +105,7 @@ EXPECTED_FAILURES = {
 def test_parallel_tests_fail_for_the_right_reasons_and_keep_their_traces(project: pytest.Pytester) -> None:
     project.makepyfile(TESTS)
     result = project.runpytest_subprocess("-n2", "--junitxml=out.xml", "--kafka-seed=9", "--kafka-trace-dir=kept")
-    result.assert_outcomes(passed=4, failed=len(EXPECTED_FAILURES), skipped=1, errors=0)
+    result.assert_outcomes(passed=3, failed=len(EXPECTED_FAILURES), skipped=1, errors=0)
     cases = ElementTree.parse(project.path / "out.xml").iter("testcase")
     failures = {case.attrib["name"]: text for case in cases if (text := case.findtext("failure"))}
     assert failures.keys() == EXPECTED_FAILURES.keys()
@@ -114,7 +115,6 @@ def test_parallel_tests_fail_for_the_right_reasons_and_keep_their_traces(project
     traces = list((project.path / "kept").iterdir())
     assert len(traces) == len(commands)
     assert all(any(trace.name in command for command in commands) for trace in traces)
-    result.stdout.fnmatch_lines(["*::test_swallowed_delivery_error", "*NoVerdictWarning*"])
 
 
 def test_the_outage_marker_repeats_a_test(project: pytest.Pytester) -> None:

@@ -184,11 +184,11 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, Result[None], None
     outcome = yield
     if not _uses(item) or outcome.excinfo is not None:
         return
-    from tribunal_kafka import NoVerdictWarning, TribunalError
+    from tribunal_kafka import TribunalError
 
     try:
         skip_reasons = [use.check() for use in _uses(item).values()]
-    except (TribunalError, NoVerdictWarning) as error:  # `-W error` turns the warning into an exception
+    except TribunalError as error:
         failure = item.stash[_VERDICT_FAILURE] = pytest.fail.Exception(str(error), pytrace=False)
         outcome.force_exception(failure)
         return

@@ -11,7 +11,6 @@ from ._cluster import Cluster
 from ._errors import (
     ClusterStoppedError,
     ClusterWarning,
-    NoVerdictWarning,
     ProgramError,
     RequestError,
     TribunalError,
@@ -62,7 +61,6 @@ __all__ = [
     "InputRecord",
     "Instance",
     "Member",
-    "NoVerdictWarning",
     "OutageResult",
     "Partition",
     "ProgramError",

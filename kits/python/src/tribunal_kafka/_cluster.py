@@ -21,7 +21,6 @@ from ._credentials import as_keywords
 from ._errors import (
     ClusterStoppedError,
     ClusterWarning,
-    NoVerdictWarning,
     ProgramError,
     RequestError,
     TribunalError,
@@ -330,10 +329,8 @@ class Cluster:
         return self._verdict()
 
     def check(self) -> Verdict:
-        """Returns the verdict so far, or saves the trace and raises `VerdictError` if the verdict fails."""
-        verdict = self._passing_verdict(only_new=False)
-        self._warn_about_doubts(verdict)
-        return verdict
+        """Returns the verdict so far, or saves the trace and raises `VerdictError` unless the verdict passes."""
+        return self._passing_verdict(only_new=False)
 
     def explain(self) -> str:
         """Saves the trace and returns the report, for a test that has already failed. Never raises `TribunalError`."""
@@ -355,7 +352,7 @@ class Cluster:
             if error is None:
                 self._stop_applications()
                 # If the pytest plugin has checked the cluster after each test, those failures are already reported.
-                self._warn_about_doubts(self._passing_verdict(only_new=self._has_partial_verdicts))
+                self._passing_verdict(only_new=self._has_partial_verdicts)
             elif isinstance(error, Exception) and not isinstance(error, VerdictError):
                 if sys.version_info >= (3, 11):
                     error.add_note(self.explain())
@@ -384,10 +381,6 @@ class Cluster:
             error.verdict = verdict
             raise error
         return verdict
-
-    def _warn_about_doubts(self, verdict: Verdict) -> None:
-        if verdict.status == "no-verdict":
-            warnings.warn(NoVerdictWarning(verdict.report), stacklevel=3)
 
     def _explain(self, *, only_new: bool) -> str:
         try:

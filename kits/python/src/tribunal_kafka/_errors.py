@@ -35,7 +35,3 @@ class VerdictError(TribunalError, AssertionError):
 
 class ClusterWarning(UserWarning):
     """The cluster started with a warning, for example because one of its settings has no effect."""
-
-
-class NoVerdictWarning(UserWarning):
-    """No check failed, but there are signs that the test exercised less than its author intended."""

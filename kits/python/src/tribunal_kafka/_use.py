@@ -43,7 +43,6 @@ class ClusterUse:
             results = [outage for outage in verdict.outages if outage.name == self._optional_outage]
             if not any(outage.hit for outage in results):
                 return results[0].text if results else f"the outage {self._optional_outage} did not hit the application"
-        self.cluster._warn_about_doubts(verdict)
         return None
 
     def explain(self) -> str:

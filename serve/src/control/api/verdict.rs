@@ -56,7 +56,10 @@ impl VerdictRequest {
         if self.only_new {
             control.keep_new(&mut verdict);
         }
-        let is_passed = verdict.status() != VerdictStatus::Failed;
+        // A kit skips a test whose optional outage has hit nothing.
+        let is_skipped = outages.iter().any(|outage| outage.is_optional && outage.hit.is_none());
+        let is_passed =
+            verdict.is_passed() || (is_skipped && verdict.status() != VerdictStatus::Failed);
         let needs_diagnosis = !verdict.is_passed() || self.keep_trace;
         let diagnosis =
             if needs_diagnosis { diagnose(live, &mut verdict) } else { Diagnosis::default() };

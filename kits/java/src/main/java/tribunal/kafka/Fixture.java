@@ -141,12 +141,14 @@ public final class Fixture implements AutoCloseable {
             VerdictOptions options = cluster.options().get();
             Verdict verdict = cluster.verdict(options, strict, null, false);
             List<Verdict.Finding> added = without(verdict.failures(), earlierFailures);
+            boolean repeatsFailures = added.size() < verdict.failures().size();
+            if (added.isEmpty() && !verdict.passed()) {
+                added = without(verdict.doubts(), earlierDoubts);
+            }
+            earlierDoubts = verdict.doubts();
             AssertionError error = null;
-            if (added.isEmpty() && !testFailed) {
-                warnAboutDoubts(verdict);
-            } else {
+            if (!added.isEmpty() || testFailed) {
                 failed |= !added.isEmpty();
-                boolean repeatsFailures = added.size() < verdict.failures().size();
                 String report = cluster.verdict(options, strict, tracePath(testName), true).report();
                 error = new AssertionError(heading(added, repeatsFailures) + cluster.diagnostics() + "\n\n" + report.stripTrailing());
             }
@@ -177,13 +179,6 @@ public final class Fixture implements AutoCloseable {
         String heading = added.isEmpty() ? "Tribunal found no failure in this test."
                 : "Tribunal's verdict failed: " + String.join("; ", added.stream().map(Verdict.Finding::summary).toList());
         return repeatsFailures ? heading + "\nThe report also lists failures of earlier tests that used this cluster." : heading;
-    }
-
-    private void warnAboutDoubts(Verdict verdict) {
-        if (verdict.status() == Verdict.Status.NO_VERDICT && !without(verdict.doubts(), earlierDoubts).isEmpty()) {
-            System.err.println("WARNING: Tribunal has no verdict for " + testName + ".\n" + verdict.report());
-        }
-        earlierDoubts = verdict.doubts();
     }
 
     /** Subtracts one occurrence at a time, so that a repetition of an earlier finding counts as new. */

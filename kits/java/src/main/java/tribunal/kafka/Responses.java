@@ -58,8 +58,8 @@ final class Responses {
 
     static Verdict verdict(JsonObject response) {
         JsonObject json = response.getObject("verdict");
-        Verdict.Status status = !response.getBoolean("passed") ? Verdict.Status.FAILED
-                : "passed".equals(json.getString("status")) ? Verdict.Status.PASSED : Verdict.Status.NO_VERDICT;
+        Verdict.Status status = response.getBoolean("passed") ? Verdict.Status.PASSED
+                : "failed".equals(json.getString("status")) ? Verdict.Status.FAILED : Verdict.Status.NO_VERDICT;
         String trace = response.getString("trace");
         return new Verdict(status, findings(json, "failures"), findings(json, "allowed"), findings(json, "doubts"),
                 findings(json, "warnings"), findings(json, "not_tested"), response.getString("report"),

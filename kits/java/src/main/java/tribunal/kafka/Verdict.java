@@ -31,12 +31,12 @@ public record Verdict(
         this(status, failures, allowed, doubts, warnings, notTested, report, trace, watch, List.of());
     }
 
-    /** Returns true unless the status is {@link Status#FAILED}. */
+    /** Returns whether the status is {@link Status#PASSED}. */
     public boolean passed() {
-        return status != Status.FAILED;
+        return status == Status.PASSED;
     }
 
-    /** Throws an {@link AssertionError} with the report if the verdict failed. */
+    /** Throws an {@link AssertionError} with the report unless the verdict passed. */
     public void assertPassed() {
         if (!passed()) {
             throw new AssertionError(report);

@@ -123,7 +123,7 @@ class ExtensionTest {
 
     @Test
     void aCarelessTestDoesNotPass() {
-        Results results = Results.run(Careless.class).expect(2, "duplicates", "misspellsAProblem", "neverTriggersItsFault",
+        Results results = Results.run(Careless.class).expect(1, "duplicates", "swallowsAnError", "misspellsAProblem", "neverTriggersItsFault",
                 "killsTheServer", "closesTheCluster", "failsByItself", "isIdleAndStrict");
         assertThat(results.message("duplicates")).contains("more than once");
         assertThat(trace(results.message("duplicates"))).isNotEmptyFile();
@@ -133,7 +133,7 @@ class ExtensionTest {
         assertThat(results.message("closesTheCluster")).contains("let the fixture close it");
         assertThat(results.message("failsByItself")).isEqualTo("the test's assertion");
         assertThat(trace(results.failures().get("failsByItself").getSuppressed()[0].getMessage())).isNotEmptyFile();
-        assertThat(results.errors()).contains("WARNING: Tribunal has no verdict for Careless.swallowsAnError");
+        assertThat(results.message("swallowsAnError")).contains("NO VERDICT");
     }
 
     /** Returns the trace that the last line of a message opens. */
