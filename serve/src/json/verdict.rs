@@ -11,12 +11,7 @@ use tribunal_core::time::Duration;
 use tribunal_core::trial::verdict::Recovery;
 use tribunal_core::{Finding, Verdict};
 
-/// Converts each item of a list into its JSON form.
-fn each<'a, Item: 'a, Json: From<&'a Item>>(
-    items: impl IntoIterator<Item = &'a Item>,
-) -> Vec<Json> {
-    items.into_iter().map(Json::from).collect()
-}
+use super::each;
 
 #[derive(Serialize)]
 pub(super) struct VerdictJson<'a> {
