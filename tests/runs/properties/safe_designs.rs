@@ -4,6 +4,14 @@ use tribunal::Trial;
 use tribunal_tests::generated::{Random, cases};
 use tribunal_tests::parse_valid;
 
+const SHARE_GROUP: &str = "
+[[consumers]]
+id = 'mailer'
+count = 2
+share-group = 'mailers'
+topics = ['orders']
+group-config = { 'share.auto.offset.reset' = 'earliest', 'share.isolation.level' = 'read_committed' }";
+
 fn design(case: u64) -> String {
     let mut random = Random(case);
     let is_transactional = random.one_in(3);
@@ -29,11 +37,11 @@ fn design(case: u64) -> String {
         "describe-topic orders",
         "group-offsets packers",
     ]);
-    format!(
+    let scenario = format!(
         "name = 'safe-{case}'\nseed = {case}\nduration = '60s'\nrequire = {required:?}
 admin = [{{ at = '{}s', do = '{command}' }}]\nchaos = {{}}
 [cluster]\nbrokers = {}\ncontrollers = 3\ncombined = {}
-config = {{ 'min.insync.replicas' = 2, 'offsets.topic.num.partitions' = 2, 'transaction.state.log.num.partitions' = 2 }}
+config = {{ 'min.insync.replicas' = 2, 'offsets.topic.num.partitions' = 2, 'transaction.state.log.num.partitions' = 2, 'share.coordinator.state.topic.num.partitions' = 2 }}
 [[topics]]\nname = 'orders'\npartitions = {}\nreplication-factor = 3
 [[topics]]\nname = 'boxes'\nreplication-factor = 3
 [[producers]]\nid = 'shop'\ntopic = 'orders'\nload = {{ from = '6s', rate = {}, keys = 3 }}
@@ -51,7 +59,8 @@ processing = {{ {processing}, per-record = '{}ms' }}",
         random.pick(&["topics = ['orders']", "pattern = 'order.'"]),
         random.pick(&["classic", "consumer"]),
         random.pick(&[0, 20]),
-    )
+    );
+    if random.one_in(3) { scenario + SHARE_GROUP } else { scenario }
 }
 
 #[test]

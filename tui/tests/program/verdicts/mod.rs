@@ -13,6 +13,7 @@ mod application;
 mod causes;
 mod damage;
 mod generated_reports;
+mod one_result;
 mod outages;
 mod reports;
 mod untested;
