@@ -2,6 +2,7 @@
 //!
 //! 1. The load stops, the temporary faults end, and the outstanding work drains. After random
 //!    faults, a consumer that has stopped for a temporary reason is restarted if its group needs it.
+//!    A test's own properties see this step, and then examine the end of the run.
 //! 2. In some runs of a search, a process that Kafka must do without then fails for good, so that no
 //!    restart can hide a stall. TigerBeetle's simulator calls this its liveness mode.
 //! 3. Each producer gets new work, which is repeated a few times if it fails.
@@ -73,6 +74,12 @@ pub trait Monitor {
 
     /// Returns the earliest wait that would supply evidence for a guarantee.
     fn evidence_wait(&self) -> Option<EvidenceWait>;
+
+    /// If a test has its own checks, returns the time after which no retry or commit is pending.
+    fn quiet_time(&self) -> Option<Duration>;
+
+    /// Lets those checks examine the end of the run, before the phase adds work of its own.
+    fn examine_end(&mut self);
 }
 
 struct Recovery<'a, 'w> {
@@ -174,6 +181,7 @@ impl<'a> Recovery<'a, '_> {
 
     fn run(&mut self, seed: u64) {
         self.drain();
+        self.examine_end();
         self.begin_outage(seed);
         self.give_new_work();
         self.await_evidence();
@@ -272,6 +280,14 @@ impl<'a> Recovery<'a, '_> {
             self.advance(INTERVAL_MIN);
         }
         self.wait(&|it| is_healed(it) && it.monitor.is_drained());
+    }
+
+    fn examine_end(&mut self) {
+        if let Some(quiet_time) = self.monitor.quiet_time() {
+            let quiet_at = self.now().plus(quiet_time);
+            self.wait(&|it| it.now() >= quiet_at && it.monitor.is_drained());
+            self.monitor.examine_end();
+        }
     }
 
     fn begin_outage(&mut self, seed: u64) {

@@ -69,6 +69,13 @@ impl Checks {
         self.state.tolerances = tolerances;
     }
 
+    /// Makes the results accept the records that `auto.offset.reset` skips. A default of Kafka
+    /// allows no damage, so only the user's own statement can do this.
+    #[doc(hidden)]
+    pub fn accept_offset_resets(&mut self) {
+        self.state.accepts_offset_resets = true;
+    }
+
     /// Starts collecting the records that [`RunState::sent`] and similar methods return.
     pub fn enable_records(&mut self) {
         self.state.history.keep_stages();

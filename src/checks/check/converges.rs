@@ -28,9 +28,9 @@
 use super::change::ObservedChange;
 use super::clients::stall::StallDetector;
 use super::finding::{CheckContext, Finding};
-use super::group::convergence::{dependencies, group_stalls};
+use super::group::convergence::dependencies;
 use super::list::{Check, RunEnd, Shared};
-use super::shared::convergence::{cluster_stalls, unelectable};
+use super::shared::convergence::{owed_work, unelectable};
 use super::{CheckText, ViolationKind};
 use crate::check::shared::stalls::StallTracker;
 use crate::check::violation::{Detection, Particulars};
@@ -53,8 +53,7 @@ impl Converges {
     fn evaluate(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, is_quiet: bool) {
         self.is_quiet |= is_quiet;
         self.finding.count_cases(is_quiet.into());
-        let mut stalls = cluster_stalls(shared, ctx.event.at);
-        stalls.extend(group_stalls(shared));
+        let mut stalls = owed_work(shared, ctx.event.at);
         stalls.extend(self.stalls.stalled(ctx, shared, is_quiet));
         self.tracker.evaluate(ctx, shared, stalls, is_quiet, &mut self.finding);
     }

@@ -7,6 +7,7 @@ use super::excuse::{self, Excuse};
 use super::list::{RunEnd, Shared};
 use super::violation::{Detection, Subject, Violation};
 use super::{CheckId, LogPosition, OpenQuestion, ViolationKind};
+use crate::check::ExcuseReason;
 use tribunal_model::event::keys::one_line;
 use tribunal_model::event::{Event, Fact, GroupId, TransactionalId};
 use tribunal_model::ids::{Digest, Offset, ProcessId, TopicPartition};
@@ -220,6 +221,15 @@ impl Finding {
     /// failure would violate it.
     pub(super) fn warn(&mut self, location: LogPosition, detail: String) {
         self.risk.get_or_insert((location, detail));
+    }
+
+    /// Withdraws the excuses with one reason, so that their violations fail the check.
+    pub(super) fn withdraw(&mut self, reason: ExcuseReason) {
+        for (violation, _) in &mut self.violations {
+            if violation.excuse.take_if(|excuse| excuse.reason == reason).is_some() {
+                self.failed.insert(violation.subject.partition);
+            }
+        }
     }
 
     pub(super) fn violations(&self) -> impl Iterator<Item = &Violation> {

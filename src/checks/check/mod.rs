@@ -59,7 +59,6 @@ pub(crate) mod records;
 pub(crate) mod recovery;
 mod replicas;
 mod report;
-mod settling;
 mod share;
 mod shared;
 mod storage;

@@ -3,7 +3,7 @@
 use super::excuse::missing_guarantee;
 use super::finding::Finding;
 use super::list::Shared;
-use super::{CheckId, CheckResult, Status, Subject, Violation};
+use super::{CheckId, CheckResult, ExcuseReason, Status, Subject, Violation};
 
 /// Everything that the checks found in a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,7 +32,10 @@ pub struct OpenQuestion {
 }
 
 impl CheckReport {
-    pub(super) fn add(&mut self, check: CheckId, finding: Finding, state: Shared<'_>) {
+    pub(super) fn add(&mut self, check: CheckId, mut finding: Finding, state: Shared<'_>) {
+        if !state.accepts_offset_resets {
+            finding.withdraw(ExcuseReason::OffsetReset);
+        }
         let mut result = result(check, &finding, state);
         result.detail.extend(finding.remark.iter().map(|remark| format!("; {remark}")));
         self.results.push(result);

@@ -6,10 +6,10 @@
 //!
 //! Invariant: [`Verdict::from_trace`] gives a saved trace the verdict of its run in both cases.
 
-use super::verdict::{Recovery, RecoveryStatus, RunEvidence, ServiceCode, Verdict};
+use super::verdict::{Finding, Recovery, RecoveryStatus, RunEvidence, ServiceCode, Verdict};
 use super::{Outcome, count_mismatches};
 use crate::check::Harm;
-use crate::check::{CheckResult, Checks, ClientSummary};
+use crate::check::{CheckResult, Checks, ClientSummary, CustomCheckSet};
 use crate::scenario::Scenario;
 use crate::sim::host::{Observer, RunSummary, Session};
 use crate::sim::world::LocatedEvent;
@@ -39,23 +39,23 @@ impl EndedRun<'_> {
     /// they are passed to `record`. The outcome has neither a hash nor a trace.
     #[must_use]
     pub fn conclude(self, record: Option<Observer<'_>>) -> Outcome {
-        self.conclude_and_count(record).0
+        self.conclude_with(CustomCheckSet::default(), record).0
     }
 
-    /// Like [`EndedRun::conclude`], but also returns the number of events in the recovery phase.
-    pub(super) fn conclude_and_count(mut self, record: Option<Observer<'_>>) -> (Outcome, u64) {
+    /// Like [`EndedRun::conclude`], with a test's own checks, which have seen the scripted part.
+    /// Also returns the number of events in the recovery phase.
+    pub(super) fn conclude_with(
+        mut self,
+        custom: CustomCheckSet<'_>,
+        record: Option<Observer<'_>>,
+    ) -> (Outcome, u64) {
         let mut events = Vec::new();
-        let mut recovered = RecoveredRun::default();
-        if let Some(session) = self.session.take() {
+        let mut monitor = CheckMonitor::new(&mut self.checks).with_custom(custom, self.scenario);
+        let recovered = self.session.take().map_or_else(RecoveredRun::default, |session| {
             let kept = record.is_some().then_some(&mut events);
-            recovered = recover(
-                session,
-                self.scenario,
-                self.seed,
-                &mut CheckMonitor(&mut self.checks),
-                kept,
-            );
-        }
+            recover(session, self.scenario, self.seed, &mut monitor, kept)
+        });
+        self.custom_results.extend(monitor.into_custom_results());
         (self.evaluate(&events, recovered.notes, record), recovered.events)
     }
 
@@ -71,10 +71,14 @@ impl EndedRun<'_> {
             return self.outcome(whole, &Recovery::not_tested(&self.checks), services);
         };
         let recovery = Recovery::new(self.scenario, &self.checks, scripted, &whole);
-        let mut scripted = self.outcome(scripted.clone(), &recovery, services);
+        let scripted = RunResults { notes: whole.notes.clone(), ..scripted.clone() };
+        let mut scripted = self.outcome(scripted, &recovery, services);
         let mut whole = self.outcome(whole, &recovery, services);
-        let mut steps =
-            recovery.guarantees.iter().flat_map(|it| it.evidence.steps.iter().chain(&it.step));
+        let evidence = recovery.guarantees.iter().map(|it| &it.evidence);
+        let evidence = evidence.chain(&whole.verdict.evidence).flat_map(|it| &it.steps);
+        let violations = recovery.guarantees.iter().map(|it| &it.step);
+        let violations = violations.chain(self.custom_results.iter().map(|it| &it.step));
+        let mut steps = evidence.chain(violations.flatten());
         let is_violated_later = steps.any(|step| u64::from(step.0) >= self.summary.events);
         let is_duplicated_later = whole.stored_again > 0 && scripted.stored_again == 0;
         let is_lost_later = whole.lost_records != scripted.lost_records;
@@ -137,7 +141,8 @@ fn shows_more(whole: &Verdict, scripted: &Verdict) -> bool {
         let known = other.failures();
         let mut own = one.failures();
         own.retain(|own| {
-            known.iter().all(|known| known.check != own.check || known.key() != own.key())
+            let identity = |finding: &Finding| (finding.check, finding.key(), finding.is_count());
+            known.iter().all(|known| identity(known) != identity(own))
         });
         own.into_iter().map(|failure| failure.key().harm).collect()
     };

@@ -9,9 +9,9 @@ use super::evaluation::{EndedRun, seal};
 use super::explore::{Plan, Shard, explore, seed_range};
 use super::property::{PanicGuard, Predicate, Property, PropertyCheck, PropertyResult, Quantifier};
 use super::search::SearchOptions;
-use super::simulation::{Simulation, settled};
+use super::simulation::Simulation;
 use super::verdict::Verdict;
-use super::whole_test::{batch_damage, report_damage, report_limits, report_weaknesses};
+use super::whole_test::{report_limits, report_weaknesses};
 use crate::check::{CustomCheck, CustomCheckSet, KnownKafkaBug, RunState};
 use crate::coverage::Coverage;
 use crate::event::Event;
@@ -56,12 +56,8 @@ pub trait Services: Sync {
 /// What a trial adds to each run of a scenario.
 pub(super) trait CheckSource: Sync {
     fn new_checks(&self) -> CustomCheckSet<'_>;
-    /// Returns the names of the properties that need a settled run.
+    /// Returns the names of the properties about the end of a run.
     fn final_properties(&self) -> Vec<&'static str>;
-    /// Returns whether a closure examines the end of a run, which must therefore have settled.
-    fn examines_end(&self) -> bool;
-    /// Returns whether the test has a custom property.
-    fn has_closures(&self) -> bool;
     /// Allows the failures that an accepted Kafka bug has caused.
     fn accept(&self, outcome: Outcome) -> Outcome;
     /// Returns `None` if the trial has no services.
@@ -77,15 +73,6 @@ impl CheckSource for Trial<'_> {
             _ => None,
         });
         names.collect()
-    }
-
-    fn examines_end(&self) -> bool {
-        let mut checks = self.checks.iter();
-        checks.any(|check| matches!(check, CheckDefinition::Property(_, Quantifier::AtEnd, _)))
-    }
-
-    fn has_closures(&self) -> bool {
-        self.checks.iter().any(|check| matches!(check, CheckDefinition::Property(..)))
     }
 
     fn accept(&self, mut outcome: Outcome) -> Outcome {
@@ -147,6 +134,8 @@ pub struct Trial<'a> {
     keeps_client_summary: bool,
     is_condensed: bool,
     pub(crate) recovers: bool,
+    /// Whether the custom checks also see the first step of the recovery phase.
+    examines_recovery: bool,
     /// The forks of earlier runs that differ from this trial's runs only in their faults.
     forks: Option<&'a Forks>,
     checks: Vec<CheckDefinition<'a>>,
@@ -164,6 +153,7 @@ impl<'a> Trial<'a> {
             keeps_client_summary: false,
             is_condensed: false,
             recovers: true,
+            examines_recovery: false,
             forks: None,
             checks: Vec::new(),
             search: SearchOptions::default(),
@@ -221,6 +211,10 @@ impl<'a> Trial<'a> {
     /// [`HostKind::Plain`].
     pub fn host(self, host: HostKind) -> Self {
         Self { host, ..self }
+    }
+
+    pub(super) fn examining_recovery(self) -> Self {
+        Self { examines_recovery: true, ..self }
     }
 
     pub(super) fn with_forks(self, forks: Option<&'a Forks>) -> Self {
@@ -331,9 +325,9 @@ impl<'a> Trial<'a> {
         )
     }
 
-    /// Adds a property that must hold at the end of every run. A run continues beyond the scenario's
-    /// duration until it has *settled*: the cluster has recovered, every send has completed and the
-    /// consumers have caught up.
+    /// Adds a property that must hold at the end of every run. It is evaluated in the recovery
+    /// phase, once the cluster has recovered, every send has completed and the consumers have caught
+    /// up.
     pub fn at_end<R: PropertyResult>(
         self,
         name: &'static str,
@@ -366,7 +360,8 @@ impl<'a> Trial<'a> {
         quantifier: Quantifier,
         predicate: Box<Predicate<'a>>,
     ) -> Self {
-        self.with_named(name, CheckDefinition::Property(name, quantifier, predicate))
+        self.examining_recovery()
+            .with_named(name, CheckDefinition::Property(name, quantifier, predicate))
     }
 
     fn with_named(mut self, name: &str, definition: CheckDefinition<'a>) -> Self {
@@ -408,29 +403,8 @@ impl<'a> Trial<'a> {
     /// Runs the scenario with one seed and evaluates the checks.
     #[must_use]
     pub fn run(&self, seed: u64) -> Outcome {
-        self.run_settled(seed, self.keeps_trace, &mut |scenario| {
-            let Self { host, keeps_trace, keeps_client_summary, recovers, .. } = *self;
-            Trial { host, keeps_trace, keeps_client_summary, recovers, ..Trial::new(scenario) }
-                .run_with_checks(seed, self.new_checks())
-        })
-    }
-
-    /// Passes the scenario to `run`, with a longer duration if a property needs a settled run.
-    fn run_settled(
-        &self,
-        seed: u64,
-        keeps_trace: bool,
-        run: &mut dyn FnMut(&Scenario) -> Outcome,
-    ) -> Outcome {
-        if let Some(outcome) = self.run_services(self.scenario, seed, keeps_trace) {
-            return outcome;
-        }
-        // A guarantee is evaluated after the recovery phase, so it needs no longer run.
-        if !self.examines_end() {
-            return self.accept(run(self.scenario));
-        }
-        let (scenario, is_settled) = settled::extended(self.scenario, seed);
-        settled::conclude(run(&scenario), is_settled, self)
+        self.run_services(self.scenario, seed, self.keeps_trace)
+            .unwrap_or_else(|| self.accept(self.run_with_checks(seed, self.new_checks())))
     }
 
     /// Like [`Trial::run`], but uses a custom check instance that the caller provides.
@@ -489,9 +463,6 @@ impl<'a> Trial<'a> {
             let first = self.run(plan.seeds.start).verdict;
             report_weaknesses(first.guarantees.weaknesses.values());
         }
-        if batch.failed == 0 && self.has_closures() {
-            report_damage(&batch_damage(&batch));
-        }
         batch
     }
 
@@ -548,11 +519,18 @@ impl<'a> Trial<'a> {
     /// event hash, so it is not computed.
     fn run_in_batch(&self, seed: u64) -> (Outcome, RunDigest) {
         let (mut coverage, mut digest) = (Coverage::default(), RunDigest::default());
-        let outcome = self.run_settled(seed, false, &mut |scenario| {
-            self.run_and_evaluate(scenario, seed, self.new_checks(), false, &mut |event, _| {
+        let outcome = self.run_services(self.scenario, seed, false).unwrap_or_else(|| {
+            let record: Observer<'_> = &mut |event, _| {
                 coverage.observe(event);
                 digest.observe(event);
-            })
+            };
+            self.accept(self.run_and_evaluate(
+                self.scenario,
+                seed,
+                self.new_checks(),
+                false,
+                record,
+            ))
         });
         (Outcome { marks: coverage.reached().collect(), ..outcome }, digest)
     }
@@ -587,10 +565,13 @@ impl<'a> Trial<'a> {
             }
             host::run(scenario, &options, &mut *custom_checks.observer(&mut checks, record))
         };
-        let custom_results = custom_checks.finish(&checks);
         let session = self.recovers.then_some(session);
-        EndedRun { scenario: &sampled, seed, summary, checks, custom_results, session }
-            .conclude(if records_recovery { Some(record) } else { None })
+        let mut custom_results = Vec::new();
+        if !self.examines_recovery {
+            custom_results = std::mem::take(&mut custom_checks).finish(&checks);
+        }
+        let run = EndedRun { scenario: &sampled, seed, summary, checks, custom_results, session };
+        run.conclude_with(custom_checks, if records_recovery { Some(record) } else { None }).0
     }
 }
 

@@ -10,10 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 
-use super::Outcome;
-use super::batch::Batch;
 use super::test_output::test_name;
-use crate::check::Harm;
 use crate::escape::shown;
 use crate::scenario::internal::Weakness;
 
@@ -93,34 +90,6 @@ pub(super) fn report_limits(limits: impl IntoIterator<Item = String>) {
 pub(super) fn report_weaknesses<'a>(weaknesses: impl IntoIterator<Item = &'a Weakness>) {
     for weakness in weaknesses {
         print_warning(&format!("{}: {weakness}", weakness.requirement));
-    }
-}
-
-/// Returns the kinds of damage to the records of a run, whether or not it fails the run.
-pub(super) fn damage(outcome: &Outcome) -> BTreeSet<Harm> {
-    let mut harms =
-        BTreeSet::from_iter(outcome.verdict.findings().iter().map(|finding| finding.harm));
-    harms.extend((outcome.lost_records > 0).then_some(Harm::Lost));
-    harms.extend((outcome.stored_again > 0).then_some(Harm::Duplicated));
-    harms.retain(|harm| *harm <= Harm::Scattered || *harm == Harm::Reprocessed);
-    harms
-}
-
-pub(super) fn batch_damage(batch: &Batch) -> BTreeSet<Harm> {
-    let harms = [
-        (Harm::Lost, !batch.losses.is_empty()),
-        (Harm::Duplicated, batch.repeats.iter().any(|it| it.stored > 0)),
-        (Harm::Reprocessed, batch.repeats.iter().any(|it| it.read > 0)),
-    ];
-    harms.into_iter().filter_map(|(harm, has_occurred)| has_occurred.then_some(harm)).collect()
-}
-
-/// Prints the damage in a passing test. No code can decide whether a closure says what its author means,
-/// but the author knows whether it should have failed.
-pub(super) fn report_damage(harms: &BTreeSet<Harm>) {
-    if !harms.is_empty() {
-        let names = Vec::from_iter(harms.iter().map(|harm| harm.name())).join(", ");
-        print_warning(&format!("no property objected to damaged records ({names})"));
     }
 }
 

@@ -77,6 +77,12 @@ impl<'a> Subscription<'a> {
         })
     }
 
+    /// Returns whether the reader is past an offset at which it had processed another record, from a
+    /// log that was truncated or that has diverged. The record itself must be unprocessed.
+    fn has_received_other(&self, offset: Offset) -> bool {
+        self.progress.is_some_and(|own| offset < own.position && own.has_processed_offset(offset))
+    }
+
     pub fn consumption(&self, offset: Offset, digest: Digest) -> Consumption {
         let reports_processing = self.reader.reports_processing;
         let mut team = self.progress.iter().chain(&self.peers);
@@ -88,6 +94,10 @@ impl<'a> Subscription<'a> {
         let Some(progress) = self.progress else {
             return if is_completed { Consumption::Skipped } else { Consumption::Unprocessed };
         };
+        if self.has_received_other(offset) {
+            return Consumption::Skipped;
+        }
+
         let is_committed = offset < self.committed.unwrap_or(progress.committed);
         match progress.received.contains(offset) {
             true if !reports_processing => Consumption::Read,
@@ -190,7 +200,8 @@ impl Subscription<'_> {
                 counts.completed += 1;
                 continue;
             }
-            let is_received = self.progress.is_some_and(|own| own.received.contains(offset));
+            let is_received = self.progress.is_some_and(|own| own.received.contains(offset))
+                && !self.has_received_other(offset);
             let is_compacted = log.cleaned.contains(offset);
             let is_removed = is_compacted || offset < log.start || log.deleted.is_some();
             let expired_early = is_removed

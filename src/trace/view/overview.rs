@@ -31,7 +31,7 @@ pub enum Trouble {
     TwoLeaders,
     /// No leader is elected, or the elected one is not running.
     NoLeader,
-    /// The partition lacks this many acknowledged records. Only a record index has that count.
+    /// The partition lacks this many acknowledged records. Only a history has that count.
     Lost(usize),
 }
 

@@ -314,10 +314,6 @@ fn weak_properties() -> TestResult {
     let trial =
         Trial::new(&shop).at_end("misspelled", survive("til")).at_end("correct", survive("till"));
     trial.cases(1).check_random(&FaultModel::default().overlap(1))?;
-    let lossy = city(&format!("allow = ['lost']\n{ISOLATION}"), "producer.cab.acks=1");
-    Trial::new(&lossy)
-        .at_end("circular", |run| run.stored("rides").all(|it| run.times_stored(it) > 0))
-        .check()?;
     Ok(())
 }
 
@@ -325,8 +321,5 @@ fn weak_properties() -> TestResult {
 fn passing_test_shows_what_it_did_not_examine() {
     let warnings = super::output_of("evidence::weak_properties", &[]);
     assert!(warnings.contains("`misspelled`") && !warnings.contains("`correct`"), "{warnings}");
-    assert!(
-        warnings.contains("too few cases") && warnings.contains("damaged records (lost"),
-        "{warnings}"
-    );
+    assert!(warnings.contains("too few cases"), "{warnings}");
 }

@@ -46,7 +46,7 @@ impl History {
             session,
             &sampled,
             scenario.seed,
-            &mut CheckMonitor(&mut checks),
+            &mut CheckMonitor::new(&mut checks),
             Some(&mut events),
         );
         let events = Vec::from_iter(events.into_iter().map(|(event, _)| event));

@@ -320,8 +320,7 @@ pub(super) fn allowed_skip_needs_a_reset_to_the_latest_offset() {
     run.fails_without("skipped-record", |event| event.fact.name() == "LogStartAdvanced");
     let mut strict = run.scenario.clone();
     strict.expect.allow.clear();
-    let verdict = tribunal::run(&strict, run.outcome.seed).verdict;
-    assert!(verdict.failures().iter().any(|failure| failure.harm == Harm::Skipped));
+    assert_fails("skipped-record", &violations_after(checks_for(&strict), &run.outcome, |_| true));
 }
 
 /// Runs a consumer that starts after `fault` has taken away its access for good.

@@ -45,7 +45,7 @@ impl Run {
             session,
             &scenario,
             scenario.seed,
-            &mut CheckMonitor(&mut checks),
+            &mut CheckMonitor::new(&mut checks),
             Some(&mut events),
         );
         let read = recovered.notes.into_iter().find_map(|note| match note.content {

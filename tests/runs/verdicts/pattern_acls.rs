@@ -89,7 +89,7 @@ fn permitted_topic_must_be_assigned() {
             }
             checks.observe(&event);
         });
-        recover(session, &scenario, 1, &mut CheckMonitor(&mut checks), None);
+        recover(session, &scenario, 1, &mut CheckMonitor::new(&mut checks), None);
         let violations = checks.into_report().violations;
         assert!(violations.iter().any(|it| it.check == "recovery-completes"), "{violations:?}");
     }

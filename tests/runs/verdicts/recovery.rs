@@ -78,7 +78,7 @@ fn phase_events(scenario: &Scenario, seed: u64) -> Vec<Event> {
     let mut session = Session::new(scenario, &RunOptions::from_seed(seed));
     session.run_to_end(&mut |event, _| checks.observe(event));
     let mut events = Vec::new();
-    recover(session, scenario, seed, &mut CheckMonitor(&mut checks), Some(&mut events));
+    recover(session, scenario, seed, &mut CheckMonitor::new(&mut checks), Some(&mut events));
     assert_eq!(recovery_state(&checks).stuck(), [], "seed {seed}");
     events.into_iter().map(|(event, _)| event).collect()
 }
@@ -298,7 +298,7 @@ fn assert_stall_needs(scenario: &Scenario, seed: u64, reason: &str, edit: fn(&mu
         checks.observe(event);
         events.push((event.clone(), source));
     });
-    recover(session, &sampled, seed, &mut CheckMonitor(&mut checks), Some(&mut events));
+    recover(session, &sampled, seed, &mut CheckMonitor::new(&mut checks), Some(&mut events));
     let mut edited = checks_for(&sampled);
     for (event, _) in &mut events {
         edit(event);

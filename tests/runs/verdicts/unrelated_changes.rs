@@ -473,7 +473,13 @@ fn has_late_election(changed: &Scenario, original: &FailingRun) -> bool {
     session.run_to_end(&mut |event, _| checks.observe(event));
     // A trace has the events of the phase only if they change the verdict.
     let mut events = Vec::new();
-    recover(session, &sampled, original.seed, &mut CheckMonitor(&mut checks), Some(&mut events));
+    recover(
+        session,
+        &sampled,
+        original.seed,
+        &mut CheckMonitor::new(&mut checks),
+        Some(&mut events),
+    );
     events.iter().any(|(event, _)| {
         event.fact.name() == "LeaderElected" && !line(event, checks.names(), &[]).contains("extra")
     })

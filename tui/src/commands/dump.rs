@@ -158,8 +158,13 @@ fn world_at(recorded: &RecordedRun, seed: u64, step: Step) -> World {
         ));
     } else if world.next_step() <= step {
         let mut checks = checks_for(&recorded.scenario.for_seed(seed));
-        return world_in_recovery(&recorded.scenario, seed, step, &mut CheckMonitor(&mut checks))
-            .unwrap_or(world);
+        return world_in_recovery(
+            &recorded.scenario,
+            seed,
+            step,
+            &mut CheckMonitor::new(&mut checks),
+        )
+        .unwrap_or(world);
     }
     world
 }

@@ -1,4 +1,4 @@
-//! Compares the sends in the record index with the committed log and the polls, and notes why
+//! Compares the sends in the history with the committed log and the polls, and notes why
 //! records were resent.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};

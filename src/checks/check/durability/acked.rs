@@ -1,4 +1,4 @@
-//! Looks for the acknowledged records of the record index in the replicas' logs, for both
+//! Looks for the acknowledged records of the history in the replicas' logs, for both
 //! `acks-all-durable` and `any-ack-durable`, and for the guarantees that require durability.
 //!
 //! These checks are stricter than the index. They compare the content of each replica's log, and

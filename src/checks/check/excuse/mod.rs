@@ -268,7 +268,7 @@ pub(super) fn classify(
                 groups::inherited_position(case)
             }
             (Rule::OffsetReset, "read-past", _) => {
-                positions.offset_reset(case).or_else(|| consumer_protocol.early_commit(case))
+                consumer_protocol.early_commit(case).or_else(|| positions.offset_reset(case))
             }
             (Rule::OffsetReset, ..) => positions.offset_reset(case),
             (Rule::Rewind, _, Particulars::Repetition(number)) => groups.rewind(case, *number),

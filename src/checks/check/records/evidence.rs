@@ -2,6 +2,7 @@
 
 use super::Record;
 use super::queries::{CONSUMPTION, REPLICAS, SENDS};
+use crate::check::recovery::recovery_state;
 use crate::check::{Checks, RunState, Subject};
 use tribunal_model::error::StorageError;
 use tribunal_model::event::canonical::{Field, record_fields};
@@ -110,6 +111,17 @@ impl RunState<'_> {
         let Some(reason) = log.obstacle.take() else { return false };
         log.notes.push(PropertyNote::Undecided(check, reason));
         true
+    }
+
+    /// Notes that a property about the end cannot be decided if the recovery phase has left work
+    /// undone.
+    pub fn note_undone_work(self, check: &'static str) {
+        let recovery = recovery_state(self.0);
+        let is_done = recovery.stuck().is_empty() && recovery.is_drained();
+        if !is_done && !self.0.state.phase.is_scripted() {
+            let note = PropertyNote::Undecided(check, "the cluster did not settle".to_owned());
+            self.queries().log.lock().notes.push(note);
+        }
     }
 
     /// Notes a violation. `fate` is what the property objects to, if it says so.

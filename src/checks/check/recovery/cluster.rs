@@ -2,9 +2,8 @@
 
 use super::{Debtor, Owed};
 use crate::check::ViolationKind;
-use crate::check::group::convergence::group_stalls;
 use crate::check::list::Shared;
-use crate::check::shared::convergence::{awaits_server, cluster_stalls, unelectable};
+use crate::check::shared::convergence::{awaits_server, owed_work, unelectable};
 use crate::check::shared::disruptions::Dependencies;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::stalls::Stall;
@@ -108,8 +107,7 @@ pub(super) fn partitions_of<'a>(
 /// Returns the work of the servers and the coordinators. A server that a permanent fault blocks
 /// owes nothing, because the clients' work shows whether the cluster can do without it.
 pub(super) fn outstanding(shared: Shared<'_>) -> Vec<Owed> {
-    let mut stalls = cluster_stalls(shared, shared.now);
-    stalls.extend(group_stalls(shared));
+    let mut stalls = owed_work(shared, shared.now);
     stalls.extend(stuck_transactions(shared, shared.now));
     stalls.retain(|stall| !stall.dependencies.is_blocked(shared));
     for ledger in live_partitions(shared) {

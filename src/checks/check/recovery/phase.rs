@@ -4,6 +4,8 @@ use super::producers::{is_probe_send, probe_targets};
 use super::{Debtor, Owed, Phase, StuckWork, cluster};
 use crate::check::change::ObservedChange;
 use crate::check::finding::CheckContext;
+use crate::check::shared::convergence::owed_work;
+use crate::check::shared::stalls::Stall;
 use crate::check::{CheckId, Checks};
 use tribunal_model::event::{ClientFact, Event, Fact, FaultFact, WorldFact};
 use tribunal_model::ids::{ProcessId, TopicPartition};
@@ -12,6 +14,9 @@ use tribunal_model::time::{Duration, Instant};
 
 /// The number of times that the progress is measured before a stall is final.
 const SAMPLES: u64 = 16;
+
+/// The kinds of work that a healthy cluster also owes briefly whenever it replicates a record.
+const REPLICATING: [&str; 3] = ["unanswered-send", "stuck-high-watermark", "log-ends-differ"];
 
 impl Checks {
     /// Handles an event that follows the scripted part, before the checks see it.
@@ -106,10 +111,28 @@ impl<'a> RecoveryState<'a> {
         self.outstanding().next().is_none()
     }
 
-    /// Like [`RecoveryState::is_drained`], but ignores the consumers.
+    /// Like [`RecoveryState::is_drained`], but ignores the records that consumers have yet to read.
     #[must_use]
     pub fn is_cluster_drained(self) -> bool {
         self.outstanding().all(|owed| owed.debtor == Debtor::Consumer)
+            && self.has_recovered(Duration::ZERO)
+    }
+
+    /// Returns whether the cluster owes only the replication of its latest records, none of which
+    /// has been pending for longer than `send_time`.
+    #[must_use]
+    pub fn has_recovered(self, send_time: Duration) -> bool {
+        let state = &self.0.state;
+        let is_replicating = |owed: &Stall| REPLICATING.contains(&owed.detection.kind.0);
+        let mut pending = state.history.sends.oldest_pending();
+        pending.all(|send| state.now.since(state.sends.queued(send).at) <= send_time)
+            && owed_work(state, state.now).iter().all(is_replicating)
+    }
+
+    /// Returns whether a broker has yet to apply a part of the metadata log.
+    #[must_use]
+    pub fn has_lagging_broker(self) -> bool {
+        self.0.state.liveness.is_any_lagging()
     }
 
     /// Describes some work of any kind for which the phase is still waiting.

@@ -1,8 +1,12 @@
-//! Finds the parts of a cluster that have not converged.
+//! The one list of the work that a cluster owes until it has converged.
+//!
+//! `converges` reports an entry that makes no progress, the recovery phase adds the work of the
+//! clients, and a search waits for the list before its next fault.
 
 use super::disruptions::Dependencies;
 use super::stalls::Stall;
 use crate::check::ViolationKind;
+use crate::check::group::convergence::group_stalls;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::liveness::Liveness;
 use crate::check::shared::replica_log::ReplicaLog;
@@ -14,8 +18,14 @@ use tribunal_model::time::Instant;
 
 pub(in crate::check) const NO_QUORUM_LEADER: ViolationKind = ViolationKind("no-quorum-leader");
 
+pub(in crate::check) fn owed_work(state: &SharedState, now: Instant) -> Vec<Stall> {
+    let mut owed = cluster_stalls(state, now);
+    owed.extend(group_stalls(state));
+    owed
+}
+
 /// Returns the stalls of the producers, the metadata quorum, the brokers and the partitions.
-pub(in crate::check) fn cluster_stalls(state: &SharedState, now: Instant) -> Vec<Stall> {
+fn cluster_stalls(state: &SharedState, now: Instant) -> Vec<Stall> {
     let mut stalls = Vec::new();
     let mut add = |detection: Detection, progress: u64| {
         let dependencies = Dependencies::new(

@@ -7,10 +7,9 @@
 //! have an additional `heal-time` to converge, because their members may still be waiting on dead
 //! connections.
 
-use super::convergence::cluster_stalls;
+use super::convergence::owed_work;
 
 use crate::check::group::assignment_stability::AssignmentStability;
-use crate::check::group::convergence::group_stalls;
 use crate::check::shared::state::SharedState;
 use tribunal_model::plan::Guarantees;
 
@@ -104,7 +103,7 @@ impl QuietPeriod {
             self.due = Some(now.plus(METADATA_APPLY_TIME));
             return false;
         }
-        let has_converged = cluster_stalls(state, now).is_empty() && group_stalls(state).is_empty();
+        let has_converged = owed_work(state, now).is_empty();
         let is_changing = now.since(state.liveness.metadata_changed_at) < METADATA_APPLY_TIME;
         if !has_converged && is_changing && self.postpone(now.plus(METADATA_APPLY_TIME)) {
             return false;

@@ -84,6 +84,9 @@ impl PropertyCheck<'_> {
         if is_end && self.quantifier != Quantifier::Sometimes {
             note_if_superficial(state, self.name);
         }
+        if self.quantifier == Quantifier::AtEnd {
+            state.note_undone_work(self.name);
+        }
         self.cases += u64::from(holds && !state.take_is_vacuous());
         Ok(())
     }

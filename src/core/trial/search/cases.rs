@@ -12,7 +12,7 @@ use crate::time::Instant;
 use crate::trial::options::CheckSource;
 use crate::trial::simulation::checked_run::CheckedRun;
 use crate::trial::simulation::driver::PlannedFault;
-use crate::trial::simulation::settled;
+use crate::trial::simulation::saved;
 use crate::trial::simulation::setup::RunSetup;
 use tribunal_scenario::internal::Effect;
 
@@ -45,7 +45,7 @@ impl CaseResults {
     /// Runs a scenario that includes its faults.
     pub fn from_scenario(scenario: &Scenario, source: Option<&dyn CheckSource>) -> Self {
         let mut results = Self::default();
-        results.totals.add_run(&settled::run(scenario, true, source), scenario);
+        results.totals.add_run(&saved::run(scenario, source), scenario);
         results
     }
 

@@ -9,7 +9,7 @@ use crate::trial::options::CheckSource;
 use crate::trial::shrink::Goal;
 use crate::trial::shrink::example::{Example, FailingRun};
 use crate::trial::shrink::reducer::Limits;
-use crate::trial::simulation::settled;
+use crate::trial::simulation::saved;
 use crate::trial::{TestFailure, Trial};
 
 /// The number of events that shrinking may simulate. A test is often built without optimization.
@@ -25,19 +25,11 @@ impl Finding {
 }
 
 fn shrink(scenario: &Scenario, check: &str, source: Option<&dyn CheckSource>) -> Option<Scenario> {
-    // A property about the end of a run is trivially false if the run has not settled. A service
-    // cannot be continued, so its run keeps its own time to settle.
-    let settles = source.is_some_and(CheckSource::examines_end) && scenario.services.is_empty();
-    let complete = |candidate: &Scenario| match settles {
-        true => settled::extended(candidate, candidate.seed).0.into_owned(),
-        false => candidate.clone(),
-    };
-    let replay =
-        |candidate: &Scenario| settled::replay(&complete(candidate), candidate.seed, source);
+    let replay = |candidate: &Scenario| saved::replay(candidate, candidate.seed, source);
     let goal = &Goal::Violated(check.to_owned());
     let run = FailingRun { scenario, seed: scenario.seed, goal, replay: Some(&replay) };
     let example = Example::find(run, Limits::new(EVENTS_MAX), &mut |_| ControlFlow::Continue(()));
-    Some(complete(&example.ok()?.scenario))
+    Some(example.ok()?.scenario)
 }
 
 impl Trial<'_> {
@@ -72,10 +64,7 @@ impl Trial<'_> {
         }
         report.with_experiments(
             &scenario,
-            &|scenario, seed, _| match self.services {
-                Some(_) => settled::replay(scenario, seed, source),
-                None => settled::replay(&settled::extended(scenario, seed).0, seed, source),
-            },
+            &|scenario, seed, _| saved::replay(scenario, seed, source),
             &|remedy| remedy.apply(self.scenario).is_some_and(|changed| passes(&changed)),
         )
     }
@@ -116,6 +105,6 @@ pub(in crate::trial) fn report_failure(
     source: Option<&dyn CheckSource>,
 ) -> TestFailure {
     crate::trial::whole_test::TestScope::fail();
-    let run = |scenario: &Scenario| settled::replay(scenario, scenario.seed, source);
+    let run = |scenario: &Scenario| saved::replay(scenario, scenario.seed, source);
     TestFailure::new(failure, Some(runs), scenario).showing_scenario(is_shrunk).with_replay(&run)
 }

@@ -89,14 +89,11 @@ pub struct SearchSummary {
 impl SearchSummary {
     /// Creates the summary and prints it, so that `cargo test -- --nocapture` shows what a passing
     /// test has covered. What it has not covered is always shown.
-    fn print(trial: &Trial<'_>, conclusion: String, totals: SearchTotals) -> Self {
+    fn print(conclusion: String, totals: SearchTotals) -> Self {
         totals.guarantees.lines().iter().for_each(|line| eprintln!("{line}"));
         eprintln!("{conclusion}");
         super::whole_test::report_limits(totals.not_tested.iter().cloned());
         super::whole_test::report_weaknesses(totals.guarantees.weaknesses.values());
-        if trial.has_closures() || totals.losses > 0 {
-            super::whole_test::report_damage(&totals.damage);
-        }
         Self { conclusion, totals }
     }
 }
@@ -220,7 +217,7 @@ impl Trial<'_> {
         }
         let conclusion = report.verdict(Shard::WHOLE).1;
         if report.is_passed() {
-            Ok(SearchSummary::print(self, conclusion, report.totals()))
+            Ok(SearchSummary::print(conclusion, report.totals()))
         } else {
             Err(self.unfinished(conclusion, &report.totals()))
         }

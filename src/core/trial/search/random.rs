@@ -232,7 +232,7 @@ impl Trial<'_> {
             cases.overlap(),
             counted(plan.systematic.len(), "systematic case")
         );
-        Ok(SearchSummary::print(self, format!("{}.", totals.conclusion(&covered)), totals))
+        Ok(SearchSummary::print(format!("{}.", totals.conclusion(&covered)), totals))
     }
 
     /// Runs the cases until one fails. Also returns the failed cases by their index.

@@ -30,7 +30,6 @@ pub struct SearchTotals {
     pub not_tested: BTreeSet<String>,
     #[doc(hidden)]
     pub guarantees: GuaranteeTotals,
-    pub(super) damage: BTreeSet<crate::check::Harm>,
 }
 
 /// The failures of one check, with the first example that has the fewest faults.
@@ -80,7 +79,6 @@ impl SearchTotals {
                 .map(|violation| (violation.check.to_owned(), 1))
                 .collect(),
             findings: BTreeMap::new(),
-            damage: crate::trial::whole_test::damage(outcome),
             not_tested: outcome.verdict.not_tested.iter().cloned().collect(),
             guarantees: GuaranteeTotals {
                 weaknesses: outcome.verdict.guarantees.weaknesses.clone(),
@@ -102,7 +100,6 @@ impl SearchTotals {
             self.unexercised.retain(|check| other.unexercised.contains(check));
             self.not_tested.retain(|part| other.not_tested.contains(part));
         }
-        self.damage.extend(&other.damage);
         self.guarantees.add(&other.guarantees);
         self.unsettled_example =
             self.unsettled_example.take().into_iter().chain(other.unsettled_example.clone()).min();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Goal;
-use crate::check::{Harm, KnownKafkaBug, Status};
+use crate::check::{CustomCheckSet, Harm, KnownKafkaBug, Status};
 use crate::event::{ClientFact, Event, Fact, event_at};
 use crate::scenario::Scenario;
 use crate::sim::host::{RunOptions, RunSummary, Session};
@@ -97,9 +97,7 @@ impl Observation {
         let signature = goal.signature(&outcome);
         let explanation = match &signature {
             Some(signature) if depth == Depth::Diagnosis => {
-                // A test can extend the scenario until its run has settled.
-                let extended = outcome.scenario.as_deref().unwrap_or(scenario);
-                Explanation::new(goal, signature.harm, extended, &outcome)
+                Explanation::new(goal, signature.harm, scenario, &outcome)
             }
             _ => Explanation::default(),
         };
@@ -153,9 +151,11 @@ fn simulate(scenario: &Scenario, depth: Depth) -> (Outcome, u64) {
     let session = Some(session);
     let run =
         EndedRun { scenario: sampled, seed, summary, checks, custom_results: Vec::new(), session };
-    let Some(mut excerpt) = excerpt else { return run.conclude_and_count(None) };
+    let Some(mut excerpt) = excerpt else {
+        return run.conclude_with(CustomCheckSet::default(), None);
+    };
     let (mut outcome, recovery_events) =
-        run.conclude_and_count(Some(&mut |event, _| excerpt.observe(event)));
+        run.conclude_with(CustomCheckSet::default(), Some(&mut |event, _| excerpt.observe(event)));
     let empty = seal(Recorder::new(false).into_trace(), scenario, &outcome.verdict);
     outcome.trace = Some(Trace { events: excerpt.into_events(), ..empty });
     (outcome, recovery_events)

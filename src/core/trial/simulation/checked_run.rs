@@ -1,8 +1,7 @@
 //! A run with its checks, which can be forked and whose end is not known in advance.
 //!
-//! The recovery phase finishes the clients' work and decides whether it is stuck. A test's own
-//! properties see only the scripted part, so for them that part continues until the phase would
-//! have nothing left to drain. The run has then *settled*.
+//! The recovery phase finishes the clients' work and decides whether it is stuck. A run that is to
+//! get further faults cannot enter that phase, so it waits for the same list of owed work.
 
 use std::sync::Arc;
 
@@ -144,20 +143,16 @@ impl<'a> CheckedRun<'a> {
 
     fn has_recovered(&self) -> bool {
         self.driver.session.world().is_healed()
-            && self.checks.has_recovered(self.driver.setup.timeouts.broker_session)
+            && recovery_state(&self.checks).has_recovered(self.driver.setup.timeouts.broker_session)
     }
 
     /// Advances the run at least to `min_end`, and then until the recovery phase can take over.
     pub fn complete(&mut self, min_end: Instant) {
-        if self.custom.names().is_empty() {
-            self.is_stuck = !self.wait(min_end.max(self.driver.min_end), &|run| {
-                let has_leaders = run.state().dead_partitions().next().is_none();
-                // A message can stay blocked on a connection that nothing uses any more.
-                has_leaders && (run.has_recovered() || run.is_settled())
-            });
-        } else {
-            self.settle(min_end);
-        }
+        self.is_stuck = !self.wait(min_end.max(self.driver.min_end), &|run| {
+            let has_leaders = run.state().dead_partitions().next().is_none();
+            // A message can stay blocked on a connection that nothing uses any more.
+            has_leaders && (run.has_recovered() || run.is_settled())
+        });
     }
 
     /// Advances the run at least to `min_end`, and then until nothing is left to do. Returns
@@ -169,22 +164,19 @@ impl<'a> CheckedRun<'a> {
 
     pub fn is_settled(&self) -> bool {
         let Driver { setup, session, busy_until, min_end, .. } = &self.driver;
+        let owed = recovery_state(&self.checks);
         let latest_step = self.driver.latest_step();
         let idle =
             self.driver.now().since(latest_step.unwrap_or_default().max(*busy_until).max(*min_end));
         // A client or a blocked message that has had no effect for `heal-time` is not going to
         // have one.
-        let is_finished = || {
-            latest_step.is_some()
-                && session.world().is_healed()
-                && recovery_state(&self.checks).is_drained()
-        };
+        let is_finished =
+            || latest_step.is_some() && session.world().is_healed() && owed.is_drained();
         idle >= setup.quiet_time
             && (idle > setup.scenario.heal_time.plus(setup.timeouts.longest()) || is_finished())
-            && match session.world().idle_since() {
-                Some(_) => self.checks.is_settled_in_skip(),
-                None => self.checks.is_settled(),
-            }
+            && owed.is_cluster_drained()
+            // A skip can suspend the replication of a record that changes nothing.
+            && (session.world().idle_since().is_some() || !owed.has_lagging_broker())
             && self.state().dead_partitions().next().is_none()
     }
 
@@ -233,14 +225,28 @@ impl<'a> CheckedRun<'a> {
             scenario: &driver.setup.scenario,
             seed: schedule.seed,
             summary: driver.session.summary(),
-            custom_results: custom.finish(&checks),
+            custom_results: Vec::new(),
             checks,
             session: recovers.then_some(driver.session),
         };
-        let mut outcome = run.conclude(None);
+        let (mut outcome, _) = run.conclude_with(custom, None);
         if let Some(source) = source {
-            outcome = super::settled::conclude(outcome, !is_stuck, source);
+            if is_stuck {
+                outcome = undecided(outcome, &source.final_properties());
+            }
+            outcome = source.accept(outcome);
         }
         FinishedRun { outcome, schedule, is_settled: !is_stuck }
     }
+}
+
+/// Keeps the properties about the end from passing in a run that has not recovered from its faults.
+fn undecided(mut outcome: Outcome, properties: &[&'static str]) -> Outcome {
+    let mut verdict = std::mem::take(&mut outcome.verdict);
+    for name in properties {
+        if verdict.failures().into_iter().all(|failure| failure.check != *name) {
+            verdict.add_undecided(name, "the cluster did not settle");
+        }
+    }
+    outcome.with_verdict(verdict)
 }

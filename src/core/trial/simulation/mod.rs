@@ -4,7 +4,7 @@
 pub(super) mod checked_run;
 pub(super) mod driver;
 mod restarts;
-pub(super) mod settled;
+pub(super) mod saved;
 pub(super) mod setup;
 mod single_case;
 pub(super) mod steps;
@@ -252,7 +252,7 @@ impl<'a> Simulation<'a> {
         Err(report_failure(failure, self.describe(), (self.scenario(), false), self.0.source))
     }
 
-    /// Like [`Simulation::check`], but first lets the run settle if it has an `at_end` property,
+    /// Like [`Simulation::check`], but first ends the workload if the run has an `at_end` property,
     /// and runs the recovery phase. This method also fails if a property or a required check was
     /// never exercised or cannot be decided. As in [`Trial::check`](super::Trial::check), another case of
     /// a proptest test can exercise it instead.
@@ -264,14 +264,12 @@ impl<'a> Simulation<'a> {
     pub fn finish(mut self) -> Result<(), TestFailure> {
         self.1.set(true);
         let has_requirements = !self.0.driver.setup.scenario.required.is_empty();
-        if (has_requirements || self.0.source.is_some_and(|it| !it.final_properties().is_empty()))
-            && !self.0.is_settled()
-        {
-            self.0.settle(Instant::ZERO);
+        if has_requirements || self.0.source.is_some_and(|it| !it.final_properties().is_empty()) {
+            self.0.complete(Instant::ZERO);
         }
         let run = self.0.fork().finish();
         self.report(&run)?;
-        single_case::require_evidence(&run, self.0.source, &|| self.scenario())
+        single_case::require_evidence(&run, &|| self.scenario())
     }
 
     /// Returns a scenario that repeats this run with all of its faults and sends. Save its `text`
@@ -299,7 +297,7 @@ impl<'a> Simulation<'a> {
         let scenario = self.scenario();
         let failure = Failure::new(scenario.seed, name, detail);
         let run = |scenario: &Scenario| {
-            settled::replay(
+            saved::replay(
                 scenario,
                 scenario.seed,
                 super::Trial::new(scenario).at_end(name, |_| Err(detail)).check_source(),

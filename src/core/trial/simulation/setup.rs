@@ -22,7 +22,6 @@ pub(in crate::trial) struct RunSetup {
     pub timeouts: FailureTimeouts,
     /// The time of the last send, command, start or fault that the scenario schedules.
     pub last_scheduled: Instant,
-    /// The time without a protocol step after which no retry or commit is still pending.
     pub quiet_time: Duration,
     /// The producers that can send additional records. Producers with scripted transactions and
     /// tables with `count` cannot.
@@ -45,18 +44,7 @@ impl RunSetup {
             *start = never;
         }
         let timeouts = scenario.failure_timeouts();
-        let consumers = scenario.consumers.iter().map(|consumer| &consumer.setup).map(|setup| {
-            let commit = if setup.config.enable_auto_commit {
-                setup.config.auto_commit_interval
-            } else {
-                Duration::ZERO
-            };
-            commit.plus(setup.config.retry_backoff_max).plus(setup.application.per_poll)
-        });
-        let needs_quiet_period =
-            scenario.listed_checks().iter().any(|check| Harm::from_check(check) == Harm::Stalled);
-        let quiet_period = needs_quiet_period.then_some(scenario.heal_time.plus(POSTPONEMENT));
-        let quiet_time = consumers.chain(quiet_period).fold(timeouts.brief(), Duration::max);
+        let quiet_time = quiet_time(&scenario);
         let has_table = |name: &str| original.producer_table(name).is_none();
         let senders = scenario
             .producers
@@ -87,6 +75,22 @@ impl RunSetup {
             .iter()
             .filter(|producer| self.senders.contains(&producer.setup.process))
     }
+}
+
+/// Returns the time without a protocol step after which no retry or commit is still pending.
+pub(in crate::trial) fn quiet_time(scenario: &Scenario) -> Duration {
+    let consumers = scenario.consumers.iter().map(|consumer| &consumer.setup).map(|setup| {
+        let commit = if setup.config.enable_auto_commit {
+            setup.config.auto_commit_interval
+        } else {
+            Duration::ZERO
+        };
+        commit.plus(setup.config.retry_backoff_max).plus(setup.application.per_poll)
+    });
+    let needs_quiet_period =
+        scenario.listed_checks().iter().any(|check| Harm::from_check(check) == Harm::Stalled);
+    let quiet_period = needs_quiet_period.then_some(scenario.heal_time.plus(POSTPONEMENT));
+    consumers.chain(quiet_period).fold(scenario.failure_timeouts().brief(), Duration::max)
 }
 
 fn last_scheduled(scenario: &Scenario) -> Instant {

@@ -3,20 +3,17 @@
 use std::sync::Arc;
 
 use super::checked_run::{CheckedRun, FinishedRun};
-use super::settled;
+use super::saved;
 use super::setup::RunSetup;
 use crate::check::Harm;
 use crate::scenario::Scenario;
 use crate::trial::batch::Failure;
-use crate::trial::options::CheckSource;
 use crate::trial::search::report_failure;
-use crate::trial::whole_test::{
-    TestScope, damage, report_damage, report_limits, report_weaknesses,
-};
+use crate::trial::whole_test::{TestScope, report_limits, report_weaknesses};
 use crate::trial::{TestFailure, Trial};
 
 impl Trial<'_> {
-    /// Runs the scenario with its own seed and faults until it has settled, and tests the properties
+    /// Runs the scenario with its own seed and faults, and tests the properties
     /// and Kafka's guarantees.
     ///
     /// Inside `proptest!`, propagate the error with `?`, so that proptest shrinks the scenario. With
@@ -31,7 +28,7 @@ impl Trial<'_> {
         crate::trial::test_output::note_slow_build();
         let source = self.check_source();
         let run = if self.services.is_some() {
-            settled::run(self.scenario, true, source)
+            saved::run(self.scenario, source)
         } else {
             let setup = Arc::new(RunSetup::new(self.scenario, self.scenario.seed));
             let mut run = CheckedRun::new(Arc::clone(&setup), source).with_details();
@@ -41,7 +38,7 @@ impl Trial<'_> {
         let replayed =
             || run.schedule.add_to(self.scenario).unwrap_or_else(|| self.scenario.clone());
         let Some(reason) = run.violations().next().or(run.undecided()) else {
-            return require_evidence(&run, source, &replayed);
+            return require_evidence(&run, &replayed);
         };
         let failure = Failure::new(self.scenario.seed, reason.check, &reason.detail);
         Err(report_failure(failure, "The run failed".to_owned(), (replayed(), false), source))
@@ -51,7 +48,6 @@ impl Trial<'_> {
 /// Returns the error of a run without a violation, unless another case can supply what it lacks.
 pub(super) fn require_evidence(
     run: &FinishedRun,
-    source: Option<&dyn CheckSource>,
     scenario: &dyn Fn() -> Scenario,
 ) -> Result<(), TestFailure> {
     let outcome = &run.outcome;
@@ -72,9 +68,6 @@ pub(super) fn require_evidence(
             None,
             scenario(),
         ));
-    }
-    if source.is_some_and(CheckSource::has_closures) {
-        report_damage(&damage(outcome));
     }
     let has_properties = outcome.checks.len() > crate::check::CLAIMS.len();
     if has_properties && outcome.verdict.failures().is_empty() {

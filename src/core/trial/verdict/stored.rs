@@ -71,11 +71,13 @@ fn decode(input: &mut &[u8]) -> Result<Verdict, StorageError> {
 
 record_fields!(Requirement { description, failure });
 
+/// The stored kind of a finding that only counts damaged records. Its check names the harm.
+const COUNT: &str = "damage";
+
 impl Field for Finding {
     fn put(&self, out: &mut Vec<u8>) {
-        for text in
-            [self.check, self.kind_name(), &self.variety, &self.summary, &self.detail, &self.about]
-        {
+        let kind = if self.is_count { COUNT } else { self.kind_name() };
+        for text in [self.check, kind, &self.variety, &self.summary, &self.detail, &self.about] {
             text.to_owned().put(out);
         }
         self.step.put(out);
@@ -85,10 +87,12 @@ impl Field for Finding {
         let mut text = || String::take(input);
         let (check, kind, value) = (text()?, text()?, text()?);
         let unknown = FailureKey::violation(&kind);
-        let kind = FailureKey::from_name(&kind, value).unwrap_or(unknown);
+        let is_count = kind == COUNT;
+        let counted = Harm::from_stored_name(&check).filter(|_| is_count).map(FailureKey::from);
+        let key = counted.or(FailureKey::from_name(&kind, value)).unwrap_or(unknown);
         // The name must be static, and the file may come from a release with other checks.
-        let reason = Self::new(check.leak(), kind, text()?).with_detail(text()?);
-        Ok(reason.about(&text()?).at(Field::take(input)?))
+        let reason = Self::new(check.leak(), key, text()?).with_detail(text()?);
+        Ok(Self { is_count, ..reason }.about(&text()?).at(Field::take(input)?))
     }
 }
 

@@ -49,7 +49,7 @@ pub(crate) struct CachedValues {
 }
 
 impl Recording {
-    pub(crate) fn record_index(&self) -> &RecordHistory {
+    pub(crate) fn record_history(&self) -> &RecordHistory {
         self.flow.0.records.get_or_init(|| Arc::new(RecordHistory::from_events(self.events())))
     }
 

@@ -154,7 +154,7 @@ impl RunResult {
 /// Returns the number of acknowledged records that are lost at the end of the run, and the names of
 /// the first few.
 fn lost_records(recording: &Recording) -> (u64, Vec<String>) {
-    let (names, index) = (&recording.names, recording.record_index());
+    let (names, index) = (&recording.names, recording.record_history());
     let named = index.logs.lost_after_response().take(NAMES_MAX).map(|(partition, record)| {
         let send = index.sends.with_content(partition, record.ack.digest).next();
         let key = match send

@@ -31,6 +31,7 @@ use tribunal_model::plan::EvidenceWait;
 /// Adds a guarantee to a run that has not started. A test's name for a guarantee replaces the one
 /// that the scenario uses for the same subject.
 pub fn require(checks: &mut Checks, new: &RequiredGuarantee) {
+    checks.enable_records();
     let required = &mut checks.records.get_or_insert_default().required;
     let unnamed = RequiredGuarantee { name: new.guarantee.name(), ..new.clone() };
     required.retain(|known| *known != unnamed);

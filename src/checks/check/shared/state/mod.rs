@@ -50,6 +50,8 @@ use tribunal_trace::history::History;
 pub(in crate::check) struct SharedState {
     /// The guarantees that the run's configuration provides.
     pub(in crate::check) guarantees: Guarantees,
+    /// Whether a report accepts `auto.offset.reset` as the excuse for a skipped record.
+    pub(in crate::check) accepts_offset_resets: bool,
     pub(in crate::check) phase: Phase,
     pub(in crate::check) counts: Counts,
     /// The leadership history of the metadata quorum.

@@ -27,7 +27,7 @@ pub fn replayed_notes(scenario: &Scenario, events: &[Event], kind: NoteKind) -> 
         return Vec::new();
     }
     let mut checks = checks_for(&scenario.for_seed(run.seed));
-    record_notes(scenario, run.seed, events, kind, &mut CheckMonitor(&mut checks))
+    record_notes(scenario, run.seed, events, kind, &mut CheckMonitor::new(&mut checks))
 }
 
 /// Returns the stored notes of one kind, or else records them in a replay.

@@ -251,7 +251,7 @@ pub(super) struct History {
     /// The number of records appended to each topic, by topic name.
     pub written: SortedMap<String, TimeSeries<u64>>,
     pub writes: writes::Writes,
-    /// Whether a live run has outgrown the record index, which then receives no more events.
+    /// Whether a live run has outgrown the history, which then receives no more events.
     pub is_index_full: bool,
     pub configs: SortedMap<(String, String), TimeSeries<Option<String>>>,
     /// The faults that have affected a link or a disk.

@@ -5,7 +5,7 @@
 //! point.
 //!
 //! Invariant: the size of a [`LiveFlow`] and the cost of a batch do not grow with the number of old
-//! events, apart from the logs in the view and the record index. `retention` has the limits.
+//! events, apart from the logs in the view and the history. `retention` has the limits.
 
 pub(crate) mod archive;
 pub(crate) mod retention;

@@ -27,7 +27,7 @@ const BUSY_WINDOW: (Duration, usize) = (Duration::from_secs(4), 40_000);
 const STEPS_RETAINED: usize = 1_000;
 /// The number of events between two checkpoints of a recording.
 const CHECKPOINT_EVENTS: u32 = 2_000;
-/// The records of each log that a recording keeps after its record index is full.
+/// The records of each log that a recording keeps after its history is full.
 const RECORDS_KEPT: u64 = 128;
 const CAUSES_MAX: usize = 6;
 

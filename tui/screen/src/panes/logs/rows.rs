@@ -170,7 +170,7 @@ pub(super) fn acked(ctx: &LogsContext<'_>, pane: &mut Pane<'_>, y: i32) {
 }
 
 fn missing_on_leader<'a>(ctx: &LogsContext<'a>) -> impl Iterator<Item = &'a Acknowledgment> {
-    ctx.model.recording.record_index().logs.lost_at(ctx.partition.partition, ctx.model.cursor())
+    ctx.model.recording.record_history().logs.lost_at(ctx.partition.partition, ctx.model.cursor())
 }
 
 /// Returns whether retention or compaction deleted a record from the leader's log.
