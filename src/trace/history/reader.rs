@@ -165,7 +165,8 @@ impl Reader {
     }
 
     /// Returns the time from which the reader is expected to read.
-    pub(super) fn started(&self) -> Instant {
+    #[must_use]
+    pub fn started(&self) -> Instant {
         self.subscribed_at.or(self.positioned_at).unwrap_or_default()
     }
 

@@ -21,7 +21,8 @@ pub struct ShareGroupSummary {
     /// The number of records that were never delivered because a leader applied
     /// `share.auto.offset.reset` a second time.
     pub skipped: u64,
-    /// The number of records that the log still has, and that precede the start of the group.
+    /// The number of records that precede the start of the group, apart from those that were written
+    /// before it subscribed and have expired.
     pub before_start: u64,
     /// The number of records that were delivered again although their previous holder had not
     /// released them. An application may have processed these records twice.
@@ -90,11 +91,14 @@ pub(super) fn report(state: &SharedState) -> Vec<ShareGroupSummary> {
         let is_undelivered = |offset: &Offset| !outcomes.delivered.contains(*offset);
         summary.skipped +=
             outcomes.skipped.iter().filter(is_record).filter(is_undelivered).count() as u64;
-        let early = state.history.logs.surviving_offsets(
-            *partition,
-            ledger.highest_start,
-            outcomes.first_start,
-        );
+        // The group is also owed the records that were written after it had subscribed, even if
+        // they expired before it had a member in their partition.
+        let logs = &state.history.logs;
+        let mut readers = state.history.reads.all.iter();
+        let reader = readers.find(|reader| reader.group.as_ref() == Some(group));
+        let subscribed = reader.map(|reader| logs.committed(*partition).end_at(reader.started()));
+        let first = ledger.highest_start.min(subscribed.unwrap_or(ledger.highest_start));
+        let early = logs.surviving_offsets(*partition, first, outcomes.first_start);
         summary.before_start += early.filter(is_record).filter(is_undelivered).count() as u64;
         summary.redelivered += records(&outcomes.redelivered);
         summary.processed_twice += records(&outcomes.reprocessed);

@@ -79,6 +79,7 @@ impl Verdict {
             (Some(_), Harm::Unused) => "Give the fault a trigger and a target that occur",
             (None, Harm::Unused) => "Add a fault that hits the records",
             (_, Harm::Idle) => "Add a producer whose records arrive",
+            (_, Harm::Leaderless) => "End the fault before the run ends",
             (_, Harm::Unread) => "Add a consumer that reads until the end",
             _ => return None,
         };
@@ -115,6 +116,10 @@ pub(super) fn for_run(evidence: &RunEvidence<'_>) -> Vec<TestGap> {
                 "[chaos] lists faults for consumers, but the scenario has no consumer".to_owned(),
             ));
         }
+    }
+    if let unreadable @ 1.. = evidence.recovery.records.unreadable {
+        let records = counted(unreadable, "acknowledged record");
+        gaps.push((Harm::Leaderless, format!("{records} could not be read at the end of the run")));
     }
     if tests_nothing(evidence) {
         gaps.push((Harm::Idle, "no client sent or read a record".to_owned()));

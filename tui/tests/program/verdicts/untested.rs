@@ -96,3 +96,42 @@ fn search_has_a_verdict_unless_its_faults_miss_in_every_run() {
     let only_missed = format!("explore test.toml --seeds {}..{}", missed[0], missed[0] + 1);
     expect(&directory, &only_missed, "NO VERDICT");
 }
+
+#[test]
+fn records_that_cannot_be_read_at_the_end_have_no_verdict() {
+    let crash = |brokers| format!("{SHOP}faults = [{{ at = '9.99s', crash = [{brokers}] }}]");
+    let directory = directory_with(&crash("'b1', 'b2', 'b3'"));
+    let printed = expect(&directory, "run test.toml", "NO VERDICT");
+    assert!(printed.contains("could not be read at the end of the run"), "{printed}");
+    expect(&directory, "explore test.toml --seeds 0..2", "NO VERDICT");
+
+    expect(&directory_with(&crash("'b1'")), "run test.toml", "PASSED");
+}
+
+#[test]
+fn share_group_is_owed_the_records_that_expire_before_it_has_a_partition() {
+    let scenario = |start: &str| {
+        format!(
+            "name = 'test'
+            duration = '20s'
+            cluster = {{ brokers = 3, config = {{ 'log.retention.check.interval.ms' = 1000, 'log.initial.task.delay.ms' = 100 }} }}
+            topics = [{{ name = 'orders', config = {{ 'retention.ms' = 2000, 'segment.ms' = 1000 }} }}]
+            producers = [{{ id = 'shop', topic = 'orders', load = {{ from = '1s', until = '19s', rate = 5 }} }}]
+            [[consumers]]
+            id = 'mailer'
+            share-group = 'mailers'
+            topics = ['orders']
+            group-config = {{ 'share.auto.offset.reset' = 'earliest' }}
+            {start}"
+        )
+    };
+    let directory = Directory::empty();
+    let outage = "[[faults]]\nat = '1s'\ncrash = 'mailer'\nrestart-after = '9s'";
+    directory.write("down.toml", scenario(outage));
+    expect(&directory, "run down.toml", "FAILED");
+
+    // The records that expire before the group's first start are not owed.
+    directory.write("late.toml", scenario("start = '30s'").replace("'20s'", "'45s'"));
+    let (_, printed) = directory.run("run late.toml");
+    assert!(!printed.contains("FAILED"), "{printed}");
+}
