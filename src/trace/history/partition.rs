@@ -276,6 +276,11 @@ impl PartitionHistory {
         self.logs.iter().flat_map(move |(server, log)| log.appends_at(*server, offset))
     }
 
+    /// Returns every record that a leader has appended, with its offset and its digest.
+    pub fn appends(&self) -> impl Iterator<Item = (Offset, StoredRecord, Digest)> {
+        self.logs.iter().flat_map(|(server, log)| log.appends(*server))
+    }
+
     /// Returns the append that an acknowledgment confirms.
     #[must_use]
     pub fn append_of(&self, ack: &Acknowledgment) -> Option<StoredRecord> {

@@ -278,6 +278,17 @@ impl ReplicaHistory {
         })
     }
 
+    /// Like [`ReplicaHistory::appends_at`], for all offsets.
+    pub(super) fn appends(
+        &self,
+        server: ProcessId,
+    ) -> impl Iterator<Item = (Offset, StoredRecord, Digest)> {
+        self.extents.iter().flat_map(move |extent| {
+            let digests = extent.digests.iter();
+            digests.filter_map(move |&(at, digest)| Some((at, extent.record(server, at)?, digest)))
+        })
+    }
+
     /// Returns the log end offset after a step.
     pub(super) fn end_at(&self, step: Step) -> Offset {
         let end = |extent: &Extent| {

@@ -256,7 +256,9 @@ impl Applications {
         }
     }
 
-    fn history(&self) -> &History {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn history(&self) -> &History {
         &self.checks.state.history
     }
 

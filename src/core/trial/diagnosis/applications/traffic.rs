@@ -1,4 +1,5 @@
-//! Collects what the applications of a run sent, fetched and committed.
+//! Finds the events that a diagnosis cites about the records and the groups of applications. The
+//! run's history says what has become of each record.
 
 use super::super::statement::{Name, never_after};
 use crate::trial::claims::{Claim, Counted, Filter};
@@ -8,10 +9,11 @@ use super::super::run::Run;
 use crate::check::client_summary::applications::Applications;
 use crate::event::{
     Acks, ApiKey, BatchFacts, ClientFact, ControllerFact, Event, Fact, GroupFact, LogFact,
-    NetworkFact, SentRecord, keys,
+    NetworkFact, SentRecord, event_at, keys,
 };
-use crate::ids::{Digest, Offset, ProcessId, SendId, Step, TopicId, TopicPartition};
-use crate::sorted::{SortedMap, SortedSet};
+use crate::ids::{Digest, Offset, ProcessId, Step, TopicId, TopicPartition};
+use crate::sorted::{SortedMap, SortedSet, StableSort};
+use crate::trace::history::History;
 use crate::trial::verdict::recording::{external_clients, track};
 
 /// The maximum number of characters that are shown of a record's key or value.
@@ -119,12 +121,13 @@ impl<'a> Traffic<'a> {
         if applications.is_empty() || !is_complete || !run.events.iter().any(is_request) {
             return None;
         }
+        let tracker = track(run.scenario, &run.verdict.names, run.events);
         let mut traffic = Self {
             run,
-            tracker: track(run.scenario, &run.verdict.names, run.events),
+            contents: contents(&tracker, run.events),
+            tracker,
             first_requests: SortedMap::new(),
             applications,
-            contents: SortedMap::new(),
             groups: SortedMap::new(),
             fetches: SortedMap::new(),
             has_unseen_reads: false,
@@ -140,27 +143,11 @@ impl<'a> Traffic<'a> {
     }
 
     fn index(&mut self) {
-        let (mut pending, mut has_fetched) = (SortedMap::new(), false);
+        let mut has_fetched = false;
         for event in self.run.events {
             match &event.fact {
-                Fact::Client(fact) => {
-                    self.observe_producer(event, fact, &mut pending);
-                    self.observe_consumer(event, fact);
-                }
-                Fact::Log(LogFact::RecordsAppended { partition, batch }) => {
-                    for record in &batch.records {
-                        if let Some(content) =
-                            self.contents.get_mut(&(partition.topic, record.digest))
-                        {
-                            content.appends.push(Append {
-                                event,
-                                batch,
-                                partition: *partition,
-                                offset: record.offset,
-                            });
-                        }
-                    }
-                }
+                Fact::Client(ClientFact::SendRetried { .. }) => self.changes.push(event),
+                Fact::Client(fact) => self.observe_consumer(event, fact),
                 Fact::Group(fact) => self.observe_group(event, fact),
                 Fact::Network(NetworkFact::MessageSent {
                     to: to @ ProcessId::Client(_),
@@ -193,45 +180,6 @@ impl<'a> Traffic<'a> {
         }
         self.has_unseen_reads =
             (has_fetched && self.fetches.is_empty()) || !self.run.summary.share_groups.is_empty();
-        let topics: SortedSet<TopicId> =
-            self.tracker.partitions().map(|partition| partition.topic).collect();
-        self.contents.retain(|(topic, _), _| topics.contains(topic));
-    }
-
-    /// `pending` holds the index of each attempt that has no outcome yet.
-    fn observe_producer(
-        &mut self,
-        event: &'a Event,
-        fact: &'a ClientFact,
-        pending: &mut SortedMap<(ProcessId, SendId), usize>,
-    ) {
-        match fact {
-            ClientFact::SendInvoked {
-                partition: TopicPartition { topic, .. },
-                send,
-                acks,
-                record,
-            } => {
-                let new =
-                    Content { topic: *topic, record, attempts: Vec::new(), appends: Vec::new() };
-                let attempts =
-                    &mut self.contents.entry((*topic, record.digest)).or_insert(new).attempts;
-                pending.insert((event.process, *send), attempts.len());
-                attempts.push(Attempt { event, acks: *acks, outcome: None });
-            }
-            ClientFact::SendAcknowledged { partition, send, digest, .. }
-            | ClientFact::SendUnknown { partition, send, digest, .. }
-            | ClientFact::SendFailed { partition, send, digest, .. } => {
-                if let Some(index) = pending.remove(&(event.process, *send))
-                    && let Some(content) = self.contents.get_mut(&(partition.topic, *digest))
-                    && let Some(attempt) = content.attempts.get_mut(index)
-                {
-                    attempt.outcome = Some(event);
-                }
-            }
-            ClientFact::SendRetried { .. } => self.changes.push(event),
-            _ => {}
-        }
     }
 
     fn observe_consumer(&mut self, event: &'a Event, fact: &'a ClientFact) {
@@ -317,8 +265,8 @@ impl<'a> Traffic<'a> {
 
     /// Returns whether a record is in the committed log, even if its transaction was not committed.
     pub fn is_stored(&self, append: &Append<'_>) -> bool {
-        let committed = self.tracker.checks().state().committed(append.partition, append.offset);
-        committed.is_some_and(|record| record.epoch == append.batch.leader_epoch)
+        let log = self.tracker.history().logs.committed(append.partition);
+        log.epoch_at(append.offset) == Some(append.batch.leader_epoch)
     }
 
     pub fn is_visible(&self, append: &Append<'_>) -> bool {
@@ -330,10 +278,8 @@ impl<'a> Traffic<'a> {
         partition: TopicPartition,
         offset: Offset,
     ) -> Option<(&Content<'a>, &Append<'a>)> {
-        let content = self.contents.get(&(
-            partition.topic,
-            self.tracker.checks().state().committed(partition, offset)?.digest,
-        ))?;
+        let digest = self.tracker.history().logs.committed_digest(partition, offset)?;
+        let content = self.contents.get(&(partition.topic, digest))?;
         let is_match = |append: &&Append<'_>| {
             (append.partition, append.offset) == (partition, offset) && self.is_stored(append)
         };
@@ -375,4 +321,38 @@ impl<'a> Traffic<'a> {
         self.changes_after(event.step)
             .find(|later| later.process == event.process && matches!(later.fact, Fact::World(_)))
     }
+}
+
+/// Returns the sends and the appends of the existing topics' records, with their events.
+fn contents<'a>(
+    tracker: &Applications,
+    events: &'a [Event],
+) -> SortedMap<(TopicId, Digest), Content<'a>> {
+    let History { sends, logs, .. } = tracker.history();
+    let mut contents = SortedMap::new();
+    for send in sends.all().iter().filter(|send| logs.committed(send.partition).deleted.is_none()) {
+        let Some(event) = event_at(events, send.sent.step) else { continue };
+        let Fact::Client(ClientFact::SendInvoked { record, .. }) = &event.fact else { continue };
+        let result = send.ended.filter(|_| send.is_acknowledged || send.has_failed);
+        let outcome = result.and_then(|result| event_at(events, result.step));
+        let topic = send.partition.topic;
+        let new = Content { topic, record, attempts: Vec::new(), appends: Vec::new() };
+        let content = contents.entry((topic, send.digest)).or_insert(new);
+        content.attempts.push(Attempt { event, acks: send.acks, outcome });
+    }
+
+    for (partition, log) in logs.partitions() {
+        for (offset, append, digest) in log.appends() {
+            if let Some(content) = contents.get_mut(&(partition.topic, digest))
+                && let Some(event) = event_at(events, append.written)
+                && let Fact::Log(LogFact::RecordsAppended { batch, .. }) = &event.fact
+            {
+                content.appends.push(Append { event, batch, partition, offset });
+            }
+        }
+    }
+    for content in contents.values_mut() {
+        content.appends.stable_sort_by_key(|append| (append.event.step, append.offset));
+    }
+    contents
 }
