@@ -377,7 +377,7 @@ impl ServiceTrial {
         mut custom: CustomCheckSet<'_>,
     ) -> ServiceOutcome {
         let scenario = &self.prepare_scenario(original, seed);
-        let mut applications = Applications::from_checks(checks_for(&scenario));
+        let mut applications = Applications::from_checks(checks_for(scenario));
         for service in &scenario.services {
             applications.register_client(&service.setup.name, service.setup.process);
         }

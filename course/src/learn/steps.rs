@@ -153,7 +153,7 @@ pub(super) fn for_count(
     name: &str,
     condition: &str,
 ) -> Vec<Step> {
-    let mut checks = checks_for(&scenario);
+    let mut checks = checks_for(scenario);
     let mut count = 0;
     let mut increments = Vec::new();
     for event in events {

@@ -84,7 +84,7 @@ impl<'a> From<&'a Incident> for IncidentJson<'a> {
         let repair = incident.repair.as_ref().map(|repair| RepairJson {
             action: &repair.action,
             commands: &repair.commands,
-            risk: &repair.risk,
+            risk: repair.risk,
             confirmed: repair.is_confirmed,
         });
         let report = Report::new(incident);
@@ -150,7 +150,7 @@ impl<'a> From<&'a Remedy> for FixJson<'a> {
     fn from(fix: &'a Remedy) -> Self {
         Self {
             settings: &fix.settings,
-            cost: &fix.cost,
+            cost: fix.cost,
             seeds: fix.seeds,
             confirmed: fix.is_confirmed(),
             only_reduces: fix.only_shortens,

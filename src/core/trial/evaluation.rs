@@ -217,7 +217,7 @@ impl Verdict {
         trace: &Trace,
     ) -> (Self, Vec<CheckResult>, ClientSummary) {
         let scenario = &scenario.for_seed(trace.run().map_or(scenario.seed, |run| run.seed));
-        let mut checks = checks_for(&scenario);
+        let mut checks = checks_for(scenario);
         checks.enable_client_summary();
         let notes = checked_notes(trace);
         let mut pending = notes.iter().peekable();

@@ -13,6 +13,9 @@ use tribunal_model::plan::TopicFilter;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::Instant;
 
+/// The topics or the pattern of a subscription.
+type Topics = Arc<Vec<String>>;
+
 /// Ranges of offsets, each with its first and its last offset.
 pub type OffsetRanges = Arc<Vec<(Offset, Offset)>>;
 
@@ -110,7 +113,7 @@ pub struct Reader {
     /// left or shut down is not.
     pub members: SortedSet<ProcessId>,
     /// Every subscription that each member has had, with the time at which it began.
-    pub(super) subscriptions: SortedMap<(ProcessId, Arc<Vec<String>>), (TopicFilter, Instant)>,
+    pub(super) subscriptions: SortedMap<(ProcessId, Topics), (TopicFilter, Instant)>,
     /// The topics that the subscriptions or the scenario name.
     pub(super) topics: BTreeSet<String>,
     /// The time of the first subscription, or the scheduled start.

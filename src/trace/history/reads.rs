@@ -78,7 +78,7 @@ impl Reads {
                 reader.joined_at.get_or_insert(event.at);
             }
             ClientFact::GroupLeft { .. } => {
-                _ = self.reader(process, setting).members.remove(&process)
+                _ = self.reader(process, setting).members.remove(&process);
             }
             ClientFact::PositionSet { partition, offset, why, .. } => {
                 let reader = self.reader(process, setting);
@@ -197,10 +197,10 @@ impl Reads {
     /// Follows the groups that have no simulated member through the events of their coordinators.
     pub(super) fn observe_group(&mut self, event: &Event, fact: &GroupFact, logs: &Logs) {
         match fact {
-            GroupFact::MemberJoined { group, .. } => {
-                if self.position_of(ReaderKind::Group, group).is_none() {
-                    self.group_index(ReaderKind::External, group);
-                }
+            GroupFact::MemberJoined { group, .. }
+                if self.position_of(ReaderKind::Group, group).is_none() =>
+            {
+                self.group_index(ReaderKind::External, group);
             }
             GroupFact::AssignmentDecided { group, assignment } => {
                 if assignment.members.iter().any(|(_, partitions)| !partitions.is_empty())

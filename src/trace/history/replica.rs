@@ -88,7 +88,7 @@ impl ReplicaHistory {
                 | LogFact::SwapRecovered { was_completed: true, .. },
             ) => self.is_cleaning = true,
             Fact::Log(LogFact::CleaningFinished { .. } | LogFact::CleaningFailed { .. }) => {
-                self.is_cleaning = false
+                self.is_cleaning = false;
             }
             Fact::Log(LogFact::LogFlushed { to, .. }) => self.flushed = *to,
             Fact::Log(LogFact::LogDeleted { .. }) => {

@@ -1,6 +1,6 @@
 //! The errors and the transactions of producers, as their applications see them.
 
-use super::Logs;
+use super::{Logs, PartitionHistory};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, Event, TransactionCall, TransactionalId};
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
@@ -86,7 +86,7 @@ impl SendResults {
                 let broker_error = self.broker_errors.get(&(producer, partition)).copied();
                 self.failures.push(SendFailure {
                     partition: Some(partition),
-                    leader: logs.partition(partition).and_then(|history| history.leader()),
+                    leader: logs.partition(partition).and_then(PartitionHistory::leader),
                     is_unknown: matches!(fact, ClientFact::SendUnknown { .. }),
                     broker_error: broker_error.filter(|_| code == ErrorCode::RequestTimedOut),
                     ..refusal(event, code)

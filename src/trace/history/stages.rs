@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::record::SendCall;
-use super::{EventTime, Logs, Reads, Record, Sends, Setting, TransactionResult};
+use super::{EventTime, Logs, PartitionHistory, Reads, Record, Sends, Setting, TransactionResult};
 use tribunal_model::event::{
     BatchFacts, ClientFact, Event, Fact, GroupFact, LogFact, ReplicaFact, SentRecord, ShareFact,
 };
@@ -117,7 +117,7 @@ impl Stages {
             }
             Fact::Log(LogFact::LogStartAdvanced { partition, .. })
             | Fact::Replica(ReplicaFact::BecameLeader { partition, .. }) => {
-                let start = logs.partition(*partition).and_then(|log| log.leader_start());
+                let start = logs.partition(*partition).and_then(PartitionHistory::leader_start);
                 if let Some(start) = start.filter(|start| *start > Offset::ZERO) {
                     self.deletions.push((*partition, start, event.into()));
                 }

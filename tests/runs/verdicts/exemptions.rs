@@ -31,7 +31,7 @@ fn assert_fails_after(
     let outcome = run(scenario);
     assert_eq!(outcome.verdict.violations.iter().find(fails), None);
     assert!(failed_checks(&outcome).is_empty(), "{}", outcome.verdict);
-    let after = violations_after(checks_for(&scenario), &outcome, edit);
+    let after = violations_after(checks_for(scenario), &outcome, edit);
     after.iter().find(fails).unwrap_or_else(|| panic!("no {kind} in {after:?}")).clone()
 }
 

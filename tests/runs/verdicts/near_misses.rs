@@ -33,7 +33,7 @@ fn assert_near_miss_fails(
         excused.unwrap_or_else(|| panic!("nothing is excused by {reason:?}: {}", outcome.verdict));
     let check = excused.first().expect("a reason has a violation").check;
     assert!(!failed_checks(&outcome).contains(&check), "{reason:?}: {}", outcome.verdict);
-    let after = violations_after(checks_for(&scenario), &outcome, edit);
+    let after = violations_after(checks_for(scenario), &outcome, edit);
     assert!(
         after.iter().any(|violation| violation.check == check && violation.excuse.is_none()),
         "{reason:?}: {after:?}"

@@ -74,7 +74,7 @@ fn assert_result(scenario: &Scenario, status: RecoveryStatus, label: &str) -> Ou
 
 /// Returns the events of a complete recovery phase.
 fn phase_events(scenario: &Scenario, seed: u64) -> Vec<Event> {
-    let mut checks = checks_for(&scenario);
+    let mut checks = checks_for(scenario);
     let mut session = Session::new(scenario, &RunOptions::from_seed(seed));
     session.run_to_end(&mut |event, _| checks.observe(event));
     let mut events = Vec::new();

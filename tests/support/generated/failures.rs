@@ -148,7 +148,7 @@ fn failing_seed(scenario: &Scenario, guarantee: &str, mut seeds: Range<u64>) -> 
 /// Returns the kind of violation with which a guarantee fails a run.
 pub fn violation(outcome: &Outcome, guarantee: &str) -> Option<FailureKey> {
     let own = outcome.verdict.failures().into_iter().filter(|failure| failure.check == guarantee);
-    own.map(|failure| failure.key()).find(FailureKey::is_violation)
+    own.map(tribunal::Finding::key).find(FailureKey::is_violation)
 }
 
 fn scenario(risk: &Risk, random: &mut Random) -> Scenario {

@@ -137,7 +137,7 @@ impl Observation {
 fn simulate(scenario: &Scenario, depth: Depth) -> (Outcome, u64) {
     let seed = scenario.seed;
     let sampled = &*scenario.for_seed(seed);
-    let mut checks = checks_for(&sampled);
+    let mut checks = checks_for(sampled);
     checks.enable_client_summary();
     let selection = Selection::default();
     let mut excerpt = (depth == Depth::Diagnosis).then(|| Excerpt::new(&selection));

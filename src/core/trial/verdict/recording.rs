@@ -104,7 +104,7 @@ pub(in crate::trial) fn track(
     names: &Names,
     events: &[Event],
 ) -> Applications {
-    let mut tracker = Applications::from_checks(checks_for(&scenario));
+    let mut tracker = Applications::from_checks(checks_for(scenario));
     for client in external_clients(scenario, names) {
         tracker.register_client(&names.process(client), client);
     }

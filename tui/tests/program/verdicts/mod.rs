@@ -50,7 +50,7 @@ fn sampled_rules(clients: Clients) -> impl Iterator<Item = &'static Rule> {
 }
 
 fn kinds(verdict: &Verdict) -> Vec<&str> {
-    verdict.failures().into_iter().map(|failure| failure.kind_name()).collect()
+    verdict.failures().into_iter().map(tribunal_core::Finding::kind_name).collect()
 }
 
 /// Asserts that the JSON output and the exit status of a command agree with a row of the table.
