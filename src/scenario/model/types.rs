@@ -377,7 +377,7 @@ pub struct Expectation {
 /// The expected value of a counter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountSpec {
-    /// The name of the counter in [`tribunal_checks::check::Counts`], with `-` in place of `_`.
+    /// The name of a field of [`Counts`](tribunal_model::expect::Counts), with `-` for `_`.
     pub count: String,
     pub comparison: Comparison,
     pub number: u64,

@@ -3,7 +3,7 @@
 //! were upheld, the summary reports the impact on clients even if no guarantee applied.
 //!
 //! The summary reads the records, the readers and the waits from the run's
-//! [`History`](tribunal_trace::history::History), and follows only the calls and the cluster's
+//! [`History`], and follows only the calls and the cluster's
 //! health itself. It has the causes and the partitions of the harm that [`Impact`](super::Impact)
 //! counts. Call [`super::Checks::enable_client_summary`] to enable it.
 //!
