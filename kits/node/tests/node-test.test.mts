@@ -46,7 +46,7 @@ test("flawed tests fail for the right reasons and keep their traces", (t) => {
   for (const [name, pattern] of Object.entries(EXPECTED)) assert.match(results.get(name) ?? "", pattern);
   assert.doesNotMatch(run.stdout, / tribunal watch /, "the command must work outside an npm script");
   const mentioned = new Set(run.stdout.match(/[\w-]+\.trace/g));
-  assert.equal(mentioned.size, 11);
+  assert.equal(mentioned.size, 12);
   assert.deepEqual(new Set(readdirSync(traces)), mentioned);
 });
 

@@ -76,12 +76,16 @@ def test_the_count_of_another_topic_does_not_hide_rejected_writes(cluster: Clust
 def test_an_application_may_report_a_rejected_write(cluster: Cluster) -> None:
     cluster.response_fault("Produce=INVALID_RECORD")
     produce(cluster.bootstrap_servers, "orders")
+    assert cluster.verdict().status == "no-verdict"
+    cluster.allow("lost")
     assert cluster.verdict().passed
 
 
 def test_an_application_may_report_that_the_cluster_is_down(cluster: Cluster) -> None:
     cluster.crash(["b1", "b2", "b3"])
     produce(cluster.bootstrap_servers, "orders", delivery_timeout_ms=300)
+    assert cluster.verdict().status == "no-verdict"
+    cluster.allow("idle")
     assert cluster.verdict().passed
 
 

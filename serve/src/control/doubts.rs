@@ -78,7 +78,7 @@ impl ClusterControl {
                      after a restart",
                     group.id
                 );
-                verdict.add_doubt(Harm::Unread, doubt);
+                verdict.add_open_doubt(Harm::Unread, doubt);
             }
         }
         let activity = self.observations().borrow().applications.summary().activity;
@@ -86,7 +86,7 @@ impl ClusterControl {
             && activity.groups.is_empty()
             && activity.fired.is_empty()
         {
-            verdict.add_doubt(
+            verdict.add_open_doubt(
                 Harm::Unread,
                 "the time limit tested little, because no group read a record and no fault fired"
                     .to_owned(),

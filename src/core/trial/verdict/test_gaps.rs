@@ -43,6 +43,12 @@ impl Verdict {
         }
     }
 
+    /// Like [`Verdict::add_doubt`], for a test that allows `harm` only by a default of its fixture.
+    #[doc(hidden)]
+    pub fn add_open_doubt(&mut self, harm: Harm, doubt: String) {
+        self.detected.push(Finding::doubt(harm, doubt));
+    }
+
     /// Returns whether the run has doubts, all of which are about faults that missed the records.
     pub(in crate::trial) fn doubts_only_its_faults(&self) -> bool {
         self.open_doubts().next().is_some()
