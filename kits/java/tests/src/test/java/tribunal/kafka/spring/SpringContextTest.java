@@ -98,6 +98,7 @@ class SpringContextTest {
             kafka.createTopic("stock");
             assertThat(kafka.partitions("stock")).hasSize(4);
             Clients.send(kafka, "small");
+            kafka.allow("lost");
             Clients.send(kafka, "x".repeat(700));
             assertThat(kafka.records("orders")).hasSize(1);
         }
