@@ -5,8 +5,9 @@ use tribunal_core::sorted::SortedMap;
 
 use super::Setting;
 use super::subject::{AuditedCluster, Subject, effective_config};
+use serde::Serialize;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize)]
 pub(super) struct EffectiveSetting {
     /// `cluster`, `topic`, `producer` or `consumer`.
     pub scope: &'static str,

@@ -3,10 +3,11 @@
 use super::Notes;
 use super::inventory::Location;
 use super::settings::quoted;
+use serde::Serialize;
 
 /// A part of the files that could affect the result of an audit, and that was not applied or is not
 /// simulated.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[non_exhaustive]
 pub struct Gap {
     /// The key, file, image or service. `--accept` takes this name.

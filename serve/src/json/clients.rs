@@ -12,7 +12,7 @@ use tribunal_core::error::ErrorCode;
 use super::each;
 
 #[derive(Serialize)]
-pub(super) struct ClientsJson<'a> {
+pub struct ClientsJson<'a> {
     lost_records: u64,
     duplicates: u64,
     without_quorum_us: u64,

@@ -7,7 +7,7 @@ use tribunal_core::trial::diagnosis::{Incident, Measurement, Remedy, Trigger};
 use super::each;
 
 #[derive(Serialize)]
-pub(super) struct IncidentJson<'a> {
+pub struct IncidentJson<'a> {
     kind: &'static str,
     standing: &'static str,
     records: Option<u64>,
@@ -20,10 +20,17 @@ pub(super) struct IncidentJson<'a> {
     waited: Vec<WaitJson<'a>>,
     steps: Vec<u32>,
     timeline: Vec<LineJson<'a>>,
-    trigger: TriggerJson<'a>,
-    fix: Option<FixJson<'a>>,
     repair: Option<RepairJson<'a>>,
     rows: Vec<RowJson>,
+    #[serde(flatten)]
+    reruns: Option<RerunsJson<'a>>,
+}
+
+/// The keys of an incident that depend on its reruns.
+#[derive(Serialize)]
+struct RerunsJson<'a> {
+    trigger: TriggerJson<'a>,
+    fix: Option<FixJson<'a>>,
     text: String,
 }
 
@@ -65,6 +72,17 @@ struct RowJson {
 
 impl<'a> From<&'a Incident> for IncidentJson<'a> {
     fn from(incident: &'a Incident) -> Self {
+        let reruns = RerunsJson {
+            trigger: TriggerJson::from(&incident.trigger),
+            fix: incident.fix.as_ref().map(FixJson::from),
+            text: incident.to_string(),
+        };
+        Self { reruns: Some(reruns), ..Self::without_reruns(incident) }
+    }
+}
+
+impl<'a> IncidentJson<'a> {
+    pub fn without_reruns(incident: &'a Incident) -> Self {
         let mechanism = incident.mechanism.as_ref().map(|mechanism| MechanismJson {
             rule: mechanism.rule,
             rules: mechanism.rules().collect(),
@@ -105,11 +123,9 @@ impl<'a> From<&'a Incident> for IncidentJson<'a> {
             waited: waited.collect(),
             steps: incident.steps().iter().map(|step| step.0).collect(),
             timeline: timeline.collect(),
-            trigger: TriggerJson::from(&incident.trigger),
-            fix: incident.fix.as_ref().map(FixJson::from),
             repair,
             rows: rows.collect(),
-            text: incident.to_string(),
+            reruns: None,
         }
     }
 }

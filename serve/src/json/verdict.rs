@@ -14,7 +14,7 @@ use tribunal_core::{Finding, Verdict};
 use super::each;
 
 #[derive(Serialize)]
-pub(super) struct VerdictJson<'a> {
+pub struct VerdictJson<'a> {
     status: &'static str,
     conclusion: String,
     records: Option<BTreeMap<&'static str, u64>>,
@@ -101,7 +101,7 @@ impl<'a> From<&'a Recovery> for RecoveryJson<'a> {
 }
 
 #[derive(Serialize)]
-pub(super) struct GuaranteeJson {
+pub struct GuaranteeJson {
     name: &'static str,
     status: &'static str,
     detail: String,

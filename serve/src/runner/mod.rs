@@ -8,6 +8,7 @@
 
 mod baseline;
 mod expected;
+mod json;
 mod pair;
 mod process;
 mod report;
@@ -411,7 +412,11 @@ impl TestPlan {
             elapsed,
             supervision,
         };
-        ClusterVerdict { rows: report.rows(), json: report.json(seed), verdict }
+        ClusterVerdict {
+            rows: report.rows(),
+            json: serde_json::json!(json::TestJson::new(&report, seed)),
+            verdict,
+        }
     }
 }
 

@@ -1,11 +1,24 @@
 //! Combines the results of a test that uses two clusters.
 
-use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use serde_json::{Value, json};
 use tribunal_core::check::Harm;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::{Finding, Verdict};
 
 use super::ClusterVerdict;
+use crate::json::VerdictJson;
+
+#[derive(Serialize)]
+struct PairJson<'a> {
+    met: bool,
+    verdict: VerdictJson<'a>,
+    seed: u64,
+    reasons: Vec<&'a str>,
+    clusters: BTreeMap<&'a String, &'a Value>,
+}
 
 /// Returns the overall verdict for the `results` of the two clusters in `pair`. `is_link_used`
 /// states whether an application has used the link between the clusters.
@@ -29,13 +42,13 @@ pub fn combine_verdicts(
         verdict.add(Finding::new("faults", Harm::FaultNotFired, summary));
         verdict.allow(allow);
     }
-    let each: Map<String, Value> =
-        named().map(|(name, result)| (name.clone(), result.json.clone())).collect();
-    let reasons: Vec<&str> =
-        verdict.failures().into_iter().map(|failure| failure.summary.as_str()).collect();
-    let (met, whole) = (verdict.failures().is_empty(), crate::json::of_verdict(&verdict));
-    let json =
-        json!({ "met": met, "verdict": whole, "seed": seed, "reasons": reasons, "clusters": each });
+    let json = json!(PairJson {
+        met: verdict.failures().is_empty(),
+        verdict: VerdictJson::from(&verdict),
+        seed,
+        reasons: verdict.failures().iter().map(|failure| failure.summary.as_str()).collect(),
+        clusters: named().map(|(name, result)| (name, &result.json)).collect(),
+    });
     let mut rows = String::new();
     for (name, result) in named() {
         // Indent each cluster's verdict, so that the overall verdict on the last line is the only

@@ -4,20 +4,18 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use serde_json::{Value, json};
 use tribunal_core::check::ClientSummary;
 use tribunal_core::check::Harm;
 use tribunal_core::event::counted;
 use tribunal_core::event::keys::one_line;
 use tribunal_core::trial::diagnosis::Diagnosis;
 use tribunal_core::trial::diagnosis::{Incident, Trigger};
-use tribunal_core::trial::verdict::{Finding, Requirement, Verdict};
+use tribunal_core::trial::verdict::{Finding, Verdict};
 
 use super::Supervision;
 use super::process::ApplicationExit;
 use super::response_faults::InjectedResponseFault;
 use crate::application::Findings;
-use crate::json;
 
 /// The maximum number of partitions or groups listed for each kind of finding.
 const LISTED_MAX: usize = 8;
@@ -38,7 +36,7 @@ pub(super) struct TestReport<'a> {
 
 impl TestReport<'_> {
     /// Returns the problems of one kind, whether or not the test allows them.
-    fn problems(&self, kind: Harm) -> impl Iterator<Item = &Finding> {
+    pub(super) fn problems(&self, kind: Harm) -> impl Iterator<Item = &Finding> {
         self.verdict
             .failures()
             .into_iter()
@@ -240,71 +238,6 @@ impl TestReport<'_> {
         );
         options.extend(self.supervision.iter().filter_map(|it| it.option.clone()));
         options
-    }
-
-    /// Returns the report as JSON. Other programs depend on the JSON keys.
-    pub(super) fn json(&self, seed: u64) -> Value {
-        let findings = &self.findings;
-        let status = if let ApplicationExit::Exited(status) = self.end { status } else { None };
-        let unread = findings.unread.iter().map(|((group, partition), count)| {
-            json!({
-                "group": group, "partition": partition, "records": count
-            })
-        });
-        let errors = findings
-            .errors
-            .iter()
-            .map(|((api, error), count)| json!({ "api": api, "error": error, "times": count }));
-        let slowest: BTreeMap<&String, u64> =
-            findings.slowest.iter().map(|(group, wait)| (group, wait.0)).collect();
-        let reasons = self
-            .verdict
-            .failures()
-            .into_iter()
-            .filter(|failure| failure.harm != Harm::ApplicationFailed);
-        let expected =
-            self.verdict.requirements.iter().map(|Requirement { description, failure, .. }| {
-                json!({
-                    "expected": description,
-                    "met": failure.is_none(),
-                    "instead": failure.as_ref().map(|failure| &failure.summary)
-                })
-            });
-        json!({
-            "met": self.verdict.failures().is_empty(),
-            "verdict": json::of_verdict(self.verdict),
-            "diagnosis": json::diagnosis_json(&self.diagnosis),
-            "summary": json::client_summary_json(&self.client_summary),
-            "seed": seed,
-            "reasons": reasons.map(|failure| &failure.summary).collect::<Vec<_>>(),
-            "status": status,
-            "timed_out": self.end == ApplicationExit::TimedOut,
-            "took_us": u64::try_from(self.elapsed.as_micros()).unwrap_or(u64::MAX),
-            "clients": findings.clients,
-            "acknowledged": findings.written,
-            "stored": findings.stored,
-            "lost": findings.lost.iter()
-                .map(|(partition, lost)| (partition, lost.records))
-                .collect::<BTreeMap<_, _>>(),
-            "lost_why": findings.lost.iter()
-                .map(|(partition, lost)| (partition, &lost.why))
-                .collect::<BTreeMap<_, _>>(),
-            "doubled": findings.doubled,
-            "disorder": findings.disorder,
-            "scattered": findings.scattered,
-            "unread": unread.collect::<Vec<_>>(),
-            "unjudged": findings.unjudged,
-            "open_transactions": findings.open,
-            "longest_write_us": findings.longest_wait.0,
-            "longest_read_us": slowest,
-            "errors": errors.collect::<Vec<_>>(),
-            "expected": expected.collect::<Vec<_>>(),
-            "unused_faults": self.problems(Harm::Unused)
-                .map(|problem| &problem.about)
-                .collect::<Vec<_>>(),
-            "refused": self.rejections,
-            "notes": self.verdict.warnings,
-        })
     }
 }
 

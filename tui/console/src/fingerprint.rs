@@ -1,7 +1,7 @@
 //! Compares a replay with the fingerprint in its command, and explains a difference.
 
 use clap::Args;
-use serde_json::{Value, json};
+use serde::Serialize;
 use tribunal_core::internal::failure_named;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::trace::fingerprint::{Fingerprint, RunDigest};
@@ -80,6 +80,32 @@ pub struct ReplayNotice {
     /// The check that the original run failed, and whether the replay fails it too.
     failure: Option<(&'static str, bool)>,
     search: String,
+}
+
+/// A [`ReplayNotice`] as JSON.
+#[derive(Serialize)]
+pub struct ChangedRunJson<'a> {
+    seed: u64,
+    differs: Option<bool>,
+    scenario_changed: bool,
+    original_revision: Option<u32>,
+    check: Option<&'static str>,
+    still_fails: Option<bool>,
+    search: &'a str,
+}
+
+impl<'a> From<&'a ReplayNotice> for ChangedRunJson<'a> {
+    fn from(notice: &'a ReplayNotice) -> Self {
+        Self {
+            seed: notice.seed,
+            differs: notice.differs.then_some(true),
+            scenario_changed: notice.is_other_scenario,
+            original_revision: notice.original_revision,
+            check: notice.failure.map(|(name, _)| name),
+            still_fails: notice.failure.map(|(_, still_fails)| still_fails),
+            search: &notice.search,
+        }
+    }
 }
 
 impl ReplayNotice {
@@ -169,17 +195,5 @@ impl ReplayNotice {
             self.cause(),
             self.search_lines()
         ));
-    }
-
-    pub fn json(&self) -> Value {
-        json!({
-            "seed": self.seed,
-            "differs": self.differs.then_some(true),
-            "scenario_changed": self.is_other_scenario,
-            "original_revision": self.original_revision,
-            "check": self.failure.map(|(name, _)| name),
-            "still_fails": self.failure.map(|(_, still_fails)| still_fails),
-            "search": self.search,
-        })
     }
 }

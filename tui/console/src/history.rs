@@ -4,8 +4,10 @@
 use std::fs::File;
 use std::path::Path;
 
+use crate::json::{VerdictJson, each};
 use crate::{files, output, shutdown, source};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 use tribunal_core::Verdict;
 use tribunal_core::check::{Guarantees, Harm};
 use tribunal_core::event::Event;
@@ -50,7 +52,7 @@ pub fn check(
     let mut verdict = Verdict::from_history(&evaluation);
     verdict.allow(allowed);
     if as_json {
-        output::line(&evaluation_json(path, &evaluation, &verdict, error.as_ref()).to_string())?;
+        output::json(&evaluation_json(path, &evaluation, &verdict, error.as_ref()))?;
     } else {
         print(&history, &evaluation, &verdict, error.as_ref())?;
     }
@@ -128,51 +130,86 @@ fn status_label(status: &Severity) -> (&'static str, Option<&str>) {
     }
 }
 
-fn evaluation_json(
+/// The result of checking a history. Other programs depend on the keys.
+#[derive(Serialize)]
+struct EvaluationJson<'a> {
+    history: String,
+    /// Jepsen's `:valid?`, which is `:unknown` if nothing was tested.
+    valid: Value,
+    untested_because: Option<&'static str>,
+    anomalies: Vec<AnomalyJson<'a>>,
+    untested: &'a [&'static str],
+    verdict: VerdictJson<'a>,
+    operations: u64,
+    records: RecordsJson,
+    error: Option<ErrorJson<'a>>,
+}
+
+#[derive(Serialize)]
+struct AnomalyJson<'a> {
+    name: &'static str,
+    sentence: &'static str,
+    status: &'static str,
+    why: Option<&'a str>,
+    count: u64,
+    examples: &'a [String],
+}
+
+#[derive(Serialize)]
+struct RecordsJson {
+    acknowledged: u64,
+    failed: u64,
+    unknown: u64,
+    read: u64,
+}
+
+#[derive(Serialize)]
+struct ErrorJson<'a> {
+    line: u64,
+    message: &'a str,
+}
+
+impl<'a> From<&'a Anomaly> for AnomalyJson<'a> {
+    fn from(anomaly: &'a Anomaly) -> Self {
+        let (label, why) = status_label(&anomaly.standing);
+        let is_promised = !matches!(anomaly.standing, Severity::NotPromised(_));
+        Self {
+            name: anomaly.name,
+            sentence: anomaly.sentence,
+            status: if is_promised { label } else { "not-promised" },
+            why,
+            count: anomaly.count,
+            examples: &anomaly.examples,
+        }
+    }
+}
+
+fn evaluation_json<'a>(
     path: &Path,
-    evaluation: &CheckerResult,
-    verdict: &Verdict,
-    error: Option<&HistoryError>,
-) -> Value {
-    let anomalies = evaluation.anomalies.iter().map(|anomaly| {
-        let (label, reason) = status_label(&anomaly.standing);
-        let status = if matches!(anomaly.standing, Severity::NotPromised(_)) {
-            "not-promised"
-        } else {
-            label
-        };
-        json!({
-            "name": anomaly.name,
-            "sentence": anomaly.sentence,
-            "status": status,
-            "why": reason,
-            "count": anomaly.count,
-            "examples": anomaly.examples,
-        })
-    });
+    evaluation: &'a CheckerResult,
+    verdict: &'a Verdict,
+    error: Option<&'a HistoryError>,
+) -> EvaluationJson<'a> {
+    let (valid, untested_because) = match evaluation.validity {
+        Validity::Valid => (true.into(), None),
+        Validity::Invalid => (false.into(), None),
+        Validity::Untested(reason) => ("unknown".into(), Some(reason)),
+    };
     let counts = &evaluation.counts;
-    json!({
-        "history": path.display().to_string(),
-        // The `valid` field mirrors Jepsen's `:valid?`, which is `:unknown` if nothing was tested.
-        "valid": match evaluation.validity {
-            Validity::Valid => json!(true),
-            Validity::Invalid => json!(false),
-            Validity::Untested(_) => json!("unknown"),
+    EvaluationJson {
+        history: path.display().to_string(),
+        valid,
+        untested_because,
+        anomalies: each(&evaluation.anomalies),
+        untested: &evaluation.untested,
+        verdict: VerdictJson::from(verdict),
+        operations: counts.operations,
+        records: RecordsJson {
+            acknowledged: counts.acknowledged,
+            failed: counts.failed,
+            unknown: counts.unknown,
+            read: counts.read,
         },
-        "untested_because": match evaluation.validity {
-            Validity::Untested(reason) => Some(reason),
-            _ => None,
-        },
-        "anomalies": anomalies.collect::<Vec<_>>(),
-        "untested": evaluation.untested,
-        "verdict": super::verdict::json(verdict),
-        "operations": counts.operations,
-        "records": {
-            "acknowledged": counts.acknowledged,
-            "failed": counts.failed,
-            "unknown": counts.unknown,
-            "read": counts.read,
-        },
-        "error": error.map(|error| json!({ "line": error.line, "message": error.message })),
-    })
+        error: error.map(|error| ErrorJson { line: error.line, message: &error.message }),
+    }
 }

@@ -8,6 +8,7 @@ pub use tribunal_core::escape::shown;
 use tribunal_core::trace::keys::one_line;
 
 use crate::problem::{ExitVerdict, Problem};
+use serde::Serialize;
 
 /// Whether output to a closed pipe is discarded instead of ending the command.
 static DISCARDS_OUTPUT: AtomicBool = AtomicBool::new(false);
@@ -61,6 +62,11 @@ pub fn print(text: &str) -> Result<ExitVerdict, Problem> {
 pub fn line(text: &str) -> Result<(), Problem> {
     let mut out = io::stdout().lock();
     check_write(writeln!(out, "{}", shown(text.trim_end())).and_then(|()| out.flush()))
+}
+
+/// Prints a value as one line of JSON.
+pub fn json(value: &impl Serialize) -> Result<(), Problem> {
+    line(&serde_json::to_string(value).map_err(|error| Problem::new(error.to_string()))?)
 }
 
 /// Escapes control characters and line breaks, so that a record key cannot imitate a line of the

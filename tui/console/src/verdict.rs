@@ -5,7 +5,6 @@ use tribunal_core::event::counted;
 use tribunal_core::internal::guarantee_lines;
 use tribunal_core::trial::verdict::{RecoveryStatus, Standing};
 use tribunal_core::{Verdict, VerdictStatus};
-pub use tribunal_serve::json::of_verdict as json;
 
 use crate::guarantees::add_line;
 use crate::output::{self, escape_line};

@@ -197,7 +197,7 @@ impl Audit {
         let result = result?;
         let report = Report { audit: &result, command, assumed: assumptions };
         output::print(&match report.summary() {
-            _ if self.json => format!("{}\n", report.json()),
+            _ if self.json => format!("{}\n", serde_json::json!(report.json())),
             Some(summary) if !self.long => summary,
             _ => report.text(),
         })?;

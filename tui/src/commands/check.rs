@@ -64,16 +64,10 @@ impl CheckTrace {
                 scenario: &scenario,
                 checks: &checks,
                 verdict: &verdict,
-                account: &client_summary,
+                client_summary: &client_summary,
+                diagnosis: &diagnosis,
             };
-            let mut result = json::trace_json(&trace, &evaluation);
-            if let Some(keys) = result.as_object_mut() {
-                keys.insert(
-                    "diagnosis".to_owned(),
-                    tribunal_serve::json::diagnosis_json(&diagnosis),
-                );
-            }
-            output::line(&result.to_string())?;
+            output::json(&json::TraceJson::new(&trace, &evaluation))?;
             return Ok((&verdict).into());
         }
         verdict::print_clients(&verdict)?;

@@ -3,19 +3,19 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use serde_json::json;
-use tribunal_console::fingerprint::ReplayNotice;
+use serde::Serialize;
+use tribunal_console::fingerprint::{ChangedRunJson, ReplayNotice};
 use tribunal_console::guarantees::AllowOption;
 use tribunal_console::internal::{Failures, print_search};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::search::combined::CombinedRuns;
 use tribunal_console::search::commands::{ReplayCommands, stored_scenario};
-use tribunal_console::search::diagnosis::SeedIncident;
+use tribunal_console::search::diagnosis::{SeedIncident, SeedIncidentJson};
 use tribunal_console::search::file::{ResultsInfo, read};
+use tribunal_console::search::json::{FailureJson, TotalsJson};
 use tribunal_console::search::missing::missing_runs;
 use tribunal_console::search::report::SearchReport;
-use tribunal_console::search::results::{batch_json_with, failure_json_with};
 use tribunal_console::search::run::ReportOptions;
 use tribunal_core::Verdict;
 use tribunal_core::check::Harm;
@@ -42,6 +42,21 @@ pub(crate) struct Merge {
     report: ReportOptions,
     #[command(flatten)]
     allow: AllowOption,
+}
+
+#[derive(Serialize)]
+struct MergeJson<'a> {
+    scenario: &'a str,
+    version: &'a str,
+    revision: Option<u32>,
+    failures: Vec<FailureJson<'a>>,
+    #[serde(flatten)]
+    totals: TotalsJson<'a>,
+    missing: u64,
+    missing_shards: Vec<[u64; 2]>,
+    notes: &'a [String],
+    diagnosis: Vec<SeedIncidentJson<'a>>,
+    changed_runs: Vec<ChangedRunJson<'a>>,
 }
 
 impl Merge {
@@ -82,34 +97,24 @@ impl Merge {
         let incident =
             scenario.as_ref().and_then(|scenario| SeedIncident::from_batch(scenario, &batch));
         if self.json {
-            let extra = [
-                ("scenario", json!(head.explore)),
-                ("version", json!(head.version)),
-                (
-                    "revision",
-                    json!(
-                        head.revision
-                            .filter(|_| files.iter().all(|file| file.head.revision.is_some()))
-                    ),
-                ),
-                (
-                    "failures",
-                    batch
-                        .failures
-                        .iter()
-                        .map(|failure| failure_json_with(failure, &commands))
-                        .collect(),
-                ),
-                ("missing", json!(missing.seeds)),
-                (
-                    "missing_shards",
-                    missing.shards.iter().map(|shard| json!([shard.index, shard.of])).collect(),
-                ),
-                ("notes", json!(notes)),
-                ("diagnosis", incident.iter().map(SeedIncident::json).collect()),
-                ("changed_runs", changed.iter().map(ReplayNotice::json).collect()),
-            ];
-            output::line(&batch_json_with(&batch, &verdict, &commands, extra).to_string())?;
+            let has_revision = files.iter().all(|file| file.head.revision.is_some());
+            let failures = batch.failures.iter().map(|run| FailureJson::new(run, &commands));
+            output::json(&MergeJson {
+                scenario: &head.explore,
+                version: &head.version,
+                revision: head.revision.filter(|_| has_revision),
+                failures: failures.collect(),
+                totals: TotalsJson::new(&batch, &verdict, &commands),
+                missing: missing.seeds,
+                missing_shards: missing
+                    .shards
+                    .iter()
+                    .map(|shard| [shard.index, shard.of])
+                    .collect(),
+                notes: &notes,
+                diagnosis: incident.iter().map(SeedIncident::json).collect(),
+                changed_runs: changed.iter().map(ChangedRunJson::from).collect(),
+            })?;
         } else {
             changed.iter().try_for_each(ReplayNotice::print)?;
             let name = output::escape_line(&head.explore);

@@ -4,13 +4,12 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use tribunal_console::files::{self, CommandPaths, OutputKind};
-use tribunal_console::fingerprint::{FingerprintOption, ReplayNotice};
+use tribunal_console::fingerprint::FingerprintOption;
 use tribunal_console::internal::{Report, compare, load, reference, without_fingerprint};
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::progress::ProgressBar;
 use tribunal_console::run::diagnosis::Budget;
 use tribunal_console::run::printer::Printer;
-use tribunal_console::run::region_latency::RegionLatencies;
 use tribunal_console::run::report::Events;
 use tribunal_console::source::ScenarioOptions;
 use tribunal_console::stopwatch::Stopwatch;
@@ -198,27 +197,15 @@ impl Run {
             return Ok(ExitVerdict::NotMet);
         }
         if self.json {
-            let mut run_report = json::run_json(scenario, &outcome, wall_us);
-            if let Some(keys) = run_report.as_object_mut() {
-                let latencies =
-                    RegionLatencies::from_trace(&scenario.geography, outcome.trace.as_ref());
-                keys.extend(latencies.map(|latencies| ("distances".to_owned(), latencies.json())));
-                let fingerprint = fingerprint(scenario, seed, digest);
-                keys.insert("fingerprint".to_owned(), fingerprint.to_string().into());
-                keys.insert(
-                    "changed_run".to_owned(),
-                    notice.as_ref().map(ReplayNotice::json).into(),
-                );
-                if !self.quiet {
-                    let diagnosis = Diagnosis::from_outcome(scenario, &outcome)
-                        .tested(scenario, self.budget.unwrap_or(0));
-                    keys.insert(
-                        "diagnosis".to_owned(),
-                        tribunal_serve::json::diagnosis_json(&diagnosis),
-                    );
-                }
-            }
-            output::line(&run_report.to_string())?;
+            let diagnosis = (!self.quiet).then(|| {
+                Diagnosis::from_outcome(scenario, &outcome)
+                    .tested(scenario, self.budget.unwrap_or(0))
+            });
+            let mut report = json::RunJson::new(scenario, &outcome, notice.as_ref());
+            report.wall_us = wall_us;
+            report.fingerprint = fingerprint(scenario, seed, digest).to_string();
+            report.diagnosis = diagnosis.as_ref().map(|diagnosis| json::each(&diagnosis.incidents));
+            output::json(&report)?;
         } else {
             self.print(scenario, &outcome, Duration(wall_us))?;
         }

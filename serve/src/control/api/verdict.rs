@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tribunal_core::Trace;
 use tribunal_core::check::Harm;
@@ -20,7 +20,9 @@ use tribunal_core::trial::verdict::{Requirements, Verdict, VerdictStatus};
 
 use super::ApiResult;
 use crate::application::diagnose;
+use crate::control::OutageReport;
 use crate::control::{ClusterControl, ControlError, ControlErrorKind};
+use crate::json::{IncidentJson, VerdictJson, each};
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -41,6 +43,17 @@ pub struct VerdictRequest {
 struct TopicPair {
     from: String,
     to: String,
+}
+
+#[derive(Serialize)]
+struct VerdictResponse<'a> {
+    passed: bool,
+    report: &'a str,
+    verdict: VerdictJson<'a>,
+    diagnosis: Vec<IncidentJson<'a>>,
+    outages: Vec<OutageReport>,
+    trace: Option<String>,
+    watch: Option<String>,
 }
 
 impl VerdictRequest {
@@ -99,14 +112,14 @@ impl VerdictRequest {
             format!("\n  If this is intended, call allow({}).", names.join(", "))
         };
         let report = format!("{verdict}{hits}{advice}{separator}{incidents}{command}");
-        Ok(json!({
-            "passed": is_passed,
-            "report": shown(report.trim_end()),
-            "verdict": crate::json::of_verdict(&verdict),
-            "diagnosis": crate::json::diagnosis_json(&diagnosis),
-            "outages": outages,
-            "trace": trace,
-            "watch": watch,
+        Ok(json!(VerdictResponse {
+            passed: is_passed,
+            report: &shown(report.trim_end()),
+            verdict: VerdictJson::from(&verdict),
+            diagnosis: each(&diagnosis.incidents),
+            outages,
+            trace,
+            watch,
         }))
     }
 

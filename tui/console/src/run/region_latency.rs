@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
+use serde::Serialize;
 use tribunal_core::event::counted;
 use tribunal_core::event::{Acks, ApiKey, ClientFact, Event, Fact, NetworkFact};
 use tribunal_core::ids::ProcessId;
@@ -151,43 +151,68 @@ impl<'s> RegionLatencies<'s> {
         if rows.is_empty() { rows } else { format!("Median latencies{rows}") }
     }
 
-    /// Returns the regions and the measured latencies as JSON. Other programs depend on the JSON
-    /// keys.
-    pub fn json(&self) -> Value {
-        let regions = self.geography.regions.iter().map(|region| {
-            let distances: BTreeMap<&String, u64> =
-                region.distances.iter().map(|(other, distance)| (other, distance.0)).collect();
-            json!({
-                "name": region.name,
-                "machines": self.servers(region),
-                "distances_us": distances
-            })
+    pub fn json(&self) -> DistancesJson<'s> {
+        let regions = self.geography.regions.iter().map(|region| RegionJson {
+            name: &region.name,
+            machines: self.servers(region),
+            distances_us: region.distances.iter().map(|(other, time)| (other, time.0)).collect(),
         });
-        let writes = self.writes.iter().map(|((producer, leader), Writes { times, .. })| {
-            json!({
-                "client": self.names.process(*producer),
-                "region": self.region_of(*producer),
-                "leader_region": leader,
-                "records": times.len(),
-                "median_us": median(times).0,
-                "longest_us": times.last().map(|longest| longest.0),
-            })
+        let writes =
+            self.writes.iter().map(|(&(producer, leader), Writes { times, .. })| WritesJson {
+                client: self.names.process(producer).into_owned(),
+                region: self.region_of(producer),
+                leader_region: leader,
+                records: times.len(),
+                median_us: median(times).0,
+                longest_us: times.last().map(|longest| longest.0),
+            });
+        let reads = self.reads.iter().map(|(&consumer, Reads { batches, ages })| ReadsJson {
+            client: self.names.process(consumer).into_owned(),
+            region: self.region_of(consumer),
+            batches_from: batches.clone(),
+            records: ages.len(),
+            median_age_us: median(ages).0,
         });
-        let reads = self.reads.iter().map(|(consumer, Reads { batches, ages })| {
-            json!({
-                "client": self.names.process(*consumer),
-                "region": self.region_of(*consumer),
-                "batches_from": batches,
-                "records": ages.len(),
-                "median_age_us": median(ages).0,
-            })
-        });
-        json!({
-            "regions": regions.collect::<Value>(),
-            "writes": writes.collect::<Value>(),
-            "reads": reads.collect::<Value>()
-        })
+        DistancesJson {
+            regions: regions.collect(),
+            writes: writes.collect(),
+            reads: reads.collect(),
+        }
     }
+}
+
+/// The regions and the measured latencies. Other programs depend on the keys.
+#[derive(Serialize)]
+pub struct DistancesJson<'s> {
+    regions: Vec<RegionJson<'s>>,
+    writes: Vec<WritesJson<'s>>,
+    reads: Vec<ReadsJson<'s>>,
+}
+
+#[derive(Serialize)]
+struct RegionJson<'s> {
+    name: &'s str,
+    machines: Vec<String>,
+    distances_us: BTreeMap<&'s String, u64>,
+}
+
+#[derive(Serialize)]
+struct WritesJson<'s> {
+    client: String,
+    region: &'s str,
+    leader_region: &'s str,
+    records: usize,
+    median_us: u64,
+    longest_us: Option<u64>,
+}
+
+#[derive(Serialize)]
+struct ReadsJson<'s> {
+    client: String,
+    region: &'s str,
+    batches_from: BTreeMap<&'s str, u64>,
+    records: usize,
+    median_age_us: u64,
 }
 
 fn median(sorted: &[Duration]) -> Duration {

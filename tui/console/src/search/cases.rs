@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use serde_json::{Value, json};
+use serde::Serialize;
 use tribunal_core::event::counted;
 use tribunal_core::internal::{CaseReport, search_cases};
 use tribunal_core::scenario::Scenario;
@@ -81,14 +81,29 @@ fn noun(kind: ChaosKind) -> String {
     noun.to_owned()
 }
 
-pub(super) fn json(cases: &CaseReport) -> Value {
-    let failure = cases.failure.as_ref().map(|(check, finding)| {
-        json!({
-            "check": check,
-            "faults": finding.faults,
-            "detail": finding.detail,
-            "text": finding.scenario,
-        })
-    });
-    json!({ "runs": cases.runs, "overlap": cases.overlap, "failure": failure })
+#[derive(Serialize)]
+pub(super) struct CasesJson<'a> {
+    runs: u64,
+    overlap: u32,
+    failure: Option<CaseFailureJson<'a>>,
+}
+
+#[derive(Serialize)]
+struct CaseFailureJson<'a> {
+    check: &'static str,
+    faults: usize,
+    detail: &'a str,
+    text: &'a str,
+}
+
+impl<'a> From<&'a CaseReport> for CasesJson<'a> {
+    fn from(cases: &'a CaseReport) -> Self {
+        let failure = cases.failure.as_ref().map(|(check, finding)| CaseFailureJson {
+            check,
+            faults: finding.faults,
+            detail: &finding.detail,
+            text: &finding.scenario,
+        });
+        Self { runs: cases.runs, overlap: cases.overlap, failure }
+    }
 }

@@ -3,7 +3,7 @@
 
 use std::io;
 
-use serde_json::{Value, json};
+use serde::Serialize;
 use tribunal_core::event::counted;
 use tribunal_core::internal::{Example, Report, Row, failure_named, test_with_search};
 use tribunal_core::scenario::Scenario;
@@ -12,7 +12,7 @@ use tribunal_core::time::Duration;
 use tribunal_core::trace::internal::{RunReference, Verb};
 use tribunal_core::trial::batch::{Batch, Failure};
 use tribunal_core::trial::diagnosis::{Diagnosis, Experiments, Incident, Remedy};
-use tribunal_serve::json::incident_json;
+use tribunal_serve::json::IncidentJson;
 
 use super::failures::Failures;
 use crate::example;
@@ -49,6 +49,14 @@ pub struct SeedIncident {
 pub(super) fn leading_failure<'a>(scenario: &Scenario, batch: &'a Batch) -> Option<&'a Failure> {
     let failure = Failures::all(Some(scenario), batch).distinct.first()?.shortest;
     batch.lengths.contains_key(&failure.seed).then_some(failure)
+}
+
+#[derive(Serialize)]
+pub struct SeedIncidentJson<'a> {
+    #[serde(flatten)]
+    incident: IncidentJson<'a>,
+    seed: u64,
+    matches_failure: bool,
 }
 
 impl SeedIncident {
@@ -94,13 +102,12 @@ impl SeedIncident {
         if self.matches_failure { Report::new(&self.incident).cause } else { Vec::new() }
     }
 
-    pub fn json(&self) -> Value {
-        let mut value = incident_json(&self.incident);
-        if let Some(object) = value.as_object_mut() {
-            object.insert("seed".to_owned(), json!(self.seed));
-            object.insert("matches_failure".to_owned(), json!(self.matches_failure));
+    pub fn json(&self) -> SeedIncidentJson<'_> {
+        SeedIncidentJson {
+            incident: IncidentJson::from(&self.incident),
+            seed: self.seed,
+            matches_failure: self.matches_failure,
         }
-        value
     }
 
     pub fn print(&self) -> Result<(), Problem> {

@@ -3,7 +3,7 @@
 //! A search uses the plain loop, which cannot notice that a run depends on anything but its seed.
 //! madsim replaces the system's clock and randomness, so such a run has a different hash there.
 
-use serde_json::{Value, json};
+use serde::Serialize;
 use tribunal_core::check::Harm;
 use tribunal_core::event::counted;
 use tribunal_core::internal::scripted_trial;
@@ -20,6 +20,13 @@ struct Hashes {
 /// The trace hashes of the repeated runs, by seed.
 #[derive(Debug, Default)]
 pub(super) struct HostComparison(SortedMap<u64, Hashes>);
+
+#[derive(Serialize)]
+pub struct HashesJson {
+    seed: u64,
+    plain: String,
+    nodes: String,
+}
 
 impl HostComparison {
     pub fn for_run(scenario: &Scenario, seed: u64) -> Self {
@@ -63,9 +70,13 @@ impl HostComparison {
         self.summary().filter(|_| is_long || self.failure().is_some())
     }
 
-    pub fn json(&self) -> Value {
-        let entry = |(seed, Hashes { plain, nodes }): (&u64, &Hashes)| json!({ "seed": seed, "plain": format!("{plain:016x}"), "nodes": format!("{nodes:016x}") });
-        self.0.iter().map(entry).collect()
+    pub fn json(&self) -> Vec<HashesJson> {
+        let entries = self.0.iter().map(|(&seed, Hashes { plain, nodes })| HashesJson {
+            seed,
+            plain: format!("{plain:016x}"),
+            nodes: format!("{nodes:016x}"),
+        });
+        entries.collect()
     }
 }
 

@@ -20,6 +20,7 @@ pub mod file;
 mod find;
 mod host_comparison;
 mod journal;
+pub mod json;
 pub(crate) mod layout;
 pub mod missing;
 pub(crate) mod repairs;

@@ -1,17 +1,16 @@
-//! Serializes the results of many runs, either as one JSON object (`--json`) or as a JSON Lines
-//! file that can be merged (`--results`).
+//! The JSON Lines file that `--results` writes and `merge` reads.
 //!
 //! The first line of a results file describes the search. Each later line holds the results of the
 //! runs since the previous line. Killing a search therefore loses only about one second of work.
 //! Files from any number of machines can be merged by adding up the results in their lines.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::json;
 use tribunal_core::check::RecordAccount;
 use tribunal_core::check::{Counts, KnownKafkaBug};
-use tribunal_core::coverage::{CoveragePoint, MARKS};
+use tribunal_core::coverage::MARKS;
 use tribunal_core::internal::GuaranteeTotals;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::time::Duration;
@@ -22,13 +21,11 @@ use tribunal_core::trial::batch::{
 };
 use tribunal_core::trial::verdict::Verdict;
 
-use super::commands::{ReplayCommands, reported_seeds};
+use super::commands::reported_seeds;
 use super::rerun::RerunCommand;
 use crate::fingerprint::failure_names;
 use crate::guarantees::StoredGuarantees;
-use crate::json::counts_json;
 use crate::output::escape_line;
-use crate::verdict;
 use tribunal_core::check::Harm;
 
 /// The first line of a results file, which describes the search.
@@ -78,98 +75,6 @@ impl ResultsHeader {
     }
 }
 
-pub fn failure_json_with(failure: &Failure, rerun: &ReplayCommands) -> Value {
-    json!({
-        "seed": failure.seed,
-        "check": failure.check,
-        "detail": failure.detail,
-        "command": rerun.for_failure(failure)
-    })
-}
-
-/// Converts the results of a batch of runs to a JSON object and adds the entries in `extra`. The
-/// batch's failures are not included.
-pub fn batch_json<const N: usize>(
-    batch: &Batch,
-    verdict: &Verdict,
-    rerun: &RerunCommand,
-    extra: [(&str, Value); N],
-) -> Value {
-    batch_json_with(batch, verdict, &ReplayCommands::without_fingerprints(rerun), extra)
-}
-
-/// Like [`batch_json`], but takes the replay commands from `rerun`.
-pub fn batch_json_with<const N: usize>(
-    batch: &Batch,
-    verdict: &Verdict,
-    rerun: &ReplayCommands,
-    extra: [(&str, Value); N],
-) -> Value {
-    let losses = batch.losses.iter().map(|loss| {
-        json!({
-            "seed": loss.seed,
-            "records": loss.records,
-            "detail": loss.detail,
-            "command": rerun.command(loss.seed)
-        })
-    });
-    let duplicates = batch
-        .repeats
-        .iter()
-        .map(|it| json!({ "seed": it.seed, "stored_again": it.stored, "read_again": it.read }));
-    let waits = batch
-        .waits
-        .iter()
-        .map(|wait| json!({ "seed": wait.seed, "us": wait.length.0, "detail": wait.detail }));
-    let known_bugs = batch.known.iter().map(|(fault, (first, runs))| {
-        let harmful = batch.omitted.harmful_bugs.iter().find(|(bug, _)| bug == fault);
-        json!({
-            "story": fault.scenario_name(),
-            "seed": first,
-            "runs": runs,
-            "harmful_runs": harmful.map_or(0, |(_, (_, runs))| runs),
-        })
-    });
-    let coverage = |key: fn(&CoveragePoint) -> &'static str| -> Map<_, _> {
-        batch
-            .marks
-            .iter()
-            .map(|(coverage_point, (first, runs))| {
-                (key(coverage_point).to_owned(), json!({ "seed": first, "runs": runs }))
-            })
-            .collect()
-    };
-    let little_work = batch.omitted.little_work;
-    let mut object = json!({
-        "seeds": batch.seeds,
-        "failed": batch.failed,
-        "runs_with_tail": batch.seeds.saturating_sub(batch.short_tails),
-        "verdict": verdict::json(verdict),
-        "losses": losses.collect::<Vec<_>>(),
-        "refusing": batch.refusing,
-        "repeats": duplicates.collect::<Vec<_>>(),
-        "waits": waits.collect::<Vec<_>>(),
-        "records": batch.omitted.records.counts().into_iter().collect::<Value>(),
-        "recovery": { "complete": batch.omitted.recovered, "stuck": batch.omitted.stuck },
-        "little_work": {
-            "sends": little_work.sends,
-            "transactions": little_work.transactions,
-            "processing": little_work.processing,
-            "notes": batch.little_work_notes(),
-        },
-        "spared_disks": batch.spared.disks,
-        "known_faults": known_bugs.collect::<Vec<_>>(),
-        "coverage": coverage(|coverage_point| coverage_point.label),
-        "events": batch.events,
-        "turns": batch.turns,
-        "counts": counts_json(&batch.counts),
-    });
-    if let Some(entries) = object.as_object_mut() {
-        entries.extend(extra.map(|(key, value)| (key.to_owned(), value)));
-    }
-    object
-}
-
 /// Serializes the results of a batch of runs as one line of a results file.
 pub fn format_line(batch: &Batch) -> String {
     format_line_with(batch, &BTreeMap::new())
@@ -178,77 +83,54 @@ pub fn format_line(batch: &Batch) -> String {
 /// Like [`format_line`], but also stores the digests of the runs that a report can name. `digests`
 /// is indexed by seed.
 pub(super) fn format_line_with(batch: &Batch, digests: &BTreeMap<u64, u64>) -> String {
-    let reported: BTreeMap<_, _> =
-        reported_seeds(batch).filter_map(|seed| digests.get_key_value(&seed)).collect();
-    let nonzero_counts: Map<_, _> = batch
-        .counts
-        .iter()
-        .filter(|(_, count)| *count > 0)
-        .map(|(name, count)| (name.to_owned(), json!(count)))
-        .collect();
-    let failures = batch
-        .failures
-        .iter()
-        .map(|it| json!([it.seed, it.check, it.detail, batch.lengths.get(&it.seed)]));
-    let failure_kinds = batch.failures_with_kinds().map(|(_, kind)| kind.map(StoredKind::new));
-    let losses = batch.losses.iter().map(|it| json!([it.seed, it.records, it.detail]));
-    let waits = batch.waits.iter().map(|it| json!([it.seed, it.length.0, it.detail]));
-    let duplicates = batch.repeats.iter().map(|it| json!([it.seed, it.stored, it.read]));
-    let stored_bug = |(bug, (first, runs)): (KnownKafkaBug, (u64, u64))| {
-        json!([bug.scenario_name(), first, runs])
-    };
-    let known_bugs = batch.known.clone().into_iter().map(stored_bug);
-    let coverage_points = batch
-        .marks
-        .iter()
-        .map(|(coverage_point, (first, runs))| json!([coverage_point.name, first, runs]));
-    let mut line = json!({
-        "seeds": batch.done,
-        "digests": reported.into_iter()
-            .map(|(seed, digest)| json!([seed, REVISION, digest]))
-            .collect::<Vec<_>>(),
-        "failures": failures.collect::<Vec<_>>(),
-        "failure_kinds": failure_kinds.collect::<Vec<_>>(),
-        "losses": losses.collect::<Vec<_>>(),
-        "waits": waits.collect::<Vec<_>>(),
-        "repeats": duplicates.collect::<Vec<_>>(),
-        "refusing": batch.refusing,
-        "doubts": batch.doubts,
-        "known": known_bugs.collect::<Vec<_>>(),
-        "harmful": batch.omitted.harmful_bugs.iter().map(stored_bug).collect::<Vec<_>>(),
-        "spared": [json!(batch.spared.disks), json!(batch.spared.runs), json!(batch.spared.first)],
-        "marks": coverage_points.collect::<Vec<_>>(),
-        "events": batch.events,
-        "turns": batch.turns,
-        "counts": nonzero_counts,
-        "short_tails": batch.short_tails,
+    let reported: BTreeSet<u64> = reported_seeds(batch).collect();
+    let digests = reported.iter().filter_map(|seed| Some((*seed, REVISION, *digests.get(seed)?)));
+    let failures = batch.failures.iter().map(|Failure { seed, check, detail }| {
+        (*seed, (*check).to_owned(), detail.clone(), batch.lengths.get(seed).copied())
     });
-    if let Some(object) = line.as_object_mut() {
-        if batch.omitted.recovered + batch.omitted.stuck > 0 {
-            let records =
-                batch.omitted.records.counts().into_iter().filter(|(_, count)| *count > 0);
-            object.insert("records".to_owned(), records.collect());
-            object.insert(
-                "recovery".to_owned(),
-                json!([batch.omitted.recovered, batch.omitted.stuck]),
-            );
-        }
-        let guarantees = StoredGuarantees::from(GuaranteeTotals::from_batch(batch));
-        if !guarantees.is_empty() {
-            object.insert("guarantees".to_owned(), json!(guarantees));
-            object.insert("not_tested".to_owned(), json!(Verdict::from_batch(batch).not_tested));
-        }
-        if batch.omitted.missed > 0 {
-            object.insert("missed".to_owned(), json!(batch.omitted.missed));
-        }
-        let runs = batch.omitted.little_work;
-        if runs != LittleWork::default() {
-            let stored = json!([runs.sends, runs.transactions, runs.processing]);
-            object.insert("little_work".to_owned(), stored);
-        }
-        object.retain(|_, value| value.as_array().is_none_or(|items| !items.is_empty()));
-    }
-    line.to_string()
+    let failure_kinds = batch.failures_with_kinds().map(|(_, kind)| kind.map(StoredKind::new));
+    let losses = batch.losses.iter().map(|loss| (loss.seed, loss.records, loss.detail.clone()));
+    let waits = batch.waits.iter().map(|wait| (wait.seed, wait.length.0, wait.detail.clone()));
+    let stored_bug = |(bug, (first, runs)): (KnownKafkaBug, (u64, u64))| {
+        (bug.scenario_name().to_owned(), first, runs)
+    };
+    let marks =
+        batch.marks.iter().map(|(point, &(first, runs))| (point.name.to_owned(), first, runs));
+    let guarantees = StoredGuarantees::from(GuaranteeTotals::from_batch(batch));
+    let not_tested =
+        if guarantees.is_empty() { Vec::new() } else { Verdict::from_batch(batch).not_tested };
+    let totals = &batch.omitted;
+    let LittleWork { sends, transactions, processing, .. } = totals.little_work;
+    let line = ResultsLine {
+        seeds: batch.done.iter().copied().collect(),
+        digests: digests.collect(),
+        failures: failures.collect(),
+        failure_kinds: failure_kinds.collect(),
+        losses: losses.collect(),
+        waits: waits.collect(),
+        repeats: batch.repeats.iter().map(|run| (run.seed, run.stored, run.read)).collect(),
+        refusing: batch.refusing.clone(),
+        doubts: batch.doubts.clone(),
+        missed: totals.missed,
+        known: batch.known.clone().into_iter().map(stored_bug).collect(),
+        harmful: totals.harmful_bugs.iter().map(stored_bug).collect(),
+        spared: (batch.spared.disks, batch.spared.runs, batch.spared.first),
+        marks: marks.collect(),
+        events: batch.events,
+        turns: batch.turns,
+        counts: nonzero(batch.counts.iter()),
+        short_tails: batch.short_tails,
+        little_work: [sends, transactions, processing],
+        recovery: [totals.recovered, totals.stuck],
+        records: nonzero(totals.records.counts().into_iter()),
+        guarantees,
+        not_tested,
+    };
+    json!(line).to_string()
+}
+
+fn nonzero(counts: impl Iterator<Item = (&'static str, u64)>) -> BTreeMap<String, u64> {
+    counts.filter(|(_, count)| *count > 0).map(|(name, count)| (name.to_owned(), count)).collect()
 }
 
 /// The JSON form of a [`FailureKey`], such as `{"violation":"record-lost"}`.
@@ -283,38 +165,38 @@ impl StoredKind {
 /// The seed, the simulator revision and the digest of a run.
 type StoredDigest = (u64, u32, u64);
 
-/// A parsed line of a results file. Empty lists are omitted from the file.
-#[derive(Deserialize)]
+/// A line of a results file. Empty lists are omitted from the file.
+#[derive(Serialize, Deserialize)]
 struct ResultsLine {
     seeds: Vec<u64>,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     digests: Vec<StoredDigest>,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     failures: Vec<(u64, String, String, Option<u64>)>,
     /// The kind of each entry in `failures`. Files written by earlier releases do not have this
     /// field.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     failure_kinds: Vec<Option<StoredKind>>,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     losses: Vec<(u64, u64, String)>,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     waits: Vec<(u64, u64, String)>,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     repeats: Vec<(u64, u64, u64)>,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     refusing: Vec<u64>,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     doubts: Vec<(u64, String)>,
     /// The number of runs among `doubts` whose faults only missed the records.
     #[serde(default)]
     missed: u64,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     known: Vec<(String, u64, u64)>,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     harmful: Vec<(String, u64, u64)>,
     #[serde(default)]
     spared: (u64, u64, Option<u64>),
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     marks: Vec<(String, u64, u64)>,
     events: u64,
     turns: u64,
@@ -329,10 +211,10 @@ struct ResultsLine {
     recovery: [u64; 2],
     #[serde(default)]
     records: BTreeMap<String, u64>,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "StoredGuarantees::is_empty")]
     guarantees: StoredGuarantees,
     /// What none of the runs has tested.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     not_tested: Vec<String>,
 }
 
@@ -357,12 +239,8 @@ pub(super) fn read_line_with_digests(text: &str) -> Result<(Batch, Vec<StoredDig
         }
         batch.lengths.extend(events.map(|events| (seed, events)));
     }
-    batch.failed = batch
-        .failures
-        .iter()
-        .map(|failure| failure.seed)
-        .collect::<std::collections::BTreeSet<_>>()
-        .len() as u64;
+    batch.failed =
+        batch.failures.iter().map(|failure| failure.seed).collect::<BTreeSet<_>>().len() as u64;
     batch.losses = line
         .losses
         .into_iter()

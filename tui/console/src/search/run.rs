@@ -22,15 +22,19 @@ use tribunal_core::trial::diagnosis::Remedy;
 use tribunal_core::trial::explore::{Plan, Shard};
 
 use super::cases;
+use super::cases::CasesJson;
 use super::commands::ReplayCommands;
+use super::diagnosis::SeedIncidentJson;
 use super::diagnosis::{ExplainedExample, FailedSearch, SeedIncident, leading_failure};
 use super::failures::Failures;
 use super::file::ResultsFile;
+use super::host_comparison::HashesJson;
+use super::json::{FailureJson, TotalsJson};
 use super::layout::{Explanation, print_search};
 use super::repairs::repairs_notice;
 use super::report::SearchReport;
 use super::rerun::RerunCommand;
-use super::results::{ResultsHeader, batch_json_with, failure_json_with};
+use super::results::ResultsHeader;
 use crate::files::{CommandPaths, replace};
 use crate::fingerprint::ReplayNotice;
 use crate::problem::{ExitVerdict, Problem};
@@ -38,6 +42,7 @@ use crate::progress::ProgressBar;
 use crate::replay::saved_run;
 use crate::stopwatch::Stopwatch;
 use crate::{output, shutdown};
+use serde::Serialize;
 
 /// A search for failing seeds. The fields after `repeat` are the options of `tribunal explore`.
 pub struct SeedSearch<'a> {
@@ -100,7 +105,7 @@ impl SeedSearch<'_> {
         let mut stream = JsonStream::new(self.json);
         let mut written = stream.begin(scenario);
         for failure in &previous.failures {
-            written = written.and_then(|()| stream.add(&failure_json_with(failure, &commands)));
+            written = written.and_then(|()| stream.add(&FailureJson::new(failure, &commands)));
         }
         let mut saved = Ok(());
         let mut streamed_kinds = BTreeSet::new();
@@ -121,7 +126,7 @@ impl SeedSearch<'_> {
                     commands.host_comparison.repeat(scenario, failure.seed);
                 }
                 written = std::mem::replace(&mut written, Ok(()))
-                    .and_then(|()| stream.add(&failure_json_with(failure, &commands)));
+                    .and_then(|()| stream.add(&FailureJson::new(failure, &commands)));
             }
             saved = std::mem::replace(&mut saved, Ok(()))
                 .and_then(|()| file.as_mut().map_or(Ok(()), |file| file.add_run(last, digest)));
@@ -162,15 +167,14 @@ impl SeedSearch<'_> {
         let (example, incident) = self.explain(scenario, &batch, &passes);
         let case = cases.as_ref().and_then(|cases| self.explain_case(cases, &passes));
         if self.json {
-            let diagnosis = incident.iter().map(SeedIncident::json).collect();
-            let extra = [
-                ("events_per_second", json!(rates.0)),
-                ("turns_per_second", json!(rates.1)),
-                ("diagnosis", diagnosis),
-                ("host_hashes", commands.host_comparison.json()),
-                ("cases", cases.as_ref().map(cases::json).into()),
-            ];
-            stream.end(&batch_json_with(&batch, &verdict, &commands, extra))?;
+            stream.end(&SearchJson {
+                totals: TotalsJson::new(&batch, &verdict, &commands),
+                events_per_second: rates.0,
+                turns_per_second: rates.1,
+                diagnosis: incident.iter().map(SeedIncident::json).collect(),
+                host_hashes: commands.host_comparison.json(),
+                cases: cases.as_ref().map(CasesJson::from),
+            })?;
         } else {
             repairs_notice(scenario).into_iter().try_for_each(output::line)?;
             if let Some(cases) = &cases {
@@ -402,16 +406,28 @@ impl JsonStream {
         self.write(&format!("{},\"failures\":[", header.trim_end_matches('}')))
     }
 
-    fn add(&mut self, failure: &serde_json::Value) -> Result<(), Problem> {
+    fn add(&mut self, failure: &FailureJson<'_>) -> Result<(), Problem> {
         let comma = if std::mem::replace(&mut self.has_failures, true) { "," } else { "" };
-        self.write(&format!("{comma}{failure}"))
+        self.write(&format!("{comma}{}", json!(failure)))
     }
 
-    fn end(&self, rest: &serde_json::Value) -> Result<(), Problem> {
-        self.write(&format!("],{}", rest.to_string().trim_start_matches('{')))
+    fn end(&self, rest: &SearchJson<'_>) -> Result<(), Problem> {
+        self.write(&format!("],{}", json!(rest).to_string().trim_start_matches('{')))
     }
 
     fn write(&self, text: &str) -> Result<(), Problem> {
         if self.is_enabled { output::line(text) } else { Ok(()) }
     }
+}
+
+/// The keys that follow the list of failures.
+#[derive(Serialize)]
+struct SearchJson<'a> {
+    #[serde(flatten)]
+    totals: TotalsJson<'a>,
+    events_per_second: u64,
+    turns_per_second: u64,
+    diagnosis: Vec<SeedIncidentJson<'a>>,
+    host_hashes: Vec<HashesJson>,
+    cases: Option<CasesJson<'a>>,
 }

@@ -92,7 +92,7 @@ pub fn merge(paths: &[PathBuf], json: bool) -> Result<Option<ExitVerdict>, Probl
         missing_runs(&planned, &runs.keys().copied().collect::<BTreeSet<u64>>()).sentences();
     let summary = TestSummary { header: TestHeader { shard: [0, 1], ..header }, runs, missing };
     if json {
-        output::line(&summary.json().to_string())?;
+        output::json(&summary.json())?;
         return Ok(Some(summary.exit_verdict()));
     }
     summary.print_overview()?;

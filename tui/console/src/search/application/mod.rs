@@ -8,7 +8,6 @@ mod file;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use tribunal_core::VerdictStatus;
 use tribunal_core::event::counted;
 use tribunal_core::sorted::StableSort;
@@ -54,6 +53,33 @@ pub struct RunRecord {
     /// Whether something outside the simulation could influence the run.
     pub has_real_influence: bool,
     pub length_us: u64,
+}
+
+#[derive(Serialize)]
+struct TotalsJson<'a> {
+    status: &'static str,
+    conclusion: String,
+    runs: usize,
+    failed_seeds: BTreeSet<u64>,
+    outages: Vec<OutageJson<'a>>,
+    failures: Vec<FailureJson<'a>>,
+    missing: &'a [String],
+}
+
+#[derive(Serialize)]
+struct OutageJson<'a> {
+    name: &'a str,
+    hit: usize,
+    failed: usize,
+}
+
+#[derive(Serialize)]
+struct FailureJson<'a> {
+    runs: usize,
+    seed: u64,
+    conclusion: Option<&'a str>,
+    repeats: Option<bool>,
+    command: String,
 }
 
 /// The runs that failed in the same way.
@@ -271,32 +297,29 @@ impl TestSummary {
         self.verdict().0.into()
     }
 
-    pub fn json(&self) -> Value {
-        let (status, text) = self.verdict();
+    pub fn json(&self) -> impl Serialize {
+        let (status, conclusion) = self.verdict();
         let outages = self.header.outages.iter().map(|(name, _)| {
             let (hit, failed) = self.tally(name);
-            json!({ "name": name, "hit": hit, "failed": failed })
+            OutageJson { name, hit, failed }
         });
-        let failures = self.failures().into_iter().map(|FailureGroup { count, example }| {
-            let RunRecord { seed, conclusion, repeats, .. } = example;
-            json!({
-                "runs": count,
-                "seed": seed,
-                "conclusion": conclusion,
-                "repeats": repeats,
-                "command": self.header.command(*seed)
-            })
-        });
-        let failed: BTreeSet<u64> =
-            self.runs.values().filter(|run| run.failure.is_some()).map(|run| run.seed).collect();
-        json!({
-            "status": status.as_str(),
-            "conclusion": text,
-            "runs": self.runs.len(),
-            "failed_seeds": failed,
-            "outages": outages.collect::<Value>(),
-            "failures": failures.collect::<Value>(),
-            "missing": self.missing,
-        })
+        let failures =
+            self.failures().into_iter().map(|FailureGroup { count, example }| FailureJson {
+                runs: count,
+                seed: example.seed,
+                conclusion: example.conclusion.as_deref(),
+                repeats: example.repeats,
+                command: self.header.command(example.seed),
+            });
+        let failed = self.runs.values().filter(|run| run.failure.is_some());
+        TotalsJson {
+            status: status.as_str(),
+            conclusion,
+            runs: self.runs.len(),
+            failed_seeds: failed.map(|run| run.seed).collect(),
+            outages: outages.collect(),
+            failures: failures.collect(),
+            missing: &self.missing,
+        }
     }
 }

@@ -1,15 +1,18 @@
 //! Prints the result of an exhaustive search and saves its counterexamples.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-use serde_json::json;
+use serde::Serialize;
+use serde_json::{Value, json};
 use tribunal_core::choice::Randomness;
 use tribunal_core::event::counted;
 use tribunal_core::scenario::Scenario;
 use tribunal_core::trace::internal::Verb;
 use tribunal_core::trial::explore::{Plan, Shard};
 use tribunal_core::trial::search::{ExhaustiveReport, Finding, grouped};
+use tribunal_serve::json::{GuaranteeJson, each};
 
 use crate::example;
 use crate::files::create_or_reuse;
@@ -18,8 +21,47 @@ use crate::problem::{ExitVerdict, Problem};
 use crate::replay::saved_run;
 use crate::run::page::{Page, Rank};
 use crate::run::printer::{Color, Printer};
-use crate::search::diagnosis::{ExplainedExample, SeedIncident};
-use crate::search::host_comparison::HostComparison;
+use crate::search::diagnosis::{ExplainedExample, SeedIncident, SeedIncidentJson};
+use crate::search::host_comparison::{HashesJson, HostComparison};
+
+#[derive(Serialize)]
+struct ExhaustiveJson<'a> {
+    scenario: &'a str,
+    depth: u32,
+    overlap: u32,
+    kinds: Vec<&'static str>,
+    seed: u64,
+    branches: u64,
+    missing_branches: Vec<u64>,
+    schedules: u64,
+    events: u64,
+    failed: u64,
+    unsettled: u64,
+    schedules_with_loss: u64,
+    tolerated: &'a BTreeMap<String, u64>,
+    failures: Vec<Value>,
+    verdict: SummaryJson<'a>,
+}
+
+#[derive(Serialize)]
+struct FailureJson<'a> {
+    check: &'a str,
+    schedules: u64,
+    faults: usize,
+    detail: &'a str,
+    text: &'a str,
+    command: Option<String>,
+    host_hashes: Vec<HashesJson>,
+    diagnosis: Vec<SeedIncidentJson<'a>>,
+}
+
+#[derive(Serialize)]
+struct SummaryJson<'a> {
+    status: &'static str,
+    conclusion: String,
+    guarantees: Vec<GuaranteeJson>,
+    not_tested: Vec<&'a String>,
+}
 
 pub(super) struct ReportOptions<'a> {
     pub name: &'a str,
@@ -86,42 +128,40 @@ impl ReportOptions<'_> {
             lines.extend(incident.iter().flat_map(SeedIncident::cause).map(|row| row.to_string()));
             lines.extend(comparison.summary_for(false).map(|summary| format!("  {summary}")));
             lines.extend([format!("  {replay}"), String::new()]);
-            failures.push(json!({
-                "check": check,
-                "schedules": runs,
-                "faults": faults,
-                "detail": detail,
-                "text": scenario,
-                "command": command.ok(),
-                "host_hashes": comparison.json(),
-                "diagnosis": Vec::from_iter(incident.iter().map(SeedIncident::json)),
+            failures.push(json!(FailureJson {
+                check,
+                schedules: *runs,
+                faults: *faults,
+                detail,
+                text: scenario,
+                command: command.ok(),
+                host_hashes: comparison.json(),
+                diagnosis: incident.iter().map(SeedIncident::json).collect(),
             }));
         }
         if self.json {
-            let guarantees = tribunal_serve::json::guarantees_json(&totals.guarantees.lines());
-            let object = json!({
-                "scenario": self.name,
-                "depth": space.depth,
-                "overlap": space.overlap,
-                "kinds": space.kinds.iter().map(|kind| kind.word()).collect::<Vec<_>>(),
-                "seed": space.seed,
-                "branches": space.branches,
-                "missing_branches": report.missing_branches(self.shard),
-                "schedules": totals.runs,
-                "events": totals.events,
-                "failed": totals.failed,
-                "unsettled": totals.unsettled,
-                "schedules_with_loss": totals.losses,
-                "tolerated": totals.tolerated,
-                "failures": failures,
-                "verdict": {
-                    "status": status.as_str(),
-                    "conclusion": conclusion,
-                    "guarantees": guarantees,
-                    "not_tested": totals.not_tested,
+            output::json(&ExhaustiveJson {
+                scenario: self.name,
+                depth: space.depth,
+                overlap: space.overlap,
+                kinds: space.kinds.iter().map(|kind| kind.word()).collect(),
+                seed: space.seed,
+                branches: space.branches,
+                missing_branches: report.missing_branches(self.shard),
+                schedules: totals.runs,
+                events: totals.events,
+                failed: totals.failed,
+                unsettled: totals.unsettled,
+                schedules_with_loss: totals.losses,
+                tolerated: &totals.tolerated,
+                failures,
+                verdict: SummaryJson {
+                    status: status.as_str(),
+                    conclusion,
+                    guarantees: each(&totals.guarantees.lines()),
+                    not_tested: totals.not_tested.iter().collect(),
                 },
-            });
-            output::line(&object.to_string())?;
+            })?;
         } else {
             lines.extend(totals.guarantees.lines().iter().map(ToString::to_string));
             lines.extend(totals.not_tested.iter().map(|part| format!("Not tested: {part}")));

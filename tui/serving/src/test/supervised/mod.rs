@@ -21,7 +21,7 @@ use tribunal_console::search::application::{
     ApplicationResultsFile, FailureGroup, RunRecord, TestHeader, TestSummary,
 };
 use tribunal_console::stopwatch::Stopwatch;
-use tribunal_console::{files, shutdown, source, verdict};
+use tribunal_console::{files, shutdown, source};
 use tribunal_core::check::Harm;
 use tribunal_core::event::counted;
 use tribunal_core::internal::conclusion_with;
@@ -37,6 +37,7 @@ use tribunal_serve::runner::supervised::{Run, RunError, RunResult, SupervisedTes
 
 use super::Test;
 use shrink::{Case, shrink};
+use tribunal_serve::json::VerdictJson;
 
 pub(super) use options::SupervisionOptions;
 
@@ -539,7 +540,7 @@ impl Search<'_> {
         let groups = summary.failures();
         let control = groups.first().and_then(|group| self.control_run(group.example));
         if self.options.json {
-            let mut json = summary.json();
+            let mut json = json!(summary.json());
             mark_control(&mut json, control.as_ref());
             return line(&json.to_string()).map(|()| String::new());
         }
@@ -663,7 +664,7 @@ impl Search<'_> {
 fn run_json(result: &RunResult, record: &RunRecord) -> Value {
     let mut json = result.result.json.clone();
     let extra = [
-        ("verdict", verdict::json(&result.result.verdict)),
+        ("verdict", json!(VerdictJson::from(&result.result.verdict))),
         ("repeats", json!(record.repeats)),
         ("watch", json!(result.watch)),
     ];
