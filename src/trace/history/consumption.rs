@@ -103,6 +103,9 @@ impl<'a> Subscription<'a> {
             true if !reports_processing => Consumption::Read,
             // The transaction committed, but its application did not receive the result.
             true if is_committed && self.reader.is_transactional => Consumption::Processed,
+            true if progress.failed_commit.is_some_and(|(_, end)| offset < end) => {
+                Consumption::Skipped
+            }
             false if offset < progress.position => Consumption::Skipped,
             _ if is_committed || is_completed => Consumption::Skipped,
             _ => Consumption::Unprocessed,

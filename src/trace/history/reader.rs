@@ -7,6 +7,7 @@ use super::read_waits::{PartitionWait, ReadWaits};
 use super::skips::{Gap, SkipCause};
 use super::{GRACE_PERIOD, Logs, Ranges, Setting};
 use tribunal_model::error::ErrorCode;
+use tribunal_model::event::CommitFacts;
 use tribunal_model::event::{Event, GroupId, PollFacts, PositionReason};
 use tribunal_model::ids::{Digest, Offset, ProcessId, Step, TopicPartition};
 use tribunal_model::plan::TopicFilter;
@@ -57,6 +58,9 @@ pub struct Progress {
     pub repetitions: Vec<Repetition>,
     /// The committed offset that the reader last stored or fetched.
     pub(super) committed: Offset,
+    /// The consumer whose commit has failed since the position was set, and the offset of that commit.
+    /// An application that commits first does not process the records of such a commit.
+    pub(super) failed_commit: Option<(ProcessId, Offset)>,
     pub(super) work: Option<Work>,
     pub(super) wait: PartitionWait,
     /// The successful acknowledgments of a share group.
@@ -251,6 +255,7 @@ impl Reader {
         progress.restart_wait(offset, event.at, log);
         progress.position = offset;
         progress.is_set_by_seek = reason.is_seek();
+        progress.failed_commit = None;
         if reason == PositionReason::Committed {
             progress.committed = offset;
         }
@@ -335,6 +340,20 @@ impl Reader {
         }
     }
 
+    pub(super) fn fail_commit(
+        &mut self,
+        process: ProcessId,
+        commit: &CommitFacts,
+        code: ErrorCode,
+    ) {
+        *self.failed_commits.entry(code).or_default() += 1;
+        for (partition, offset) in &commit.offsets {
+            if let Some(progress) = self.partitions.get_mut(partition) {
+                progress.failed_commit = Some((process, *offset));
+            }
+        }
+    }
+
     /// Forgets the offsets from `end` onward, which new records will reuse.
     pub(super) fn truncate(&mut self, partition: TopicPartition, end: Offset) {
         self.waits.truncate(partition, end);
@@ -350,6 +369,9 @@ impl Reader {
         let works = self.partitions.values_mut().filter_map(|progress| progress.work.as_mut());
         for work in works.filter(|work| work.committer == Some(process)) {
             work.abandoned = work.committed.0;
+        }
+        for progress in self.partitions.values_mut() {
+            progress.failed_commit.take_if(|(committer, _)| *committer == process);
         }
         if is_clean {
             self.members.remove(&process);

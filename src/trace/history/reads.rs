@@ -109,8 +109,8 @@ impl Reads {
                     reader.commit(event, *partition, *offset);
                 }
             }
-            ClientFact::CommitAnswered { code: Some(code), .. } => {
-                *self.reader(process, setting).failed_commits.entry(*code).or_default() += 1;
+            ClientFact::CommitAnswered { commit, code: Some(code) } => {
+                self.reader(process, setting).fail_commit(process, commit, *code);
             }
             ClientFact::TransactionCalled { call: TransactionCall::SendOffsets, .. } => {
                 if let Some(reader) = self.of_process_mut(process) {

@@ -1,5 +1,6 @@
 //! Tests records that are too large, and records that crash their consumer.
 
+use tribunal::Harm;
 use tribunal::event::{ClientFact, Fact, WorldFact};
 use tribunal::scenario::Scenario;
 use tribunal::trial::{Outcome, Trial};
@@ -56,6 +57,18 @@ fn restarted_consumer_crashes_at_same_record() {
 #[test]
 fn commit_before_processing_skips_record_that_crashes_consumer() {
     assert_eq!(crash_loop("before", ""), (1, 2));
+}
+
+#[test]
+fn record_whose_early_commit_fails_is_never_processed() {
+    let consumer = r#"processing = { commit = "before" }
+        [[faults]]
+        at = "6s"
+        response = "OffsetCommit=OFFSET_METADATA_TOO_LARGE""#;
+    let sends = r#"send = [{ at = "5s", value = "first" }, { at = "7s", value = "last" }]"#;
+    let verdict = run(&scenario("", sends, consumer)).verdict;
+    let harms: Vec<Harm> = verdict.failures().iter().map(|failure| failure.harm).collect();
+    assert_eq!(harms, [Harm::Skipped], "{verdict}");
 }
 
 #[test]
