@@ -196,7 +196,7 @@ impl Machine for Node {
         match &self.roles {
             ServerRoles::Broker(broker) => broker.next_heartbeat(),
             ServerRoles::Controller(_) => None,
-            ServerRoles::Combined(combined) => combined.broker.next_heartbeat(),
+            ServerRoles::Combined(combined) => combined.running_broker()?.next_heartbeat(),
         }
     }
 
@@ -222,6 +222,9 @@ impl Machine for Node {
 
 impl Machine for CombinedServer {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
+        if self.broker.has_stopped() {
+            return self.step_without_broker(input, cx);
+        }
         match input {
             Input::Started => {
                 self.controller.step(Input::Started, cx);
@@ -244,18 +247,39 @@ impl Machine for CombinedServer {
             // controller, which may be running in the same process.
             Input::Command(command) => self.broker.step(Input::Command(command), cx),
         }
-        self.publish_metadata(cx);
-        if cx.is_exiting() {
+        if !self.broker.has_stopped() {
+            self.publish_metadata(cx);
+        }
+        if self.broker.has_stopped() {
             self.controller.step(Input::Command(Command::ShutDown), cx);
         }
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        [self.broker.next_deadline(), self.controller.next_deadline()].into_iter().flatten().min()
+        let broker = self.running_broker().and_then(Broker::next_deadline);
+        [broker, self.controller.next_deadline()].into_iter().flatten().min()
     }
 }
 
 impl CombinedServer {
+    fn running_broker(&self) -> Option<&Broker> {
+        (!self.broker.has_stopped()).then_some(&self.broker)
+    }
+
+    /// Handles an input while the controller waits for the next leader of the quorum.
+    ///
+    /// Kafka differs: the broker's connections close only when the process exits, so a request to
+    /// the stopped broker fails then and not immediately.
+    fn step_without_broker(&mut self, input: Input, cx: &mut Context<'_>) {
+        match &input {
+            Input::Message(message) if is_for_controller(message) => {
+                self.controller.step(input, cx)
+            }
+            Input::Deadline => self.controller.step(input, cx),
+            _ => {}
+        }
+    }
+
     /// Passes newly committed metadata and the current quorum leader to the broker.
     fn publish_metadata(&mut self, cx: &mut Context<'_>) {
         let (end, leader) = (self.controller.committed_end(), self.controller.quorum_leader());

@@ -152,6 +152,7 @@ pub struct Broker {
     quotas: Quotas,
     jumps: JumpDetector,
     shares: Option<Box<ShareManager>>,
+    has_stopped: bool,
 }
 
 impl Broker {
@@ -176,6 +177,7 @@ impl Broker {
     fn with_source(setup: BrokerSetup, metadata: MetadataSource) -> Self {
         Self {
             core: BrokerCore::new(setup, metadata),
+            has_stopped: false,
             purgatory: Purgatory::default(),
             lifecycle: Lifecycle::default(),
             replicator: Replicator::default(),

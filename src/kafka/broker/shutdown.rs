@@ -6,13 +6,21 @@
 //!
 //! Source: KIP-966 (the previous broker epoch); Kafka's `BrokerServer.shutdown`.
 
-use super::Broker;
+use super::{Broker, MetadataSource};
 use tribunal_model::context::Context;
 
 impl Broker {
-    /// Closes the logs and then exits the process.
+    /// Closes the logs and then exits the process. On a combined node, the controller exits it.
     pub(super) fn finish_shutdown(&mut self, cx: &mut Context<'_>) {
         self.close_logs(cx);
-        cx.exit();
+        self.has_stopped = true;
+        if matches!(self.core.metadata, MetadataSource::Fetched(_)) {
+            cx.exit();
+        }
+    }
+
+    /// Returns whether the broker has closed its logs, after which it must get no more input.
+    pub(crate) fn has_stopped(&self) -> bool {
+        self.has_stopped
     }
 }

@@ -101,12 +101,9 @@ impl Machine for Controller {
                 self.run_due_tasks(cx);
             }
             Input::Heartbeat(_) => unreachable!("only brokers send heartbeats"),
-            // The quorum leader resigns before stopping, so that the other voters do not have to
-            // wait for an election timeout.
             Input::Command(Command::ShutDown) => {
-                self.raft.resign(cx);
+                self.raft.shut_down(cx);
                 self.handle_raft_notifications(cx);
-                cx.exit();
             }
             // A controller sends no requests to brokers or clients, so it has no responses to
             // handle here. The remaining commands apply only to brokers and clients.
@@ -118,6 +115,9 @@ impl Machine for Controller {
             Input::Command(_) => {}
         }
         self.authorizer.filter_responses(cx);
+        if self.raft.has_shut_down(cx) {
+            cx.exit();
+        }
     }
 
     fn next_deadline(&self) -> Option<Instant> {

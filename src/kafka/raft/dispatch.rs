@@ -118,11 +118,17 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// Backs off after a request to `peer` fails or returns an error. Any snapshot download in
-    /// progress is discarded.
+    /// Backs off after a request to `peer` fails or returns an error. A snapshot download from
+    /// that peer is discarded, and the next fetch that looks for the leader asks the next voter.
     pub(super) fn back_off(&mut self, peer: ProcessId, cx: &mut Context<'_>) {
-        if let RoleState::Follower(follower) = &mut self.role {
-            follower.download = None;
+        match &mut self.role {
+            RoleState::Follower(follower) if follower.leader == peer => follower.download = None,
+            RoleState::Follower(follower) => follower.next_voter += 1,
+            RoleState::Unattached(unattached) => unattached.next_voter += 1,
+            RoleState::Prospective(_)
+            | RoleState::Candidate(_)
+            | RoleState::Leader(_)
+            | RoleState::Resigned(_) => {}
         }
         let wait = self.peers.record_failure(peer, self.setup.config.quorum_retry_backoff);
         self.timers.set(RaftTimer::Retry(peer), cx.mono().plus(wait), cx.causal_context());

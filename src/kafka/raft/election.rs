@@ -13,9 +13,6 @@
 //!
 //! See KIP-595, KIP-853 and KIP-996, and Kafka's `EpochState.canGrantVote` and
 //! `KafkaRaftClient.handleVoteRequest`.
-//!
-//! Kafka differs: after the leader resigns, a follower in Kafka waits for its own backoff to expire
-//! before it votes for another server. A simulated follower votes immediately.
 
 use super::leader::LeaderState;
 use super::member::{QuorumMember, ResignedState, RoleState, VoteTally};
@@ -36,16 +33,33 @@ impl QuorumMember {
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         match &self.role {
-            RoleState::Prospective(_) => self.handle_pre_vote_loss(cx),
+            _ if self.is_shutting_down() => Ok(()),
+            RoleState::Prospective(_) => {
+                self.handle_pre_vote_loss(cx)?;
+                self.carry_over_expired_timer(cx)
+            }
             // This server has already been the leader in the current epoch, so it must move to a
             // new epoch.
-            RoleState::Resigned(_) => self.become_unattached(self.state.epoch.next(), cx),
+            RoleState::Resigned(_) => {
+                self.become_unattached(self.state.epoch.next(), cx)?;
+                self.carry_over_expired_timer(cx)
+            }
             RoleState::Unattached(_) | RoleState::Candidate(_) if self.is_voter() => {
                 self.start_election(cx)
             }
             RoleState::Candidate(_) => self.become_unattached(self.state.epoch, cx),
             RoleState::Unattached(_) | RoleState::Leader(_) | RoleState::Follower(_) => Ok(()),
         }
+    }
+
+    /// Starts the next election immediately if a timeout has made this voter Unattached. That role
+    /// keeps the remaining time of the previous one, which is zero
+    /// (`QuorumState.transitionToUnattached`).
+    fn carry_over_expired_timer(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
+        if matches!(self.role, RoleState::Unattached(_)) && self.is_voter() {
+            self.start_election(cx)?;
+        }
+        Ok(())
     }
 
     /// Counts the votes or pre-votes received so far, and changes the role if the result requires
@@ -242,8 +256,9 @@ impl QuorumMember {
         &self,
         leader: &LeaderState,
     ) -> Vec<(ProcessId, Request)> {
-        // Kafka differs: Kafka resends the request to all voters at intervals of half of
-        // `controller.quorum.fetch.timeout.ms` (`LeaderState.beginQuorumEpochTimer`).
+        // Kafka differs: Kafka sends the request again whenever a voter has not fetched for half of
+        // `controller.quorum.fetch.timeout.ms` (`LeaderState.needToSendBeginQuorumRequests`). Here,
+        // such a voter finds the leader with its own fetches.
         let request = |voter: VoterKey| {
             let request = BeginQuorumEpochRequest {
                 leader: self.local_key.voter,
@@ -345,10 +360,9 @@ impl QuorumMember {
         if error.is_none() {
             self.maybe_transition(request.epoch, Some(request.leader), cx)?;
             let local = self.local_key.voter;
-            if let RoleState::Follower(follower) = &mut self.role {
-                // The leader has resigned, so allow this follower to grant pre-votes even if its
-                // last fetch succeeded.
-                follower.has_fetched = false;
+            // A follower keeps rejecting pre-votes until its backoff ends. The first successor gets
+            // its majority with the pre-vote of the former leader.
+            if let RoleState::Follower(_) = self.role {
                 let successors = &request.preferred_successors;
                 // A leader that restarted in the Resigned role sends no successor list. In that
                 // case, no voter backs off.

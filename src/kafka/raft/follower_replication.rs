@@ -3,8 +3,8 @@
 //! A follower sends Fetch requests that contain its log end offset and the epoch of its last
 //! record. The leader responds with new records, with a diverging epoch that makes the follower
 //! truncate its log, or with the ID of a snapshot to download. If the leader does not respond
-//! within the fetch timeout, a voter starts an election. If an observer does not know the leader,
-//! it finds the leader by fetching from each voter in turn.
+//! within the fetch timeout, a voter starts an election. A server that does not know or cannot reach
+//! the leader fetches from each other voter in turn, whose error names the leader that it knows.
 //!
 //! Invariant: fetched records are flushed before the next fetch acknowledges them. Observers flush
 //! too, because the leader may already have added an observer to the voter set without the
@@ -13,11 +13,12 @@
 //! See KIP-595, KIP-630 and Kafka's `KafkaRaftClient.handleFetchResponse`.
 //!
 //! Kafka differs: in the `fast` profile, the leader holds a fetch for up to a
-//! quarter of `controller.quorum.fetch.timeout.ms` instead of 500 ms.
+//! quarter of `controller.quorum.fetch.timeout.ms` instead of 500 ms. Kafka asks the voters in a
+//! random order, also asks itself, and does not back off after a response that names no new leader.
 
 use super::download::{DownloadStep, SnapshotDownload};
 use super::interface::RaftNotification;
-use super::member::{FollowerState, QuorumMember, RoleState};
+use super::member::{QuorumMember, RoleState};
 use super::metadata_log::AppendResult;
 use super::node_id_of;
 use tribunal_model::context::Context;
@@ -30,20 +31,20 @@ use tribunal_model::protocol::{
 };
 
 impl QuorumMember {
-    /// Builds the next fetch request, which normally goes to the leader. An observer that does not
-    /// know or cannot reach the leader fetches from a voter instead.
+    /// Builds the next fetch request, which normally goes to the leader
+    /// (`KafkaRaftClient.maybeSendFetchToBestNode`).
     pub(super) fn fetch_request(&self, cx: &mut Context<'_>) -> Option<(ProcessId, Request)> {
+        // A server has at most one fetch in flight.
+        if self.peers.is_awaiting_any() {
+            return None;
+        }
         let (server, download) = match &self.role {
-            // An observer can discover the new leader from any voter. A voter keeps retrying its
-            // current leader until the fetch timeout triggers an election.
-            RoleState::Follower(follower)
-                if !self.is_voter() && self.peers.failures(follower.leader) > 0 =>
-            {
-                (self.next_ready_voter(follower.next_voter)?, None)
+            RoleState::Follower(follower) if self.peers.is_ready(follower.leader) => {
+                (follower.leader, follower.download.as_ref())
             }
-            RoleState::Follower(follower) if !self.peers.is_ready(follower.leader) => return None,
-            RoleState::Follower(follower) => (follower.leader, follower.download.as_ref()),
-            RoleState::Unattached(unattached) if !self.is_voter() => {
+            // The leader is in backoff, and another voter may know its successor.
+            RoleState::Follower(follower) => (self.next_ready_voter(follower.next_voter)?, None),
+            RoleState::Unattached(unattached) if !self.is_shutting_down() => {
                 (self.next_ready_voter(unattached.next_voter)?, None)
             }
             RoleState::Unattached(_)
@@ -52,10 +53,6 @@ impl QuorumMember {
             | RoleState::Leader(_)
             | RoleState::Resigned(_) => return None,
         };
-        let is_busy = self.log.voters().voters.iter().any(|key| self.peers.is_awaiting(key.voter));
-        if is_busy && !self.is_voter() {
-            return None; // An observer has at most one request in flight.
-        }
         if let Some(download) = download {
             let max_bytes = self.setup.config.quorum_fetch_snapshot_max_bytes;
             return Some((server, download.request(max_bytes, self.state.epoch).into()));
@@ -68,14 +65,12 @@ impl QuorumMember {
         Some((server, self.log.next_fetch(replica, self.state.epoch, &self.setup.config, cx)))
     }
 
-    /// Returns the next voter that is not in backoff. The leader is always considered, because the
-    /// local log may not yet list the leader as a voter.
+    /// Returns the next other voter that is not in backoff.
     fn next_ready_voter(&self, start_index: usize) -> Option<ProcessId> {
-        let mut candidates = self.other_voters();
-        candidates.extend(self.state.leader.filter(|leader| *leader != self.local_key.voter));
-        let candidates: Vec<ProcessId> =
-            candidates.into_iter().filter(|voter| self.peers.is_ready(*voter)).collect();
-        candidates.get(start_index.checked_rem(candidates.len())?).copied()
+        let mut voters = Vec::from_iter(self.other_voters());
+        let start = start_index.checked_rem(voters.len())?;
+        voters.rotate_left(start);
+        voters.into_iter().find(|voter| self.peers.is_ready(*voter))
     }
 
     /// Handles the expiry of the fetch timeout. A voter starts an election. An observer keeps
@@ -118,7 +113,9 @@ impl QuorumMember {
             // Only the leader of this epoch responds without an error.
             self.become_follower(self.state.epoch, from, cx)?;
         }
+        // After lost disks, another set of voters can elect a second leader in the same epoch.
         if !self.record_leader_response(from, cx) {
+            self.back_off(from, cx);
             return Ok(());
         }
         // After the truncation, the next fetch checks whether the logs match. If the logs still
@@ -150,16 +147,6 @@ impl QuorumMember {
             self.peers.record_success(from);
             self.peers.record_success(hint.leader.process());
             return Ok(());
-        }
-        // The responding server does not know of a newer leader, so an observer tries the next
-        // voter.
-        match &mut self.role {
-            RoleState::Follower(FollowerState { next_voter, .. }) => *next_voter += 1,
-            RoleState::Unattached(unattached) => unattached.next_voter += 1,
-            RoleState::Prospective(_)
-            | RoleState::Candidate(_)
-            | RoleState::Leader(_)
-            | RoleState::Resigned(_) => {}
         }
         self.back_off(from, cx);
         Ok(())

@@ -71,7 +71,7 @@ impl QuorumMember {
                 "a voter that follows a leader must have a fetch timeout"
             ),
             _ => assert!(
-                is_running(RaftTimer::Election) || !self.is_voter(),
+                is_running(RaftTimer::Election) || !self.is_voter() || self.is_shutting_down(),
                 "a voter without a leader must have an election timeout"
             ),
         }

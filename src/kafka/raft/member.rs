@@ -27,7 +27,7 @@ use tribunal_model::context::Context;
 use tribunal_model::error::StorageError;
 use tribunal_model::event::{QuorumRole, RaftFact, ResignReason};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, VoterKey};
-use tribunal_model::time::{Duration, Timers};
+use tribunal_model::time::{Duration, Instant, Timers};
 
 /// A running server in the metadata quorum.
 #[derive(Clone, Debug)]
@@ -48,6 +48,8 @@ pub(super) struct QuorumMember {
     pub notifications: Vec<RaftNotification>,
     pub is_snapshot_due: bool,
     pub jumps: JumpDetector,
+    /// The time at which a server that is shutting down exits, even if no leader is known.
+    pub shutdown_deadline: Option<Instant>,
 }
 
 /// A server's role in the quorum, together with the state specific to that role.
@@ -64,8 +66,8 @@ pub(super) enum RoleState {
     Resigned(ResignedState),
 }
 
-/// The state of a server that does not know the current leader. An observer in this state queries
-/// each voter in turn.
+/// The state of a server that does not know the current leader, and therefore queries each voter in
+/// turn.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct UnattachedState {
     pub next_voter: usize,
@@ -82,11 +84,11 @@ pub(super) struct VoteTally {
 #[derive(Clone, Debug)]
 pub(super) struct FollowerState {
     pub leader: ProcessId,
-    /// Whether the leader has responded to a fetch in this epoch and has not since resigned. While
+    /// Whether the leader has responded to a fetch in this epoch. While
     /// this flag is set, the follower rejects pre-votes.
     pub has_fetched: bool,
     pub download: Option<SnapshotDownload>,
-    /// The index of the next voter that an observer tries when it cannot reach the leader.
+    /// The index of the next voter that the follower asks when it cannot reach the leader.
     pub next_voter: usize,
 }
 
@@ -174,6 +176,7 @@ impl QuorumMember {
             notifications: Vec::new(),
             is_snapshot_due: false,
             jumps: JumpDetector::default(),
+            shutdown_deadline: None,
         })
     }
 

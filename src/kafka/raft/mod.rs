@@ -75,6 +75,7 @@ pub mod observer;
 mod peers;
 pub mod quorum;
 mod reading;
+mod shutdown;
 mod snapshot;
 pub mod state;
 mod timers;

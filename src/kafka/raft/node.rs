@@ -2,7 +2,8 @@
 //!
 //! A server is always in exactly one role, and changes role when a timeout expires or a message
 //! reveals a newer epoch or leader. The following table lists every transition. Each transition is
-//! implemented by a `become_…` function in [`super::member`].
+//! implemented by a `become_…` function in [`super::member`]. A voter that becomes Unattached because
+//! its election timeout has expired moves on to Prospective in the same step.
 //!
 //! | from | to | when |
 //! |---|---|---|
@@ -33,10 +34,6 @@
 //! voter therefore votes at most once per epoch and never leads the same epoch twice.
 //!
 //! See KIP-595, KIP-853, KIP-996 and Kafka's `QuorumState`.
-//!
-//! Kafka differs: a Kafka voter that does not know the leader queries the bootstrap servers. A
-//! simulated voter discovers the leader from a BeginQuorumEpoch request or from the responses to
-//! its pre-vote.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -117,7 +114,8 @@ impl RaftNode {
     /// Returns the time at which [`RaftNode::handle_deadline`] must next be called.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.member.as_ref().and_then(|member| member.timers.next_deadline())
+        let member = self.member.as_ref()?;
+        member.timers.next_deadline().into_iter().chain(member.shutdown_deadline).min()
     }
 
     /// Returns the next notification for the controller. After calling any other method of
@@ -201,6 +199,20 @@ impl RaftNode {
         self.act(cx, QuorumMember::resign);
     }
 
+    /// Begins an orderly shutdown, which ends when [`RaftNode::has_shut_down`] returns `true`.
+    pub fn shut_down(&mut self, cx: &mut Context<'_>) {
+        self.act(cx, |member, cx| {
+            member.begin_shutdown(cx);
+            Ok(())
+        });
+    }
+
+    /// Returns whether the process may exit after [`RaftNode::shut_down`].
+    #[must_use]
+    pub fn has_shut_down(&self, cx: &Context<'_>) -> bool {
+        self.member.as_ref().is_some_and(|member| member.has_shut_down(cx))
+    }
+
     /// Reads the metadata records in `from..to`, skipping the quorum's control records. The range
     /// must be within the log. Returns `None` if the disk fails.
     pub fn read(
@@ -240,7 +252,9 @@ impl RaftNode {
     ) {
         let Some(member) = &mut self.member else { return };
         member.follow_wall_clock(cx);
-        let result = act(member, cx).and_then(|()| member.send_requests(cx));
+        let result = act(member, cx)
+            .and_then(|()| member.resign_for_shutdown(cx))
+            .and_then(|()| member.send_requests(cx));
         self.has_failed |= or_halt(result, cx).is_none();
         if !self.has_failed {
             member.assert_invariants();

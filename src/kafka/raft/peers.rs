@@ -104,9 +104,8 @@ impl QuorumPeers {
         }
     }
 
-    /// Returns the number of consecutive failed requests to `peer`.
-    pub(super) fn failures(&self, peer: ProcessId) -> u32 {
-        self.failures.get(&peer).copied().unwrap_or(0)
+    pub(super) fn is_awaiting_any(&self) -> bool {
+        self.busy.values().any(|state| matches!(state, PeerState::Awaiting(_)))
     }
 
     /// Discards all in-flight requests and backoffs.

@@ -29,6 +29,7 @@ impl QuorumMember {
     }
 
     pub(super) fn skip_idle(&mut self, skip: &mut IdleSkip) {
+        skip.require(!self.is_shutting_down());
         self.timers.update_all(|timer, at, renewal| match timer {
             RaftTimer::Fetch | RaftTimer::CheckQuorum | RaftTimer::RequestTimeout(_) => {
                 skip.postpone_session(at, renewal);

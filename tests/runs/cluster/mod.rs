@@ -4,6 +4,7 @@ mod broker_ids;
 mod connections;
 mod healthy;
 mod many_partitions;
+mod quorum_failover;
 mod quotas;
 mod regions;
 mod security;

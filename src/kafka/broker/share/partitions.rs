@@ -380,8 +380,14 @@ impl ShareManager {
             partition.advance_start(key, cx);
             self.partitions.update_timer(key, cx);
         }
-        // A newer leader or a reset has replaced the state that this broker holds.
-        if error == Some(ErrorCode::NotLeaderOrFollower) {
+        // A newer leader, a reset or a deletion has replaced the state that this broker holds
+        // (`SharePartitionManager.fencedSharePartitionHandler`).
+        if let Some(
+            ErrorCode::NotLeaderOrFollower
+            | ErrorCode::GroupIdNotFound
+            | ErrorCode::UnknownTopicOrPartition,
+        ) = error
+        {
             self.partitions.unload(|other| other == key, cx);
         }
         if let Some(call) = call.and_then(|call| self.calls.get_mut(&call)) {
@@ -410,7 +416,10 @@ fn reset_offset(
 /// (`SharePartition.fetchPersisterError`).
 fn client_error(code: ErrorCode) -> ErrorCode {
     match code {
-        ErrorCode::CoordinatorNotAvailable => code,
+        ErrorCode::CoordinatorNotAvailable
+        | ErrorCode::CoordinatorLoadInProgress
+        | ErrorCode::NotCoordinator => ErrorCode::CoordinatorNotAvailable,
+        ErrorCode::GroupIdNotFound | ErrorCode::UnknownTopicOrPartition => code,
         ErrorCode::FencedLeaderEpoch | ErrorCode::FencedStateEpoch => {
             ErrorCode::NotLeaderOrFollower
         }

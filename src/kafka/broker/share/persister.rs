@@ -57,6 +57,8 @@ struct Attempt {
     job: CorrelationId,
     request: Request,
     failures: u32,
+    /// The error of the latest response, which is reported if no attempt succeeds.
+    last_error: ErrorCode,
     /// The broker that has the request, or `None` while the request is waiting to be sent.
     sent_to: Option<BrokerId>,
 }
@@ -88,7 +90,13 @@ impl Persister {
             self.correlation += 1;
             self.attempts.insert(
                 CorrelationId(self.correlation),
-                Attempt { job, request, failures: 0, sent_to: None },
+                Attempt {
+                    job,
+                    request,
+                    failures: 0,
+                    last_error: ErrorCode::CoordinatorNotAvailable,
+                    sent_to: None,
+                },
             );
             self.queued.push(CorrelationId(self.correlation));
         }
@@ -137,16 +145,16 @@ impl Persister {
             CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator,
             UnknownTopicOrPartition,
         };
-        if self.attempts.get(&id).is_none_or(|attempt| attempt.sent_to.is_none()) {
-            return;
-        }
+        let attempt = self.attempts.get_mut(&id).filter(|attempt| attempt.sent_to.is_some());
+        let Some(attempt) = attempt else { return };
         match response.facts().error {
             Some(
-                CoordinatorLoadInProgress
+                code @ (CoordinatorLoadInProgress
                 | CoordinatorNotAvailable
                 | NotCoordinator
-                | UnknownTopicOrPartition,
+                | UnknownTopicOrPartition),
             ) => {
+                attempt.last_error = code;
                 self.back_off(id, core, cx);
             }
             _ => self.finish(id, |_| response),
@@ -178,9 +186,10 @@ impl Persister {
                     self.handle_disconnect(server, core, cx);
                 }
                 None if attempt.failures >= attempts_for(&attempt.request) => {
+                    let last_error = attempt.last_error;
                     self.finish(id, |request| match request {
                         Request::ListOffsets(_) => request.refused(ErrorCode::LeaderNotAvailable),
-                        _ => request.refused(ErrorCode::CoordinatorNotAvailable),
+                        _ => request.refused(last_error),
                     });
                 }
                 None => self.queued.push(id),
