@@ -294,5 +294,5 @@ pub fn write(file: &Path, submission: &Submission) -> Result<(), Problem> {
         )));
     }
     let failed = |error| Problem::cannot_write(file, error);
-    tribunal_console::files::replace(file, &submission.text()).map_err(failed)
+    tribunal_console::files::update(file, &submission.text()).map_err(failed)
 }

@@ -111,5 +111,5 @@ fn write(path: &Path, text: &str) -> io::Result<()> {
         return Err(io::ErrorKind::PermissionDenied.into());
     }
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    files::replace(path, text)
+    files::update(path, text)
 }

@@ -129,7 +129,7 @@ fn apply(
                 if answer_files::read(&file).is_err() {
                     answer_files::back_up(directory, exercise)?;
                 }
-                files::replace(&file, text)?;
+                files::update(&file, text)?;
             }
             Some(None) => _ = answer_files::back_up(directory, exercise)?,
             None => {}

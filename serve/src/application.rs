@@ -4,7 +4,6 @@
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::Location;
-use std::path::Path;
 use std::rc::Rc;
 
 pub use tribunal_core::check::client_summary::applications::{
@@ -27,6 +26,8 @@ use tribunal_core::trial::verdict::{ApplicationEvidence, Requirements, Verdict};
 use crate::control::{ClusterMonitor, Groups};
 use crate::host::Host;
 use crate::security::rejections::Rejections;
+use tribunal_core::trace::file::TraceFile;
+use tribunal_core::trace::privacy::{Values, hide_value};
 
 /// The observed behavior of a cluster's applications.
 #[derive(Debug, Default)]
@@ -90,9 +91,14 @@ impl Observations {
 
 /// Diagnoses a test's session so far. If that is impossible, adds a warning to the verdict and
 /// returns no incidents.
-pub(crate) fn diagnose(live: &mut Live, verdict: &mut Verdict) -> Diagnosis {
+pub(crate) fn diagnose(live: &mut Live, verdict: &mut Verdict, values: Values) -> Diagnosis {
     match live.recording() {
-        Ok((scenario, trace)) => Diagnosis::from_test(&scenario, &trace, verdict),
+        Ok((scenario, mut trace)) => {
+            if values == Values::Hidden {
+                trace.events.iter_mut().for_each(hide_value);
+            }
+            Diagnosis::from_test(&scenario, &trace, verdict)
+        }
         Err(reason) => {
             verdict.warnings.push(format!("there is no diagnosis, because {reason}"));
             Diagnosis::default()
@@ -213,7 +219,7 @@ impl Gateway for MonitoredHost {
         observations.is_cut_short |= !self.host.is_recording();
     }
 
-    fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
+    fn save(&mut self, file: TraceFile<'_>, run: RunFacts) -> Result<bool, TraceError> {
         self.host.save(file, run)
     }
 

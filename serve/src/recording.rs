@@ -8,7 +8,6 @@
 
 use std::collections::VecDeque;
 use std::panic::Location;
-use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -19,6 +18,7 @@ use tribunal_core::internal::{NoteContent, RecordHeaders, note_for_client};
 use tribunal_core::protocol::{ProduceRequest, ProduceResponse, Response};
 use tribunal_core::record::{BatchHeader, RecordBatch, digest};
 use tribunal_core::sim::world::World;
+use tribunal_core::trace::file::TraceFile;
 use tribunal_core::trace::stream::TraceStream;
 use tribunal_core::trace::{Source, Trace, TraceError};
 
@@ -76,9 +76,9 @@ impl SessionRecording {
     }
 
     /// Writes the trace recorded so far, and returns whether it covers the whole session.
-    pub fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
+    pub fn save(&mut self, file: TraceFile<'_>, run: RunFacts) -> Result<bool, TraceError> {
         let write_error = || TraceError::Unwritable {
-            path: file.display().to_string(),
+            path: file.path.display().to_string(),
             why: "the session was not recorded because no temporary directory is available"
                 .to_owned(),
         };

@@ -42,6 +42,14 @@ pub fn has_applications(scenario: &crate::Scenario, events: &[crate::event::Even
     })
 }
 
+/// Replaces the values that services have sent. Those of simulated clients come from the scenario,
+/// which the trace contains, and some checks read them.
+pub fn hide_service_values(scenario: &crate::Scenario, trace: &mut crate::Trace) {
+    let simulated = simulated_clients(scenario);
+    let events = trace.events.iter_mut().filter(|event| !simulated.contains(&event.process));
+    events.for_each(crate::trace::privacy::hide_value);
+}
+
 /// Records that the run of `history` was interrupted, which its events do not show.
 pub fn mark_interrupted(history: &mut crate::history::History) {
     crate::history::mark_incomplete(history);

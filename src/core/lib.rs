@@ -32,8 +32,6 @@ pub use tribunal_model::{choice, config, error, event, files, ids, security, tim
 pub use tribunal_model::{context, pattern, protocol, record, sorted};
 #[doc(inline)]
 pub use tribunal_scenario as scenario;
-#[doc(hidden)]
-pub use tribunal_scenario::encoding;
 #[doc(inline)]
 pub use tribunal_trace as trace;
 

@@ -29,8 +29,6 @@
 mod builder;
 mod changes;
 mod embedded;
-#[doc(hidden)]
-pub mod encoding;
 mod error;
 mod fault;
 #[doc(hidden)]
@@ -61,7 +59,6 @@ use parser::read::KINDS;
 #[doc(hidden)]
 pub use parser::units::{format_time, time as read_time};
 
-pub use crate::encoding::utf16;
 pub use builder::client_builders::{Commit, ConsumerBuilder, ProducerBuilder};
 pub use builder::fault_builder::FaultBuilder;
 pub use builder::scenario_builder::ScenarioBuilder;

@@ -473,10 +473,11 @@ impl ServiceTrial {
             .filter(|(_, kind)| kind.is_none_or(FailureKey::can_be_rerun));
         let seeds: BTreeSet<u64> = can_be_rerun.map(|(failure, _)| failure.seed).collect();
         for seed in seeds.into_iter().take(TRACES_MAX) {
-            let Outcome { trace: Some(trace), verdict, .. } = self.run(scenario, seed).outcome
+            let Outcome { trace: Some(mut trace), verdict, .. } = self.run(scenario, seed).outcome
             else {
                 continue;
             };
+            tribunal_core::internal::hide_service_values(scenario, &mut trace);
             let file = test_output::file(caller, &format!("{}-{seed}", scenario.name), "trace");
             let Some(file) = file.filter(|file| trace.write(file).is_ok()) else { continue };
             for failure in batch.failures.iter_mut().filter(|failure| failure.seed == seed) {

@@ -1,14 +1,12 @@
 //! The container format shared by trace files and session files. A file consists of a magic number,
 //! a format version, the program version, the body length, the body and a checksum of the body.
 //!
-//! Invariant: a file is written under a temporary name and then renamed, so the file is either
-//! complete or absent. When a file is read, its body is not used until the checksum has been
-//! verified.
+//! Invariant: the body of a file is not used until its checksum has been verified.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufWriter, Seek as _, SeekFrom, Write as _};
-use std::path::{Path, PathBuf};
 
+use tribunal_files::PendingFile;
 use xxhash_rust::xxh64::{Xxh64, xxh64};
 
 use tribunal_model::event::canonical::{Field as _, take_bytes};
@@ -43,42 +41,23 @@ pub enum ContainerError {
 /// A file that is being written.
 pub struct ContainerWriter {
     out: BufWriter<File>,
-    target: PathBuf,
-    temporary_path: PathBuf,
+    pending: PendingFile,
     length_position: u64,
     length: u64,
     checksum: Xxh64,
 }
 
 impl ContainerWriter {
-    /// Starts writing a file that will be renamed to `path`. If `path` is a symbolic link, the
-    /// link's target is written.
-    ///
-    /// Returns an error if the file cannot be written, or if `path` is a device, a pipe or another
-    /// special file that the rename would replace.
-    pub fn create(path: &Path, kind: Kind, written_by: &str) -> io::Result<Self> {
-        let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
-        if fs::metadata(&target).is_ok_and(|metadata| !metadata.is_file()) {
-            return Err(io::Error::other("not a regular file"));
-        }
-        let mut name = target.file_name().unwrap_or_default().to_owned();
-        name.push(format!(".{}.partial", std::process::id()));
-        let temporary_path = target.with_file_name(name);
+    /// Writes the header. The file gets its name only if [`ContainerWriter::finish`] is called.
+    pub fn new(pending: PendingFile, kind: Kind, written_by: &str) -> io::Result<Self> {
         let mut header = kind.magic.to_vec();
         kind.format.put(&mut header);
         written_by.to_owned().put(&mut header);
-        let out = BufWriter::with_capacity(1 << 18, File::create(&temporary_path)?);
-        let mut file = Self {
-            out,
-            target,
-            temporary_path,
-            length_position: header.len() as u64,
-            length: 0,
-            checksum: Xxh64::new(0),
-        };
-        file.out.write_all(&header)?;
-        file.out.write_all(&0_u64.to_le_bytes())?;
-        Ok(file)
+        let mut out = BufWriter::with_capacity(1 << 18, pending.file().try_clone()?);
+        out.write_all(&header)?;
+        out.write_all(&0_u64.to_le_bytes())?;
+        let length_position = header.len() as u64;
+        Ok(Self { out, pending, length_position, length: 0, checksum: Xxh64::new(0) })
     }
 
     /// Appends bytes to the body.
@@ -100,18 +79,7 @@ impl ContainerWriter {
         self.out.seek(SeekFrom::Start(self.length_position))?;
         self.out.write_all(&self.length.to_le_bytes())?;
         self.out.flush()?;
-        // Sync before the rename. Otherwise, a power failure could leave an empty file under the
-        // final name.
-        self.out.get_ref().sync_all()?;
-        fs::rename(&self.temporary_path, &self.target)
-    }
-}
-
-impl Drop for ContainerWriter {
-    fn drop(&mut self) {
-        // Remove the partially written file. If the file has already been renamed, this call has no
-        // effect.
-        drop(fs::remove_file(&self.temporary_path));
+        self.pending.finish()
     }
 }
 

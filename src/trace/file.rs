@@ -8,15 +8,16 @@
 //! Invariant: reading never panics, regardless of the file's contents.
 
 use std::fs::File;
-use std::io::{self, Read as _};
+use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 
-use flate2::read::GzDecoder;
 use thiserror::Error;
+use tribunal_files::{PendingFile, read_bytes};
 use xxhash_rust::xxh64::Xxh64;
 
 use super::attachments;
 use super::container::{self, ContainerError, ContainerWriter, Kind};
+use super::privacy::Values;
 use super::recorder::CHECKPOINT_EVENTS;
 use super::trace::{Source, Trace, is_run_end};
 use super::{FORMAT, PROGRAM};
@@ -24,12 +25,55 @@ use tribunal_model::error::StorageError;
 use tribunal_model::event::Event;
 use tribunal_model::event::canonical::Field;
 
-pub(super) const KIND: Kind = Kind { magic: b"TRIBUNAL", format: FORMAT };
-/// The magic number of a gzip file.
-const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
-/// The maximum size of a decompressed trace. The limit is needed because a small compressed file
-/// can expand enormously.
-const DECOMPRESSED_MAX: u64 = 1 << 30;
+pub const MAGIC: &[u8; 8] = b"TRIBUNAL";
+const KIND: Kind = Kind { magic: MAGIC, format: FORMAT };
+/// The kind of output that a trace is.
+const OUTPUT: tribunal_files::Kind = tribunal_files::Kind::Binary(MAGIC);
+/// The maximum size of a trace, after decompression.
+const BYTES_MAX: u64 = 4 << 30;
+
+/// Where and how a trace is saved.
+#[derive(Clone, Copy, Debug)]
+pub struct TraceFile<'a> {
+    pub path: &'a Path,
+    /// Whether the trace has the values and headers of the records.
+    pub values: Values,
+    is_private: bool,
+}
+
+impl<'a> TraceFile<'a> {
+    /// Describes a trace that the user has named, which keeps everything.
+    #[must_use]
+    pub fn named(path: &'a Path) -> Self {
+        Self { path, values: Values::Shown, is_private: false }
+    }
+
+    /// Describes a trace that the user has not asked for. Only its owner can read it, and Git
+    /// ignores its directory.
+    #[must_use]
+    pub fn private(path: &'a Path, values: Values) -> Self {
+        Self { path, values, is_private: true }
+    }
+
+    pub(super) fn create(self, written_by: &str) -> io::Result<ContainerWriter> {
+        let pending = if self.is_private {
+            self.path.parent().map_or(Ok(()), tribunal_files::prepare_trace_directory)?;
+            PendingFile::create_private(self.path, OUTPUT)?
+        } else {
+            PendingFile::create(self.path, OUTPUT)?
+        };
+        ContainerWriter::new(pending, KIND, written_by)
+    }
+}
+
+/// Returns an error if `path` exists and is not a trace. A request that can come from any local
+/// process must not displace another file, even with a copy.
+pub fn check_replaceable(path: &Path) -> Result<(), TraceError> {
+    if OUTPUT.can_replace(path) {
+        return Ok(());
+    }
+    Err(write_error(path, &io::Error::other("it exists and is not a trace; choose another name")))
+}
 
 /// An error that occurs while reading or writing a trace.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -81,8 +125,9 @@ pub enum TraceError {
 }
 
 impl Trace {
-    /// Writes the trace to a temporary file and then renames the file to `path`. If `path` is a
-    /// symbolic link, the link's target is written.
+    /// Writes the trace atomically, and compresses it if the name ends in `.gz`. If `path` is a
+    /// symbolic link, the link's target is written. An existing file that is not a trace is kept
+    /// as `NAME.1`.
     ///
     /// Returns [`TraceError::Unwritable`] if writing fails, or if `path` is a device, a pipe or
     /// another special file that the rename would replace.
@@ -104,21 +149,18 @@ impl Trace {
     /// [`TraceError`] variant except `Unwritable`.
     pub fn read(path: &Path) -> Result<Self, TraceError> {
         let path_text = path.display().to_string();
-        let mut bytes = Vec::new();
-        File::open(path).and_then(|mut file| file.read_to_end(&mut bytes)).map_err(|reason| {
-            TraceError::Unreadable { path: path_text.clone(), why: reason.to_string() }
-        })?;
-        Self::from_file_bytes(&bytes, &path_text)
+        let file = File::open(path).map_err(|reason| read_error(&path_text, &reason))?;
+        Self::from_reader(file, &path_text)
     }
 
     /// Like [`Trace::from_bytes`], but also accepts gzip-compressed bytes. Returns the same errors
     /// as [`Trace::read`].
     pub fn from_file_bytes(bytes: &[u8], path: &str) -> Result<Self, TraceError> {
-        if !bytes.starts_with(GZIP_MAGIC) {
-            return Self::from_bytes(bytes, path);
-        }
-        let bytes = decompressed(bytes)
-            .map_err(|reason| TraceError::Damaged { path: path.to_owned(), why: reason })?;
+        Self::from_reader(bytes, path)
+    }
+
+    fn from_reader(input: impl Read, path: &str) -> Result<Self, TraceError> {
+        let bytes = read_bytes(input, BYTES_MAX).map_err(|reason| read_error(path, &reason))?;
         Self::from_bytes(&bytes, path)
     }
 
@@ -150,7 +192,7 @@ impl Trace {
     }
 
     fn write_to(&self, path: &Path) -> io::Result<()> {
-        let mut file = ContainerWriter::create(path, KIND, &self.written_by)?;
+        let mut file = TraceFile::named(path).create(&self.written_by)?;
         let mut bytes = Vec::new();
         let table: Vec<(String, u32)> =
             self.sources.iter().map(|source| (source.file.clone(), source.line)).collect();
@@ -223,19 +265,14 @@ impl Trace {
     }
 }
 
-/// Decompresses gzip data. Returns an error message if the data is invalid or too large.
-fn decompressed(bytes: &[u8]) -> Result<Vec<u8>, String> {
-    let mut decompressed = Vec::new();
-    let mut input = GzDecoder::new(bytes).take(DECOMPRESSED_MAX + 1);
-    input
-        .read_to_end(&mut decompressed)
-        .map_err(|reason| format!("decompression failed: {reason}"))?;
-    if decompressed.len() as u64 > DECOMPRESSED_MAX {
-        return Err(
-            "the decompressed trace exceeds 1 GiB; decompress it with gunzip first".to_owned()
-        );
+fn read_error(path: &str, reason: &io::Error) -> TraceError {
+    let path = path.to_owned();
+    match reason.kind() {
+        ErrorKind::InvalidInput | ErrorKind::InvalidData | ErrorKind::UnexpectedEof => {
+            TraceError::Damaged { path, why: format!("decompression failed: {reason}") }
+        }
+        _ => TraceError::Unreadable { path, why: reason.to_string() },
     }
-    Ok(decompressed)
 }
 
 /// Creates the error for a trace that cannot be written.

@@ -50,6 +50,8 @@ pub mod internal;
 pub mod metrics;
 pub mod narration;
 #[doc(hidden)]
+pub mod privacy;
+#[doc(hidden)]
 pub mod recorder;
 #[doc(hidden)]
 pub mod revision;

@@ -6,15 +6,15 @@
 //! contains the source locations, the number of events and the names of processes that joined after
 //! the first event.
 
-use std::fs::{self, File};
-use std::io::{self, BufWriter, Read as _, Seek as _, SeekFrom, Write as _};
+use std::fs::File;
+use std::io::{self, BufWriter, Read as _, Seek as _, Write as _};
 use std::panic::Location;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::container::ContainerWriter;
-use super::file::{KIND, TraceError, write_error};
+use super::file::{TraceError, TraceFile, write_error};
+use super::privacy::{Values, hide_value};
 use super::trace::{Source, Trace};
+use tribunal_model::error::StorageError;
 use tribunal_model::event::canonical::Field as _;
 use tribunal_model::event::{Event, Fact, RunFacts, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
@@ -25,7 +25,7 @@ use tribunal_model::time::{CausalContext, Instant};
 /// The events of a run so far, stored in a temporary file.
 #[derive(Debug)]
 pub struct TraceStream {
-    path: PathBuf,
+    /// A file without a name, which no other user can open and which no crash leaves behind.
     file: BufWriter<File>,
     /// The first event of the run, which is rebuilt each time the trace is saved.
     first: Option<(Event, u16)>,
@@ -47,28 +47,12 @@ pub struct TraceStream {
     is_closed: bool,
 }
 
-/// Creates a new temporary file. One process may serve several clusters, each with a separate
-/// stream.
-fn temporary_file() -> io::Result<(PathBuf, File)> {
-    for number in 0..=u16::MAX {
-        let path =
-            std::env::temp_dir().join(format!("tribunal-{}-{number}.events", std::process::id()));
-        match File::options().read(true).write(true).create_new(true).open(&path) {
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-            opened => return Ok((path, opened?)),
-        }
-    }
-    Err(io::ErrorKind::AlreadyExists.into())
-}
-
 impl TraceStream {
     /// Creates a stream that stores at most `bytes_max` bytes. Returns an error if the temporary
     /// file cannot be created.
     pub fn create(bytes_max: u64) -> io::Result<Self> {
-        let (path, file) = temporary_file()?;
         Ok(Self {
-            path,
-            file: BufWriter::with_capacity(1 << 16, file),
+            file: BufWriter::with_capacity(1 << 16, tempfile::tempfile()?),
             first: None,
             sources: Vec::new(),
             verdict: None,
@@ -119,20 +103,19 @@ impl TraceStream {
 
     /// Writes the events recorded so far to a trace file. `run` describes the run. Returns
     /// [`TraceError::Unwritable`] on failure.
-    pub fn save(&mut self, path: &Path, run: RunFacts) -> Result<(), TraceError> {
-        self.write_to(path, run).map_err(|reason| write_error(path, &reason))
+    pub fn save(&mut self, file: TraceFile<'_>, run: RunFacts) -> Result<(), TraceError> {
+        self.write_to(file, run).map_err(|reason| write_error(file.path, &reason))
     }
 
     /// Reads back the events recorded so far as a trace without source locations or a hash. `run`
     /// describes the run.
     #[doc(hidden)]
     pub fn read(&mut self, run: RunFacts) -> io::Result<Trace> {
-        self.file.flush()?;
+        let bytes = self.stored_bytes()?;
         let Some((first, _)) = &self.first else {
             return Err(io::Error::other("no events have been recorded yet"));
         };
         let (started, ended) = boundary_events(first, self.count, self.last, run);
-        let bytes = fs::read(&self.path)?;
         let (mut rest, mut events) = (bytes.as_slice(), vec![started]);
         while !rest.is_empty() {
             events.push(Event::take(&mut rest).map_err(io::Error::other)?);
@@ -142,13 +125,24 @@ impl TraceStream {
         Ok(Trace { events, ..super::Recorder::new(true).into_trace() })
     }
 
-    fn write_to(&mut self, path: &Path, run: RunFacts) -> io::Result<()> {
-        self.file.flush()?;
+    /// Returns the encoded events, each followed by the index of its source location.
+    fn stored_bytes(&mut self) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        self.file.rewind()?;
+        self.file.get_mut().read_to_end(&mut bytes)?;
+        Ok(bytes)
+    }
+
+    fn write_to(&mut self, file: TraceFile<'_>, run: RunFacts) -> io::Result<()> {
+        let mut events = self.stored_bytes()?;
+        if file.values == Values::Hidden {
+            events = without_values(&events).map_err(io::Error::other)?;
+        }
         let Some((first, source)) = &self.first else {
             return Err(io::Error::other("no events have been recorded yet"));
         };
         let (started, ended) = boundary_events(first, self.count, self.last, run);
-        let mut out = ContainerWriter::create(path, KIND, &super::revision::writer())?;
+        let mut out = file.create(&super::revision::writer())?;
         let mut head = Vec::new();
         let cut = self.is_closed.then(|| crate::attachments::Attachment::Cut.to_source(&[]));
         self.sources
@@ -163,22 +157,24 @@ impl TraceStream {
         started.put(&mut head);
         source.put(&mut head);
         out.write(&head)?;
-        let file = self.file.get_mut();
-        file.seek(SeekFrom::Start(0))?;
-        let mut buffer = vec![0; 1 << 18];
-        loop {
-            let count = file.read(&mut buffer)?;
-            if count == 0 {
-                break;
-            }
-            out.write(buffer.get(..count).unwrap_or_default())?;
-        }
+        out.write(&events)?;
         let mut tail = Vec::new();
         ended.put(&mut tail);
         source.put(&mut tail);
         out.write(&tail)?;
         out.finish()
     }
+}
+
+fn without_values(mut events: &[u8]) -> Result<Vec<u8>, StorageError> {
+    let mut hidden = Vec::with_capacity(events.len());
+    while !events.is_empty() {
+        let mut event = Event::take(&mut events)?;
+        hide_value(&mut event);
+        event.put(&mut hidden);
+        u16::take(&mut events)?.put(&mut hidden);
+    }
+    Ok(hidden)
 }
 
 /// Builds the first and last events for the trace of an unfinished run. The `RunStarted` event is
@@ -191,11 +187,4 @@ pub fn boundary_events(first: &Event, count: u64, last: Instant, run: RunFacts) 
     let step = Step(u32::try_from(count).unwrap_or(u32::MAX));
     let fact = Fact::World(WorldFact::RunEnded { turns: count });
     (started, Event { step, at: last, process: ProcessId::World, trail: CausalContext::NONE, fact })
-}
-
-impl Drop for TraceStream {
-    fn drop(&mut self) {
-        // Ignore errors, because nothing can be done if the file cannot be removed.
-        drop(fs::remove_file(&self.path));
-    }
 }

@@ -85,7 +85,11 @@ pub(super) fn evaluate(
         let mut failure = finding::explain(recorded.as_ref(), &report);
         let at = failure.steps.last().map(|step| step.step);
         failure.run = recorded.map(|trace| recorded_run(exercise, trace, at));
-        files::replace(&trace.with_extension("report.txt"), &report)?;
+        files::write(
+            &trace.with_extension("report.txt"),
+            files::Kind::Generated("report"),
+            &report,
+        )?;
         let hint = if is_untested { UNTESTED } else { &goal.why };
         failure.why = format!("{hint}\nThe full test report is in {}.report.txt.", exercise.id);
         return Ok(Some(failure));
@@ -100,7 +104,7 @@ fn write_inputs(exercise: &Exercise, launcher: &Launcher, directory: &Path) -> R
     fs::create_dir_all(directory)?;
     let prefix = format!("inputs/{}/", exercise.file());
     for (name, text) in exercise.pack.files_in(&prefix).filter(|(name, _)| !name.contains('/')) {
-        files::replace(&directory.join(name), &text.replace(TOKEN, &token))?;
+        files::update(&directory.join(name), &text.replace(TOKEN, &token))?;
     }
     Ok(())
 }

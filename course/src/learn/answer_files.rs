@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 use tribunal_console::files;
-use tribunal_console::internal::create_new;
-use tribunal_core::encoding::read_text;
+use tribunal_files::create_new;
+use tribunal_files::read_text;
 
 use super::exercise::Exercise;
 use super::project::Project;
@@ -110,7 +110,7 @@ pub fn write_starter(directory: &Path, exercise: &Exercise) -> io::Result<bool> 
                 .shop
                 .as_ref()
                 .and_then(|stage| shop::append_missing_sections(&read(&file).ok()?, stage));
-            extended.map_or(Ok(false), |text| files::replace(&file, &text).map(|()| true))
+            extended.map_or(Ok(false), |text| files::update(&file, &text).map(|()| true))
         }
         Err(error) => Err(error),
     }

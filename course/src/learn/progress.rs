@@ -56,7 +56,7 @@ impl CourseProgress {
 
     pub fn write(&self, directory: &Path) -> io::Result<()> {
         std::fs::create_dir_all(directory)?;
-        files::replace(&directory.join(FILE), &format!("{}\n", self.lines.join("\n")))
+        files::update(&directory.join(FILE), &format!("{}\n", self.lines.join("\n")))
     }
 
     pub(crate) fn parse(text: &str) -> Self {

@@ -69,7 +69,7 @@ impl Project {
         for (path, text) in &self.0 {
             let file = directory.join(path);
             file.parent().map_or(Ok(()), fs::create_dir_all)?;
-            tribunal_console::internal::create_new(&file, text)?;
+            tribunal_files::create_new(&file, text)?;
         }
         Ok(())
     }

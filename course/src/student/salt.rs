@@ -31,7 +31,7 @@ pub(crate) fn change_salt(
             && answer == text::starter(exercise)
             && let Some(changed) = after.iter().find(|other| other.id == id)
         {
-            files::replace(&directory.join(exercise.file()), &text::starter(changed))?;
+            files::update(&directory.join(exercise.file()), &text::starter(changed))?;
         }
     }
     progress.set_salt(salt);

@@ -376,7 +376,7 @@ export class Cluster {
 
   /** Returns the verdict so far, or saves the trace and throws `VerdictError` unless the verdict passes. */
   async check(): Promise<Required<Verdict>> {
-    const verdict = await this.#verdict({ trace: this.#trace });
+    const verdict = await this.#verdict({ trace: this.#trace, private_trace: true });
     if (!verdict.passed) {
       throw new VerdictError(this.#withLog(verdict.report), verdict);
     }
@@ -386,7 +386,8 @@ export class Cluster {
   /** Saves the trace and returns the report, for a test that has already failed. This method never throws. */
   async explain(): Promise<string> {
     try {
-      return this.#withLog((await this.#verdict({ trace: this.#trace, keep_trace: true })).report);
+      const keys = { trace: this.#trace, private_trace: true, keep_trace: true };
+      return this.#withLog((await this.#verdict(keys)).report);
     } catch (error) {
       return `There is no verdict: ${messageOf(error)}`;
     }

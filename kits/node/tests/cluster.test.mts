@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
@@ -155,7 +155,7 @@ test("withCluster checks the verdict and saves the trace", async (t) => {
   const { trace, watch } = error.verdict;
   assert.match(error.message, /more than once/);
   assert.deepEqual(
-    readdirSync(traceDir).map((name) => join(traceDir, name)),
+    traces(traceDir),
     [trace],
   );
   assert(watch !== null && error.message.endsWith(watch));
@@ -170,5 +170,25 @@ test("withCluster returns the result of its function, or adds the report to its 
   const throwing = (error: Error): Promise<void> => withCluster({ traceDir }, () => Promise.reject(error));
   await assert.rejects(throwing(new RangeError("no order")), { name: "RangeError", message: report, stack: report });
   await assert.rejects(throwing(Object.freeze(new Error("no order"))), { message: report });
-  assert.equal(readdirSync(traceDir).length, 2);
+  assert.equal(traces(traceDir).length, 2);
+});
+
+function traces(directory: string): string[] {
+  return readdirSync(directory)
+    .filter((name) => name.endsWith(".trace"))
+    .map((name) => join(directory, name));
+}
+
+test("the trace and the report have no values", async (t) => {
+  const traceDir = temporaryDirectory(t);
+  const failing = withCluster({ topics: ["orders", "parcels"], traceDir }, async (kafka) => {
+    await produce(kafka, "orders", { value: "CANARY", headers: { authorization: "CANARY" } });
+    kafka.expectEach("orders", "parcels");
+  });
+  await assert.rejects(failing, (error: Error) => !error.message.includes("CANARY"));
+  assert.deepEqual(
+    traces(traceDir).map((file) => readFileSync(file).includes("CANARY")),
+    [false],
+  );
+  assert.equal(readFileSync(join(traceDir, ".gitignore"), "utf8"), "*\n");
 });

@@ -172,7 +172,7 @@ def test_the_context_manager_checks_the_verdict_and_saves_the_trace(tmp_path: Pa
     with pytest.raises(VerdictError, match="more than once") as raised, kafka:
         produce(kafka.bootstrap_servers, "orders")
     verdict = raised.value.verdict
-    assert [verdict.trace] == list((tmp_path / "a b").iterdir())
+    assert [verdict.trace] == list((tmp_path / "a b").glob("*.trace"))
     assert verdict.watch is not None
     assert str(raised.value).endswith(verdict.watch)
     subprocess.run(f"{verdict.watch} --snapshot 80x24", shell=True, check=True, capture_output=True)
@@ -180,10 +180,20 @@ def test_the_context_manager_checks_the_verdict_and_saves_the_trace(tmp_path: Pa
         kafka.topics()
 
 
+def test_the_trace_and_the_report_have_no_values(tmp_path: Path) -> None:
+    kafka = Cluster.start(topics=["orders", "parcels"], trace_dir=tmp_path)
+    with pytest.raises(VerdictError) as raised, kafka:
+        produce(kafka.bootstrap_servers, "orders", {"value": "CANARY", "headers": {"authorization": "CANARY"}})
+        kafka.expect_each("orders", "parcels")
+    (trace,) = tmp_path.glob("*.trace")
+    assert b"CANARY" not in trace.read_bytes() + str(raised.value).encode()
+    assert (tmp_path / ".gitignore").read_text() == "*\n"
+
+
 def test_the_context_manager_keeps_the_error_of_its_block(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(KeyError) as raised, Cluster.start(trace_dir=tmp_path):
         raise KeyError("order")
-    (trace,) = tmp_path.iterdir()
+    (trace,) = tmp_path.glob("*.trace")
     assert trace.name in "".join(getattr(raised.value, "__notes__", [])) + capsys.readouterr().err
 
 

@@ -112,7 +112,7 @@ def test_parallel_tests_fail_for_the_right_reasons_and_keep_their_traces(project
     for name, phrases in EXPECTED_FAILURES.items():
         assert all(phrase in failures[name] for phrase in phrases), f"{name}: {failures[name]}"
     commands = [text.splitlines()[-1] for text in failures.values() if WATCH in text]
-    traces = list((project.path / "kept").iterdir())
+    traces = list((project.path / "kept").glob("*.trace"))
     assert len(traces) == len(commands)
     assert all(any(trace.name in command for command in commands) for trace in traces)
 

@@ -9,11 +9,18 @@ use tribunal_core::trial::verdict::{Finding, Requirements, Standing, Verdict};
 
 use super::{ClusterControl, session_timeout};
 use crate::instances::{Fatal, Problems};
+use tribunal_core::trace::privacy::Values;
 
 /// The time that a failover may take after the controller has detected the failure.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl ClusterControl {
+    /// Chooses whether verdicts and unrequested traces show the values of records.
+    #[doc(hidden)]
+    pub fn set_values(&self, values: Values) {
+        self.observations().borrow_mut().applications.values = values;
+    }
+
     /// Runs the cluster until no leader has records that its followers lack and no transaction is
     /// completing, or until a failover would have completed.
     ///

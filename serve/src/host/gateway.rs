@@ -1,7 +1,6 @@
 //! Connects the host to a live session, which calls the host between the steps of the simulation.
 
 use std::panic::Location;
-use std::path::Path;
 use std::time::Duration as Wait;
 
 use tribunal_core::event::{Event, Fact, RunFacts, WorldFact};
@@ -12,6 +11,7 @@ use tribunal_core::time::{Duration, Instant};
 use tribunal_core::trace::{Source, Trace, TraceError};
 
 use super::{Host, LOOKAHEAD_MAX, WAIT_MAX};
+use tribunal_core::trace::file::TraceFile;
 
 /// The maximum time to wait for sockets while an instance may exit or the input of a test may be
 /// retried.
@@ -114,7 +114,7 @@ impl Gateway for Host {
         }
     }
 
-    fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
+    fn save(&mut self, file: TraceFile<'_>, run: RunFacts) -> Result<bool, TraceError> {
         self.recording.save(file, run)
     }
 

@@ -4,7 +4,6 @@
 use std::cell::RefCell;
 use std::net::{IpAddr, Ipv4Addr};
 use std::panic::Location;
-use std::path::Path;
 use std::rc::Rc;
 
 use tribunal_core::event::{Event, RunFacts};
@@ -18,6 +17,7 @@ use tribunal_core::trace::TraceError;
 use super::Host;
 use crate::socket::{ClientEnd, memory_pair};
 use crate::{AddressError, Listen};
+use tribunal_core::trace::file::TraceFile;
 
 /// The brokers of a session. They receive and send bytes while [`Live::wait`] runs.
 #[derive(Clone)]
@@ -83,7 +83,7 @@ impl Gateway for MemoryNetwork {
         self.0.borrow_mut().host.observe(event, source);
     }
 
-    fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
+    fn save(&mut self, file: TraceFile<'_>, run: RunFacts) -> Result<bool, TraceError> {
         self.0.borrow_mut().host.save(file, run)
     }
 }

@@ -28,7 +28,11 @@ pub(super) struct Output {
 
 impl Output {
     pub fn create(path: &Path) -> io::Result<Self> {
-        let writer = File::options().append(true).create(true).open(path)?;
+        let mut options = File::options();
+        // An application can print its records and its credentials.
+        #[cfg(unix)]
+        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+        let writer = options.append(true).create(true).open(path)?;
         Ok(Self {
             writer,
             reader: File::open(path)?,

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use tribunal_core::encoding::read_text;
+use tribunal_files::{read_text, with_line_feeds};
 
 use crate::SetupError;
 use crate::application::Contents;
@@ -95,9 +95,8 @@ impl LastValues {
         };
         let text = text.map_err(|error| SetupError::new(format!("{name}: {error}")))?;
         let mut values = Contents::new();
-        for (number, line) in (1..)
-            .zip(text.lines().map(|line| line.trim_end_matches('\r')))
-            .filter(|(_, line)| !line.trim().is_empty())
+        for (number, line) in
+            (1..).zip(with_line_feeds(&text).lines()).filter(|(_, line)| !line.trim().is_empty())
         {
             // Try a tab as the separator first, because Kafka's console consumer prints tabs and a
             // record key may contain `=`. A tab at either end of a KEY=VALUE line is only
@@ -107,7 +106,7 @@ impl LastValues {
             let (key, value) = pair.ok_or_else(|| {
                 let help = "each line must be KEY=VALUE, or a key and a value separated by a tab, \
                             as printed by kafka-console-consumer.sh";
-                SetupError::with_help(format!("{name}:{number}: missing value for `{line}`"), help)
+                SetupError::with_help(format!("{name}:{number}: the line has no value"), help)
             })?;
             if values.insert(key.into(), value.into()).is_some() {
                 return Err(SetupError::new(format!("{name}:{number}: duplicate key `{key}`")));

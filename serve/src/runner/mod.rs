@@ -37,6 +37,7 @@ use crate::limits::HOST_KEYS;
 use crate::security::{ControlToken, MECHANISMS_KEY};
 use crate::{Host, Listen, OpenCluster, SetupError, WakeHandle};
 use response_faults::InjectedResponseFault;
+use tribunal_core::trace::privacy::Values;
 
 pub use expected::{ExpectedCount, ExpectedPairs, ExpectedValues, LastValues};
 pub use pair::{combine_verdicts, topic_of};
@@ -74,6 +75,8 @@ pub struct TestPlan {
     pub within: Option<Wait>,
     /// Whether a doubt or a warning fails the test.
     pub is_strict: bool,
+    /// Whether reports and unrequested traces show the values of records.
+    pub values: Values,
     /// The file in which the session is recorded.
     pub session: Option<PathBuf>,
 }
@@ -191,6 +194,7 @@ impl TestPlan {
             scenario.cloned(),
             &variable_of(cluster, "KAFKA_BOOTSTRAP_SERVERS"),
         );
+        control.set_values(self.values);
         let injected = response_faults::inject(&mut live, &self.response_faults)?;
         injected
             .iter()
@@ -352,8 +356,11 @@ impl TestPlan {
         let (findings, account) =
             (observations.applications.findings(live.names()), observations.applications.summary());
         let needs_diagnosis = diagnoses && !verdict.is_passed();
-        let mut diagnosis =
-            if needs_diagnosis { diagnose(live, &mut verdict) } else { Diagnosis::default() };
+        let mut diagnosis = if needs_diagnosis {
+            diagnose(live, &mut verdict, self.values)
+        } else {
+            Diagnosis::default()
+        };
         // The remaining checks assume the settings of simulated clients, and decide no verdict here.
         diagnosis.incidents.retain(|incident| incident.kind != Harm::Inconsistent);
         if let Some(advice) = supervision

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use ring::digest::{SHA256, digest};
 
-use super::files::write;
+use super::files::renew;
 use super::scram::random_hex;
 
 /// A random secret that each request to the control port must contain.
@@ -31,7 +31,7 @@ impl ControlToken {
     /// Writes the token to [`ControlToken::path`], where only the file's owner can read it. Returns
     /// an error if the file cannot be written.
     pub fn save(&self, directory: &Path) -> Result<(), String> {
-        write(&Self::path(directory), &self.0)
+        renew(&Self::path(directory), &self.0)
     }
 
     /// Returns the token, for a child process that needs it.

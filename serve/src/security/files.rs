@@ -17,8 +17,8 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use tribunal_core::encoding::read_text;
 use tribunal_core::time::Duration;
+use tribunal_files::{Kind, PendingFile, read_text};
 
 use super::tls::UserCertificate;
 use super::{ClientSecurity, OAUTHBEARER, Protocol};
@@ -165,7 +165,7 @@ impl ClientDirectory {
                 "sasl.mechanism={mechanism}\nsasl.username={user}\nsasl.password={password}\n"
             ),
         )?;
-        write(&files.password, password)
+        renew(&files.password, password)
     }
 
     /// Writes a user's token. The settings make each library create and refresh its own unsecured
@@ -184,7 +184,7 @@ impl ClientDirectory {
              sasl.oauthbearer.config=principal={user} lifeSeconds={seconds}\n"
         );
         self.write_settings(&files, &java, &librdkafka)?;
-        write(&files.token(), token)
+        renew(&files.token(), token)
     }
 
     pub fn write_certificate(
@@ -245,18 +245,20 @@ fn as_property(path: &Path) -> String {
     path.to_string_lossy().encode_utf16().map(unit).collect()
 }
 
-/// Replaces a file atomically, so that a concurrent reader sees either the old or the new content.
-pub(super) fn write(path: &Path, text: &str) -> Result<(), String> {
-    let temp_path = path.with_added_extension("part");
-    // A temporary file left by an earlier run may have different permissions.
-    let _ = fs::remove_file(&temp_path);
-    let mut options = fs::OpenOptions::new();
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let written = options
-        .write(true)
-        .create_new(true)
-        .open(&temp_path)
-        .and_then(|mut file| file.write_all(text.as_bytes()));
-    written.and_then(|()| fs::rename(&temp_path, path)).map_err(io_error(path))
+/// Writes a file that only its owner can read.
+fn write(path: &Path, text: &str) -> Result<(), String> {
+    write_as(Kind::Generated("credentials"), path, text)
+}
+
+/// Like [`write()`], for a password or a token, whose previous value is of no use.
+pub(super) fn renew(path: &Path, text: &str) -> Result<(), String> {
+    write_as(Kind::Update, path, text)
+}
+
+fn write_as(kind: Kind, path: &Path, text: &str) -> Result<(), String> {
+    let written = PendingFile::create_private(path, kind).and_then(|pending| {
+        pending.file().write_all(text.as_bytes())?;
+        pending.finish()
+    });
+    written.map_err(io_error(path))
 }

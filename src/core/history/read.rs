@@ -11,8 +11,10 @@ use super::{
     Action, AllowedAnomaly, Function, History, HistoryError, HistoryPoint, Key, Operation,
     OperationOutcome, Scalar, merged,
 };
-use crate::encoding::decode;
+use tribunal_files::read_text;
 
+/// The maximum size of a history file.
+const BYTES_MAX: u64 = 2 << 30;
 /// The maximum combined number of operations and records. The limit exists because the checker uses
 /// 32-bit indexes.
 const RECORDS_MAX: u64 = 2_000_000_000;
@@ -27,11 +29,10 @@ pub struct ParsedHistory {
 
 impl History {
     /// Parses a history, which is either a sequence of EDN maps or a single vector of maps. Map
-    /// keys that the checker does not use are ignored. The text may have any encoding that
-    /// [`decode`] accepts.
+    /// keys that the checker does not use are ignored.
     pub fn read(input: impl Read) -> ParsedHistory {
-        let input = match decode(input) {
-            Ok(input) => input,
+        let text = match read_text(input, BYTES_MAX) {
+            Ok(text) => text,
             Err(error) => {
                 let error =
                     HistoryError { line: 1, message: format!("cannot read the file: {error}") };
@@ -39,7 +40,7 @@ impl History {
             }
         };
         let mut parser = EdnParser {
-            tokens: Tokenizer::new(input),
+            tokens: Tokenizer::new(text.as_bytes()),
             history: Self::default(),
             known_keys: BTreeMap::new(),
             known_texts: BTreeMap::new(),

@@ -21,6 +21,8 @@ use crate::scenario::internal::Fault;
 use crate::scenario::{DURATION_MAX, Document, ResponseFault, Scenario};
 use crate::sim::world::World;
 use crate::time::{Duration, Instant};
+use crate::trace::file::TraceFile;
+use crate::trace::privacy::{Values, hide_headers};
 use crate::trace::{Source, Trace, TraceError};
 
 /// The I/O layer of a session with external clients. A `Gateway` passes client requests to the
@@ -40,7 +42,7 @@ pub trait Gateway {
     fn observe_note(&mut self, _note: &tribunal_model::internal::Note) {}
     /// Writes the session's trace so far, and returns whether the trace is complete. Returns an
     /// error if the file cannot be written.
-    fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError>;
+    fn save(&mut self, file: TraceFile<'_>, run: RunFacts) -> Result<bool, TraceError>;
     /// Sets the verdict that [`Gateway::save`] stores with the events.
     #[doc(hidden)]
     fn set_verdict(&mut self, _verdict: Option<Source>) {}
@@ -128,9 +130,12 @@ impl Live {
     }
 
     /// Returns the notes that a saved session keeps, because no replay can record them.
-    pub(super) fn note_attachments(&self) -> Vec<Source> {
+    pub(super) fn note_attachments(&self, values: Values) -> Vec<Source> {
         let mut notes = self.timers.notes();
         notes.extend(self.headers.notes().cloned());
+        if values == Values::Hidden {
+            notes.iter_mut().for_each(hide_headers);
+        }
         tribunal_trace::internal::note_sources(&notes)
     }
 
@@ -141,15 +146,15 @@ impl Live {
     /// Returns an error if the file cannot be written or the session cannot be expressed as a
     /// scenario.
     pub fn save_trace(&mut self, file: &Path) -> Option<Result<bool, String>> {
-        if super::replay::is_session_file(file) {
-            return Some(Err(format!(
-                "cannot write {}: the file is a recorded session",
-                file.display()
-            )));
-        }
+        self.save_trace_as(TraceFile::named(file))
+    }
+
+    /// Like [`Live::save_trace`], also for a trace that the user has not asked for.
+    #[doc(hidden)]
+    pub fn save_trace_as(&mut self, file: TraceFile<'_>) -> Option<Result<bool, String>> {
         self.record_external_topics();
         let run = self.run_facts();
-        let attachments = self.note_attachments();
+        let attachments = self.note_attachments(file.values);
         let gateway = self.gateway.as_mut()?;
         gateway.set_verdict(self.verdict.clone());
         gateway.set_attachments(attachments);

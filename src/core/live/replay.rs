@@ -26,6 +26,7 @@ use crate::time::Instant;
 use crate::trace::container::{self, CHECKSUM_BYTES, ContainerError, Kind};
 use crate::trace::stream::boundary_events;
 use crate::trace::{PROGRAM, Recorder, Source, Trace, revision};
+use tribunal_files::{read_bytes, starts_with};
 
 /// The room for the timers and the record headers of a session.
 const NOTE_BYTES_MAX: u64 = 32 << 20;
@@ -73,33 +74,26 @@ pub struct Replay {
 /// Returns whether a file starts with the magic bytes of a session file.
 #[must_use]
 pub fn is_session_file(path: &Path) -> bool {
-    let mut magic = [0; 8];
-    // Reading from a pipe or a terminal would block or consume its input.
-    path.is_file()
-        && File::open(path).and_then(|mut file| file.read_exact(&mut magic)).is_ok()
-        && magic == *KIND.magic
+    starts_with(path, KIND.magic)
 }
 
 impl SessionFile {
     /// Reads a session file. Returns an error if the file is unreadable or is not a complete
     /// session file.
     pub fn read(path: &Path) -> Result<Self, SessionError> {
-        let read_error = |io_error: io::Error| SessionError::Unreadable(io_error.to_string());
-        let mut file = File::open(path).map_err(read_error)?;
-        let mut bytes = Vec::new();
+        let read_error = |error: io::Error| match error.kind() {
+            io::ErrorKind::FileTooLarge => SessionError::TooLarge,
+            _ => SessionError::Unreadable(error.to_string()),
+        };
+        let file = File::open(path).map_err(read_error)?;
         // Check the magic bytes first, because the path may be an endless device file.
-        file.by_ref().take(KIND.magic.len() as u64).read_to_end(&mut bytes).map_err(read_error)?;
-        if bytes != KIND.magic {
+        if !is_session_file(path) {
             return Err(SessionError::OtherKind);
         }
         // The size limit includes the notes, the scenario text and the names from it, which are
         // stored after the last input.
         let bytes_max = BYTES_MAX + NOTE_BYTES_MAX + 4 * scenario::BYTES_MAX + 1_024;
-        file.take(bytes_max).read_to_end(&mut bytes).map_err(read_error)?;
-        if bytes.len() as u64 > bytes_max {
-            return Err(SessionError::TooLarge);
-        }
-        Self::from_bytes(bytes)
+        Self::from_bytes(read_bytes(file, bytes_max).map_err(read_error)?)
     }
 
     /// Like [`SessionFile::read`], but takes the contents of the file.

@@ -22,7 +22,9 @@ use crate::sim::world::World;
 use crate::sorted::SortedMap;
 use crate::time::Instant;
 use crate::trace::container::{ContainerWriter, Kind};
+use crate::trace::privacy::Values;
 use crate::trace::{Source, revision};
+use tribunal_files::PendingFile;
 
 pub(super) const KIND: Kind = Kind { magic: b"TRIBSESS", format: 3 };
 /// Format 2 stores only the hashes of the events.
@@ -108,9 +110,11 @@ pub(super) struct SessionWriter {
 
 impl SessionWriter {
     fn create(path: &Path) -> io::Result<Self> {
+        // Unlike a trace, a session cannot be produced again from a seed.
+        let pending = PendingFile::create(path, tribunal_files::Kind::Document)?;
         Ok(Self {
             path: path.to_owned(),
-            file: ContainerWriter::create(path, KIND, &revision::writer())?,
+            file: ContainerWriter::new(pending, KIND, &revision::writer())?,
             inputs: Vec::new(),
             events: Vec::new(),
             sources: SortedMap::new(),
@@ -228,7 +232,7 @@ impl Live {
         let writer = self.writer.take()?;
         let (path, text) = (writer.path.clone(), crate::scenario::run_text(&self.save()));
         let run = super::replay::final_run_facts(&text, self.seed()).ok();
-        let mut attachments = self.note_attachments();
+        let mut attachments = self.note_attachments(Values::Shown);
         attachments.extend(self.verdict.clone());
         let finished = writer.finish(&mut self.world, text, run, attachments);
         self.world.stop_recording_inputs();

@@ -12,6 +12,9 @@ use crate::check::{Harm, KnownKafkaBug, check_info};
 use crate::escape::shown;
 use crate::scenario::Scenario;
 
+/// The scenario of a failed test, which the next run of the test replaces.
+const EXAMPLE: tribunal_files::Kind = tribunal_files::Kind::Generated("example");
+
 /// A failed test, together with the scenario that reproduces the failure.
 ///
 /// `Display` and `Debug` print the same report: the check, what went wrong, its cause and
@@ -132,7 +135,7 @@ impl TestFailure {
             .map(|event| event.step));
         if let Some((file, trace)) =
             test_output::file(Location::caller(), failure.check, "trace").zip(outcome.trace)
-            && std::fs::write(file.with_extension("toml"), &scenario.text).is_ok()
+            && tribunal_files::write(&file.with_extension("toml"), EXAMPLE, &scenario.text).is_ok()
             && trace.write(&file).is_ok()
         {
             *command = Some(test_output::watch_command(&file, step));

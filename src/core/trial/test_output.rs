@@ -22,7 +22,7 @@ pub fn file(caller: &Location<'_>, name: &str, extension: &str) -> Option<PathBu
     let program = std::env::current_exe().unwrap_or_default();
     let target = program.ancestors().find(|directory| directory.join("CACHEDIR.TAG").exists());
     let directory = target.map_or_else(std::env::temp_dir, Into::into).join("tribunal");
-    std::fs::create_dir_all(&directory).ok()?;
+    tribunal_files::create_private_directory(&directory).ok()?;
     let source = Path::new(caller.file()).file_stem().unwrap_or_default().to_string_lossy();
     // The line alone is ambiguous if several tests call the same function.
     let test = test_name().map(|name| format!("-{name}")).unwrap_or_default();

@@ -2,12 +2,12 @@
 //! mark, Windows line endings, the guide and `[lesson]` are removed. As a result, files that differ
 //! only in these respects have the same trace hash.
 
-use std::borrow::Cow;
+use tribunal_files::{decode, with_line_feeds};
 
-/// Converts line endings to `\n` and removes the byte order mark.
-pub(crate) fn normalized(text: &str) -> Cow<'_, str> {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    if text.contains("\r\n") { Cow::Owned(text.replace("\r\n", "\n")) } else { Cow::Borrowed(text) }
+/// Gives text from any source, such as `include_str!`, the form of a file that has been read.
+pub(crate) fn normalized(text: &str) -> String {
+    let decoded = decode(text.as_bytes()).expect("a string is valid UTF-8");
+    with_line_feeds(&decoded).into_owned()
 }
 
 /// Returns the part of a scenario's text that affects its runs.

@@ -7,7 +7,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::changes::settings::{KeyValue, Settings};
-use crate::encoding::read_text;
 use crate::error::{ParseResult, ScenarioError, SourceText};
 use crate::fault::Effect;
 use crate::format::audit_tables::{AUDIT, DEFECT, GAP};
@@ -43,6 +42,7 @@ use crate::parser::topics::{auto_created, server_size_note, topics};
 use crate::parser::variations::Variations;
 use crate::parser::vary::vary;
 use crate::value::{Document, Table};
+use tribunal_files::read_text;
 use tribunal_kafka::client::admin::AdminSetup;
 use tribunal_model::choice::Randomness;
 use tribunal_model::config::known::{HIDDEN, is_password};

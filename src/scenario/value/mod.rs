@@ -82,7 +82,7 @@ impl Document {
 
     /// Parses TOML that a user wrote. `name` identifies the text in a syntax error.
     pub fn parse(text: &str, name: &str) -> Result<Self, ScenarioError> {
-        let text = normalized(text).into_owned();
+        let text = normalized(text);
         let root = parse_table(SourceText::new(name, &text))?;
         Ok(Self { written: Some(text), ..Self::from_root(root) })
     }

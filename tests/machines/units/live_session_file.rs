@@ -19,6 +19,7 @@ use tribunal::protocol::{
 use tribunal::record::BatchBuilder;
 use tribunal::sim::world::World;
 use tribunal::time::{Duration, Instant, Timestamp};
+use tribunal::trace::file::TraceFile;
 use tribunal::trace::{REVISION, TraceError};
 use xxhash_rust::xxh64::xxh64;
 
@@ -84,7 +85,7 @@ impl Gateway for Application {
 
     fn observe(&mut self, _: &Event, _: &'static Location<'static>) {}
 
-    fn save(&mut self, _: &Path, _: RunFacts) -> Result<bool, TraceError> {
+    fn save(&mut self, _: TraceFile<'_>, _: RunFacts) -> Result<bool, TraceError> {
         Ok(false)
     }
 }

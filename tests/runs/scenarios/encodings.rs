@@ -1,9 +1,6 @@
-//! Tests that text files are read in every encoding that Windows tools produce, and that histories
-//! follow the rules of EDN.
+//! Tests that histories are read in every encoding that Windows tools produce, and that they follow
+//! the rules of EDN.
 
-use std::io::{ErrorKind, Read};
-
-use tribunal::encoding::{decode, read_text, utf16};
 use tribunal::history::{CheckerOptions, History, ParsedHistory, Validity, evaluate};
 
 /// Returns the text as UTF-8, as UTF-8 with a byte order mark, and as UTF-16 in both byte orders.
@@ -11,41 +8,6 @@ fn encodings(text: &str) -> [Vec<u8>; 4] {
     let with_bom = format!("\u{feff}{text}");
     let units = |bytes: fn(u16) -> [u8; 2]| with_bom.encode_utf16().flat_map(bytes).collect();
     [text.into(), with_bom.clone().into(), units(u16::to_le_bytes), units(u16::to_be_bytes)]
-}
-
-#[test]
-fn every_encoding_decodes_to_same_text_in_one_read_or_byte_by_byte() {
-    for text in ["", "a", "café 😀\r\nline 2"] {
-        for bytes in encodings(text) {
-            assert_eq!(read_text(&bytes[..], 100).expect("the text is valid"), text);
-            let (mut decoded, mut byte, mut all) =
-                (decode(&bytes[..]).expect("a slice can be read"), [0], Vec::new());
-            while decoded.read(&mut byte).expect("the text is valid") > 0 {
-                all.extend(byte);
-            }
-            assert_eq!(all, text.as_bytes());
-        }
-    }
-    assert_eq!(
-        encodings("é").map(|bytes| utf16(&bytes)),
-        [None, None, Some("é".to_owned()), Some("é".to_owned())]
-    );
-}
-
-#[test]
-fn invalid_and_endless_input_is_rejected() {
-    // The inputs are Latin-1, half of a UTF-16 code unit, and half of a surrogate pair.
-    for bytes in [&b"caf\xe9"[..], b"\xff\xfea\0b", b"\xff\xfe\x3d\xd8a\0", b"\xff\xfe\x3d\xd8"] {
-        assert_eq!(
-            read_text(bytes, 100).map_err(|error| error.kind()),
-            Err(ErrorKind::InvalidData),
-            "{bytes:?}"
-        );
-    }
-    assert_eq!(
-        read_text(std::io::repeat(b'a'), 100).map_err(|error| error.kind()),
-        Err(ErrorKind::FileTooLarge)
-    );
 }
 
 /// Two records are acknowledged, and a consumer reads only the second one.

@@ -1,7 +1,6 @@
 //! Finds the small example of a failing run and saves it, so that the next command is short.
 
-use std::fs;
-use std::io::{self, Write as _};
+use std::io::{self};
 use std::ops::ControlFlow;
 use std::path::Path;
 
@@ -12,7 +11,7 @@ use tribunal_core::trace::internal::RunReference;
 use tribunal_core::trial::Trial;
 use tribunal_core::trial::shrink::{Goal, Size};
 
-use crate::files::create_or_reuse;
+use crate::files::{create_or_reuse, create_private_directory};
 use crate::problem::Problem;
 use crate::progress::ProgressBar;
 use crate::replay::saved_run;
@@ -54,8 +53,7 @@ fn is_repairable(scenario: &Scenario, seed: u64, check: &str) -> bool {
 /// has a fingerprint only if the report would otherwise begin with another finding.
 pub(crate) fn save(example: &Example, check: &str) -> io::Result<RunReference> {
     let Example { scenario, .. } = example;
-    fs::create_dir_all(DIRECTORY)?;
-    ignore_in_git(Path::new(DIRECTORY))?;
+    create_private_directory(Path::new(DIRECTORY))?;
     let file = create_or_reuse(&format!("{DIRECTORY}/{}", scenario.name), &scenario.text)?;
     let (outcome, run) = saved_run(&file, scenario, Some(check));
     let leading = outcome.verdict.findings().into_iter().next();
@@ -70,22 +68,10 @@ pub fn save_case(scenario: &Scenario, number: u64) -> Result<String, Problem> {
         0 => Problem::new("the search of this scenario has no aimed cases"),
         _ => Problem::new(format!("the cases of this search have the numbers 1 to {count}")),
     })?;
-    let saved = fs::create_dir_all(DIRECTORY)
-        .and_then(|()| ignore_in_git(Path::new(DIRECTORY)))
-        .and_then(|()| {
-            create_or_reuse(&format!("{DIRECTORY}/{}-case-{number}", scenario.name), &case.text)
-        });
+    let saved = create_private_directory(Path::new(DIRECTORY)).and_then(|()| {
+        create_or_reuse(&format!("{DIRECTORY}/{}-case-{number}", scenario.name), &case.text)
+    });
     saved.map_err(|error| Problem::new(format!("cannot save the case in {DIRECTORY}: {error}")))
-}
-
-/// Makes Git ignore a whole directory, including its own `.gitignore`.
-fn ignore_in_git(directory: &Path) -> io::Result<()> {
-    let file = directory.join(".gitignore");
-    match fs::File::create_new(&file) {
-        Ok(mut new) => new.write_all(b"*\n").inspect_err(|_| _ = fs::remove_file(&file)),
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
-        Err(error) => Err(error),
-    }
 }
 
 /// Returns the sentence that replaces the command for an example that could not be saved.

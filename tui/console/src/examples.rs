@@ -1,8 +1,8 @@
 //! `tribunal book --files` writes the files that the book's commands use, for readers who do not
 //! have the repository.
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::fs::{self};
+use std::io::{self};
 use std::path::Path;
 
 use crate::files::quoted;
@@ -34,10 +34,8 @@ pub fn write(directory: &Path) -> Result<ExitVerdict, Problem> {
 /// is never overwritten, because the reader may have edited it.
 fn write_new(path: &Path, bytes: &[u8]) -> io::Result<bool> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    match File::create_new(path) {
+    match crate::files::create_new(path, bytes) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(false),
-        // Remove a partially written file, so that the next invocation does not mistake it for a
-        // file that the reader edited.
-        file => file?.write_all(bytes).map(|()| true).inspect_err(|_| drop(fs::remove_file(path))),
+        created => created.map(|()| true),
     }
 }

@@ -27,13 +27,13 @@ pub fn write(path: &Path, events: &[Event], guarantees: &Guarantees) -> Result<(
         tribunal_core::internal::mark_interrupted(&mut history);
     }
     history.write(&mut text)?;
-    let written = files::replace(path, &String::from_utf8_lossy(&text));
-    written.map_err(|error| Problem::cannot_write(path, error))
+    files::write(path, files::Kind::Generated("history"), &String::from_utf8_lossy(&text))
 }
 
 /// Returns whether `path` is a Jepsen history file, based on its extension.
 pub fn is_history(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("edn"))
+    let name = path.to_string_lossy().to_lowercase();
+    name.ends_with(".edn") || name.ends_with(".edn.gz")
 }
 
 /// Checks a history. If the file is malformed, the operations before the error are still checked.

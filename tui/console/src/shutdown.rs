@@ -18,6 +18,10 @@ use std::time::Duration;
 use crate::problem::Problem;
 use crate::{files, memory, output};
 
+const TERMINAL_INTERVAL: Duration = Duration::from_millis(200);
+/// The status that a shell reports for a program that SIGHUP has ended.
+const HANGUP_STATUS: i32 = 129;
+
 type Action = dyn Fn() + Send + Sync;
 type Hooks = Mutex<Vec<Weak<Action>>>;
 
@@ -110,6 +114,26 @@ pub fn finish() {
                     --quiet and without output files";
         Problem::with_help(message, help).print();
         std::process::exit(2);
+    }
+}
+
+/// Starts a thread that ends the program when its terminal closes.
+///
+/// SIGHUP arrives only if the leader of the terminal's session passes it on or exits. Until then,
+/// crossterm would retry its read forever (crossterm's issue 793).
+pub fn watch_terminal() {
+    static IS_WATCHING: AtomicBool = AtomicBool::new(false);
+    let watch = || {
+        while io::stdout().is_terminal() {
+            std::thread::sleep(TERMINAL_INTERVAL);
+        }
+        if !request() {
+            finish();
+            std::process::exit(HANGUP_STATUS);
+        }
+    };
+    if io::stdout().is_terminal() && !IS_WATCHING.swap(true, Ordering::SeqCst) {
+        drop(std::thread::Builder::new().spawn(watch));
     }
 }
 

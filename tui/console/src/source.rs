@@ -22,6 +22,7 @@ use tribunal_core::trial::{Outcome, Trial};
 
 use crate::output;
 use crate::problem::Problem;
+use tribunal_files::starts_with;
 
 /// A scenario and the command-line options that modify it.
 #[derive(Args, Debug, Clone)]
@@ -309,9 +310,7 @@ pub(crate) fn is_trace(path: &Path) -> bool {
     if built_in(path).is_some() {
         return path.starts_with("book/src/traces");
     }
-    path.is_file()
-        && (is_session_file(path)
-            || !matches!(Trace::read(path), Err(TraceError::NotATrace { .. })))
+    is_session_file(path) || starts_with(path, tribunal_core::trace::file::MAGIC)
 }
 
 /// Returns the embedded copy of a file, given its path in the repository. This lets the book's

@@ -1,13 +1,15 @@
 //! Reads the shell's input from a pipe or from a terminal, where a paste may contain several lines.
 
 use std::collections::VecDeque;
-use std::io::{BufRead as _, IsTerminal as _, Read as _, StdinLock};
+use std::io::{self, BufRead, Cursor, IsTerminal as _, Read as _};
 
 use tribunal_console::problem::Problem;
+use tribunal_files::{decode, read_text};
 
 use crate::prompt::PromptSession;
 
 use crate::edit::{EditResult, LineEditor};
+use std::path::Path;
 
 /// The maximum length of a line, in bytes. The limit equals the maximum size of a scenario file,
 /// because a session could not be saved if it produced a larger record.
@@ -27,16 +29,16 @@ pub enum ShellInput {
 
 /// A reader for lines from a pipe or a file.
 pub struct PipedLines {
-    pipe: StdinLock<'static>,
-    has_started: bool,
+    /// The input, which is opened by the first read.
+    input: Option<Box<dyn BufRead>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NextLine {
     /// A line of input, without its line ending.
     Line(String),
-    /// The line contains invalid UTF-8 at this zero-based byte offset.
-    NotText(usize),
+    /// The line is not valid UTF-8.
+    NotText,
     /// The line was skipped because it was longer than [`LINE_MAX`].
     TooLong,
     /// The user pressed Ctrl-C.
@@ -46,7 +48,7 @@ pub enum NextLine {
 
 impl ShellInput {
     pub fn open() -> Result<Self, Problem> {
-        if !std::io::stdin().is_terminal() || !std::io::stdout().is_terminal() {
+        if !io::stdin().is_terminal() || !io::stdout().is_terminal() {
             return Ok(Self::Pipe(PipedLines::open()));
         }
         let editor = LineEditor::open().map_err(|error| Problem::new(error.to_string()))?;
@@ -85,26 +87,22 @@ impl ShellInput {
 
 impl PipedLines {
     pub fn open() -> Self {
-        Self { pipe: std::io::stdin().lock(), has_started: false }
+        Self { input: None }
     }
 
     /// Reads the next line. Returns an error if the input cannot be read or is not text.
     pub fn read(&mut self) -> Result<NextLine, Problem> {
-        let Self { pipe, has_started } = self;
+        let pipe = match &mut self.input {
+            Some(input) => input,
+            None => self.input.insert(open_input()?),
+        };
         let mut bytes = Vec::new();
         pipe.take(LINE_MAX + 1).read_until(b'\n', &mut bytes)?;
         if u64::try_from(bytes.len()).unwrap_or(u64::MAX) > LINE_MAX {
             skip_line(pipe)?;
             return Ok(NextLine::TooLong);
         }
-        let is_first = !std::mem::replace(has_started, true);
-        if is_first && (bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff])) {
-            return Err(Problem::with_help(
-                "the input is encoded as UTF-16",
-                "save the input as UTF-8, with or without a byte order mark",
-            ));
-        }
-        Ok(decode(bytes, is_first))
+        Ok(to_line(&bytes))
     }
 }
 
@@ -112,14 +110,14 @@ impl NextLine {
     /// Returns the error message for a line that is not valid UTF-8 or is too long.
     pub fn error_message(&self) -> String {
         match self {
-            Self::NotText(byte) => format!("this line is not UTF-8 text: byte {byte} is invalid"),
+            Self::NotText => "this line is not UTF-8 text".to_owned(),
             _ => format!("this line is longer than {} MiB", LINE_MAX >> 20),
         }
     }
 }
 
 /// Skips the rest of a line.
-fn skip_line(pipe: &mut StdinLock<'_>) -> Result<(), Problem> {
+fn skip_line(pipe: &mut dyn BufRead) -> Result<(), Problem> {
     let mut skipped = 0;
     while skipped < SKIP_MAX {
         let mut part = Vec::new();
@@ -132,21 +130,23 @@ fn skip_line(pipe: &mut StdinLock<'_>) -> Result<(), Problem> {
     Err(Problem::new("the input does not appear to be text: a line is longer than 1 GiB"))
 }
 
-/// Decodes a line as UTF-8. The Unix or Windows line ending is removed, as is a byte order mark on
-/// the first line.
-fn decode(bytes: Vec<u8>, is_first: bool) -> NextLine {
-    if bytes.is_empty() {
-        return NextLine::End;
+/// Reads a redirected file like any other file. The lines of a pipe are decoded one by one, because
+/// its writer may wait for each reply.
+fn open_input() -> Result<Box<dyn BufRead>, Problem> {
+    if !Path::new("/dev/stdin").is_file() {
+        return Ok(Box::new(io::stdin().lock()));
     }
-    let line = match String::from_utf8(bytes) {
-        Ok(line) => line,
-        Err(error) => return NextLine::NotText(error.utf8_error().valid_up_to()),
-    };
-    let line = line.strip_suffix('\n').unwrap_or(&line);
-    let line = line.strip_suffix('\r').unwrap_or(line);
-    NextLine::Line(
-        if is_first { line.strip_prefix('\u{feff}').unwrap_or(line) } else { line }.to_owned(),
-    )
+    let text = read_text(io::stdin(), SKIP_MAX)
+        .map_err(|error| Problem::new(format!("cannot read the standard input: {error}")))?;
+    Ok(Box::new(Cursor::new(text)))
+}
+
+fn to_line(bytes: &[u8]) -> NextLine {
+    match decode(bytes) {
+        _ if bytes.is_empty() => NextLine::End,
+        Ok(text) => NextLine::Line(text.lines().next().unwrap_or_default().to_owned()),
+        Err(_) => NextLine::NotText,
+    }
 }
 
 #[cfg(test)]
@@ -156,14 +156,9 @@ mod tests {
     #[test]
     fn strips_line_endings_and_bom() {
         let line = |text: &str| NextLine::Line(text.to_owned());
-        assert_eq!(decode("\u{feff}status\r\n".into(), true), line("status"));
-        assert_eq!(
-            decode("\u{feff}a".into(), false),
-            line("\u{feff}a"),
-            "a byte order mark is kept after the first line"
-        );
-        assert_eq!(decode("a\r\r\n".into(), false), line("a\r"));
-        assert_eq!(decode(vec![b'a', 0xff, b'\n'], false), NextLine::NotText(1));
-        assert_eq!(decode(Vec::new(), false), NextLine::End);
+        assert_eq!(to_line("\u{feff}status\r\n".as_bytes()), line("status"));
+        assert_eq!(to_line(b"a\r\r\n"), line("a\r"));
+        assert_eq!(to_line(b"a\xff\n"), NextLine::NotText);
+        assert_eq!(to_line(b""), NextLine::End);
     }
 }

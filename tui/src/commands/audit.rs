@@ -1,13 +1,13 @@
 //! `tribunal audit` tests a cluster's configuration against the failures that operators plan for.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use tribunal_audit::audit::report::{Report, as_options};
 use tribunal_audit::audit::{AuditOptions, Failure, Policy, Subject, audit_without_fixes};
 use tribunal_audit::import::{import, is_scenario};
-use tribunal_console::files::{self, CommandPaths, OutputKind, quoted};
+use tribunal_console::files::{self, CommandPaths, Kind, OutputKind, quoted};
 use tribunal_console::fingerprint::ReplayNotice;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_console::progress::ProgressBar;
@@ -152,10 +152,6 @@ fn stall(text: &str) -> Result<Duration, String> {
     u64::try_from(time.as_micros()).map(Duration).map_err(|_| "the time is too long".to_owned())
 }
 
-fn write(path: &Path, text: &str) -> Result<(), Problem> {
-    files::replace(path, text).map_err(|error| Problem::cannot_write(path, error))
-}
-
 impl Audit {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         CommandPaths::reading(&self.files)
@@ -202,7 +198,7 @@ impl Audit {
             _ => report.text(),
         })?;
         if let Some(path) = &self.markdown {
-            write(path, &report.markdown())?;
+            files::write(path, Kind::Document, &report.markdown())?;
         }
         Ok(result.status().into())
     }
@@ -297,7 +293,7 @@ impl Audit {
         }
         let next = match &self.save {
             Some(path) => {
-                write(path, &text)?;
+                files::write(path, Kind::Document, &text)?;
                 let saved = RunReference::new(&path.to_string_lossy())
                     .with_fingerprint(fingerprint(&run.scenario, seed, digest));
                 format!("Step through this run with: {}", saved.command(Verb::Watch))

@@ -177,10 +177,9 @@ fn describe(index: &Index, section: &Section, query: &str) -> String {
 fn write_site(directory: &Path, page: Option<&str>) -> Result<(), Problem> {
     for file in site::files(site::SiteExtras { page, script: None }) {
         let path = directory.join(&file.path);
-        let written = path
-            .parent()
-            .map_or(Ok(()), std::fs::create_dir_all)
-            .and_then(|()| files::replace(&path, &file.text));
+        let written = path.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| {
+            tribunal_files::write(&path, files::Kind::Generated("book"), &file.text)
+        });
         written.map_err(|error| {
             Problem::new(format!("cannot write {}: {error}", quoted(&path.display().to_string())))
         })?;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, ValueEnum};
 use ratatui_core::layout::Size;
-use tribunal_console::files::{self, CommandPaths, OutputKind};
+use tribunal_console::files::{self, CommandPaths, Kind, OutputKind};
 use tribunal_console::fingerprint::FingerprintOption;
 use tribunal_console::internal::perfetto;
 use tribunal_console::internal::{reference, replay};
@@ -262,9 +262,7 @@ impl Export {
 
     fn write(&self, text: &str) -> Result<ExitVerdict, Problem> {
         match &self.output {
-            Some(path) => {
-                files::replace(path, text).map_err(|error| Problem::cannot_write(path, error))?;
-            }
+            Some(path) => files::write(path, Kind::Generated("export"), text)?,
             None => std::io::stdout().lock().write_all(text.as_bytes())?,
         }
         Ok(ExitVerdict::Met)

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use tribunal_audit::import::{ImportOptions, import, mentions_secret};
-use tribunal_console::files::{self, CommandPaths, OutputKind, quoted};
+use tribunal_console::files::{self, CommandPaths, Kind, OutputKind, quoted};
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_core::config::{Release, known};
@@ -125,15 +125,7 @@ impl Import {
         CommandPaths::reading(&self.files).writing("--output", &self.output, OutputKind::Text)?;
         let imported = import(&self.files, &self.facts.options())?;
         let Some(path) = &self.output else { return output::print(&imported.text) };
-        if path.is_file()
-            && !std::fs::read(path)
-                .is_ok_and(|old| old.is_empty() || old == imported.text.as_bytes())
-        {
-            files::keep_copy(path, "previous file").map_err(|error| {
-                Problem::new(format!("cannot keep a copy of {}: {error}", path.display()))
-            })?;
-        }
-        files::replace(path, &imported.text).map_err(|error| Problem::cannot_write(path, error))?;
+        files::write(path, Kind::Document, &imported.text)?;
         let name = path.display().to_string();
         let next = format!(
             "Wrote {name}. Test it with `tribunal audit {0}`, or add a fault and use `tribunal \

@@ -72,7 +72,7 @@ impl ExerciseScreen<'_> {
 
     fn edit(&mut self, edit: &FormEdit) -> Result<(), Problem> {
         self.set_form(AnswerForm::edited(self.exercise, self.form.text.clone(), edit));
-        files::replace(&self.file, &self.form.text)
+        files::update(&self.file, &self.form.text)
             .map_err(|error| Problem::cannot_write(&self.file, error))?;
         // A prediction is graded only when the student submits it.
         if self.exercise.may.say.is_some() { Ok(()) } else { self.grade() }

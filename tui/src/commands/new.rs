@@ -4,11 +4,11 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 
 use clap::Args;
-use tribunal_console::internal::create_new;
 use tribunal_console::output;
 use tribunal_console::problem::{ExitVerdict, Problem};
 use tribunal_core::Scenario;
 use tribunal_core::trace::internal::{RunReference, Verb};
+use tribunal_files::create_new;
 
 const TEMPLATE: &str = include_str!("new.toml");
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use tribunal_console::files::{self, CommandPaths, OutputKind};
+use tribunal_console::files::{self, CommandPaths, Kind, OutputKind};
 use tribunal_console::fingerprint::FingerprintOption;
 use tribunal_console::internal::{Report, compare, load, reference, without_fingerprint};
 use tribunal_console::problem::{ExitVerdict, Problem};
@@ -184,8 +184,11 @@ impl Run {
                 METRICS_INTERVAL,
                 &scenario.guarantees().read_committed,
             );
-            let written = files::replace(path, &metrics::to_csv(&samples, &trace.names()));
-            written.map_err(|error| Problem::cannot_write(path, error))?;
+            files::write(
+                path,
+                Kind::Generated("metrics"),
+                &metrics::to_csv(&samples, &trace.names()),
+            )?;
         }
         let history_written = self.history.iter().try_for_each(|path| {
             history::write(path, outcome.events(), &scenario.for_seed(seed).guarantees())

@@ -51,7 +51,7 @@ impl Shell {
             session.clear_interrupt();
             let reply = match input.read(&session)? {
                 NextLine::Line(line) => session.execute(&line),
-                line @ (NextLine::NotText(_) | NextLine::TooLong) => {
+                line @ (NextLine::NotText | NextLine::TooLong) => {
                     session.reject_line(&line.error_message())
                 }
                 NextLine::Cancelled => {

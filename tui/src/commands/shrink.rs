@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use clap::Args;
-use tribunal_console::files::{CommandPaths, OutputKind, replace};
+use tribunal_console::files::{self, CommandPaths, Kind, OutputKind};
 use tribunal_console::fingerprint::FingerprintOption;
 use tribunal_console::internal::{describe_size, load_and_verify, reference, saved_run};
 use tribunal_console::output;
@@ -123,8 +123,7 @@ impl Shrink {
         match &self.output {
             None => output::print(&scenario.text),
             Some(file) => {
-                replace(file, &scenario.text)
-                    .map_err(|error| Problem::cannot_write(file, error))?;
+                files::write(file, Kind::Document, &scenario.text)?;
                 let (_, run) = saved_run(&file.display().to_string(), scenario, check);
                 output::line(&run.command(Verb::Watch).to_string())?;
                 Ok(ExitVerdict::Met)

@@ -18,6 +18,7 @@ use tribunal_core::config::{Owner, Release};
 use super::inventory::{Inventory, Location};
 use super::notes::Notes;
 use super::variables::Variables;
+use tribunal_files::{read_properties, with_line_feeds};
 
 /// The maximum size of an input file.
 pub const FILE_BYTES_MAX: u64 = 16 << 20;
@@ -175,8 +176,7 @@ fn load(path: &Path) -> Result<String, Problem> {
     }
 }
 
-/// Reads a text file and converts its line endings. A file that is not UTF-8 or UTF-16 is read as
-/// ISO 8859-1, as Java does.
+/// Reads a text file, without the characters that copying it has added.
 fn read_text(path: &Path) -> Result<String, Problem> {
     let load_error = |reason: &str, help: &str| {
         Problem::with_help(format!("{}: {reason}", path.display()), help)
@@ -184,37 +184,24 @@ fn read_text(path: &Path) -> Result<String, Problem> {
     if path.is_dir() {
         return Err(load_error("this path is a directory", "pass the files in the directory"));
     }
-    let mut bytes = Vec::new();
     let opened = match tribunal_console::source::built_in(path) {
         Some(contents) => Ok(Box::new(contents) as Box<dyn Read>),
         None => std::fs::File::open(path).map(|file| Box::new(file) as Box<dyn Read>),
     };
-    let read = opened
-        .and_then(tribunal_core::encoding::decode)
-        .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
-    match read {
-        Err(error) if error.kind() == ErrorKind::NotFound => {
-            return Err(load_error("no such file", "check the path"));
+    let is_properties = path.extension().is_some_and(|extension| extension == "properties");
+    let read = if is_properties { read_properties } else { tribunal_files::read_text };
+    let text = opened.and_then(|file| read(file, FILE_BYTES_MAX));
+    let text = text.map_err(|error| match error.kind() {
+        ErrorKind::NotFound => load_error("no such file", "check the path"),
+        ErrorKind::FileTooLarge => {
+            load_error(&error.to_string(), "split the file, or describe fewer topics")
         }
-        Err(error) => return Err(Problem::cannot_read(path, error)),
-        Ok(_) if bytes.len() as u64 > FILE_BYTES_MAX => {
-            return Err(load_error(
-                "the file is larger than 16 MiB",
-                "split the file, or describe fewer topics",
-            ));
-        }
-        Ok(_) if bytes.contains(&0) => return Err(load_error("this is not a text file", KINDS)),
-        Ok(_) => {}
-    }
-    let text = String::from_utf8(bytes)
-        .unwrap_or_else(|error| error.as_bytes().iter().copied().map(char::from).collect());
+        ErrorKind::InvalidData => load_error(&error.to_string(), KINDS),
+        _ => Problem::cannot_read(path, error),
+    })?;
     // Text that was copied from a web page often has no-break spaces, and some Windows tools end a
     // file with Ctrl-Z.
-    let text = text
-        .replace("\r\n", "\n")
-        .replace('\r', "\n")
-        .replace('\u{a0}', " ")
-        .replace(['\u{1a}', '\u{feff}'], "");
+    let text = with_line_feeds(&text).replace('\u{a0}', " ").replace(['\u{1a}', '\u{feff}'], "");
     // Output that was saved from a terminal can contain color codes. An unfinished code must not
     // hide the following lines.
     Ok(text.split_inclusive('\n').flat_map(anstream::adapter::strip_str).collect())

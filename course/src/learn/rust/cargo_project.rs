@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::{fs, io};
 
-use tribunal_console::internal::create_new;
+use tribunal_files::create_new;
 
 use super::source::library;
 use crate::learn::exercise::Exercise;
@@ -43,7 +43,7 @@ pub(in crate::learn) fn add_to_project(directory: &Path, exercise: &Exercise) ->
     );
     match crate::learn::answer_files::read(&file) {
         Ok(text) if text.lines().next() == source.lines().next() && !text.contains(&module) => {
-            tribunal_console::files::replace(&file, &(text + &module))
+            tribunal_console::files::update(&file, &(text + &module))
         }
         _ => Ok(()),
     }

@@ -403,6 +403,7 @@ class Cluster:
             expect=requirements.last_values or None,
             within_ms=requirements.within_ms,
             only_new=only_new or None,
+            private_trace="trace" in keys or None,
             **keys,
         )
         return Verdict.from_json(response)

@@ -23,6 +23,8 @@ use crate::application::diagnose;
 use crate::control::OutageReport;
 use crate::control::{ClusterControl, ControlError, ControlErrorKind};
 use crate::json::{IncidentJson, VerdictJson, each};
+use tribunal_core::trace::file::{TraceFile, check_replaceable};
+use tribunal_core::trace::privacy::Values;
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -35,6 +37,8 @@ pub struct VerdictRequest {
     fixture: bool,
     trace: Option<PathBuf>,
     keep_trace: bool,
+    /// Whether a test kit, and not its user, has asked for the trace.
+    private_trace: bool,
     only_new: bool,
 }
 
@@ -74,14 +78,18 @@ impl VerdictRequest {
         let is_passed =
             verdict.is_passed() || (is_skipped && verdict.status() != VerdictStatus::Failed);
         let needs_diagnosis = !verdict.is_passed() || self.keep_trace;
-        let diagnosis =
-            if needs_diagnosis { diagnose(live, &mut verdict) } else { Diagnosis::default() };
+        let values = control.observations().borrow().applications.values;
+        let diagnosis = if needs_diagnosis {
+            diagnose(live, &mut verdict, values)
+        } else {
+            Diagnosis::default()
+        };
         live.set_verdict(Some(verdict.to_stored()));
         // A full disk must not hide the verdict.
         let saved = self
             .trace
             .filter(|_| self.keep_trace || !is_passed)
-            .map(|file| save_trace(live, &file));
+            .map(|file| save_trace(live, &file, self.private_trace.then_some(values)));
         let trace = saved.transpose().unwrap_or_else(|reason| {
             verdict.warnings.push(format!("the trace was not saved: {reason}"));
             None
@@ -155,19 +163,15 @@ impl VerdictRequest {
     }
 }
 
-/// Saves the trace and returns its absolute path.
-fn save_trace(live: &mut Live, file: &Path) -> Result<String, String> {
+/// Saves the trace and returns its absolute path. `private` is set for an unrequested trace.
+fn save_trace(live: &mut Live, file: &Path, private: Option<Values>) -> Result<String, String> {
     let failed = |reason: std::io::Error| format!("{}: {reason}", file.display());
-    let file = std::path::absolute(file).map_err(failed)?;
-    if file.exists() && file.extension().is_none_or(|extension| extension != "trace") {
-        return Err(format!(
-            "{} exists, and only a file whose name ends with .trace is replaced",
-            file.display()
-        ));
-    }
-    file.parent().map_or(Ok(()), std::fs::create_dir_all).map_err(failed)?;
-    live.save_trace(&file).transpose()?;
-    Ok(file.to_string_lossy().into_owned())
+    let path = std::path::absolute(file).map_err(failed)?;
+    check_replaceable(&path).map_err(|error| error.to_string())?;
+    path.parent().map_or(Ok(()), std::fs::create_dir_all).map_err(failed)?;
+    let file = private.map_or(TraceFile::named(&path), |values| TraceFile::private(&path, values));
+    live.save_trace_as(file).transpose()?;
+    Ok(path.to_string_lossy().into_owned())
 }
 
 /// Returns the command that opens a trace at the first failure.

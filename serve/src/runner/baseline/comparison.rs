@@ -9,6 +9,7 @@ use super::expectation::{Expectation, View, total};
 use super::fields::{METADATA, Row, is_within, label, shown};
 use crate::control::TopicRecord;
 use tribunal_core::check::Harm;
+use tribunal_core::trace::privacy::Values;
 use tribunal_core::trial::verdict::OutputDifference;
 
 type Identity<'r> = Vec<(&'r String, &'r String)>;
@@ -37,6 +38,7 @@ pub(super) struct Comparison<'a> {
     pub inputs: &'a [(String, TopicRecord)],
     pub guarantee: Guarantee,
     pub has_headers: bool,
+    pub values: Values,
 }
 
 impl Comparison<'_> {
@@ -52,11 +54,12 @@ impl Comparison<'_> {
         };
         for (field, pattern) in &self.expected.patterns {
             let are_equal = |a: &Row, b: &Row| self.identity(a) == self.identity(b);
-            let violation = pattern.violation(field, &rows, &are_equal);
+            let violation = pattern.violation(field, &rows, &are_equal, self.values);
             if let Some((row, problem)) =
                 violation.filter(|_| self.has_headers || !is_within(field, "header"))
             {
-                let text = format!("{field} {problem} in the record {}", label(&row.record));
+                let text =
+                    format!("{field} {problem} in the record {}", label(&row.record, self.values));
                 differences.push(Difference {
                     field: Some(field.clone()),
                     ..Difference::new(Harm::WrongValues, text, None, Some(row))
@@ -86,9 +89,11 @@ impl Comparison<'_> {
 
     fn subject(&self, (index, row): (usize, &Row)) -> String {
         match (self.input_of(index), &self.expected.view) {
-            (Some((_, input)), _) => format!("the output for {}", label(input)),
-            (None, View::Elements(_)) => format!("an element of {}", label(&row.record)),
-            (None, _) => format!("the record {}", label(&row.record)),
+            (Some((_, input)), _) => format!("the output for {}", label(input, self.values)),
+            (None, View::Elements(_)) => {
+                format!("an element of {}", label(&row.record, self.values))
+            }
+            (None, _) => format!("the record {}", label(&row.record, self.values)),
         }
     }
 
@@ -114,7 +119,7 @@ impl Comparison<'_> {
                             changed.insert(original.0);
                             self.change(&self.subject(original), original, row)
                         }
-                        None => extra(row),
+                        None => self.extra(row),
                     });
                 }
                 ([only], []) => {
@@ -198,13 +203,10 @@ impl Comparison<'_> {
             .min_by_key(|name| expected.number(name).is_none())
             .cloned()
             .unwrap_or_default();
-        let [old, new] = [expected, found].map(|row| {
-            shown(
-                row.fields
-                    .get(&field)
-                    .map_or("absent", |it| if it.is_empty() { "empty" } else { it })
-                    .as_bytes(),
-            )
+        let [old, new] = [expected, found].map(|row| match row.fields.get(&field) {
+            None => "absent".to_owned(),
+            Some(value) if value.is_empty() => "empty".to_owned(),
+            Some(value) => shown(&self.values.compared(value.as_bytes())),
         });
         let text = match field.strip_suffix(".(order)") {
             Some(array) => format!("{array} has a different order in {subject}"),
@@ -253,7 +255,7 @@ impl Comparison<'_> {
             };
             differences.push(Difference { kind, ..change });
         }
-        differences.extend(found.into_values().map(extra));
+        differences.extend(found.into_values().map(|row| self.extra(row)));
         differences
     }
 
@@ -273,9 +275,10 @@ impl Comparison<'_> {
             None,
         ))
     }
-}
 
-fn extra(row: &Row) -> Difference {
-    let text = format!("the record {} does not occur without faults", label(&row.record));
-    Difference::new(Harm::UnexpectedOutput, text, None, Some(row))
+    fn extra(&self, row: &Row) -> Difference {
+        let text =
+            format!("the record {} does not occur without faults", label(&row.record, self.values));
+        Difference::new(Harm::UnexpectedOutput, text, None, Some(row))
+    }
 }

@@ -7,6 +7,7 @@ use serde_json::Value;
 use tribunal_core::event::keys::readable;
 
 use crate::control::TopicRecord;
+use tribunal_core::trace::privacy::Values;
 
 /// The text of each field, by names such as `key`, `value.items[].price` and `header.trace-id`.
 /// The values of an array's elements are sorted and joined, and their order is a separate field.
@@ -145,7 +146,8 @@ pub(super) fn shown(bytes: &[u8]) -> String {
 }
 
 /// Returns a phrase such as `{"id": 7} (key order-7)`.
-pub(super) fn label(record: &TopicRecord) -> String {
-    let value = record.value.as_deref().map_or_else(|| "null".to_owned(), shown);
+pub(super) fn label(record: &TopicRecord, values: Values) -> String {
+    let value = record.value.as_deref().map(|value| shown(&values.apply(value)));
+    let value = value.unwrap_or_else(|| "null".to_owned());
     record.key.iter().fold(value, |value, key| format!("{value} (key {})", shown(key)))
 }

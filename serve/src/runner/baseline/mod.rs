@@ -26,6 +26,7 @@ use comparison::{Comparison, Difference};
 use expectation::{Expectation, Samples, View};
 use origins::Origins;
 use tribunal_core::check::Harm;
+use tribunal_core::trace::privacy::Values;
 
 pub(super) use outputs::RunRecords;
 
@@ -142,6 +143,7 @@ impl Baseline {
         &self,
         mut requirements: Requirements,
         run: &RunRecords,
+        values: Values,
     ) -> (Requirements, Hints) {
         let (none, mut results, mut has_wrong_output) = (Expectation::none(), Vec::new(), false);
         for topic in BTreeSet::from_iter(self.topics.keys().chain(run.outputs.keys())) {
@@ -152,6 +154,7 @@ impl Baseline {
                 inputs: &self.inputs,
                 guarantee: self.options.as_ref().map(|it| it.guarantee).unwrap_or_default(),
                 has_headers: !self.lacks_headers && !run.lacks_headers,
+                values,
             };
             let mut differences = comparison.differences(run.of(topic));
             if let Some(entries) = expected.entries.as_deref().filter(|_| differences.is_empty()) {

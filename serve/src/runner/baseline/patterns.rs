@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::fields::{Row, shown};
 use crate::control::TopicRecord;
+use tribunal_core::trace::privacy::Values;
 
 /// The number of rows below which a pattern may be a coincidence.
 pub(super) const ROWS_MIN: usize = 8;
@@ -92,10 +93,11 @@ impl Pattern {
         field: &str,
         rows: &'r [Row],
         are_equal: &dyn Fn(&Row, &Row) -> bool,
+        values: Values,
     ) -> Option<(&'r Row, String)> {
         let (mut owners, mut previous) = (BTreeMap::new(), None);
         rows.iter().find_map(|row| {
-            let value = || shown(text(row, field).unwrap_or_default().as_bytes());
+            let value = || shown(&values.compared(text(row, field).unwrap_or_default().as_bytes()));
             let problem = match self {
                 Self::NotEmpty => {
                     text(row, field).is_none().then(|| "is empty or absent".to_owned())

@@ -36,8 +36,13 @@ fn baseline(service: Service) -> Baseline {
 fn differences(service: Service, order: &[usize], guarantee: Guarantee) -> Vec<String> {
     let baseline = baseline(service);
     let expected = baseline.topics.values().flatten().next().expect("the topic can be compared");
-    let comparison =
-        Comparison { expected, inputs: &baseline.inputs, guarantee, has_headers: true };
+    let comparison = Comparison {
+        expected,
+        inputs: &baseline.inputs,
+        guarantee,
+        has_headers: true,
+        values: Values::Shown,
+    };
     comparison.differences(run(service, order, 4).of("out")).into_iter().map(|it| it.text).collect()
 }
 
@@ -65,8 +70,13 @@ fn accepted_duplicates_are_counted() {
     let baseline = baseline(EVENTS);
     let expected = baseline.topics.values().flatten().next().expect("the topic can be compared");
     let guarantee = Guarantee::default();
-    let comparison =
-        Comparison { expected, inputs: &baseline.inputs, guarantee, has_headers: true };
+    let comparison = Comparison {
+        expected,
+        inputs: &baseline.inputs,
+        guarantee,
+        has_headers: true,
+        values: Values::Shown,
+    };
     let summary = |order: &[usize]| {
         repetitions("out", comparison, run(EVENTS, order, 4).of("out")).map(|it| it.summary)
     };
@@ -140,7 +150,9 @@ fn fields_that_vary_must_keep_their_patterns() {
         );
         patterns
             .iter()
-            .filter_map(|it| it.violation("value", &rows, &|a, b| std::ptr::eq(a, b)))
+            .filter_map(|it| {
+                it.violation("value", &rows, &|a, b| std::ptr::eq(a, b), Values::Shown)
+            })
             .count()
     };
     let times = [1_767_312_000, 1_767_312_677];

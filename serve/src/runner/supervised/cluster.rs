@@ -135,6 +135,7 @@ impl SupervisedTest {
         })?;
         let mut control =
             ClusterControl::new(monitor, Some(scenario.clone()), "KAFKA_BOOTSTRAP_SERVERS");
+        control.set_values(self.plan.values);
         let faults = if run.is_fault_free { &[][..] } else { &self.plan.response_faults };
         let injected = response_faults::inject(&mut live, faults)?;
         injected

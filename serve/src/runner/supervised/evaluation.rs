@@ -1,7 +1,5 @@
 //! Turns a finished run into its verdict and report.
 
-use std::path::Path;
-
 use serde_json::json;
 use tribunal_core::event::counted;
 use tribunal_core::scenario::Scenario;
@@ -17,6 +15,7 @@ use crate::instances::InstanceDescription;
 use crate::runner::baseline::RunRecords;
 use crate::runner::{ApplicationExit, ClusterVerdict, RunFacts, Supervision};
 use tribunal_core::check::Harm;
+use tribunal_core::trace::file::TraceFile;
 
 impl ActiveRun<'_> {
     /// Returns the report's rows about the instances, the input and the outages.
@@ -271,11 +270,12 @@ impl ActiveRun<'_> {
         hits.chain(faults.map(|fault| FaultSentence::new(&fault.text, None).sentence())).collect()
     }
 
-    fn save_trace(&mut self, file: &Path, result: &ClusterVerdict) -> Result<String, SetupError> {
-        if let Some(directory) = file.parent() {
-            std::fs::create_dir_all(directory)?;
-        }
-        self.live.save_trace(file).transpose().map_err(SetupError::new)?;
-        Ok(watch_command(&file.to_string_lossy(), &result.verdict))
+    fn save_trace(
+        &mut self,
+        file: TraceFile<'_>,
+        result: &ClusterVerdict,
+    ) -> Result<String, SetupError> {
+        self.live.save_trace_as(file).transpose().map_err(SetupError::new)?;
+        Ok(watch_command(&file.path.to_string_lossy(), &result.verdict))
     }
 }

@@ -5,12 +5,11 @@
 //! test shows whether the application has recovered.
 
 use std::collections::VecDeque;
-use std::io::Read as _;
 
 use serde::de::IgnoredAny;
-use tribunal_core::encoding::decode;
 use tribunal_core::live::Live;
 use tribunal_core::time::{Duration, Instant};
+use tribunal_files::{read_text, with_line_feeds};
 use xxhash_rust::xxh64::xxh64;
 
 use super::{Purpose, SupervisedTest, record_file};
@@ -78,21 +77,14 @@ impl TopicInput {
         (topic, file): (&str, &str),
         parse: fn(&str) -> Result<InputRecord, String>,
     ) -> Result<Self, String> {
-        let (mut bytes, mut records) = (Vec::new(), Vec::new());
-        let size = std::fs::File::open(file)
-            .and_then(|file| decode(file)?.take(FILE_MAX + 1).read_to_end(&mut bytes));
-        if size.map_err(|error| error.to_string())? as u64 > FILE_MAX {
-            return Err(format!("the file is larger than {} MiB", FILE_MAX >> 20));
-        }
-        reject_json_document(&bytes)?;
-        for (number, line) in
-            (1..).zip(lines(&bytes)).filter(|(_, line)| !is_blank(line)).take(RECORDS_MAX + 1)
-        {
-            let line = std::str::from_utf8(line).map_err(|_| {
-                "the text is not UTF-8; use Base64 in --input-records for binary data".to_owned()
-            });
-            records
-                .push(line.and_then(parse).map_err(|reason| format!("line {number}: {reason}"))?);
+        let text = std::fs::File::open(file).and_then(|file| read_text(file, FILE_MAX));
+        let text = text.map_err(|error| error.to_string())?;
+        let text = with_line_feeds(&text);
+        reject_json_document(&text)?;
+        let lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty());
+        let mut records = Vec::new();
+        for (number, line) in lines.take(RECORDS_MAX + 1) {
+            records.push(parse(line).map_err(|reason| format!("line {number}: {reason}"))?);
         }
         match records.len() {
             0 => Err("the file has no records".to_owned()),
@@ -102,33 +94,18 @@ impl TopicInput {
     }
 }
 
-/// Splits a text at LF and CRLF, or at CR if it has no other line ends.
-fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let end = if text.trim_ascii_end().contains(&b'\n') { b'\n' } else { b'\r' };
-    text.split(move |byte| *byte == end).map(|mut line| {
-        while let [rest @ .., b'\r' | b'\n'] = line {
-            line = rest;
-        }
-        line
-    })
-}
-
-fn is_blank(line: &[u8]) -> bool {
-    std::str::from_utf8(line).is_ok_and(|line| line.trim().is_empty())
-}
-
 /// Rejects JSON whose lines would not be the records that its author means.
-fn reject_json_document(text: &[u8]) -> Result<(), String> {
-    let mut values = serde_json::Deserializer::from_slice(text).into_iter::<IgnoredAny>();
+fn reject_json_document(text: &str) -> Result<(), String> {
+    let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
     let Some(Ok(_)) = values.next() else { return Ok(()) };
     let (first, rest) = text.split_at(values.byte_offset());
-    let first = first.trim_ascii();
-    if first.starts_with(b"[") && is_blank(rest) {
+    let first = first.trim();
+    if first.starts_with('[') && rest.trim().is_empty() {
         return Err("the file is a JSON array, but each record must be one line; convert it with \
                     `jq -c '.[]'`"
             .to_owned());
     }
-    if lines(first).nth(1).is_some() {
+    if first.contains('\n') {
         return Err("a JSON value spans several lines, but each record must be one line; convert \
                     the file with `jq -c .`"
             .to_owned());
@@ -237,20 +214,24 @@ mod tests {
     #[test]
     fn line_ends_and_blank_lines_change_no_record() {
         for text in ["a\nb c", "a\r\nb c\r\n", "a\rb c\r", "a\rb c\n", "\na\r\r\n \t\nb c\n  "] {
-            let records = Vec::from_iter(lines(text.as_bytes()).filter(|line| !is_blank(line)));
-            assert_eq!(records, [&b"a"[..], b"b c"], "{text:?}");
+            let file = tempfile::NamedTempFile::new().expect("a temporary file can be created");
+            std::fs::write(&file, text).expect("the file is writable");
+            let parse = |line: &str| Ok(InputRecord::new(None, line.as_bytes()));
+            let input = TopicInput::from_file(("t", &file.path().to_string_lossy()), parse);
+            let expected = ["a", "b c"].map(parse).into_iter().collect();
+            assert_eq!(input.map(|input| input.records), expected, "{text:?}");
         }
     }
 
     #[test]
     fn json_document_is_rejected_unless_each_value_has_one_line() {
         for (text, cause) in
-            [("[\n{},\n{}\n]\n", "array"), ("[1, 2]", "array"), ("{\r\"a\": 1}", "spans")]
+            [("[\n{},\n{}\n]\n", "array"), ("[1, 2]", "array"), ("{\n\"a\": 1}", "spans")]
         {
-            assert!(reject_json_document(text.as_bytes()).is_err_and(|it| it.contains(cause)));
+            assert!(reject_json_document(text).is_err_and(|it| it.contains(cause)));
         }
         for text in ["[1]\n[2]", "{}\n{}", "[INFO] started", "1\t[2]"] {
-            assert_eq!(reject_json_document(text.as_bytes()), Ok(()));
+            assert_eq!(reject_json_document(text), Ok(()));
         }
     }
 }

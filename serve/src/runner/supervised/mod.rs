@@ -34,6 +34,7 @@ use crate::lockstep::{Destination, Lockstep, SingleProcessor};
 use crate::{Advertised, SetupError};
 use input::InputFeed;
 use tribunal_core::check::Harm;
+use tribunal_core::trace::file::TraceFile;
 
 pub use super::baseline::{BaselineOptions, Guarantee};
 pub use input::TopicInput;
@@ -139,7 +140,7 @@ pub struct Run<'a> {
     pub diagnoses: bool,
     /// The file in which the trace of a failed run is saved, or that of any run if `keeps_trace` is
     /// set.
-    pub trace: Option<&'a Path>,
+    pub trace: Option<TraceFile<'a>>,
     pub keeps_trace: bool,
     pub session: Option<&'a Path>,
     /// Whether the run omits the faults of the scenario and the response faults.

@@ -79,7 +79,7 @@ impl ActiveRun<'_> {
         let stated = test.plan.requirements(&test.expected_values, Vec::new());
         let stated = allowed.into_iter().fold(stated, Requirements::allow);
         match &test.baseline {
-            Some(baseline) => baseline.require(stated, records),
+            Some(baseline) => baseline.require(stated, records, self.test.plan.values),
             None => (stated, Hints::default()),
         }
     }

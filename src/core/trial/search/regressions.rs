@@ -11,6 +11,7 @@ use crate::scenario::{Document, FaultModel, Scenario};
 use crate::trace::REVISION;
 use crate::trial::shrink::{AddedFault, Schedule};
 use crate::trial::simulation::setup::RunSetup;
+use tribunal_files::read_text;
 
 /// The name of a test that runs on the main thread. Such a test shares its cases with all tests in
 /// its file.
@@ -65,7 +66,8 @@ impl Regressions {
             let is_own = [self.test.as_str(), UNNAMED].contains(&test) || self.test == UNNAMED;
             is_own.then(|| Case { seed, faults: faults.map(str::to_owned) })
         };
-        std::fs::read_to_string(&self.file).unwrap_or_default().lines().filter_map(parse).collect()
+        let text = std::fs::File::open(&self.file).and_then(|file| read_text(file, u64::MAX));
+        text.unwrap_or_default().lines().filter_map(parse).collect()
     }
 
     /// Saves the faults that the text of a counterexample adds to `base`.

@@ -336,8 +336,9 @@ impl OneToOne {
         let [inputs, outputs] = [from, to].map(|topic| applications.stored_records(names, topic));
         let missing = inputs_without_output(&inputs, &outputs);
         let first = missing.first()?;
-        let [key, value] =
-            [&first.key, &first.value].map(|it| readable(it.as_deref().unwrap_or_default(), 60));
+        let key = readable(first.key.as_deref().unwrap_or_default(), 60);
+        let value = applications.values.apply(first.value.as_deref().unwrap_or_default());
+        let value = readable(&value, 60);
         let summary = format!(
             "{to} has no output for {} in {from}, starting with {value}, although its key {key} \
              has duplicates",
@@ -380,8 +381,8 @@ fn last_values(
             Some(other) => differences.push(format!(
                 "{} is {} instead of {}",
                 text(key),
-                text(other),
-                text(value)
+                text(&applications.values.compared(other)),
+                text(&applications.values.compared(value))
             )),
             None => differences.push(format!("{} is missing", text(key))),
         }

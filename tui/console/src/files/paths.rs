@@ -12,8 +12,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use thiserror::Error;
-use tribunal_core::live::replay::is_session_file;
 use tribunal_core::sorted::SortedMap;
+use tribunal_files::{Kind, PendingFile};
 
 /// The maximum length of a chain of symbolic links, as on Linux.
 const LINKS_MAX: usize = 40;
@@ -130,24 +130,12 @@ impl CommandPaths {
         Ok(self)
     }
 
-    /// Returns an error if `path` refers to one of the declared files or to a session file.
+    /// Returns an error if `path` refers to one of the declared files.
     pub fn check_unused(&self, option: &'static str, path: &Path) -> Result<(), PathError> {
         match FileId::from_path(path).and_then(|file| self.owners.get(&file)) {
             Some(owner) => {
                 Err(PathError::Conflict { option, path: path.to_owned(), owner: owner.clone() })
             }
-            // Unlike other outputs, a session cannot be produced again from a seed.
-            None if is_session_file(path)
-                && option == "--session"
-                && keep_copy(path, "earlier session").is_ok() =>
-            {
-                Ok(())
-            }
-            None if is_session_file(path) => Err(PathError::Conflict {
-                option,
-                path: path.to_owned(),
-                owner: "a recorded session".to_owned(),
-            }),
             None => Ok(()),
         }
     }
@@ -225,39 +213,5 @@ fn check_directory(directory: &Path) -> io::Result<()> {
             directory.display()
         )));
     }
-    let probe = super::temp_path(&directory.join("probe"));
-    File::create(&probe).map(drop).and_then(|()| fs::remove_file(&probe))
-}
-
-/// Copies a file to the first unused name of the form `NAME.1`, unless such a file already has the
-/// same contents. The note about the copy calls the file by its `description`.
-#[cfg_attr(
-    target_family = "wasm",
-    allow(unused_variables, reason = "a web page has no standard error for the note")
-)]
-pub fn keep_copy(path: &Path, description: &str) -> io::Result<()> {
-    let length = fs::metadata(path)?.len();
-    for number in 1..u32::MAX {
-        let copy = path.with_added_extension(number.to_string());
-        match fs::symlink_metadata(&copy) {
-            Err(_) => {
-                fs::copy(path, &copy)?;
-                #[cfg(not(target_family = "wasm"))]
-                crate::output::note(&format!(
-                    "note: the {description} is kept as {}",
-                    crate::output::escape_line(&copy.to_string_lossy())
-                ));
-                return Ok(());
-            }
-            Ok(existing)
-                if existing.is_file()
-                    && existing.len() == length
-                    && fs::read(&copy)? == fs::read(path)? =>
-            {
-                return Ok(());
-            }
-            Ok(_) => {}
-        }
-    }
-    Err(ErrorKind::AlreadyExists.into())
+    PendingFile::create(&directory.join(".tribunal-probe"), Kind::Update).map(drop)
 }

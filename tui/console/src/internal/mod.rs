@@ -11,7 +11,6 @@ pub use self::wrap::wrap_words;
 pub use crate::example::describe_size;
 #[cfg(not(target_family = "wasm"))]
 pub use crate::example::save_case;
-pub use crate::files::whole::create_new;
 #[cfg(not(target_family = "wasm"))]
 pub use crate::guarantees::{RequireOption, guarantee_list};
 pub use crate::remote::exchange::{answer_saves, receive_notes, save_session, send_note};

@@ -154,7 +154,7 @@ fn read_from(
     reader: &mut JournalReader<'_>,
     runs: &mut CombinedRuns,
 ) -> Result<ResultsInfo, Problem> {
-    let Some(header) = reader.header::<ResultsHeader>()? else {
+    let Some(header) = reader.header::<ResultsHeader>() else {
         let message = format!("{} is not a results file", reader.path().display());
         let help = "create a results file with `tribunal explore SCENARIO --results FILE`";
         return Err(Problem::with_help(message, help));
@@ -163,7 +163,7 @@ fn read_from(
     if index >= shard_count {
         return Err(reader.damaged(format!("there is no shard {index}/{shard_count}")));
     }
-    let parse = |line: &[u8]| read_line_with_digests(String::from_utf8_lossy(line).trim());
+    let parse = |line: &str| read_line_with_digests(line.trim());
     let mut has_runs = false;
     while let Some((batch, digests)) = reader.next_entry(parse)? {
         runs.identify(&batch, &digests, header.revision);

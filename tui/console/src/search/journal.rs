@@ -9,19 +9,18 @@
 
 use std::fmt::Display;
 use std::fs::{File, TryLockError};
-use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
+use std::io::{self, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tribunal_core::encoding::{Decoded, decode};
+use tribunal_files::{compress, decode, is_gzip_name, read_bytes};
 
-use crate::files::replace;
+use crate::files::update;
 use crate::problem::Problem;
 
-/// The maximum length of a line in bytes. The limit is high enough for one second of results, even
-/// if every run reports a failure message of a few hundred characters.
-const LINE_MAX: u64 = 64 << 20;
+/// The maximum size of a journal, after decompression.
+const BYTES_MAX: u64 = 2 << 30;
 
 /// A journal that is open for appending. The file is locked, so that a second search cannot write
 /// to it.
@@ -48,14 +47,12 @@ impl Journal {
         }
         let mut reader = JournalReader::new(journal.file.try_clone().map_err(io_error)?, path)?;
         resume(&mut reader)?;
-        let incomplete_bytes = reader.incomplete_bytes;
-        let is_utf16 = reader.input.into_inner().is_utf16();
-        if is_utf16 {
-            // The conversion replaces the file, so the new file needs a new lock.
-            journal.convert_to_utf8().map_err(io_error)?;
+        if !reader.can_be_continued {
+            // The rewritten file is another file, so it needs a new lock.
+            update(path, &reader.complete_lines()).map_err(io_error)?;
             journal = Self::lock(path)?;
         }
-        journal.end_last_line(incomplete_bytes).map_err(io_error)?;
+        journal.file.seek(SeekFrom::End(0)).map_err(io_error)?;
         Ok(journal)
     }
 
@@ -67,9 +64,13 @@ impl Journal {
 
     /// Appends an entry that is already formatted as one line of JSON.
     pub fn append_json(&mut self, json: &str) -> Result<(), Problem> {
-        self.file
-            .write_all(format!("{json}\n").as_bytes())
-            .map_err(|error| Problem::cannot_write(&self.path, error))
+        let io_error = |error| Problem::cannot_write(&self.path, error);
+        let mut line = format!("{json}\n").into_bytes();
+        if is_gzip_name(&self.path) {
+            let plain = std::mem::take(&mut line);
+            compress(plain.as_slice(), &mut line).map_err(io_error)?;
+        }
+        self.file.write_all(&line).map_err(io_error)
     }
 
     /// Opens or creates the file and locks it.
@@ -92,31 +93,19 @@ impl Journal {
         }
         Ok(Self { path: path.to_owned(), file })
     }
-
-    fn convert_to_utf8(mut self) -> io::Result<()> {
-        self.file.rewind()?;
-        let text = io::read_to_string(decode(self.file)?)?;
-        replace(&self.path, &text)
-    }
-
-    /// Positions the file at the start of a new line after its last complete line.
-    fn end_last_line(&mut self, incomplete_bytes: u64) -> io::Result<()> {
-        let file = &mut self.file;
-        file.set_len(file.metadata()?.len().saturating_sub(incomplete_bytes))?;
-        let mut last = [0];
-        file.seek(SeekFrom::End(-1))?;
-        file.read_exact(&mut last)?;
-        if last == *b"\n" { Ok(()) } else { file.write_all(b"\n") }
-    }
 }
 
-/// Reads the header and then the entries of a journal in UTF-8 or UTF-16.
+/// Reads the header and then the entries of a journal.
 pub(super) struct JournalReader<'a> {
     path: &'a Path,
-    input: BufReader<Decoded<File>>,
+    text: String,
+    /// The number of bytes of `text` that have been read.
+    position: usize,
+    /// Whether the file consists of complete lines in plain UTF-8.
+    can_be_continued: bool,
     /// The number of the line that was read last, starting at 1.
     line_number: u64,
-    incomplete_bytes: u64,
+    incomplete_bytes: usize,
 }
 
 impl<'a> JournalReader<'a> {
@@ -125,8 +114,25 @@ impl<'a> JournalReader<'a> {
     }
 
     fn new(file: File, path: &'a Path) -> Result<Self, Problem> {
-        let input = decode(file).map_err(|error| Problem::cannot_read(path, error))?;
-        Ok(Self { path, input: BufReader::new(input), line_number: 0, incomplete_bytes: 0 })
+        let io_error = |error| Problem::cannot_read(path, error);
+        let length = file.metadata().map_err(io_error)?.len();
+        let mut bytes = read_bytes(file, BYTES_MAX).map_err(io_error)?;
+        // A search can be killed in the middle of a character.
+        if let Err(error) = str::from_utf8(&bytes)
+            && error.error_len().is_none()
+        {
+            bytes.truncate(error.valid_up_to());
+        }
+        let text = decode(&bytes).map_err(io_error)?.into_owned();
+        let is_plain = text.len() as u64 == length && text.as_bytes() == bytes;
+        let can_be_continued = is_plain && text.ends_with('\n') && !is_gzip_name(path);
+        Ok(Self { path, text, position: 0, can_be_continued, line_number: 0, incomplete_bytes: 0 })
+    }
+
+    /// Returns the text without an incomplete last line.
+    fn complete_lines(&self) -> String {
+        let end = self.text.len() - self.incomplete_bytes;
+        format!("{}\n", self.text[..end].trim_end())
     }
 
     pub fn path(&self) -> &'a Path {
@@ -134,21 +140,20 @@ impl<'a> JournalReader<'a> {
     }
 
     /// Reads the header. Returns `None` if the file does not begin with a header of this type.
-    pub fn header<H: DeserializeOwned>(&mut self) -> Result<Option<H>, Problem> {
-        let Some(line) = self.next_line()? else { return Ok(None) };
-        Ok(serde_json::from_str(String::from_utf8_lossy(&line).trim()).ok())
+    pub fn header<H: DeserializeOwned>(&mut self) -> Option<H> {
+        serde_json::from_str(self.next_line()?.trim()).ok()
     }
 
     /// Reads one entry with `parse`. Returns `None` after the last complete entry.
     pub fn next_entry<T, E: Display>(
         &mut self,
-        parse: impl FnOnce(&[u8]) -> Result<T, E>,
+        parse: impl FnOnce(&str) -> Result<T, E>,
     ) -> Result<Option<T>, Problem> {
-        let Some(line) = self.next_line()? else { return Ok(None) };
-        let length = line.len() as u64;
-        match parse(&line) {
+        let Some(line) = self.next_line() else { return Ok(None) };
+        let (length, is_complete) = (line.len(), line.ends_with('\n'));
+        match parse(line) {
             Ok(entry) => Ok(Some(entry)),
-            Err(_) if !line.ends_with(b"\n") && length < LINE_MAX => {
+            Err(_) if !is_complete => {
                 self.incomplete_bytes = length;
                 Ok(None)
             }
@@ -158,7 +163,7 @@ impl<'a> JournalReader<'a> {
 
     /// Returns the length in UTF-8 of an incomplete last line, or zero if none has been read.
     pub fn incomplete_bytes(&self) -> u64 {
-        self.incomplete_bytes
+        self.incomplete_bytes as u64
     }
 
     /// Returns an error for the line that was read last.
@@ -168,17 +173,11 @@ impl<'a> JournalReader<'a> {
     }
 
     /// Returns the next line that is not blank, including its line ending.
-    fn next_line(&mut self) -> Result<Option<Vec<u8>>, Problem> {
-        loop {
-            let mut line = Vec::new();
-            let read = self.input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line);
-            if read.map_err(|error| Problem::cannot_read(self.path, error))? == 0 {
-                return Ok(None);
-            }
+    fn next_line(&mut self) -> Option<&str> {
+        self.text[self.position..].split_inclusive('\n').find(|line| {
+            self.position += line.len();
             self.line_number += 1;
-            if !String::from_utf8_lossy(&line).trim().is_empty() {
-                return Ok(Some(line));
-            }
-        }
+            !line.trim().is_empty()
+        })
     }
 }

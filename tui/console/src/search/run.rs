@@ -35,7 +35,7 @@ use super::repairs::repairs_notice;
 use super::report::SearchReport;
 use super::rerun::RerunCommand;
 use super::results::ResultsHeader;
-use crate::files::{CommandPaths, replace};
+use crate::files::{self, CommandPaths, Kind};
 use crate::fingerprint::ReplayNotice;
 use crate::problem::{ExitVerdict, Problem};
 use crate::progress::ProgressBar;
@@ -367,9 +367,8 @@ fn write_shrunk(
     let scenario = following(scenario, Some(failure.check));
     let Ok(shrunk) = failure.shrink_with_jobs(&scenario, jobs) else { return Ok(None) };
     let directory = file.parent().unwrap_or(Path::new("."));
-    let written =
-        std::fs::create_dir_all(directory).and_then(|()| replace(file, &shrunk.scenario.text));
-    written.map_err(|error| Problem::cannot_write(file, error))?;
+    std::fs::create_dir_all(directory).map_err(|error| Problem::cannot_write(file, error))?;
+    files::write(file, Kind::Document, &shrunk.scenario.text)?;
     let size = counted(shrunk.size.events, "event");
     let (_, run) = saved_run(&file.to_string_lossy(), &shrunk.scenario, Some(failure.check));
     let watch = run.command(Verb::Watch);

@@ -13,6 +13,7 @@ use tribunal_screen::screen::{self, Model, Recording, ScreenMessage, ViewKind};
 use super::PlayScreen;
 use crate::display::Severity;
 use crate::playground::Source;
+use tribunal_console::files::create_private_directory;
 
 /// The number of events up to which a session is opened as a whole, which takes a few seconds at
 /// most.
@@ -61,6 +62,7 @@ impl PlayScreen {
             }
             Source::Served(served) => {
                 let directory = tempfile::tempdir().map_err(|error| error.to_string())?;
+                create_private_directory(directory.path()).map_err(|error| error.to_string())?;
                 let file = directory.path().join("session.trace");
                 served.save(&file)?;
                 Ok(recording(open_trace(&file).map_err(|problem| problem.plain_text())?))

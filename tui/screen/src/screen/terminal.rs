@@ -406,6 +406,7 @@ struct TerminalGuard {
 impl TerminalGuard {
     fn enter(with_mouse: bool) -> io::Result<Self> {
         terminal::enable_raw_mode()?;
+        shutdown::watch_terminal();
         let previous_hook: Hook = Arc::from(std::panic::take_hook());
         let guard = Self {
             previous_hook: Arc::clone(&previous_hook),

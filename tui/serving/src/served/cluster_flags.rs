@@ -1,6 +1,8 @@
 //! The options of `tribunal serve` that define the cluster without a scenario file.
 
 use clap::Args;
+use clap::builder::FalseyValueParser;
+use tribunal_core::trace::privacy::Values;
 use tribunal_serve::ClusterOptions;
 use tribunal_serve::control::TopicOptions;
 
@@ -22,6 +24,22 @@ pub(super) struct ClusterFlags {
     /// internal topics that exist from the start, and a broker session timeout of one second.
     #[arg(long)]
     pub(super) fixture: bool,
+    #[command(flatten)]
+    pub(super) values: ValuesOption,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct ValuesOption {
+    /// Show the values and headers of records in reports, and keep them in the traces that are
+    /// saved unasked. By default, each is replaced by its digest and its size.
+    #[arg(long, env = "TRIBUNAL_SHOW_VALUES", value_parser = FalseyValueParser::new())]
+    show_values: bool,
+}
+
+impl ValuesOption {
+    pub(crate) fn get(&self) -> Values {
+        if self.show_values { Values::Shown } else { Values::Hidden }
+    }
 }
 
 impl ClusterFlags {

@@ -116,7 +116,7 @@ fn read_pipe(lines: &Sender<ConsoleLine>, caller: &WakeHandle) {
     loop {
         let line = match piped.read() {
             Ok(NextLine::Line(line)) => ConsoleLine::Text(line),
-            Ok(line @ (NextLine::NotText(_) | NextLine::TooLong)) => {
+            Ok(line @ (NextLine::NotText | NextLine::TooLong)) => {
                 ConsoleLine::Refused(line.error_message())
             }
             Ok(NextLine::End | NextLine::Cancelled) => break,

@@ -82,11 +82,11 @@ fn execute_line(
     reason = "the cluster must keep running while the terminal UI waits for keyboard input"
 )]
 fn watch(session: &mut dyn Console, lines: &ConsoleLines, viewer: Viewer) -> Result<(), Problem> {
-    let file = std::env::temp_dir().join(format!("tribunal-{}.trace", std::process::id()));
+    let directory = tempfile::tempdir()?;
+    tribunal_console::files::create_private_directory(directory.path())?;
+    let file = directory.path().join("session.trace");
     let saved = session.save_trace(&file);
     let recorded = saved.map_err(Problem::new).and_then(|_| source::open_trace(&file));
-    // The temporary file is no longer needed, because it has either been read or was never created.
-    drop(std::fs::remove_file(&file));
     let (recorded, prompt) = (recorded?, lines.next_prompt(session));
     std::thread::spawn(move || {
         if let Err(problem) = viewer(recorded) {

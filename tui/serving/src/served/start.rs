@@ -277,6 +277,7 @@ impl ServeOptions {
             ClusterControl::new(monitor, base_scenario.cloned(), "the cluster's bootstrap servers")
         });
         let control = control.map(|control| control.with_warnings(warnings));
+        control.iter().for_each(|control| control.set_values(self.cluster.values.get()));
         let prompt = PromptSession::from_live(live);
         // A command such as `wait 1h` must not delay the exit.
         shutdown::set_on_request(prompt.interrupt_flag())?;

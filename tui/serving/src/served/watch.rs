@@ -3,7 +3,6 @@
 
 use std::io::IsTerminal as _;
 use std::panic::Location;
-use std::path::Path;
 use std::sync::mpsc::channel;
 
 use tribunal_console::internal::{answer_saves, send_note};
@@ -21,6 +20,7 @@ use tribunal_serve::OpenCluster;
 
 use super::console::Console;
 use super::control::Control;
+use tribunal_core::trace::file::TraceFile;
 
 /// The simulated time between two batches of events.
 const BATCH: Duration = Duration::from_millis(100);
@@ -75,7 +75,7 @@ impl<G: Gateway> Gateway for Tap<G> {
         self.view.iter().for_each(|view| send_note(view, note.clone()));
     }
 
-    fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
+    fn save(&mut self, file: TraceFile<'_>, run: RunFacts) -> Result<bool, TraceError> {
         self.gate.save(file, run)
     }
 

@@ -4,6 +4,7 @@
 mod foreground;
 mod outputs;
 mod response_faults;
+mod secrets;
 mod supervised;
 mod two_clusters;
 
@@ -30,6 +31,7 @@ use tribunal_serve::{Advertised, Host, Listen, OpenCluster, WakeHandle};
 use crate::pair::thread::LinkEnd;
 use crate::pair::{self, ClusterAddress};
 use crate::prompt::PromptSession;
+use crate::served::cluster_flags::ValuesOption;
 use crate::served::control::Control;
 use crate::served::print_rejections;
 use crate::served::security::check_name;
@@ -104,6 +106,8 @@ pub struct Test {
     /// --repeat, the first failed run is recorded, or the last run if all runs pass.
     #[arg(long, value_name = "FILE")]
     session: Option<PathBuf>,
+    #[command(flatten)]
+    values: ValuesOption,
     /// Print the verdict of each run as a JSON object on one line. The application's output is
     /// redirected to standard error.
     #[arg(long)]
@@ -298,6 +302,7 @@ impl Test {
         plan.count = self.count.clone();
         plan.each = self.each.clone();
         plan.is_strict = self.strict;
+        plan.values = self.values.get();
         plan.within = self.within;
         plan
     }

@@ -6,7 +6,7 @@ use std::fs::File;
 use tribunal_core::config::{
     ConfigError, ConsumerConfig, Hint, Lookup, Owner, ProducerConfig, Profile,
 };
-use tribunal_core::encoding::read_text;
+use tribunal_files::read_properties;
 
 use super::error::CommandError;
 use super::options::Options;
@@ -181,7 +181,7 @@ fn invalid(key: &str, value: &str, reason: &str) -> CommandError {
 /// Reads a Java properties file. Each line is `key=value`, `key: value`, or a comment that starts
 /// with `#` or `!`.
 pub(super) fn properties_file(name: &str) -> Result<Vec<(String, String)>, CommandError> {
-    let text = File::open(name).and_then(|file| read_text(file, FILE_MAX));
+    let text = File::open(name).and_then(|file| read_properties(file, FILE_MAX));
     let text =
         text.map_err(|error| CommandError::invalid(format!("cannot read {name}: {error}")))?;
     let lines = text

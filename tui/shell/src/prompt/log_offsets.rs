@@ -270,7 +270,7 @@ const DELETIONS_BYTES_MAX: u64 = 16 << 20;
 fn read_deletions(file: &Path) -> Result<Vec<DeletionItem>, CommandError> {
     let name = file.display();
     let text = std::fs::File::open(file)
-        .and_then(|file| tribunal_core::encoding::read_text(file, DELETIONS_BYTES_MAX));
+        .and_then(|file| tribunal_files::read_text(file, DELETIONS_BYTES_MAX));
     let text =
         text.map_err(|error| CommandError::invalid(format!("cannot read {name}: {error}")))?;
     let json: Value = serde_json::from_str(&text)

@@ -3,8 +3,9 @@
 use std::io;
 use std::path::Path;
 
-use tribunal_console::files::replace;
+use tribunal_core::trace::file::check_replaceable;
 use tribunal_core::trial::Trial;
+use tribunal_files::Kind;
 
 use super::cluster::PromptCluster;
 use super::error::CommandError;
@@ -16,6 +17,10 @@ pub(super) fn save(cluster: &mut PromptCluster, file: &Path) -> Result<String, C
         .paths
         .check_unused("`save`", file)
         .map_err(|error| CommandError::invalid(error.to_string()))?;
+    // The command can come from the control port.
+    if cluster.live.is_served() {
+        check_replaceable(file).map_err(|error| CommandError::invalid(error.to_string()))?;
+    }
     if let Some(saved) = cluster.live.save_trace(file) {
         let is_complete = saved.map_err(CommandError::invalid)?;
         let note = if is_complete {
@@ -35,7 +40,7 @@ pub(super) fn save(cluster: &mut PromptCluster, file: &Path) -> Result<String, C
     let error_message = |error: io::Error| {
         CommandError::invalid(format!("cannot write {name}, so the file is unchanged: {error}"))
     };
-    replace(file, &cluster.live.save()).map_err(error_message)?;
+    tribunal_files::write(file, Kind::Document, cluster.live.save()).map_err(error_message)?;
     cluster.saved_at = cluster.live.now();
     let outcome = Trial::new(&scenario).keep_trace(false).run(scenario.seed);
     // The file has already been written, so an interrupt during the checks must not be reported as

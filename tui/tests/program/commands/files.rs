@@ -157,20 +157,15 @@ fn password_file_may_use_bom_crlf_and_utf16() {
 }
 
 #[test]
-fn output_cannot_replace_session_file() {
-    let directory = Directory::new();
+fn session_file_is_never_replaced_without_copy() {
     let session = include_bytes!("../../data/halt-53c3ee21.session");
-    directory.write("saved", session);
-    for line in WRITERS.iter().filter(|line| !line.contains("--session")) {
-        directory.rejects(&line.replace("OUT", "saved"), "is a recorded session");
-    }
-    for line in ["shell", "serve --port 0"] {
+    for line in ["run tiny.toml --trace saved", "serve --port 0 --session saved", "shell"] {
+        let directory = Directory::new();
+        directory.write("saved", session);
         let (_, printed) = directory.run_with_input(line, "save saved\nquit\n");
-        assert!(printed.contains("is a recorded session"), "{printed}");
+        assert!(printed.contains("kept as saved.1"), "{line}: {printed}");
+        assert!(fs::read(directory.path("saved.1")).is_ok_and(|bytes| bytes == session), "{line}");
     }
-    assert!(fs::read(directory.path("saved")).is_ok_and(|bytes| bytes == session));
-    let (_, printed) = directory.run_with_input("serve --port 0 --session saved", "quit\n");
-    assert!(fs::read(directory.path("saved.1")).is_ok_and(|bytes| bytes == session), "{printed}");
 }
 
 #[test]

@@ -6,7 +6,10 @@ mod files;
 mod histories;
 mod open;
 mod outcomes;
+mod outputs;
 mod passwords;
+#[cfg(unix)]
+mod privacy;
 mod regions;
 mod run_report;
 #[cfg(target_os = "linux")]

@@ -1,7 +1,9 @@
 //! Tests that every command saves what it has recorded when a signal or a lack of memory stops it.
 
 use std::fs;
+use std::io::Read as _;
 
+use portable_pty::{PtySize, native_pty_system};
 use rustix::process::Signal;
 use tribunal_tests::wait_for;
 
@@ -151,6 +153,24 @@ fn every_mode_saves_after_every_signal() {
         for signal in [Signal::INT, Signal::TERM, Signal::HUP] {
             stop_with(signal, *mode);
         }
+    }
+}
+
+#[test]
+fn screen_ends_when_its_terminal_closes_without_sighup() {
+    for arguments in [&["watch", "tiny.toml"][..], &[], &["play"]] {
+        let directory = Directory::new();
+        let size = PtySize { rows: 40, cols: 120, ..PtySize::default() };
+        let pair = native_pty_system().openpty(size).expect("a pseudo-terminal opens");
+        let mut command = terminal_command(PROGRAM);
+        command.args(arguments);
+        command.cwd(directory.0.path());
+        command.set_controlling_tty(false);
+        let mut child = pair.slave.spawn_command(command).expect("the program starts");
+        let mut output = pair.master.try_clone_reader().expect("the terminal is readable");
+        output.read_exact(&mut [0; 500]).expect("the program draws its screen");
+        drop((output, pair));
+        wait_for("the program to end", || child.try_wait().ok().flatten());
     }
 }
 

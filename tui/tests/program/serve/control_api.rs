@@ -41,7 +41,7 @@ impl Api {
         serde_json::from_str(&next_line(&mut self.0)).expect("the response is JSON")
     }
 
-    fn ok(&mut self, request: &Value) -> Value {
+    pub(crate) fn ok(&mut self, request: &Value) -> Value {
         let response = self.send(request);
         assert_eq!(response["ok"], true, "{request} gave {response}");
         response
@@ -129,7 +129,7 @@ pub(crate) fn produce(address: &str, acks: i16, records: Bytes) -> bool {
 }
 
 /// Starts a fixture that has the topic `orders`.
-fn fixture(arguments: &[&str]) -> (PipedProcess, Api) {
+pub(crate) fn fixture(arguments: &[&str]) -> (PipedProcess, Api) {
     let mut process = PipedProcess::start_with_errors(
         program(["serve", "--fixture", "--topic", "orders"]).args(arguments),
     );

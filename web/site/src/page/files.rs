@@ -17,13 +17,14 @@ use tribunal_screen::screen::Recording;
 use super::link::FrameLink;
 use super::run::{EVENTS_MAX, ScenarioSources};
 use super::{LINK_MAX, PageError};
+use std::io::ErrorKind;
+use tribunal_files::read_bytes;
 
 /// The maximum size of a file, before and after decompression.
 const FILE_BYTES_MAX: usize = 32 << 20;
 /// The maximum number of traces that are kept in memory. The browser stores the files and sends one
 /// again when it is needed.
 const TRACES_MAX: usize = 3;
-const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Files {
@@ -56,18 +57,13 @@ fn too_large(name: &str) -> PageError {
 }
 
 fn decode(name: &str, base64: &str) -> Result<Vec<u8>, PageError> {
-    let mut bytes = STANDARD
+    let bytes = STANDARD
         .decode(base64)
         .map_err(|_| format!("{name} was damaged on its way to the simulator. Open it again."))?;
-    if bytes.starts_with(&GZIP_MAGIC) {
-        let mut decompressed = Vec::new();
-        let read = flate2::read::GzDecoder::new(bytes.as_slice())
-            .take(FILE_BYTES_MAX as u64 + 1)
-            .read_to_end(&mut decompressed);
-        read.map_err(|error| format!("{name} is damaged: decompression failed: {error}"))?;
-        bytes = decompressed;
-    }
-    if bytes.len() > FILE_BYTES_MAX { Err(too_large(name)) } else { Ok(bytes) }
+    read_bytes(bytes.as_slice(), FILE_BYTES_MAX as u64).map_err(|error| match error.kind() {
+        ErrorKind::FileTooLarge => too_large(name),
+        _ => format!("{name} is damaged: decompression failed: {error}").into(),
+    })
 }
 
 /// Returns the trace of a trace file or a session file, or `None` if the bytes are neither.
@@ -148,12 +144,9 @@ impl Files {
                  written with --trace or --session."
             )
         };
-        let text = tribunal_core::encoding::read_text(
-            bytes.as_slice(),
-            tribunal_core::scenario::BYTES_MAX,
-        )
-        .ok()
-        .filter(|text| !text.contains('\0') && !text.trim().is_empty());
+        let text = tribunal_files::read_text(bytes.as_slice(), tribunal_core::scenario::BYTES_MAX)
+            .ok()
+            .filter(|text| !text.contains('\0') && !text.trim().is_empty());
         let (text, name) = (text.ok_or_else(neither)?, with_extension("toml"));
         // The page marks the position of an error only in the text of its editor.
         Scenario::read(&text, &name).map_err(|error| PageError { span: None, ..error.into() })?;

@@ -1,6 +1,7 @@
 //! Evaluates the output topics of external applications, for the options `--each`, `--count` and
 //! `--expect`.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::Applications;
@@ -73,13 +74,18 @@ impl Applications {
         self.partitions().filter(move |partition| names.topic(partition.topic) == topic)
     }
 
+    /// Returns the key of a record, or its value if it has no key.
+    pub(super) fn name<'a>(&self, sent: &'a SentContent) -> Cow<'a, [u8]> {
+        sent.key().map_or_else(|| self.values.apply(sent.name()), Cow::Borrowed)
+    }
+
     #[must_use]
     pub fn records(&self, names: &Names, topic: &str) -> TopicRecords {
         let mut records = BTreeMap::new();
         for sent in
             self.partitions_of(names, topic).flat_map(|partition| self.stored_contents(partition))
         {
-            let (name, number) = (sent.name(), sent.number());
+            let (name, number) = (self.name(sent), sent.number());
             let key_records: &mut KeyRecords = records.entry(name.to_vec()).or_insert(KeyRecords {
                 count: 0,
                 number,
@@ -97,7 +103,7 @@ impl Applications {
         let stored =
             self.partitions_of(names, topic).flat_map(|partition| self.stored_contents(partition));
         stored
-            .filter(|sent| String::from_utf8_lossy(sent.name()) == mismatch.name)
+            .filter(|sent| String::from_utf8_lossy(&self.name(sent)) == mismatch.name)
             .map(SentContent::last_step)
             .max()
     }

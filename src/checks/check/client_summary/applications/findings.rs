@@ -317,7 +317,7 @@ impl Applications {
             format!(
                 "{} `{}` at ",
                 if sent.key().is_some() { "key" } else { "value" },
-                keys::readable(sent.name(), NAME_MAX)
+                keys::readable(&self.name(sent), NAME_MAX)
             )
         });
         let description = format!(

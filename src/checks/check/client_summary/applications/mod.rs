@@ -22,6 +22,7 @@ use tribunal_model::event::{
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::time::Instant;
 use tribunal_trace::history::{Attempts, History};
+use tribunal_trace::privacy::Values;
 
 pub use comparison::{Contents, Mismatch, StoredRecord, TopicComparison, TopicRecords};
 pub use findings::{Findings, NamedRecord, Problem};
@@ -29,6 +30,9 @@ pub use findings::{Findings, NamedRecord, Problem};
 /// The state of the external applications, derived from a cluster's events.
 #[derive(Debug)]
 pub struct Applications {
+    /// Whether the findings quote the values of records.
+    #[doc(hidden)]
+    pub values: Values,
     checks: Checks,
     /// The connected clients and their `client.id` values.
     clients: BTreeMap<ProcessId, String>,
@@ -66,6 +70,7 @@ impl Applications {
     pub fn from_checks(mut checks: Checks) -> Self {
         checks.enable_external_client_summary();
         Self {
+            values: Values::Shown,
             checks,
             clients: BTreeMap::new(),
             input: None,

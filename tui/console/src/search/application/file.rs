@@ -48,10 +48,10 @@ impl ApplicationResultsFile {
 
 /// Returns `None` if the file is not a results file of `tribunal test`.
 fn read(reader: &mut JournalReader<'_>) -> Result<Option<Contents>, Problem> {
-    let header = reader.header::<TestHeader>()?.filter(|header| header.shard[0] < header.shard[1]);
+    let header = reader.header::<TestHeader>().filter(|header| header.shard[0] < header.shard[1]);
     let Some(header) = header else { return Ok(None) };
     let mut runs = Vec::new();
-    while let Some(run) = reader.next_entry(|line| serde_json::from_slice(line))? {
+    while let Some(run) = reader.next_entry(|line| serde_json::from_str(line))? {
         runs.push(run);
     }
     Ok(Some(Contents { header, runs }))

@@ -124,7 +124,7 @@ pub(super) fn read_header(path: &Path) -> Option<Header> {
     if !path.is_file() {
         return None;
     }
-    let header: Header = JournalReader::open(path).ok()?.header().ok()??;
+    let header: Header = JournalReader::open(path).ok()?.header()?;
     (1..=BRANCHES_MAX).contains(&header.branches).then_some(header)
 }
 
@@ -135,14 +135,14 @@ pub(super) fn read_branches(
     report: &mut ExhaustiveReport,
 ) -> Result<(), Problem> {
     const REPAIR: &str = "delete that line to run its branch again";
-    if reader.header::<Header>()?.as_ref() != Some(header) {
+    if reader.header::<Header>().as_ref() != Some(header) {
         let name = reader.path().display();
         return Err(Problem::with_help(
             format!("{name} does not contain the results of the same exhaustive search"),
             "the scenario, the options and the version of Tribunal must be the same",
         ));
     }
-    let parse = |line: &[u8]| serde_json::from_slice::<Line>(line).map_err(|_| REPAIR);
+    let parse = |line: &str| serde_json::from_str::<Line>(line).map_err(|_| REPAIR);
     while let Some(line) = reader.next_entry(parse)? {
         if line.branch >= header.branches || line.findings.is_empty() != (line.failed == 0) {
             return Err(reader.damaged(REPAIR));

@@ -37,6 +37,7 @@ use tribunal_serve::runner::supervised::{Run, RunError, RunResult, SupervisedTes
 
 use super::Test;
 use shrink::{Case, shrink};
+use tribunal_core::trace::file::TraceFile;
 use tribunal_serve::json::VerdictJson;
 
 pub(super) use options::SupervisionOptions;
@@ -111,7 +112,7 @@ impl Test {
                 &start,
                 &outcome.as_ref().map_err(Problem::plain_text),
             );
-            files::replace(file, &xml).map_err(|error| Problem::cannot_write(file, error))?;
+            files::write(file, files::Kind::Generated("junit"), &xml)?;
         }
         let Outcome { status, conclusion, .. } = outcome?;
         if !self.json {
@@ -278,13 +279,13 @@ impl Search<'_> {
             // The results of an earlier release have no combined seeds.
             let has_combined = runs.iter().any(|run| self.combined_seeds.contains(&run.seed));
             if planned >= if has_combined { self.numbers().count() } else { self.plan.count() } {
-                files::replace(file, "").map_err(|error| Problem::cannot_write(file, error))?;
+                files::write(file, files::Kind::Update, "")?;
             }
         }
         let trace = options.record.clone().unwrap_or_else(|| self.trace_file("baseline"));
         let (mut run, bar) = (Run::default(), ProgressBar::new(!options.json));
         (run.scenario, run.diagnoses) = (self.scenario.as_ref(), is_requested);
-        run.trace = is_requested.then_some(trace.as_path());
+        run.trace = is_requested.then(|| self.trace(&trace));
         bar.describe("running without faults");
         let result =
             self.test.take_baseline(&run, &self.interrupt).map_err(|it| options.problem(it))?;
@@ -311,8 +312,16 @@ impl Search<'_> {
         }
         let (mut run, trace) = (self.run_of(&case, record.seed), self.trace_file("without-faults"));
         (run.outages, run.is_fault_free, run.diagnoses) = (&[], true, true);
-        run.trace = Some(&trace);
+        run.trace = Some(self.trace(&trace));
         self.execute(&run).ok().filter(|result| failure_kind(result) == record.failure)
+    }
+
+    /// Only the trace that `--trace` names was asked for.
+    fn trace<'p>(&self, path: &'p Path) -> TraceFile<'p> {
+        if self.options.record.as_deref() == Some(path) {
+            return TraceFile::named(path);
+        }
+        TraceFile::private(path, self.options.values.get())
     }
 
     /// Returns the file for the trace of a failed run.
@@ -359,7 +368,7 @@ impl Search<'_> {
             let mut run = self.run_of(&case, seed);
             // Save the first failure now, in case the search is interrupted before it shrinks one.
             if !self.is_single_run() && is_first {
-                run.trace = self.options.record.as_deref();
+                run.trace = self.options.record.as_deref().map(TraceFile::named);
             }
             let second = self.execute(&run)?;
             repeats = Some(second.digest == result.digest && failure_kind(&second) == failure);
@@ -407,7 +416,7 @@ impl Search<'_> {
         );
         let mut run = self.run_of(&case, seed);
         (run.prints_output, run.diagnoses, run.session) = (true, true, options.session.as_deref());
-        (run.trace, run.keeps_trace) = (Some(trace.as_path()), options.record.is_some());
+        (run.trace, run.keeps_trace) = (Some(self.trace(&trace)), options.record.is_some());
         run.is_whole_test = true;
         let started = Stopwatch::start();
         let result = self.execute(&run)?;
@@ -585,7 +594,7 @@ impl Search<'_> {
         let mut run = self.run_of(&case, seed);
         // A text report in simulated time diagnoses only the shrunk failures.
         run.diagnoses = self.options.json || !self.test.is_simulated;
-        run.trace = (!self.test.is_simulated).then_some(trace.as_path());
+        run.trace = (!self.test.is_simulated).then(|| self.trace(&trace));
         let result = self.execute(&run)?;
         let record = self.record(seed, &result, bar)?;
         Ok((result, record))
@@ -604,7 +613,7 @@ impl Search<'_> {
         let trace =
             self.options.record.clone().unwrap_or_else(|| self.trace_file(&format!("seed-{seed}")));
         let mut run = self.run_of(&case, seed);
-        (run.diagnoses, run.trace) = (true, Some(trace.as_path()));
+        (run.diagnoses, run.trace) = (true, Some(self.trace(&trace)));
         let result = self.execute(&run)?;
         Ok((failure_kind(&result) == record.failure).then_some((case, result)))
     }
@@ -650,7 +659,7 @@ impl Search<'_> {
             text(&case.scenario).filter(|changed| Some(changed) != text(&self.scenario).as_ref())
         {
             let name = self.trace_file(&format!("seed-{seed}")).with_extension("");
-            let saved = std::fs::create_dir_all(TRACE_DIRECTORY)
+            let saved = files::create_private_directory(Path::new(TRACE_DIRECTORY))
                 .and_then(|()| files::create_or_reuse(&name.to_string_lossy(), &changed));
             options.scenario = Some(saved.map_err(|error| {
                 Problem::new(format!("cannot save the shrunk scenario: {error}"))

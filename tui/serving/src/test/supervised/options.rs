@@ -19,6 +19,7 @@ use tribunal_serve::runner::supervised::{BaselineOptions, SupervisedTest, TopicI
 
 use super::super::Test;
 use crate::served::cluster_flags;
+use crate::test::secrets::{without_secrets, word_without_secrets};
 
 /// The number of records that are generated for the input topic of an `--each`.
 const DEFAULT_RECORDS: usize = 100;
@@ -277,19 +278,28 @@ impl Test {
             &mut options.instances.or((!is_implied).then_some(1)).iter().map(ToString::to_string),
         );
         add("--topic", &mut options.topic.iter().map(topic));
-        add("--config", &mut options.config.iter().map(|(key, value)| format!("{key}={value}")));
+        add(
+            "--config",
+            &mut options
+                .config
+                .iter()
+                .map(|(key, value)| word_without_secrets(&format!("{key}={value}"))),
+        );
         add("--input", &mut options.input.iter().cloned());
         add("--input-records", &mut options.input_records.iter().cloned());
-        add("--input-command", &mut options.input_command.iter().cloned());
+        add(
+            "--input-command",
+            &mut options.input_command.iter().map(|command| word_without_secrets(command)),
+        );
         add("--guarantee", &mut options.guarantee.iter().cloned());
         add("--ignore", &mut options.ignore.iter().cloned());
-        add("--before", &mut options.before.iter().cloned());
+        add("--before", &mut options.before.iter().map(|command| word_without_secrets(command)));
         add(
             "--input-time",
             &mut options.input_time.into_iter().map(|time| format!("{}ms", time.as_millis())),
         );
         add("--duration", &mut options.duration.into_iter().map(format_time));
-        add("--verify", &mut options.verify.iter().cloned());
+        add("--verify", &mut options.verify.iter().map(|command| word_without_secrets(command)));
         add("--allow-connection", &mut options.allow_connection.iter().map(ToString::to_string));
         add("--each", &mut self.each.iter().map(|each| format!("{}={}", each.from, each.to)));
         add(
@@ -321,9 +331,9 @@ impl Test {
         words.iter().map(|word| format!(" {}", quoted(word))).collect()
     }
 
-    /// Returns the application's command, quoted for a shell.
+    /// Returns the application's command without its secrets, quoted for a shell.
     pub(super) fn quoted_command(&self) -> String {
-        self.command.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
+        without_secrets(&self.command).iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
     }
 
     /// Returns the error for an application that cannot run in simulated time. `cause` is a clause.

@@ -56,7 +56,9 @@ record VerdictOptions(
                 "within_ms", within == null ? null : within.toMillis(),
                 "fixture", !strict,
                 "trace", trace == null ? null : trace.toAbsolutePath().toString(),
-                "keep_trace", keepTrace);
+                "keep_trace", keepTrace,
+                // Only a fixture keeps a trace, and its user has not named the file.
+                "private_trace", keepTrace);
     }
 
     private static <T> List<T> concat(List<T> first, List<T> second) {

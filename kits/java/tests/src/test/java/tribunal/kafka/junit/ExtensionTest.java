@@ -1,5 +1,6 @@
 package tribunal.kafka.junit;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assertions.fail;
 import static org.junit.jupiter.api.Assumptions.abort;
@@ -68,6 +69,9 @@ class ExtensionTest {
         @Test
         void duplicates(KafkaCluster kafka) {
             Clients.duplicate(kafka, "cup");
+            try (var producer = Clients.producer(kafka, Map.of())) {
+                producer.send(new ProducerRecord<>("orders", "card", "CANARY"));
+            }
         }
 
         @Test
@@ -125,8 +129,8 @@ class ExtensionTest {
     void aCarelessTestDoesNotPass() {
         Results results = Results.run(Careless.class).expect(1, "duplicates", "swallowsAnError", "misspellsAProblem", "neverTriggersItsFault",
                 "killsTheServer", "closesTheCluster", "failsByItself", "isIdleAndStrict");
-        assertThat(results.message("duplicates")).contains("more than once");
-        assertThat(trace(results.message("duplicates"))).isNotEmptyFile();
+        assertThat(results.message("duplicates")).contains("more than once").doesNotContain("CANARY");
+        assertThat(trace(results.message("duplicates"))).isNotEmptyFile().content(ISO_8859_1).doesNotContain("CANARY");
         assertThat(results.message("misspellsAProblem")).contains("duplicats");
         assertThat(results.message("neverTriggersItsFault")).contains("never fired");
         assertThat(results.message("killsTheServer")).contains("could not evaluate the verdict");
