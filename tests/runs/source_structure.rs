@@ -26,7 +26,7 @@ const PROGRAM: &[&str] = &[
 const CRATES: &[&str] = &["model", "kafka", "checks", "core"];
 
 /// The crates that consist of one layer, whose imports Cargo checks.
-const SINGLE_LAYER_CRATES: &[&str] = &["trace", "scenario", "sim", "book"];
+const SINGLE_LAYER_CRATES: &[&str] = &["files", "trace", "scenario", "sim", "book"];
 
 /// The wire crate depends on no other workspace crate, so its modules are not layered.
 const WIRE: &str = "../src/wire";

@@ -1,12 +1,9 @@
-//! A streaming EDN tokenizer.
+//! An EDN tokenizer.
 //!
-//! A history can be larger than the available memory, so the tokenizer never holds the whole text
-//! and builds no syntax tree. Unneeded forms are skipped without recursion, so deep nesting uses no
-//! stack space.
+//! A history can be very large, so the tokenizer builds no syntax tree. Unneeded forms are skipped
+//! without recursion, so deep nesting uses no stack space.
 //!
 //! Invariant: every token and every error has a line number.
-
-use std::io::{ErrorKind, Read};
 
 use super::HistoryError;
 
@@ -16,9 +13,6 @@ const DEPTH_MAX: usize = 256;
 
 /// The maximum length of a string or name, in bytes.
 const TOKEN_MAX: usize = 1 << 20;
-
-/// The size of the read buffer, in bytes.
-const BUFFER_BYTES: usize = 1 << 18;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Bracket {
@@ -55,14 +49,10 @@ pub(super) enum Token {
     End,
 }
 
-pub(super) struct Tokenizer<R> {
-    input: R,
-    buffer: Vec<u8>,
-    /// The position of the next byte in the buffer. The valid data stops at `end`.
+pub(super) struct Tokenizer<'a> {
+    input: &'a [u8],
+    /// The position of the next byte.
     next: usize,
-    end: usize,
-    /// The I/O error that stopped the input from being read, if any.
-    io_error: Option<String>,
     /// The one-based number of the line being read.
     current_line: u64,
     /// The line on which the last token started.
@@ -73,14 +63,11 @@ pub(super) struct Tokenizer<R> {
     first_error: Option<HistoryError>,
 }
 
-impl<R: Read> Tokenizer<R> {
-    pub(super) fn new(input: R) -> Self {
+impl<'a> Tokenizer<'a> {
+    pub(super) fn new(input: &'a [u8]) -> Self {
         Self {
             input,
-            buffer: vec![0; BUFFER_BYTES],
             next: 0,
-            end: 0,
-            io_error: None,
             current_line: 1,
             line: 1,
             open_brackets: Vec::new(),
@@ -190,17 +177,14 @@ impl<R: Read> Tokenizer<R> {
         }
     }
 
-    /// Handles the end of the input, which is an error if a read failed or a bracket is still open.
+    /// Handles the end of the input, which is an error if a bracket is still open.
     fn at_end(&self) -> Result<Token, HistoryError> {
-        match (&self.io_error, self.open_brackets.last()) {
-            (Some(io_error), _) => {
-                Err(self.error(format!("cannot read the rest of the file: {io_error}")))
-            }
-            (None, Some((bracket, line))) => Err(self.error(format!(
+        match self.open_brackets.last() {
+            Some((bracket, line)) => Err(self.error(format!(
                 "unexpected end of file: expected `{}` to close the bracket opened on line {line}",
                 bracket.closing_char()
             ))),
-            (None, None) => Ok(Token::End),
+            None => Ok(Token::End),
         }
     }
 
@@ -290,7 +274,6 @@ impl<R: Read> Tokenizer<R> {
             };
             match byte {
                 Some(byte) => self.text.push(byte),
-                None if self.io_error.is_some() => return self.at_end(),
                 None => return Err(self.error("unterminated string")),
             }
             if self.text.len() > TOKEN_MAX {
@@ -317,14 +300,10 @@ impl<R: Read> Tokenizer<R> {
         }
     }
 
-    /// Returns the next byte without consuming it, or `None` at the end of the input or after a
-    /// read error.
+    /// Returns the next byte without consuming it, or `None` at the end of the input.
     #[inline]
-    fn peek(&mut self) -> Option<u8> {
-        if self.next == self.end {
-            self.fill();
-        }
-        self.buffer.get(self.next).copied().filter(|_| self.next < self.end)
+    fn peek(&self) -> Option<u8> {
+        self.input.get(self.next).copied()
     }
 
     fn take(&mut self) -> Option<u8> {
@@ -334,19 +313,6 @@ impl<R: Read> Tokenizer<R> {
         Some(byte)
     }
 
-    #[cold]
-    fn fill(&mut self) {
-        while self.io_error.is_none() {
-            match self.input.read(&mut self.buffer) {
-                Ok(count) => {
-                    (self.next, self.end) = (0, count);
-                    return;
-                }
-                Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                Err(error) => self.io_error = Some(error.to_string()),
-            }
-        }
-    }
 }
 
 /// Parses a decimal integer. Returns `None` if the text is not an integer or does not fit in an

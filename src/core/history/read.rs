@@ -54,8 +54,8 @@ impl History {
     }
 }
 
-struct EdnParser<R> {
-    tokens: Tokenizer<R>,
+struct EdnParser<'a> {
+    tokens: Tokenizer<'a>,
     history: History,
     known_keys: BTreeMap<Scalar, Key>,
     known_texts: BTreeMap<Vec<u8>, u32>,
@@ -120,7 +120,7 @@ enum Form {
     Map(Vec<(Form, Form)>),
 }
 
-impl<R: Read> EdnParser<R> {
+impl EdnParser<'_> {
     fn read_all(&mut self) -> Result<(), HistoryError> {
         loop {
             match self.tokens.next()? {
@@ -412,7 +412,7 @@ impl<R: Read> EdnParser<R> {
     }
 }
 
-impl<R> EdnParser<R> {
+impl EdnParser<'_> {
     /// Adds a parsed map to the history. An invocation stays pending until its completion is
     /// parsed.
     fn add(&mut self, entry: EdnEntry) -> Result<(), HistoryError> {

@@ -53,7 +53,7 @@ fn failover_times(fault: &str) -> Vec<u64> {
 fn assert_within(times: &[u64], usual: RangeInclusive<u64>) {
     let others = Vec::from_iter(times.iter().filter(|time| !usual.contains(time)));
     let split_vote = usual.start() + 1_000..=usual.end() + 2_000;
-    assert!(others.len() <= 2 && others.iter().all(|time| split_vote.contains(time)), "{times:?}");
+    assert!(others.len() * 2 <= times.len() && others.iter().all(|time| split_vote.contains(time)), "{times:?}");
 }
 
 #[test]

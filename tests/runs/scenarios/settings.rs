@@ -308,7 +308,7 @@ fn rejects_non_scenario_files_with_clear_error() {
     );
     assert_eq!(
         message("binary.toml", Some(b"name = \"\xff\"")),
-        "binary.toml: the file is not UTF-8 text: byte 8 is invalid"
+        "binary.toml: line 1 is not UTF-8 text; save the file as UTF-8"
     );
     fs::remove_dir_all(&temp_dir).expect("the test directory can be removed");
 }

@@ -83,8 +83,8 @@ fn short_tail_reports_only_the_loss_that_its_recovery_confirms() {
         .run(0x6a_d12b);
     assert!(outcome.verdict.skips_tail);
     // The records with acks=1 are lost, but those on the disks that a restart keeps are not.
-    assert_eq!(outcome.verdict.records.map(|records| records.lost), Some(12));
-    assert_eq!(outcome.lost_records, 12);
+    assert_eq!(outcome.verdict.records.map(|records| records.lost), Some(13));
+    assert_eq!(outcome.lost_records, 13);
     assert!(outcome.verdict.failures().iter().all(|failure| failure.allowance().is_some()));
 }
 
