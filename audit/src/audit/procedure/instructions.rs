@@ -11,7 +11,7 @@ use tribunal_core::ids::ProcessId;
 use tribunal_core::trace::narration::join_names;
 use tribunal_core::trial::remedies::{Change, Kind, catalog};
 
-use super::{REPLICAS, Step, TopicScope, Transition};
+use super::{QUORUM_UPGRADE_RELEASE, REPLICAS, Step, TopicScope, Transition};
 use crate::audit::report::abridged;
 use crate::audit::subject::is_added_client;
 
@@ -188,7 +188,7 @@ impl Transition<'_> {
         let racks = Vec::from_iter(voters.filter_map(|voter| cluster.rack_of(voter)));
         let instruction = Instruction::new("add-controllers", title)
             .note_if(
-                release < Release { major: 4, minor: 1 },
+                release < QUORUM_UPGRADE_RELEASE,
                 format!("Kafka {release} cannot extend a static quorum, so first upgrade to 4.1 or later."),
             )
             .note("Run the first command once, unless kraft.version is already 1.")

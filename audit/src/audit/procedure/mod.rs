@@ -12,7 +12,7 @@
 mod instructions;
 mod rehearsal;
 
-use tribunal_core::config::{Lookup, Owner};
+use tribunal_core::config::{Lookup, Owner, Release};
 use tribunal_core::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use tribunal_core::ids::{BrokerId, ProcessId};
 use tribunal_core::trial::remedies::{Change, Entry, Kind, Target, catalog};
@@ -20,6 +20,9 @@ use tribunal_core::trial::remedies::{Change, Entry, Kind, Target, catalog};
 use super::subject::AuditedCluster;
 pub(super) use instructions::{Instruction, VARIABLES};
 pub(super) use rehearsal::Stop;
+
+/// The first release that can turn a static quorum into a dynamic one.
+const QUORUM_UPGRADE_RELEASE: Release = Release { major: 4, minor: 1 };
 
 /// The number of replicas that a fix gives to a partition.
 const REPLICAS: usize = 3;
@@ -206,7 +209,7 @@ impl Transition<'_> {
             Step::MoveToVolumes => Some("the simulator has no volumes"),
             Step::Migrate(_) => Some("the simulator cannot upgrade such an old cluster"),
             Step::FinalizeUpgrade(_) => Some("the simulator cannot raise metadata.version"),
-            Step::AddControllers(_) if !self.has_dynamic_quorum() => {
+            Step::AddControllers(_) if !self.can_add_voters() => {
                 Some("the simulated quorum has a fixed set of controllers")
             }
             _ => None,
@@ -214,9 +217,10 @@ impl Transition<'_> {
     }
 
     /// Returns whether voters can be added to the running quorum (KIP-853).
-    fn has_dynamic_quorum(self) -> bool {
+    fn can_add_voters(self) -> bool {
         let variants = self.before.scenario.variants;
-        variants.voter_changes.is_on() && variants.voter_uuid.is_on()
+        let is_dynamic = variants.voter_changes.is_on() && variants.voter_uuid.is_on();
+        is_dynamic || self.before.scenario.cluster_release() >= QUORUM_UPGRADE_RELEASE
     }
 
     /// Returns a server's rack after the fix. More voters can change which servers are controllers,

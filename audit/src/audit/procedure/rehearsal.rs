@@ -108,7 +108,15 @@ impl Transition<'_> {
         let end = self.before.seconds(DURATION);
         let last_start = Duration(end.0 - self.before.seconds(1).0);
         let mut table = self.before.with_load(&[], last_start, end);
-        let new_voters = if self.has_dynamic_quorum() { new.voters - old.voters } else { 0 };
+        let new_voters = if self.can_add_voters() { new.voters - old.voters } else { 0 };
+        // The step that adds controllers first raises `kraft.version`. A run cannot change that
+        // feature, so its quorum is dynamic from the start.
+        if new_voters > 0 {
+            table.edit_table("variants", |variants| {
+                variants.set("voter-uuid", "on");
+                variants.set("voter-changes", "on");
+            });
+        }
         table.edit_table("cluster", |cluster| {
             // The racks of controllers matter only when a rack fails.
             cluster.remove("controller-racks");

@@ -74,12 +74,15 @@ fn fix_adds_brokers_then_replicas_and_raises_minimum_last() {
         assert!(markdown.contains(part), "{part}: {markdown}");
     }
 
-    let report = json(&directory, "c.toml --only broker-crash --set kafka=4.3");
-    let fix = &finding(&report, "writes_stop_ms")["fix"];
-    assert!(
-        fix["tested"] == true && strings(&steps(fix, "kind")).contains(&"add-controllers"),
-        "{fix}"
-    );
+    // Kafka 4.1 can also extend a static quorum.
+    for settings in ["kafka=4.0", "kafka=4.3 --set voter-uuid=off --set voter-changes=off"] {
+        let report = json(&directory, &format!("c.toml --only broker-crash --set {settings}"));
+        let fix = &finding(&report, "writes_stop_ms")["fix"];
+        assert!(
+            fix["tested"] == true && strings(&steps(fix, "kind")).contains(&"add-controllers"),
+            "{fix}"
+        );
+    }
 }
 
 #[test]
