@@ -37,6 +37,9 @@ const CONTROLLER_KEY_PREFIXES: [&str; 9] = [
     "num.partitions",
 ];
 
+/// A container's broker may be killed during its controlled shutdown if its grace period is shorter.
+pub(super) const GRACE_SECONDS_MIN: u32 = 5;
+
 /// The most nodes that are read. The limit is far above the size of a simulated cluster.
 const NODES_MAX: usize = 1_000;
 
@@ -65,6 +68,10 @@ pub(super) struct Nodes {
     pub controller_settings: Vec<Settings>,
     /// The line that selects ZooKeeper mode.
     pub zookeeper: Option<Location>,
+    /// Whether a file sets `controller.quorum.voters`.
+    pub has_static_voters: bool,
+    /// Whether a file sets `controller.quorum.bootstrap.servers`.
+    pub has_bootstrap_controllers: bool,
     /// Whether a file describes a KRaft broker that is not a controller.
     pub has_broker_only_node: bool,
     /// Whether the files list every broker.
@@ -169,6 +176,8 @@ impl Nodes {
                 notes.add_source("controllers", &entry.location);
             }
         }
+        self.has_static_voters |= stated(VOTERS).is_some();
+        self.has_bootstrap_controllers |= stated(BOOTSTRAP_SERVERS).is_some();
         self.is_complete |= server.is_in_full_list;
         let rack = stated("broker.rack").map(settings::without_secret);
         if let Some(problem) = rack.as_ref().and_then(settings::placeholder_error) {
@@ -177,7 +186,7 @@ impl Nodes {
         for voter in &voters {
             self.controllers.entry(*voter).or_default();
         }
-        report_memory_storage(&rest, notes);
+        report_volatile_storage(server, notes);
         if !is_broker {
             for entry in rest.iter().filter(|entry| !is_controller_key(&entry.key)) {
                 notes.add_no_effect(entry, false);
@@ -312,7 +321,8 @@ fn use_zookeeper_session(config: &mut Vec<Entry>, notes: &mut Notes) {
     }
 }
 
-fn report_memory_storage(config: &[Entry], notes: &mut Notes) {
+fn report_volatile_storage(server: &ServerFile, notes: &mut Notes) {
+    let config = &server.config;
     let logs = last_entry(config, "log.dirs").or(last_entry(config, "log.dir"));
     for entry in logs.into_iter().chain(last_entry(config, "metadata.log.dir")) {
         if ["/dev/shm", "/run/shm", "ramdisk", "tmpfs"]
@@ -325,6 +335,14 @@ fn report_memory_storage(config: &[Entry], notes: &mut Notes) {
                 "The directory appears to be in memory, whereas a simulated disk survives a \
                  reboot.",
             );
+        }
+        // The reader of a container's file knows its mounts, and reports them itself.
+        let is_temporary = entry.value.split(',').any(|path| path.trim().starts_with("/tmp/"));
+        if is_temporary && !server.is_in_full_list {
+            notes.assume(format!(
+                "{}: the data survives a reboot, although many systems clear /tmp.",
+                entry.location
+            ));
         }
     }
 }

@@ -81,6 +81,13 @@ pub(super) fn resolve(
     // therefore in effect.
     let controllers_set_min_isr =
         release >= ELR_RELEASE && !dynamic.values().any(|values| values.contains_key(MIN_ISR));
+    if release >= ELR_RELEASE {
+        notes.assume(
+            "Eligible leader replicas are enabled, as in every cluster that was created with Kafka \
+             4.1 or later. If an upgraded cluster lacks them, add `elr = \"off\"` to the \
+             scenario's `[variants]`.",
+        );
+    }
     let controllers_decide = |name: &str| {
         let is_dynamic = dynamic.get(&None).is_some_and(|defaults| defaults.contains_key(name));
         is_controller_key(name) && !is_dynamic && (name != MIN_ISR || controllers_set_min_isr)
@@ -92,19 +99,14 @@ pub(super) fn resolve(
         let controllers: Vec<&Settings> = nodes.controller_settings.iter().collect();
         let mut decided = common_settings(&controllers, "controllers", notes)?;
         decided.retain(|name, _| controllers_decide(name));
-        if controllers_set_min_isr
+        if let Some(location) = &differing_minimum
+            && controllers_set_min_isr
             && risk(MIN_ISR, shared.get(MIN_ISR)) != risk(MIN_ISR, decided.get(MIN_ISR))
         {
-            if let Some(location) = &differing_minimum {
-                let reason = "The brokers differ in this setting. The controllers override it \
-                              only with eligible leader replicas, which an upgraded cluster may \
-                              lack. Give all brokers the same value.";
-                notes.add_gap(location, MIN_ISR, reason);
-            }
-            notes.assume(
-                "Eligible leader replicas are enabled, as in every cluster that was created with \
-                 Kafka 4.1 or later, so the controllers decide `min.insync.replicas`.",
-            );
+            let reason = "The brokers differ in this setting. The controllers override it only \
+                          with eligible leader replicas, which an upgraded cluster may lack. Give \
+                          all brokers the same value.";
+            notes.add_gap(location, MIN_ISR, reason);
         }
         for (name, setting) in &shared {
             let is_auto_creation = *name == DEFAULT_FACTOR && auto_creation_factor.is_some();

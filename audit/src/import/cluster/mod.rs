@@ -42,6 +42,8 @@ pub(super) struct ImportedCluster {
     is_size_known: bool,
     controllers: usize,
     is_combined: bool,
+    /// Whether the quorum has `kraft.version` 0, in which voters have no directory IDs (KIP-853).
+    is_static_quorum: bool,
     controller_racks: Vec<String>,
     /// The dedicated controllers that run another release than the cluster, by their names in the
     /// scenario.
@@ -100,6 +102,7 @@ pub(super) fn resolve(
         is_size_known,
         controllers,
         is_combined,
+        is_static_quorum: !inventory.servers.is_empty() && is_static_quorum(&nodes, notes),
         controller_racks: if is_combined {
             Vec::new()
         } else {
@@ -343,6 +346,22 @@ fn quorum(nodes: &Nodes, notes: &mut Notes) -> (usize, bool) {
     (count.min(VOTERS_MAX), is_combined)
 }
 
+/// Returns whether the quorum is static. `kafka-storage.sh format` creates a dynamic quorum only
+/// without `controller.quorum.voters`. Like a static quorum, ZooKeeper identifies a server only by
+/// its ID.
+fn is_static_quorum(nodes: &Nodes, notes: &mut Notes) -> bool {
+    if nodes.has_static_voters || nodes.zookeeper.is_some() {
+        return true;
+    }
+    if !nodes.has_bootstrap_controllers {
+        notes.assume(
+            "The metadata quorum is static, as with Strimzi and Apache's image, because no file \
+             sets `controller.quorum.bootstrap.servers`.",
+        );
+    }
+    !nodes.has_bootstrap_controllers
+}
+
 fn simulated_ids(nodes: &Nodes, notes: &mut Notes) -> Vec<u32> {
     let ids: Vec<u32> = nodes.brokers.keys().copied().collect();
     let id = |id: Option<&u32>| u16::try_from(*id?).ok().map(BrokerId);
@@ -415,7 +434,7 @@ impl ImportedCluster {
         }
     }
 
-    fn release(&self) -> Release {
+    pub fn release(&self) -> Release {
         self.release.unwrap_or_else(Release::latest)
     }
 
@@ -501,9 +520,14 @@ impl ImportedCluster {
                 settings::assignments(&shared).join("\n")
             );
         }
-        if self.zookeeper.is_some() {
-            text += "\n# A ZooKeeper cluster has these features in every release.\n[variants]\n\
-                     unclean-election = \"on\"\nleader-balancing = \"on\"\n";
+        if self.is_static_quorum {
+            text += "\n[variants]\n\
+                     # The quorum is static, so a controller can vote after it has lost its disk.\n\
+                     voter-uuid = \"off\"\nvoter-changes = \"off\"\n";
+            if self.zookeeper.is_some() {
+                text += "# A ZooKeeper cluster has these features in every release.\n\
+                         unclean-election = \"on\"\nleader-balancing = \"on\"\n";
+            }
         }
         for broker in self
             .brokers

@@ -136,6 +136,16 @@ fn kafka_3_needs_node_pool_annotation() {
 }
 
 #[test]
+fn allows_controller_socket_timeout_since_strimzi_0_48() {
+    let kafka = KAFKA.replace("config: {", "config: { controller.socket.timeout.ms: 5000,");
+    for (version, expected) in [("4.1.0", 5_000), ("3.9.0", 30_000)] {
+        let (scenario, _) = import(&[&kafka.replace("4.1.0", version), &pool("a", 3, "")]);
+        assert_eq!(scenario.cluster.config.controller_socket_timeout.as_millis(), expected);
+        assert!(!scenario.variants.voter_uuid.is_on(), "Strimzi formats a static quorum");
+    }
+}
+
+#[test]
 fn unapplied_resources_are_gaps() {
     let text = format!("{KAFKA}{}---\n{TOPIC}# end", pool("a", 3, ""));
     for (from, to, gaps) in [

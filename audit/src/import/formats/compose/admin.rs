@@ -34,8 +34,8 @@ impl Unapplied {
     fn reason(self) -> &'static str {
         match self {
             Self::UnknownValue => {
-                "An argument of this command is unknown. Pass Compose's variables with --var, and \
-                 write the shell's as $$NAME."
+                "An argument of this command is only known at run time, so the command was not \
+                 applied. Write the value into the file, or pass Compose's variables with --var."
             }
             Self::Invalid => {
                 "The arguments of this command are incomplete or were not understood, so it was \
@@ -209,6 +209,8 @@ impl Changes {
 
     /// Creates the topics of a list such as `orders:3:2:compact,events:1:1`.
     fn create_listed(&mut self, list: &Entry, separator: Option<&Entry>) -> Result<(), Unapplied> {
+        // The image's script passes the list to `eval`.
+        require_known_values(std::slice::from_ref(list))?;
         let separator = separator.and_then(|entry| entry.value.parse().ok()).unwrap_or(',');
         for item in list
             .value

@@ -13,6 +13,7 @@ use super::{Environment, contains_any, file_name, is_listed, is_plain_name};
 use crate::import::formats::{closest_release, properties};
 use crate::import::inventory::{Entry, Inventory, Location, ServerFile, last_entry};
 use crate::import::notes::Notes;
+use crate::import::servers::GRACE_SECONDS_MIN;
 use crate::import::settings;
 
 /// The keys that only a server has. Containers for tools and user interfaces also have variables
@@ -512,6 +513,11 @@ impl Container<'_> {
                 ));
             }
         }
+        for entry in attributes.shutdown.values().filter(|entry| kills_broker(entry)) {
+            let reason = "Docker may kill the broker before its controlled shutdown ends, which is \
+                          not simulated. Remove this attribute.";
+            notes.add_gap(&entry.location, &entry.key, reason);
+        }
         if attributes.has_foreign_volumes {
             notes.add_gap(
                 location,
@@ -540,13 +546,8 @@ impl Container<'_> {
             let path = Path::new(directory.trim());
             match attributes.mount_for(path) {
                 Some((target, mount)) if matches!(mount.source, Source::Memory) => {
-                    // These images declare a volume for /var/lib/kafka/data, which Docker mounts on
-                    // top of a parent's tmpfs.
-                    let has_volume = matches!(
-                        self.image.family,
-                        Family::Apache | Family::Confluent | Family::ConfluentLocal
-                    );
-                    if !has_volume
+                    // Docker mounts an image's volume on top of a parent's tmpfs.
+                    if !self.image.has_data_volume()
                         || !path.starts_with("/var/lib/kafka/data")
                         || target.starts_with("/var/lib/kafka/data")
                     {
@@ -590,6 +591,18 @@ impl Container<'_> {
         }
         None
     }
+}
+
+/// Returns whether `stop_signal` or `stop_grace_period` leaves no time for a controlled shutdown.
+fn kills_broker(Entry { key, value, .. }: &Entry) -> bool {
+    if key == "stop_signal" {
+        return is_listed("SIGKILL KILL 9", &value.to_uppercase());
+    }
+    let seconds = match value.strip_suffix("ms") {
+        Some(millis) => millis.parse::<f64>().map(|millis| millis / 1_000.0),
+        None => value.trim_end_matches('s').parse(),
+    };
+    seconds.is_ok_and(|seconds| seconds < f64::from(GRACE_SECONDS_MIN))
 }
 
 /// Returns whether a command could change a simulated setting in a configuration file or in a start

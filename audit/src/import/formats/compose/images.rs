@@ -132,6 +132,12 @@ impl<'i> Image<'i> {
         }
     }
 
+    /// Returns whether the image declares a volume for /var/lib/kafka/data.
+    pub fn has_data_volume(&self) -> bool {
+        matches!(self.family, Family::Apache | Family::Confluent | Family::ConfluentLocal)
+            && self.name != "kafka-native"
+    }
+
     /// Returns the data directory of a broker that does not set `log.dirs`.
     pub fn data_directory(&self) -> Option<&'static str> {
         match self.family {

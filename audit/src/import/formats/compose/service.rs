@@ -87,6 +87,8 @@ pub(super) struct Attributes {
     /// The attribute that added each mount, which `!reset` needs.
     mount_attributes: SortedMap<String, Vec<PathBuf>>,
     pub has_foreign_volumes: bool,
+    /// The attributes `stop_signal` and `stop_grace_period`.
+    pub shutdown: SortedMap<String, Entry>,
     pub environment: Environment,
     /// The variables without a value, which only the shell that runs Compose could set.
     pub unset: SortedMap<String, Location>,
@@ -126,6 +128,7 @@ impl Attributes {
 
     fn reset(&mut self, key: &str) {
         self.truncated.remove(key);
+        self.shutdown.remove(key);
         for target in self.mount_attributes.remove(key).unwrap_or_default() {
             self.mounts.remove(&target);
         }
@@ -151,6 +154,10 @@ impl Attributes {
             "image" => self.image = origin.text(node)?.to_lowercase(),
             "build" => self.is_built = true,
             "volumes_from" => self.has_foreign_volumes = true,
+            "stop_signal" | "stop_grace_period" => {
+                let entry = Entry::new(key, &origin.text(node)?, origin.file.at(node.line));
+                self.shutdown.insert(key.to_owned(), entry);
+            }
             "working_dir" => self.working_directory = origin.text(node)?.into(),
             "entrypoint" => self.entrypoint = self.arguments(key, node, origin)?,
             "command" => self.command = self.arguments(key, node, origin)?,

@@ -37,8 +37,8 @@ const ALLOWED_KEYS: [&str; 4] = [
     "zookeeper.connection.timeout.ms",
 ];
 /// The keys that are allowed since Strimzi 0.48, which added Kafka 4.1 and dropped Kafka 3.9.
-const RECENTLY_ALLOWED_KEYS: [&str; 2] =
-    ["broker.heartbeat.interval.ms", "broker.session.timeout.ms"];
+const RECENTLY_ALLOWED_KEYS: [&str; 3] =
+    ["broker.heartbeat.interval.ms", "broker.session.timeout.ms", "controller.socket.timeout.ms"];
 
 /// The maximum number of keys in `spec.kafka.config`, which is copied to every node. Kafka has
 /// about 350 keys.

@@ -7,12 +7,11 @@ use super::cluster::{CLUSTER_LABEL, Cluster};
 use super::resource::Resource;
 use crate::import::inventory::{Entry, Location, last_entry};
 use crate::import::notes::Notes;
+use crate::import::servers::GRACE_SECONDS_MIN;
 use crate::import::settings;
 
 /// The maximum number of nodes in all pools, which is above the size of any simulated cluster.
 const NODES_MAX: usize = 100;
-/// Kubernetes may kill a broker during its controlled shutdown if the grace period is shorter.
-const GRACE_SECONDS_MIN: u32 = 5;
 /// The keys that the operator compares with the number of brokers.
 const REPLICA_COUNT_KEYS: [&str; 4] = [
     "default.replication.factor",
