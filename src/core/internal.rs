@@ -134,3 +134,8 @@ pub fn conclusion_with(verdict: &crate::trial::verdict::Verdict, start: &str) ->
 }
 
 pub use crate::live::admin_call::{AdminCall, ConfigOwner};
+
+/// The facts about librdkafka that the import and the `rdkafka` model share.
+pub mod librdkafka {
+    pub use crate::librdkafka::{Config, Conflict, InvalidValue, JavaSetting, Property};
+}

@@ -11,6 +11,7 @@ pub mod guide;
 pub mod history;
 #[doc(hidden)]
 pub mod internal;
+mod librdkafka;
 pub mod live;
 pub mod prelude;
 pub mod trial;

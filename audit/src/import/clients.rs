@@ -4,16 +4,17 @@
 //! every consumer reads all topics.
 
 use tribunal_console::problem::Problem;
-use tribunal_core::config::Owner;
+use tribunal_core::config::{Owner, Release};
 use tribunal_core::protocol::QuotaEntity;
 use tribunal_core::scenario::is_reserved;
 use tribunal_core::sorted::SortedSet;
 
 use super::inventory::{
-    BACKGROUND_COMMIT, ClientFile, Inventory, LISTENER_BATCH, LISTENER_RECORD, Location, last_entry,
+    BACKGROUND_COMMIT, ClientFile, Entry, Inventory, LISTENER_BATCH, LISTENER_RECORD, Location,
+    last_entry,
 };
 use super::notes::Notes;
-use super::settings::{self, Settings, quoted};
+use super::settings::{self, Setting, Settings, quoted};
 use super::topics::ImportedTopic;
 use super::variables::placeholder_in;
 
@@ -24,11 +25,13 @@ struct ImportedClient {
     location: Location,
     settings: Settings,
     commit: Option<&'static str>,
+    is_librdkafka: bool,
 }
 
 pub(super) fn to_toml(
     inventory: &Inventory,
     topics: &[ImportedTopic],
+    release: Release,
     notes: &mut Notes,
 ) -> Result<String, Problem> {
     let mut ids = SortedSet::new();
@@ -36,6 +39,14 @@ pub(super) fn to_toml(
     let mut transactional_ids = SortedSet::new();
     for producer in distinct_clients(Owner::Producer, inventory, notes)? {
         text += &format!("\n# {}", producer.origin);
+        let is_explicit =
+            ["acks", "enable.idempotence"].iter().all(|key| producer.settings.contains_key(key));
+        if !is_explicit && producer.location.is_in_file() && release.major >= 3 {
+            notes.assume(
+                "The Java producers are from Kafka 3.0 or later. An older producer defaults to \
+                 `acks=1` without idempotence.",
+            );
+        }
         for topic in topics {
             let id = unique_name(
                 if topics.len() == 1 {
@@ -57,6 +68,14 @@ pub(super) fn to_toml(
                 quoted(&topic.name),
                 settings::config_line(&client_settings)
             );
+            // The Java client of Kafka 3.9 is the last one that also lacks this protocol.
+            if producer.is_librdkafka
+                && client_settings.contains_key("transactional.id")
+                && release.major >= 4
+            {
+                text += "kafka = \"3.9\"                          # librdkafka lacks transaction \
+                         version 2 (KIP-890)\n";
+            }
             text += "load = { from = \"10s\", until = \"170s\", rate = 1 }\n";
         }
     }
@@ -132,9 +151,13 @@ fn distinct_clients(
     let mut clients = Vec::new();
     let mut seen = SortedSet::new();
     for client in inventory.all_clients().filter(|client| client.owner == owner) {
-        let ClientFile { location, config, commit, .. } = &*client;
+        let ClientFile { location, config, commit, is_librdkafka, .. } = &*client;
         let mut client_settings = settings::accept(owner, config, notes)?;
-        adapt_to_java_consumer(&mut client_settings, notes);
+        if owner == Owner::Producer {
+            select_partitioner(config, &mut client_settings, notes);
+        } else {
+            adapt_to_java_consumer(&mut client_settings, notes);
+        }
         let values: Vec<_> = client_settings
             .iter()
             .map(|(name, setting)| (*name, setting.canonical.clone()))
@@ -143,7 +166,7 @@ fn distinct_clients(
             .filter(|entry| placeholder_in(&entry.value).is_none())
             .filter(|it| is_usable_id(&it.value));
         client_id.inspect(|entry| notes.add_used(&entry.location, &entry.key));
-        if seen.insert((values, *commit)) {
+        if seen.insert((values, *commit, *is_librdkafka)) {
             let id = client_id
                 .map_or_else(|| owner.as_str().to_owned(), |entry| sanitize_name(&entry.value));
             let origin = format!(
@@ -157,6 +180,7 @@ fn distinct_clients(
                 location: location.clone(),
                 settings: client_settings,
                 commit: *commit,
+                is_librdkafka: *is_librdkafka,
             });
         }
     }
@@ -172,9 +196,35 @@ fn distinct_clients(
             location: Location::assumed(),
             settings: Settings::new(),
             commit: None,
+            is_librdkafka: false,
         });
     }
     Ok(clients)
+}
+
+/// Applies the Java producer's keys that spread the records of one key over several partitions, and
+/// therefore give up their order.
+fn select_partitioner(config: &[Entry], settings: &mut Settings, notes: &mut Notes) {
+    let class = last_entry(config, "partitioner.class").filter(|entry| !entry.value.is_empty());
+    let ignores_keys = last_entry(config, "partitioner.ignore.keys")
+        .filter(|entry| entry.value.eq_ignore_ascii_case("true"));
+    let Some(entry) = class.or(ignores_keys) else { return };
+    let built_in = entry.value.strip_prefix("org.apache.kafka.clients.producer.");
+    let partitioner = match built_in {
+        Some("RoundRobinPartitioner") => "round-robin",
+        Some("UniformStickyPartitioner") => "random",
+        Some("internals.DefaultPartitioner") => return,
+        _ if class.is_none() => "random",
+        _ => {
+            return notes.assume(format!(
+                "{}: this partitioner sends all records with the same key to one partition.",
+                entry.location
+            ));
+        }
+    };
+    notes.add_used(&entry.location, &entry.key);
+    let entry = Entry::new("partitioner", partitioner, entry.location.clone());
+    settings.insert("partitioner", Setting::new(entry));
 }
 
 /// Removes or changes the settings that a member of a consumer group rejects in Java. The file may

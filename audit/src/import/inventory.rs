@@ -143,9 +143,16 @@ pub(super) struct ClientFile {
     /// The value of `processing.commit` for a consumer whose framework commits the offsets, or
     /// [`BACKGROUND_COMMIT`], [`LISTENER_BATCH`] or [`LISTENER_RECORD`].
     pub commit: Option<&'static str>,
+    /// Whether `config` was translated from the keys of librdkafka.
+    pub is_librdkafka: bool,
 }
 
 impl ClientFile {
+    /// Creates a Java client without a framework.
+    pub fn new(owner: Owner, location: &Location, config: Vec<Entry>) -> Self {
+        Self { owner, location: location.clone(), config, commit: None, is_librdkafka: false }
+    }
+
     pub fn is_transactional(&self) -> bool {
         self.owner == Owner::Producer
             && last_entry(&self.config, "transactional.id")
@@ -161,8 +168,9 @@ pub(super) struct ConnectFiles {
     pub defaults: Vec<ClientFile>,
     /// The settings that each connector overrides.
     pub connectors: Vec<ClientFile>,
-    /// The line of a worker's policy that rejects all overrides.
-    pub overrides_forbidden: Option<Location>,
+    /// All entries of each worker and of each connector, because any worker can reject a connector.
+    pub worker_files: Vec<Vec<Entry>>,
+    pub connector_files: Vec<Vec<Entry>>,
 }
 
 impl ConnectFiles {
@@ -176,7 +184,13 @@ impl ConnectFiles {
             for worker in workers.iter().filter(|worker| worker.owner == connector.owner) {
                 let mut client =
                     ClientFile { location: connector.location.clone(), ..worker.clone() };
-                overlay(&mut client.config, connector.config.clone());
+                let mut overrides = connector.config.clone();
+                // A worker with exactly-once support ignores these overrides.
+                if worker.is_transactional() {
+                    let enforced = ["enable.idempotence", "transactional.id"];
+                    overrides.retain(|entry| !enforced.contains(&entry.key.as_str()));
+                }
+                overlay(&mut client.config, overrides);
                 clients.push(client);
             }
         }

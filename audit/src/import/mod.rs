@@ -56,7 +56,7 @@ pub fn import(files: &[PathBuf], options: &ImportOptions) -> Result<Imported, Pr
     let mut notes = std::mem::take(&mut inventory.notes);
     let cluster = cluster::resolve(&inventory, options, &mut notes)?;
     let topics = topics::resolve(&inventory, &cluster, &mut notes)?;
-    let clients = clients::to_toml(&inventory, &topics, &mut notes)?;
+    let clients = clients::to_toml(&inventory, &topics, cluster.release(), &mut notes)?;
     let text = format!(
         "{}\nname = \"imported\"\n\
          profile = \"kafka\"                      # Kafka's real timeouts\nduration = \"3min\"\n\

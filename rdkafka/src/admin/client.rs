@@ -43,7 +43,7 @@ impl FromClientConfig for AdminClient<DefaultClientContext> {
 
 impl<C: ClientContext> FromClientConfigAndContext<C> for AdminClient<C> {
     fn from_config_and_context(config: &ClientConfig, context: C) -> KafkaResult<Self> {
-        let link = Link::open(&config.create_native_config()?, Role::Admin)?;
+        let link = Link::open(&config.parse()?, Role::Admin)?;
         Ok(Self { client: Client::new(Arc::new(link), None, context) })
     }
 }

@@ -4,12 +4,13 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
 
+use tribunal::config::Owner;
 use tribunal::context::{ClientCall, ClientReply, Command, Disconnection, DisconnectionCause};
 use tribunal::protocol::Response;
 use tribunal::service::client::{KafkaClient, bootstrap_servers, monotonic_clock, wall_clock};
 use tribunal::{BrokerId, Duration, Instant};
 
-use crate::config::{NativeClientConfig, Role};
+use crate::config::{Config, Role, simulated};
 use crate::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use crate::statistics::Statistics;
 use crate::util::{Timeout, locked};
@@ -52,14 +53,15 @@ struct Errors {
 
 impl Link {
     /// Validates a configuration and creates a simulated client from it.
-    pub(crate) fn open(config: &NativeClientConfig, role: Role) -> KafkaResult<Self> {
-        if let Some(conflict) = config.conflict(role) {
-            return Err(KafkaError::ClientCreation(conflict.to_owned()));
+    pub(crate) fn open(config: &Config, role: Role) -> KafkaResult<Self> {
+        // librdkafka creates an admin client as a producer.
+        if let Some(conflict) = config.conflict(role.owner().unwrap_or(Owner::Producer)) {
+            return Err(KafkaError::ClientCreation(conflict.message.to_owned()));
         }
-        let (client_id, settings) = (config.text("client.id"), config.settings());
+        let (client_id, settings) = (config.text("client.id"), simulated::settings(config));
         let kafka = match role {
-            Role::Producer => KafkaClient::producer(client_id, config.producer()?),
-            Role::Consumer => KafkaClient::consumer(client_id, config.consumer()?),
+            Role::Producer => KafkaClient::producer(client_id, simulated::producer(config)?),
+            Role::Consumer => KafkaClient::consumer(client_id, simulated::consumer(config)?),
             Role::Admin => KafkaClient::admin(client_id),
         };
         let kafka = kafka.ok_or_else(|| {
@@ -71,7 +73,7 @@ impl Link {
         if role != Role::Admin {
             kafka.call_one_way(ClientCall::Configure(Box::new(settings)));
         }
-        config.warn_of_ignored_keys(role);
+        simulated::warn_of_ignored_keys(config, role);
         Ok(Self {
             kafka,
             client_id: client_id.to_owned(),

@@ -1,14 +1,14 @@
 //! Client configuration, using librdkafka's key names and defaults.
 
-mod finalize;
 mod native;
-mod properties;
+pub(crate) mod simulated;
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 pub use native::NativeClientConfig;
-pub(crate) use properties::Role;
+use tribunal::config::Owner;
+pub(crate) use tribunal_core::internal::librdkafka::Config;
 
 use crate::client::ClientContext;
 use crate::error::KafkaResult;
@@ -21,6 +21,25 @@ const SECRETS: [&str; 5] = [
     "ssl.keystore.password",
     "ssl.truststore.password",
 ];
+
+/// The kind of a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    Producer,
+    Consumer,
+    Admin,
+}
+
+impl Role {
+    /// Returns the owner of the client's keys, or `None` for an admin client.
+    pub(crate) fn owner(self) -> Option<Owner> {
+        match self {
+            Self::Producer => Some(Owner::Producer),
+            Self::Consumer => Some(Owner::Consumer),
+            Self::Admin => None,
+        }
+    }
+}
 
 /// A client's log level. A simulated client logs nothing, because the trace records its activity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -144,7 +163,12 @@ impl ClientConfig {
     /// # Errors
     /// Returns an error if a key or value is invalid.
     pub fn create_native_config(&self) -> KafkaResult<NativeClientConfig> {
-        NativeClientConfig::parse(&self.keys)
+        self.parse().map(NativeClientConfig)
+    }
+
+    /// Validates each key and value.
+    pub(crate) fn parse(&self) -> KafkaResult<Config> {
+        native::parse(&self.keys)
     }
 }
 

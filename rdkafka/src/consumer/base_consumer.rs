@@ -44,7 +44,7 @@ impl FromClientConfig for BaseConsumer {
 
 impl<C: ConsumerContext> FromClientConfigAndContext<C> for BaseConsumer<C> {
     fn from_config_and_context(config: &ClientConfig, context: C) -> KafkaResult<Self> {
-        let config = config.create_native_config()?;
+        let config = config.parse()?;
         let link = Arc::new(Link::open(&config, Role::Consumer)?);
         let group =
             Some(config.text("group.id")).filter(|group| !group.is_empty()).map(str::to_owned);

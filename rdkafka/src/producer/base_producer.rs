@@ -17,7 +17,7 @@ use super::{
     ProducerContext, PurgeConfig,
 };
 use crate::client::{Client, Link};
-use crate::config::{ClientConfig, FromClientConfig, FromClientConfigAndContext, Role};
+use crate::config::{ClientConfig, FromClientConfig, FromClientConfigAndContext, Role, simulated};
 use crate::consumer::ConsumerGroupMetadata;
 use crate::error::{KafkaError, KafkaResult, RDKafkaError, RDKafkaErrorCode, RequiredAction};
 pub use crate::message::DeliveryResult;
@@ -134,11 +134,11 @@ impl<C: ProducerContext<Part>, Part: Partitioner> FromClientConfigAndContext<C>
     for BaseProducer<C, Part>
 {
     fn from_config_and_context(config: &ClientConfig, context: C) -> KafkaResult<Self> {
-        let config = config.create_native_config()?;
+        let config = config.parse()?;
         Ok(Self {
             client: Client::new(Arc::new(Link::open(&config, Role::Producer)?), None, context),
             queue: Mutex::new(Queue::new(&config)),
-            is_sticky: config.settings().sticky_linger > Duration::ZERO,
+            is_sticky: simulated::settings(&config).sticky_linger > Duration::ZERO,
             pending_call: Mutex::default(),
             partitioner: PhantomData,
         })

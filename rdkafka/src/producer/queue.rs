@@ -10,7 +10,7 @@ use tribunal::event::ProducerState;
 use tribunal::ids::PartitionIndex;
 
 use crate::client::{Link, Report, index, raw};
-use crate::config::NativeClientConfig;
+use crate::config::Config;
 use crate::error::RDKafkaErrorCode;
 use crate::message::{OwnedMessage, Timestamp};
 use crate::statistics::Statistics;
@@ -89,7 +89,7 @@ pub(super) fn transaction_code(code: ErrorCode) -> RDKafkaErrorCode {
 }
 
 impl<D> Queue<D> {
-    pub(super) fn new(config: &NativeClientConfig) -> Self {
+    pub(super) fn new(config: &Config) -> Self {
         let size = |key| usize::try_from(config.number(key)).unwrap_or(usize::MAX);
         let records = Some(size("queue.buffering.max.messages"))
             .filter(|records| *records > 0)

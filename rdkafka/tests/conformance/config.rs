@@ -64,6 +64,16 @@ case! { consumer_conflicts_are_rejected(kafka) {
     ]);
 } => ["ClientCreation"; 9] }
 
+case! { producers_check_shared_settings(kafka) {
+    let sasl = ("security.protocol", "sasl_plaintext");
+    producers(&kafka, &[
+        &[("partition.assignment.strategy", "sticky")],
+        &[sasl, ("sasl.mechanism", "plain")],
+        &[sasl, ("sasl.mechanism", "PLAIN"), ("sasl.username", "anna")],
+        &[("transactional.id", "x"), ("acks", "all"), ("linger.ms", "70000")],
+    ]);
+} => ["ClientCreation"; 4] }
+
 case! { invalid_values_are_rejected(kafka) {
     producers(&kafka, &[
         &[("enable.idempotence", "yes")],

@@ -52,6 +52,20 @@ case! { a_request_timeout_is_not_an_error(kafka, with "faults = [{ at = '3s', pa
     kafka.log_value(distinct(read(&consumer, 8_000).await));
 } => ["{}"] }
 
+case! { a_slow_follower_causes_a_duplicate(kafka, with "faults = [{ at = '3s', cut = ['b2', 'b1'], heal-after = '2s' }]") {
+    let context = LoggingContext::default();
+    let producer: BaseProducer<LoggingContext> = kafka.config(&[("request.timeout.ms", "1400")])
+        .create_with_context(context.clone())
+        .unwrap();
+    for millis in [0, 3_050] {
+        kafka.wait_until(millis).await;
+        send(&producer, "orders", 1);
+        producer.flush(TIMEOUT).unwrap();
+    }
+    let (_, end) = producer.client().fetch_watermarks("orders", 0, TIMEOUT).unwrap();
+    kafka.log_value(end > 2);
+} => ["true"] }
+
 case! { a_producer_reports_a_crashed_leader_and_then_delivers(kafka, with "faults = [{ at = '3s', crash = 'b2' }]") {
     let context = LoggingContext::default();
     let producer: BaseProducer<LoggingContext> = kafka.config(&[])

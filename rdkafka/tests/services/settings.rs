@@ -2,8 +2,8 @@
 
 use rdkafka::ClientConfig;
 use rdkafka::producer::{FutureProducer, FutureRecord, Producer};
-use tribunal::service;
 use tribunal::service::Env;
+use tribunal::{Scenario, service};
 
 use crate::support::{ms, scenario, write_order};
 
@@ -43,4 +43,20 @@ fn transactional_producer_sends_add_partitions_to_txn() {
         service("a", program).count("orders", 1).run(&scenario(&[], &[fault]), 0).failures,
         []
     );
+}
+
+/// The leader times out after the default `request.timeout.ms` of 30 s, before it removes its
+/// follower from the ISR and before `socket.timeout.ms`.
+#[test]
+fn default_producer_retries_while_leader_waits_for_follower() {
+    let text = "name = 'shop'\nduration = '80s'\nprofile = 'kafka'\n\
+        cluster = { brokers = 3, config = { 'replica.lag.time.max.ms' = 60000 } }\n\
+        topics = [{ name = 'orders', assignment = [[2, 1, 3]] }]\n\
+        faults = [{ at = '9s', cut = ['b2', 'b1'], heal-after = '45s' }]";
+    let scenario = Scenario::read(text, "shop.toml").expect("the scenario is valid");
+    let program = async |_: Env| {
+        tokio::time::sleep(ms(10_000)).await;
+        write_order().await;
+    };
+    assert_eq!(service("a", program).run(&scenario, 0).outcome.stored_again, 1);
 }

@@ -125,6 +125,6 @@ fn add(
     if owner == Owner::Broker {
         inventory.servers.push(ServerFile { config, ..ServerFile::default() });
     } else {
-        inventory.clients.push(ClientFile { owner, location, config, commit });
+        inventory.clients.push(ClientFile { commit, ..ClientFile::new(owner, &location, config) });
     }
 }

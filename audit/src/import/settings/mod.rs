@@ -5,7 +5,8 @@ pub(super) mod weakest;
 
 use tribunal_console::problem::Problem;
 use tribunal_core::config::{
-    BrokerConfig, ConfigError, ConsumerConfig, Owner, ProducerConfig, Profile, TopicConfig, known,
+    BrokerConfig, ConfigError, ConsumerConfig, Owner, ProducerConfig, Profile, Release,
+    TopicConfig, known,
 };
 use tribunal_core::sorted::{SortedMap, StableSort};
 
@@ -23,7 +24,7 @@ const SECURITY_KEYS: [&str; 5] = [
 ];
 
 /// The keys whose values are arbitrary names. Any name gives the same result.
-const NAME_VALUED_KEYS: [&str; 4] =
+pub(super) const NAME_VALUED_KEYS: [&str; 4] =
     ["group.id", "group.instance.id", "transactional.id", "client.rack"];
 
 /// The validated settings of a server, a topic or a client. A broker's topic default is stored
@@ -325,22 +326,19 @@ pub(super) fn conflict_error(first: &Entry, second: &Entry, subject: &str) -> Pr
 /// Removes the settings whose values equal the defaults of every release, which keeps the scenario
 /// short.
 pub(super) fn without_defaults(owner: Owner, settings: &mut Settings) {
-    let varies = |name: &str| {
-        [owner, Owner::Topic]
-            .into_iter()
-            .flat_map(|it| tribunal_core::config::Release::latest().defaults(it, Profile::Kafka))
-            .any(|(key, _)| key == name)
-    };
-    let is_default = |name: &str, value: &str| {
-        owner
-            .keys()
-            .iter()
-            .chain(Owner::Topic.keys())
-            .any(|key| key.name == name && key.kafka == value)
-    };
     settings.retain(|name, setting| {
-        varies(name) || name.starts_with("auto.create") || !is_default(name, &setting.canonical)
+        name.starts_with("auto.create") || !is_constant_default(owner, name, &setting.canonical)
     });
+}
+
+/// Returns whether a value is the default of a key in every release.
+pub(super) fn is_constant_default(owner: Owner, name: &str, value: &str) -> bool {
+    let owners = [owner, Owner::Topic];
+    let mut release_defaults =
+        owners.into_iter().flat_map(|owner| Release::latest().defaults(owner, Profile::Kafka));
+    let mut keys = owners.into_iter().flat_map(Owner::keys);
+    release_defaults.all(|(key, _)| key != name)
+        && keys.any(|key| key.name == name && key.kafka == value)
 }
 
 pub(super) fn quoted(text: &str) -> String {

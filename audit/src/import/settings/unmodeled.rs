@@ -102,6 +102,7 @@ const BROKER_RULES: &[Rule] = &[
     ("leader.replication.throttled.rate", Below(100_000), THROTTLE),
     ("quota.producer.default", Below(100_000), THROTTLE),
     ("quota.consumer.default", Below(100_000), THROTTLE),
+    ("log.dir.failure.timeout.ms", Above(30_000), DELAY),
     ("group.coordinator.append.linger.ms", Above(1_000), DELAY),
     ("add.partitions.to.txn.retry.backoff.ms", Above(1_000), DELAY),
 ];
@@ -195,7 +196,9 @@ pub(in crate::import) fn is_known(owner: Owner, key: &str) -> bool {
 
 /// Lists a key of librdkafka as a gap or as having no effect.
 pub(in crate::import) fn report_librdkafka(entry: &Entry, notes: &mut Notes) {
-    if !apply(LIBRDKAFKA_RULES, entry, notes) && !apply(CLIENT_RULES, entry, notes) {
+    let is_unlimited = entry.key == "queue.buffering.max.messages" && entry.value == "0";
+    if is_unlimited || !(apply(LIBRDKAFKA_RULES, entry, notes) || apply(CLIENT_RULES, entry, notes))
+    {
         notes.add_no_effect(entry, false);
     }
 }
@@ -270,7 +273,7 @@ fn intended_key(owner: Owner, key: &str) -> Option<&'static str> {
 
 /// Returns whether two keys differ only in a few adjacent letters. Keys of plugins and older
 /// releases can also resemble a key.
-fn is_typo(key: &str, name: &str) -> bool {
+pub(in crate::import) fn is_typo(key: &str, name: &str) -> bool {
     if key.len().abs_diff(name.len()) > 2 {
         return false;
     }

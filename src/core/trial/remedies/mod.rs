@@ -16,7 +16,6 @@ mod text;
 use super::diagnosis::Measurement;
 use crate::config::{Owner, Variants};
 use crate::scenario::Scenario;
-pub use text::LIBRDKAFKA_KEYS;
 
 /// The number of seeds with which a fix must work, because a changed setting can avoid an incident
 /// by chance.

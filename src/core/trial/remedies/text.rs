@@ -5,21 +5,13 @@ use std::fmt;
 use super::{Change, Kind, Remedy, Target, catalog, number};
 use crate::config::{Owner, Release, Variants};
 use crate::event::counted;
+use crate::librdkafka::Property;
 use crate::sorted::StableSort;
 use crate::trace::narration::{capitalized, join_names};
 use crate::trial::verdict::describe_failure;
 
 /// The number of clients or topics that an instruction names.
 const NAMES_MAX: usize = 4;
-
-/// The keys of librdkafka that have no alias with the Java client's name, each with that name.
-pub const LIBRDKAFKA_KEYS: [(&str, &str); 5] = [
-    ("queue.buffering.max.kbytes", "buffer.memory"),
-    ("message.max.bytes", "max.request.size"),
-    ("socket.timeout.ms", "request.timeout.ms"),
-    ("topic.metadata.refresh.interval.ms", "metadata.max.age.ms"),
-    ("fetch.wait.max.ms", "fetch.max.wait.ms"),
-];
 
 impl Kind {
     fn is_operation(self) -> bool {
@@ -51,20 +43,14 @@ impl Change {
     /// Returns a client's setting as librdkafka spells it, or `None` if librdkafka lacks it.
     #[must_use]
     pub fn in_librdkafka(&self) -> Option<String> {
-        let renamed = LIBRDKAFKA_KEYS.iter().find(|(_, java)| *java == self.entry.key);
         let within = |low, high| Some(number(&self.value)?.clamp(low, high).to_string());
-        let key = renamed.map_or(self.entry.key, |(key, _)| key);
+        let key = Property::name_for(self.entry.key)?;
         let value = match key {
-            "max.block.ms" | "max.poll.records" => return None,
-            _ if key.starts_with("share.") => return None,
+            // A send never blocks in librdkafka.
+            _ if self.entry.key == "max.block.ms" => return None,
             // All assignors of a librdkafka consumer must have the same rebalance protocol.
             _ if self.entry == catalog::COMMON_ASSIGNOR => return None,
-            "socket.connection.setup.timeout.max.ms" => {
-                return Some(format!(
-                    "socket.connection.setup.timeout.ms={}",
-                    within(1_000, 30_000)?
-                ));
-            }
+            "socket.connection.setup.timeout.ms" => within(1_000, 30_000)?,
             "queue.buffering.max.kbytes" => number(&self.value)?.div_ceil(1_024).to_string(),
             "transaction.timeout.ms" => within(1_000, u64::MAX)?,
             "socket.timeout.ms" => within(10, 300_000)?,

@@ -176,9 +176,34 @@ fn unapplied_commands_are_gaps() {
 }
 
 #[test]
+fn command_substitution_is_a_gap() {
+    let create = "kafka-topics --create --topic a --config retention.ms=$$(expr 60 + 60)";
+    for service in [
+        format!("apache/kafka, command: '{create}'"),
+        format!("apache/kafka, command: [sh, -c, '{create}']"),
+        "wurstmeister/kafka, environment: ['KAFKA_CREATE_TOPICS=a:1:1:$$(policy)']".to_owned(),
+    ] {
+        assert_eq!(project(&format!("{BROKER}  init: {{ image: {service} }}"), &[]).1, ["init"]);
+    }
+}
+
+#[test]
+fn application_variables_can_configure_librdkafka() {
+    let compose = format!("{BROKER}  app: {{ image: shop, environment: [Kafka__Acks=all] }}");
+    for (library, is_idempotent) in [("java", true), ("librdkafka", false)] {
+        let variables = [("client.library", library)];
+        let (scenario, _) =
+            try_import(&[("compose.yml", &compose)], &["compose.yml"], &variables).expect(library);
+        assert_eq!(scenario.producers[0].setup.config.enable_idempotence, is_idempotent);
+    }
+}
+
+#[test]
 fn unread_images_and_files_are_gaps() {
     for (service, item) in [
         ("acme/kafka", "acme/kafka"),
+        ("apache/kafka, stop_signal: SIGKILL, stop_grace_period: 1m30s", "stop_signal"),
+        ("apache/kafka, stop_signal: SIGTERM, stop_grace_period: 1s", "stop_grace_period"),
         ("apache/kafka, volumes: ['./missing:/mnt/shared/config']", "server.properties"),
         ("apache/kafka, extends: { file: base.yml, service: k }", "base.yml"),
         (
@@ -215,10 +240,14 @@ fn application_variables_become_clients_or_gaps() {
 
 #[test]
 fn data_directory_on_tmpfs_is_ephemeral() {
+    let in_data_volume = "tmpfs: /var/lib/kafka, environment: [KAFKA_PROCESS_ROLES=broker, \
+                          KAFKA_LOG_DIRS=/var/lib/kafka/data]";
     for (service, is_ephemeral) in [
         ("apache/kafka", false),
         ("apache/kafka, tmpfs: '/tmp:size=1g'", true),
         ("apache/kafka, tmpfs: /tmp, volumes: ['disk:/tmp/kraft-combined-logs']", false),
+        (&format!("apache/kafka, {in_data_volume}"), false),
+        (&format!("apache/kafka-native, {in_data_volume}"), true),
         ("bitnami/kafka, tmpfs: /tmp", false),
         ("bitnami/kafka, volumes: ['ram:/bitnami']", true),
         ("confluentinc/cp-kafka, volumes: [{ type: tmpfs, target: /var/lib/kafka/data/ }]", true),

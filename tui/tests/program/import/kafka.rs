@@ -13,7 +13,10 @@ const CONTROLLER: &str =
     "node.id=7;process.roles=controller;controller.quorum.voters=7@a:1,8@b:1,9@c:1";
 const SAFE: &str = "default.replication.factor=3;min.insync.replicas=2";
 
-fn try_import(input: &str, options: &ImportOptions) -> Result<(Scenario, Notes), String> {
+pub(super) fn try_import(
+    input: &str,
+    options: &ImportOptions,
+) -> Result<(Scenario, Notes), String> {
     let directory = Directory::empty();
     let mut paths = Vec::new();
     for (index, text) in input.split(" | ").enumerate() {
@@ -26,16 +29,22 @@ fn try_import(input: &str, options: &ImportOptions) -> Result<(Scenario, Notes),
     Ok((Scenario::read(&imported.text, "imported").expect("the scenario is valid"), imported.notes))
 }
 
-fn import(input: &str) -> (Scenario, Notes) {
+pub(super) fn import(input: &str) -> (Scenario, Notes) {
     try_import(input, &ImportOptions::default()).expect("the files are valid")
 }
 
-fn gaps(notes: &Notes) -> String {
+pub(super) fn gaps(notes: &Notes) -> String {
     notes.gaps().map(|gap| gap.item.as_str()).collect::<Vec<_>>().join(" ")
 }
 
+/// Returns the line of each defect.
+pub(super) fn defect_lines(notes: &Notes) -> Vec<usize> {
+    let line = |location: &str| location.rsplit(':').next()?.parse().ok();
+    notes.defects().map(|defect| line(&defect.location).expect("the defect has a line")).collect()
+}
+
 /// Returns a setting of the cluster, the first producer or the first consumer.
-fn value(scenario: &Scenario, key: &str) -> String {
+pub(super) fn value(scenario: &Scenario, key: &str) -> String {
     let client =
         scenario.producers[0].setup.config.get(key).or(scenario.consumers[0].setup.config.get(key));
     client
@@ -140,6 +149,54 @@ fn reads_dynamic_quorum() {
 }
 
 #[test]
+fn quorum_is_static_unless_files_show_a_dynamic_one() {
+    let dynamic = "node.id=2;process.roles=broker;controller.quorum.bootstrap.servers=a:1";
+    for (input, is_dynamic) in [
+        (dynamic, true),
+        (BROKER, false),
+        (&format!("{dynamic} | {CONTROLLER}"), false),
+        ("node.id=1", false),
+        ("broker.id=1;zookeeper.connect=zk:2181", false),
+    ] {
+        let variants = import(input).0.variants;
+        let actual = [variants.voter_uuid.is_on(), variants.voter_changes.is_on()];
+        assert_eq!(actual, [is_dynamic; 2], "{input}");
+    }
+}
+
+#[test]
+fn applies_java_partitioners() {
+    let class = "partitioner.class=org.apache.kafka.clients.producer";
+    for (input, expected) in [
+        (format!("{class}.RoundRobinPartitioner"), "round-robin"),
+        (format!("{class}.UniformStickyPartitioner"), "random"),
+        ("partitioner.ignore.keys=true".to_owned(), "random"),
+        (
+            "partitioner.ignore.keys=true;partitioner.class=com.example.ByRegion".to_owned(),
+            "default",
+        ),
+    ] {
+        assert_eq!(value(&import(&input).0, "partitioner"), expected, "{input}");
+    }
+}
+
+#[test]
+fn lists_assumptions_that_protect_records() {
+    for (input, counterpart, subject) in [
+        ("node.id=1;log.dirs=/tmp/kafka-logs", "node.id=1;log.dirs=/var/kafka", "/tmp"),
+        ("node.id=1", "broker.id=1;zookeeper.connect=zk:2181", "Eligible leader replicas"),
+        ("log_level=6;buffer.memory=99999", "log_level=6;key.serializer=x", "client.library"),
+        ("linger.ms=1", "acks=all;enable.idempotence=true", "Kafka 3.0"),
+        ("log_level=6;acks=all", "socket.timeout.ms=9000;acks=all", "`socket.timeout.ms`"),
+    ] {
+        let is_listed = |input| {
+            import(input).1.assumptions().iter().any(|assumption| assumption.contains(subject))
+        };
+        assert_eq!([is_listed(input), is_listed(counterpart)], [true, false], "{input}");
+    }
+}
+
+#[test]
 fn reports_gaps() {
     let topic = |name, config| {
         format!("Topic: {name} PartitionCount: 1 ReplicationFactor: 3 Configs: {config}")
@@ -149,6 +206,11 @@ fn reports_gaps() {
                    Configs:;Topic: __consumer_offsets Partition: 0";
     for (input, expected) in [
         ("node.id=1;controlled.shutdown.enable=false;connections.max.idle.ms=1000", ""),
+        ("node.id=1;log.dir.failure.timeout.ms=600000", "log.dir.failure.timeout.ms"),
+        (
+            "spring.kafka.streams.properties.production.exception.handler=com.example.Skip",
+            "production.exception.handler",
+        ),
         ("node.id=1;max.connections=1", "max.connections"),
         ("node.id=1;max.connections=1;max.connections=1000;num.io.threads=1;min.isr=2", ""),
         ("node.id=1;broker.rack=a", "broker.rack"),
@@ -191,6 +253,10 @@ fn reports_defects() {
         (" | transactional.id=t", "no transaction can start"),
         (" | session.timeout.ms=4000", "INVALID_SESSION_TIMEOUT"),
         (" | offset.storage.topic=o", "Topic o cannot be created"),
+        (
+            " | connector.class=FileStreamSink;topics=t;errors.deadletterqueue.topic.name=d",
+            "Topic d cannot be created",
+        ),
     ] {
         let (_, notes) =
             try_import(&format!("node.id=1;offsets.topic.replication.factor=1{rest}"), &options)

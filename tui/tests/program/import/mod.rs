@@ -3,7 +3,10 @@
 #![allow(clippy::indexing_slicing, reason = "a missing item should fail the test")]
 
 mod compose;
+mod connect;
 mod kafka;
+mod librdkafka;
+mod outages;
 mod spring;
 mod strimzi;
 

@@ -22,11 +22,12 @@ const DISTINCTIVE_KEYS: &str =
     "acks enable.idempotence enable.auto.commit auto.offset.reset max.poll.interval.ms";
 
 /// Adds the clients of a service, and returns whether it has any. `named_files` holds the files
-/// that the import has read.
+/// that the import has read, and `options` holds the values of `--var`.
 pub(super) fn read(
     service: &Service,
     trace: &Trace,
     named_files: &SortedSet<PathBuf>,
+    options: &Variables,
     inventory: &mut Inventory,
 ) -> Result<bool, Problem> {
     if Image::new(&service.attributes.image).is_auxiliary() {
@@ -59,7 +60,7 @@ pub(super) fn read(
         properties::read(&worker, &service.location, &Variables::default(), inventory)?;
     }
     variables.retain(|name, _| !name.starts_with("CONNECT_"));
-    add_clients(service, &variables, inventory);
+    add_clients(service, &variables, options, inventory)?;
     Ok(is_spring || is_worker || inventory.clients.len() > known_clients)
 }
 
@@ -167,7 +168,12 @@ fn is_about_delivery(name: &str) -> bool {
         && (is_about_topics || is_about_clients)
 }
 
-fn add_clients(service: &Service, variables: &Environment, inventory: &mut Inventory) {
+fn add_clients(
+    service: &Service,
+    variables: &Environment,
+    options: &Variables,
+    inventory: &mut Inventory,
+) -> Result<(), Problem> {
     let is_tool = Image::new(&service.attributes.image).is_kafka();
     let mut clients =
         [(Owner::Producer, Environment::new()), (Owner::Consumer, Environment::new())];
@@ -193,21 +199,24 @@ fn add_clients(service: &Service, variables: &Environment, inventory: &mut Inven
         }
     }
     for (owner, config) in clients {
-        if config.keys().any(|key| !is_listed("group.id client.id", key)) {
-            let location = service.location.clone();
-            inventory.notes.assume(format!(
-                "{location}: `{}` passes its variables to a Java {}.",
-                service.name,
+        if config.keys().all(|key| is_listed("group.id client.id", key)) {
+            continue;
+        }
+        let Service { name, location, .. } = service;
+        let config = config.into_values().collect();
+        let notes = &mut inventory.notes;
+        inventory.clients.push(if properties::library::is_selected(options) {
+            properties::client(owner, config, location, options, notes)?
+        } else {
+            notes.assume(format!(
+                "{location}: `{name}` passes its variables to a Java {}. For librdkafka's \
+                 defaults, add --var client.library=librdkafka.",
                 owner.as_str()
             ));
-            inventory.clients.push(ClientFile {
-                owner,
-                location,
-                config: config.into_values().collect(),
-                commit: None,
-            });
-        }
+            ClientFile::new(owner, location, config)
+        });
     }
+    Ok(())
 }
 
 fn report_unread_files(

@@ -109,7 +109,8 @@ pub(super) fn read(
     for (stage, service) in start_order(&services) {
         let trace = shell::trace(service, &mut budget, inventory);
         let is_broker = brokers.read(service, &trace, inventory)?;
-        let is_client = !is_broker && applications::read(service, &trace, &named_files, inventory)?;
+        let is_client =
+            !is_broker && applications::read(service, &trace, &named_files, variables, inventory)?;
         let is_admin = changes.read(service, stage, &trace, is_broker, inventory);
         let description = format!("the service `{}`", service.name);
         if is_broker || is_client || is_admin {

@@ -87,7 +87,13 @@ impl<'r> Workloads<'r> {
                     inventory.notes.add_gap(location, name, reason);
                 } else {
                     let trace = shell::trace(&service, &mut budget, inventory);
-                    if !applications::read(&service, &trace, &SortedSet::new(), inventory)? {
+                    if !applications::read(
+                        &service,
+                        &trace,
+                        &SortedSet::new(),
+                        owner.variables,
+                        inventory,
+                    )? {
                         continue;
                     }
                 }

@@ -1,7 +1,7 @@
-//! Derives the clients and the internal topics of Kafka Streams and Kafka Connect.
+//! Derives the clients and the internal topics of Kafka Streams, and has the helpers that Kafka
+//! Connect also needs.
 //!
-//! Source: the defaults in Kafka's `StreamsConfig`, and in `Worker` and `DistributedConfig` of
-//! Connect.
+//! Source: the defaults in Kafka's `StreamsConfig`.
 
 use tribunal_console::problem::Problem;
 use tribunal_core::config::Owner;
@@ -9,15 +9,9 @@ use tribunal_core::config::Owner;
 use super::{defaults, overlay, with_prefix};
 use crate::import::inventory::{ClientFile, Entry, Inventory, Location, TopicFile, last_entry};
 use crate::import::settings::{self, unmodeled::is_known};
-use crate::import::variables::placeholder_in;
 
 const STREAMS_DEFAULT: &str = "the default of Kafka Streams";
-const CONNECT_DEFAULT: &str = "the default of Kafka Connect";
-const INT_MAX: &str = "2147483647";
-
-/// The prefix of each storage topic's keys, with its default number of partitions.
-const STORAGE_TOPICS: [(&str, &str); 3] =
-    [("config.storage.", "1"), ("offset.storage.", "25"), ("status.storage.", "5")];
+pub(super) const INT_MAX: &str = "2147483647";
 
 pub(super) fn is_streams_key(key: &str) -> bool {
     let keys = [
@@ -30,28 +24,17 @@ pub(super) fn is_streams_key(key: &str) -> bool {
     keys.contains(&key) || key.starts_with("main.consumer.")
 }
 
-pub(super) fn is_connect_key(key: &str) -> bool {
-    is_worker_key(key)
-        || ["connector.class", "key.converter", "value.converter"].contains(&key)
-        || is_override_key(key)
-}
-
-fn is_worker_key(key: &str) -> bool {
-    STORAGE_TOPICS.iter().any(|(prefix, _)| key.starts_with(prefix))
-        || ["plugin.path", "exactly.once.source.support"].contains(&key)
-}
-
-fn is_override_key(key: &str) -> bool {
-    key.starts_with("producer.override.") || key.starts_with("consumer.override.")
-}
-
 /// Returns the entry for a key of the framework, and lists the key as used.
-fn take<'e>(config: &'e [Entry], key: &str, inventory: &mut Inventory) -> Option<&'e Entry> {
+pub(super) fn take<'e>(
+    config: &'e [Entry],
+    key: &str,
+    inventory: &mut Inventory,
+) -> Option<&'e Entry> {
     last_entry(config, key).inspect(|entry| inventory.notes.add_used(&entry.location, key))
 }
 
 /// Like [`take`], but rejects a value that is not one of the `choices`.
-fn take_choice<'e>(
+pub(super) fn take_choice<'e>(
     config: &'e [Entry],
     key: &str,
     choices: &[&str],
@@ -70,14 +53,14 @@ fn take_choice<'e>(
 }
 
 /// Returns the value of an entry if it can be a part of a topic's name.
-fn legal_name(entry: Option<&Entry>) -> Option<&str> {
+pub(super) fn legal_name(entry: Option<&Entry>) -> Option<&str> {
     entry
         .map(|entry| entry.value.as_str())
         .filter(|name| name.len() <= 200 && TopicFile::is_legal_name(name))
 }
 
 /// Lists the keys that have none of the `prefixes` as having no effect, unless they are used later.
-fn list_other_keys(config: &[Entry], prefixes: &[&str], inventory: &mut Inventory) {
+pub(super) fn list_other_keys(config: &[Entry], prefixes: &[&str], inventory: &mut Inventory) {
     for entry in
         config.iter().filter(|entry| !prefixes.iter().any(|prefix| entry.key.starts_with(prefix)))
     {
@@ -108,28 +91,34 @@ pub(super) fn read_streams(
          commits after each poll. The topic `{name}-changelog` stands for its internal topics.",
         file.file
     ));
+    for (entry, reason) in streams_gaps(config) {
+        notes.add_gap(&entry.location, &entry.key, reason);
+    }
+    Ok("Kafka Streams configuration")
+}
+
+/// Returns the settings of a Streams application that are not simulated, each with the reason why
+/// it matters.
+pub(in crate::import::formats) fn streams_gaps(config: &[Entry]) -> Vec<(&Entry, &'static str)> {
+    let mut gaps = Vec::new();
     if let Some(entry) = last_entry(config, "group.protocol")
         .filter(|entry| !entry.value.eq_ignore_ascii_case("classic"))
     {
-        notes.add_gap(
-            &entry.location,
-            &entry.key,
+        gaps.push((
+            entry,
             "The Streams rebalance protocol is not simulated. Its pauses can differ.",
-        );
+        ));
     }
     for key in ["production.exception.handler", "default.production.exception.handler"] {
         if let Some(entry) = last_entry(config, key)
             .filter(|entry| !entry.value.ends_with(".DefaultProductionExceptionHandler"))
         {
-            notes.add_gap(
-                &entry.location,
-                key,
-                "The simulator cannot run this handler, which can drop records after a failed \
-                 send.",
-            );
+            let reason = "The simulator cannot run this handler, which can drop records after a \
+                          failed send.";
+            gaps.push((entry, reason));
         }
     }
-    Ok("Kafka Streams configuration")
+    gaps
 }
 
 /// Returns the producer and the main consumer of a Streams application.
@@ -179,181 +168,13 @@ pub(in crate::import::formats) fn streams_clients(
     client_pair(producer, consumer, file)
 }
 
-fn client_pair(producer: Vec<Entry>, consumer: Vec<Entry>, file: &Location) -> [ClientFile; 2] {
+pub(super) fn client_pair(
+    producer: Vec<Entry>,
+    consumer: Vec<Entry>,
+    file: &Location,
+) -> [ClientFile; 2] {
     [
-        ClientFile {
-            owner: Owner::Producer,
-            location: file.clone(),
-            config: producer,
-            commit: None,
-        },
-        ClientFile {
-            owner: Owner::Consumer,
-            location: file.clone(),
-            config: consumer,
-            commit: Some("after"),
-        },
+        ClientFile::new(Owner::Producer, file, producer),
+        ClientFile { commit: Some("after"), ..ClientFile::new(Owner::Consumer, file, consumer) },
     ]
-}
-
-pub(super) fn read_connect(
-    config: &[Entry],
-    file: &Location,
-    inventory: &mut Inventory,
-) -> Result<&'static str, Problem> {
-    let has = |predicate: fn(&str) -> bool| config.iter().any(|entry| predicate(&entry.key));
-    let is_connector =
-        has(|key| key == "connector.class") || (has(is_override_key) && !has(is_worker_key));
-    if is_connector {
-        list_other_keys(config, &["producer.override.", "consumer.override."], inventory);
-        read_connector(config, file, inventory);
-    } else {
-        list_other_keys(config, &["producer.", "consumer."], inventory);
-    }
-    if !is_connector || has(is_worker_key) {
-        read_worker(config, file, inventory)?;
-    }
-    inventory.notes.assume(
-        "A source connector is simulated as a producer, and a sink connector as a consumer that \
-         commits after each poll.",
-    );
-    if let Some(policy) = inventory.connect.overrides_forbidden.as_ref() {
-        for entry in
-            inventory.connect.connectors.iter().filter_map(|connector| connector.config.first())
-        {
-            let description = format!(
-                "The worker rejects this connector, because {policy} forbids client overrides. \
-                 Set the policy to `All`."
-            );
-            inventory.notes.add_defect(&entry.location, description);
-        }
-    }
-    inventory.connect.defaults = task_clients(&[], file).into();
-    Ok(if is_connector { "connector configuration" } else { "Kafka Connect worker configuration" })
-}
-
-/// Returns the clients of a worker's tasks. Keys without a prefix configure only the worker's
-/// internal clients.
-fn task_clients(config: &[Entry], file: &Location) -> [ClientFile; 2] {
-    let producer_defaults = [
-        ("acks", "all"),
-        ("enable.idempotence", "false"),
-        ("max.in.flight.requests.per.connection", "1"),
-        ("delivery.timeout.ms", INT_MAX),
-        ("max.block.ms", "9223372036854775807"),
-    ];
-    let mut producer = defaults(CONNECT_DEFAULT, &producer_defaults);
-    overlay(&mut producer, with_prefix(config, "producer."));
-    let mut consumer = defaults(
-        CONNECT_DEFAULT,
-        &[("enable.auto.commit", "false"), ("auto.offset.reset", "earliest")],
-    );
-    overlay(&mut consumer, with_prefix(config, "consumer."));
-    client_pair(producer, consumer, file)
-}
-
-fn read_worker(
-    config: &[Entry],
-    file: &Location,
-    inventory: &mut Inventory,
-) -> Result<(), Problem> {
-    let [mut producer, consumer] = task_clients(config, file);
-    let support = take_choice(
-        config,
-        "exactly.once.source.support",
-        &["disabled", "preparing", "enabled"],
-        inventory,
-    )?;
-    if let Some(entry) = support.filter(|entry| entry.value.eq_ignore_ascii_case("enabled")) {
-        let implied = |key, value| Entry::new(key, value, entry.location.clone());
-        overlay(
-            &mut producer.config,
-            vec![implied("enable.idempotence", "true"), implied("transactional.id", "connect")],
-        );
-    }
-    inventory.connect.workers.extend([producer, consumer]);
-    let policy = take(config, "connector.client.config.override.policy", inventory);
-    if let Some(entry) =
-        policy.filter(|entry| entry.value == "None" || entry.value.contains(".NoneConnector"))
-    {
-        inventory.connect.overrides_forbidden = Some(entry.location.clone());
-    }
-    for (prefix, partitions) in STORAGE_TOPICS {
-        let [name, factor, count] = ["topic", "replication.factor", "partitions"]
-            .map(|key| take(config, &format!("{prefix}{key}"), inventory));
-        let Some(first) = name.or(factor) else { continue };
-        let fallback = format!("connect.{prefix}topic");
-        let mut topic =
-            TopicFile::new(legal_name(name).unwrap_or(&fallback), first.location.clone());
-        // The value -1 selects the cluster's default.
-        let or_default = |entry: Option<&Entry>, key, value| {
-            let entry = entry.cloned().unwrap_or_else(|| {
-                Entry::new(key, value, Location::outside_files(CONNECT_DEFAULT))
-            });
-            Some(entry).filter(|entry| entry.value != "-1")
-        };
-        topic.replication_factor = or_default(factor, "replication.factor", "3");
-        topic.partitions = or_default(count, "partitions", partitions);
-        topic.config = topic_settings(config, prefix, inventory);
-        inventory.framework_topics.push(topic);
-    }
-    Ok(())
-}
-
-fn topic_settings(config: &[Entry], prefix: &str, inventory: &mut Inventory) -> Vec<Entry> {
-    let mut entries = with_prefix(config, prefix);
-    entries.retain(|entry| is_known(Owner::Topic, &entry.key));
-    for entry in &entries {
-        inventory.notes.add_used(&entry.location, &format!("{prefix}{}", entry.key));
-    }
-    entries
-}
-
-fn read_connector(config: &[Entry], file: &Location, inventory: &mut Inventory) {
-    let class = take(config, "connector.class", inventory).map_or("", |entry| &entry.value);
-    let has_topics = last_entry(config, "topics").or(last_entry(config, "topics.regex")).is_some();
-    let is_sink = class.contains("Sink") || (has_topics && !class.contains("Source"));
-    for client in client_pair(
-        with_prefix(config, "producer.override."),
-        with_prefix(config, "consumer.override."),
-        file,
-    ) {
-        if (client.owner == Owner::Consumer) == is_sink || !client.config.is_empty() {
-            inventory.connect.connectors.push(client);
-        }
-    }
-    if let Some(factor) = take(config, "topic.creation.default.replication.factor", inventory) {
-        let name = legal_name(last_entry(config, "name")).unwrap_or("connector");
-        let mut topic = TopicFile::new(&format!("{name}-output"), factor.location.clone());
-        topic.replication_factor = Some(factor.clone()).filter(|entry| entry.value != "-1");
-        topic.config = topic_settings(config, "topic.creation.default.", inventory);
-        inventory.notes.assume(format!(
-            "{}: `{}` stands for the topics that the connector creates.",
-            factor.location, topic.name
-        ));
-        inventory.framework_topics.push(topic);
-    }
-    if let Some(entry) =
-        last_entry(config, "topic.creation.groups").filter(|entry| !entry.value.is_empty())
-    {
-        inventory.notes.add_gap(
-            &entry.location,
-            &entry.key,
-            "Only the topic settings of the default group are applied.",
-        );
-    }
-    let tolerates = |entry: &&Entry| {
-        entry.value.eq_ignore_ascii_case("all") || placeholder_in(&entry.value).is_some()
-    };
-    let has_dead_letter_queue =
-        is_sink && last_entry(config, "errors.deadletterqueue.topic.name").is_some();
-    if let Some(entry) =
-        last_entry(config, "errors.tolerance").filter(tolerates).filter(|_| !has_dead_letter_queue)
-    {
-        inventory.notes.add_gap(
-            &entry.location,
-            &entry.key,
-            "The connector drops the records that fail, which is not simulated.",
-        );
-    }
 }

@@ -1,56 +1,28 @@
 //! Translates the configuration of a librdkafka client into the keys of the simulated Java client.
+//!
+//! The defaults, the equivalent keys and the rejected combinations are those of
+//! `tribunal_core::internal::librdkafka`. A setting that librdkafka rejects is a defect, and is left
+//! out of the scenario.
 
 use tribunal_console::problem::Problem;
 use tribunal_core::config::Owner;
-use tribunal_core::sorted::{SortedMap, StableSort};
-use tribunal_core::trial::remedies::LIBRDKAFKA_KEYS;
+use tribunal_core::internal::librdkafka::{Config, JavaSetting, Property};
+use tribunal_core::sorted::{SortedMap, SortedSet};
 
-use super::library::without_topic_prefix;
-use super::{defaults, overlay};
+use super::library::{is_java_key, property};
+use super::{DECIDING_KEYS, overlay};
 use crate::import::inventory::{BACKGROUND_COMMIT, ClientFile, Entry, Location, last_entry};
-use crate::import::notes::Notes;
+use crate::import::notes::{Notes, is_printable_key};
 use crate::import::settings::{self, unmodeled};
 
 const DEFAULT: &str = "librdkafka's default";
-/// A number of milliseconds that no run reaches.
-const NEVER: &str = "2147483647";
-const IN_FLIGHT: &str = "max.in.flight.requests.per.connection";
 const OFFSET_STORE: &str = "enable.auto.offset.store";
+const CANNOT_CREATE: &str = "librdkafka cannot create the client, because";
 
-/// The keys that librdkafka also accepts under the Java client's name, each with that name.
-const ALIASES: [(&str, &str); 6] = [
-    ("request.required.acks", "acks"),
-    ("message.send.max.retries", "retries"),
-    ("message.timeout.ms", "delivery.timeout.ms"),
-    ("queue.buffering.max.ms", "linger.ms"),
-    ("max.in.flight", IN_FLIGHT),
-    ("fetch.message.max.bytes", "max.partition.fetch.bytes"),
-];
-
-const COMMON_DEFAULTS: [(&str, &str); 4] = [
-    ("request.timeout.ms", "60000"),
-    ("retry.backoff.max.ms", "1000"),
-    ("socket.connection.setup.timeout.ms", "30000"),
-    ("connections.max.idle.ms", "-1"),
-];
-
-const PRODUCER_DEFAULTS: [(&str, &str); 9] = [
-    ("acks", "all"),
-    ("enable.idempotence", "false"),
-    (IN_FLIGHT, "1000000"),
-    ("delivery.timeout.ms", "300000"),
-    ("linger.ms", "5"),
-    ("batch.size", "1000000"),
-    ("max.request.size", "1000000"),
-    ("buffer.memory", "1073741824"),
-    ("partitioner", "consistent_random"),
-];
-
-/// Returns whether a key that only librdkafka has changes the scenario.
-pub(super) fn is_applied(key: &str) -> bool {
-    key == OFFSET_STORE
-        || ALIASES.iter().chain(&LIBRDKAFKA_KEYS).any(|(name, _)| *name == key)
-        || without_topic_prefix(key) != key
+/// Returns whether a property changes the scenario of a producer or a consumer.
+pub(super) fn is_applied(property: &Property, owner: Owner) -> bool {
+    property.java_keys(owner).next().is_some()
+        || (property.name == OFFSET_STORE && owner == Owner::Consumer)
 }
 
 pub(super) fn client(
@@ -59,217 +31,236 @@ pub(super) fn client(
     file: &Location,
     notes: &mut Notes,
 ) -> Result<ClientFile, Problem> {
-    let mut latest = SortedMap::new();
-    for entry in entries {
-        latest.insert(without_topic_prefix(&entry.key), entry);
-    }
-    let mut explicit = Vec::new();
-    for (key, entry) in &latest {
-        let translated = translate(key, entry);
-        let is_simulated = translated.key == "client.id"
-            || owner.keys().iter().any(|known| known.name == translated.key);
-        // The Java client's keys with these names have other meanings.
-        let differs =
-            ["request.timeout.ms", "metadata.max.age.ms", "max.poll.records"].contains(key);
-        if is_simulated && !differs {
-            notes.add_used(&entry.location, &entry.key);
-            explicit.push(translated);
-        } else {
-            unmodeled::report_librdkafka(&translated.with_key(key), notes);
-        }
-    }
-    // If a file has two names of one key, the later line wins.
-    explicit.stable_sort_by_key(|entry| entry.location.line);
-    report_conflicts(&explicit, notes);
-    let (config, commit) = if owner == Owner::Producer {
-        (producer(explicit, latest.get("request.timeout.ms").copied()), None)
+    let mut client = Client {
+        owner,
+        file,
+        config: Config::default(),
+        entries: SortedMap::new(),
+        unresolved: SortedSet::new(),
+    };
+    client.read(entries, notes)?;
+    client.remove_conflicts(notes);
+    let mut config = client.java_entries();
+    let mut commit = None;
+    if owner == Owner::Producer {
+        fit_java_producer(&mut config);
+        client.report_socket_timeout(notes);
     } else {
-        let commit = commit_mode(&explicit, latest.get(OFFSET_STORE).copied(), file, notes)?;
-        (consumer(explicit), commit)
-    };
-    Ok(ClientFile { owner, location: file.clone(), config, commit })
-}
-
-fn translate(key: &str, entry: &Entry) -> Entry {
-    let is_boolean = key.contains("enable")
-        || ["check.crcs", "allow.auto.create.topics", "api.version.request"].contains(&key);
-    let name = ALIASES
-        .iter()
-        .chain(&LIBRDKAFKA_KEYS)
-        .find(|(alias, _)| *alias == key)
-        .map_or(key, |(_, name)| name);
-    let value = match (name, entry.value.to_lowercase().as_str()) {
-        (_, "true" | "t" | "1") if is_boolean => "true".to_owned(),
-        (_, "false" | "f" | "0") if is_boolean => "false".to_owned(),
-        ("auto.offset.reset", "smallest" | "beginning") => "earliest".to_owned(),
-        ("auto.offset.reset", "largest" | "end") => "latest".to_owned(),
-        ("auto.offset.reset", "error") => "none".to_owned(),
-        ("connections.max.idle.ms", "0") => "-1".to_owned(),
-        (
-            "delivery.timeout.ms" | "auto.commit.interval.ms" | "queue.buffering.max.messages",
-            "0",
-        )
-        | ("metadata.max.age.ms", "0" | "-1") => NEVER.to_owned(),
-        ("linger.ms", text) => {
-            text.parse::<f64>().map_or(entry.value.clone(), |millis| millis.ceil().to_string())
-        }
-        ("buffer.memory", text) if name != key => text
-            .parse::<u32>()
-            .map_or(entry.value.clone(), |kib| (u64::from(kib) << 10).to_string()),
-        _ => entry.value.clone(),
-    };
-    Entry { value, ..entry.with_key(name) }
-}
-
-fn number(config: &[Entry], key: &str) -> Option<u64> {
-    last_entry(config, key)?.value.parse().ok()
-}
-
-/// Reports the combinations of timeouts that librdkafka rejects (`rd_kafka_conf_finalize`).
-fn report_conflicts(explicit: &[Entry], notes: &mut Notes) {
-    let mut reject = |key: &str, rule: &str| {
-        if let Some(entry) = last_entry(explicit, key) {
-            notes.add_defect(
-                &entry.location,
-                format!("librdkafka cannot create the client, because {rule}."),
-            );
-        }
-    };
-    let value = |key, default| number(explicit, key).unwrap_or(default);
-    if value("delivery.timeout.ms", 300_000) <= value("linger.ms", 0) {
-        reject("linger.ms", "`message.timeout.ms` must be greater than `linger.ms`");
+        fit_java_consumer(&mut config, notes);
+        commit = client.commit_mode(notes);
     }
-    let is_unlimited =
-        last_entry(explicit, "delivery.timeout.ms").is_some_and(|entry| entry.value == NEVER);
-    if !is_unlimited && value("delivery.timeout.ms", 0) > value("transaction.timeout.ms", 60_000) {
-        reject("transactional.id", "`message.timeout.ms` must be at most `transaction.timeout.ms`");
+    // The deciding keys stay, because an audit shows their source.
+    config.retain(|Entry { key, value, location, .. }| {
+        location.is_in_file()
+            || DECIDING_KEYS.contains(&key.as_str())
+            || !settings::is_constant_default(owner, key, value)
+    });
+    Ok(ClientFile { commit, is_librdkafka: true, ..ClientFile::new(owner, file, config) })
+}
+
+struct Client<'f> {
+    owner: Owner,
+    file: &'f Location,
+    config: Config,
+    /// The entry that sets each property, by the property's canonical name.
+    entries: SortedMap<&'static str, &'f Entry>,
+    /// The properties whose values are hidden by a placeholder.
+    unresolved: SortedSet<&'static str>,
+}
+
+impl<'f> Client<'f> {
+    fn read(&mut self, entries: &'f [Entry], notes: &mut Notes) -> Result<(), Problem> {
+        // If a file sets a property twice, even under two names, the later line wins.
+        let mut latest = SortedMap::new();
+        let mut foreign = None;
+        for entry in entries {
+            if let Some(property) = property(&entry.key) {
+                latest.insert(property.name, (property, entry));
+            } else {
+                notes.add_no_effect(entry, false);
+                if !report_mistaken_key(entry, notes) {
+                    foreign.get_or_insert(&entry.location);
+                }
+            }
+        }
+        if let Some(location) = foreign {
+            notes.assume(format!(
+                "{location}: the application removes this key and any other key that librdkafka \
+                 does not know. Otherwise, librdkafka cannot create the client."
+            ));
+        }
+        for (property, entry) in latest.into_values() {
+            self.set(property, entry, notes)?;
+        }
+        Ok(())
     }
-    if is_classic(explicit)
-        && value("max.poll.interval.ms", 300_000) < value("session.timeout.ms", 45_000)
+
+    fn set(
+        &mut self,
+        property: &'static Property,
+        entry: &'f Entry,
+        notes: &mut Notes,
+    ) -> Result<(), Problem> {
+        let Entry { key, value, location, .. } = entry;
+        let is_applied = is_applied(property, self.owner);
+        if let Some(problem) = settings::placeholder_error(entry) {
+            if is_applied && !settings::NAME_VALUED_KEYS.contains(&property.name) {
+                return Err(problem);
+            }
+            self.unresolved.insert(property.name);
+        }
+        match self.config.set(property, key, value) {
+            Ok(()) => _ = self.entries.insert(property.name, entry),
+            Err(_) if self.unresolved.contains(property.name) => {}
+            Err(reason) => {
+                notes.add_defect(location, format!("{CANNOT_CREATE} `{key}` {reason}."));
+                return Ok(());
+            }
+        }
+        if is_applied || property.name == "client.id" {
+            notes.add_used(location, key);
+            return Ok(());
+        }
+        let mut canonical =
+            entry.with_key(if property.is_topic_level() { property.short_name() } else { key });
+        if !self.unresolved.contains(property.name) {
+            self.config.text(property.name).clone_into(&mut canonical.value);
+        }
+        unmodeled::report_librdkafka(&canonical, notes);
+        Ok(())
+    }
+
+    /// Reports each rule that the configuration breaks, and unsets the property that breaks it.
+    fn remove_conflicts(&mut self, notes: &mut Notes) {
+        while let Some(conflict) = self.config.conflict(self.owner) {
+            let mut properties = conflict.properties.iter();
+            let (culprit, entry) = properties
+                .find_map(|property| Some((property, self.entries.remove(property.name)?)))
+                .expect("librdkafka's defaults do not conflict");
+            self.config.unset(culprit);
+            if conflict.properties.iter().any(|property| self.unresolved.contains(property.name)) {
+                continue;
+            }
+            let (location, rule) = (&entry.location, conflict.message);
+            if conflict.lacks_credential {
+                notes.assume(format!(
+                    "{location}: the application adds its credentials. Otherwise, {CANNOT_CREATE} \
+                     {rule}."
+                ));
+            } else {
+                notes.add_defect(location, format!("{CANNOT_CREATE} {rule}."));
+            }
+        }
+    }
+
+    fn java_entries(&self) -> Vec<Entry> {
+        let default = Entry::new("", "", Location::outside_files(DEFAULT));
+        let mut entries =
+            Vec::from_iter(self.entries.get("client.id").map(|entry| Entry::clone(entry)));
+        for JavaSetting { key, value, property } in self.config.java_settings(self.owner) {
+            let source = self.entries.get(property.name).copied().unwrap_or(&default);
+            entries.push(Entry { value, ..source.with_key(key) });
+        }
+        entries
+    }
+
+    fn report_socket_timeout(&self, notes: &mut Notes) {
+        let settings = self.config.java_settings(self.owner);
+        let timeout = settings.iter().find(|setting| setting.key == "request.timeout.ms");
+        if timeout.is_some_and(|timeout| timeout.property.name != "socket.timeout.ms") {
+            notes.assume(format!(
+                "{}: the producer also retries after `request.timeout.ms` if the leader does not \
+                 respond at all. librdkafka then waits for `socket.timeout.ms`, so its pause can \
+                 be longer.",
+                self.file.file
+            ));
+        }
+    }
+
+    fn commit_mode(&self, notes: &mut Notes) -> Option<&'static str> {
+        if !self.config.is_on("enable.auto.commit") {
+            return None;
+        }
+        if let Some(entry) =
+            self.entries.get(OFFSET_STORE).filter(|_| !self.config.is_on(OFFSET_STORE))
+        {
+            notes.assume(format!(
+                "{}: the application stores each offset after it has processed the record.",
+                entry.location
+            ));
+            return None;
+        }
+        notes.assume(format!(
+            "{}: librdkafka commits in the background, so a crash can skip a record that is still \
+             being processed. To prevent that, set `{OFFSET_STORE}=false` and store each offset \
+             after processing.",
+            self.file.file
+        ));
+        Some(BACKGROUND_COMMIT)
+    }
+}
+
+/// Reports an unknown key that is meant for the client rather than for the application, and returns
+/// whether it is such a key.
+fn report_mistaken_key(entry: &Entry, notes: &mut Notes) -> bool {
+    let Entry { key, location, .. } = entry;
+    let mut names = Property::all().filter(|known| known.is_available()).map(Property::short_name);
+    let help = if let Some(name) = Property::name_for(key) {
+        format!("Use `{name}`.")
+    } else if is_java_key(key) && !key.ends_with("serializer") {
+        // Some bindings, such as Python's `SerializingProducer`, take the serializers themselves.
+        "Only the Java client has this key.".to_owned()
+    } else if let Some(name) =
+        names.find(|name| is_printable_key(key) && unmodeled::is_typo(key, name))
     {
-        let key = last_entry(explicit, "max.poll.interval.ms")
-            .map_or("session.timeout.ms", |entry| &entry.key);
-        reject(key, "`max.poll.interval.ms` must be at least `session.timeout.ms`");
-    }
+        format!("Did you mean `{name}`?")
+    } else {
+        return false;
+    };
+    notes.add_defect(location, format!("{CANNOT_CREATE} it has no key `{key}`. {help}"));
+    true
 }
 
-fn is_classic(config: &[Entry]) -> bool {
-    last_entry(config, "group.protocol")
-        .is_none_or(|entry| entry.value.eq_ignore_ascii_case("classic"))
+/// Returns the numeric value of a key, and the line that the value comes from.
+fn number(config: &[Entry], key: &str) -> Option<(u64, Location)> {
+    let entry = last_entry(config, key)?;
+    Some((entry.value.parse().ok()?, entry.location.clone()))
 }
 
-/// Lowers the value of `key` to `limit`, which follows from the line `cause`.
-fn cap(config: &mut Vec<Entry>, key: &str, limit: u64, cause: &Location) {
-    if number(config, key).is_some_and(|value| value > limit) {
+/// Lowers the value of `key` to `limit`, which follows from the line `cause`. Returns whether the
+/// value was higher.
+fn cap(config: &mut Vec<Entry>, key: &str, limit: u64, cause: &Location) -> bool {
+    let is_higher = number(config, key).is_some_and(|(value, _)| value > limit);
+    if is_higher {
         overlay(config, vec![Entry::new(key, &limit.to_string(), cause.clone())]);
     }
+    is_higher
 }
 
-/// Completes a producer's settings. `ack_timeout` is librdkafka's `request.timeout.ms`, which only
-/// the leader enforces.
-fn producer(explicit: Vec<Entry>, ack_timeout: Option<&Entry>) -> Vec<Entry> {
-    let mut config = defaults(DEFAULT, &COMMON_DEFAULTS);
-    config.extend(defaults(DEFAULT, &PRODUCER_DEFAULTS));
-    let is_transactional =
-        last_entry(&explicit, "transactional.id").is_some_and(|entry| !entry.value.is_empty());
-    if is_transactional {
-        let timeout = number(&explicit, "transaction.timeout.ms").unwrap_or(60_000).to_string();
-        overlay(
-            &mut config,
-            defaults(DEFAULT, &[("enable.idempotence", "true"), ("delivery.timeout.ms", &timeout)]),
-        );
+/// Adjusts the combinations that librdkafka accepts and the Java producer rejects.
+fn fit_java_producer(config: &mut Vec<Entry>) {
+    if let Some((timeout, cause)) = number(config, "delivery.timeout.ms") {
+        // In librdkafka, a request times out together with its first record.
+        cap(config, "linger.ms", timeout.saturating_sub(1), &cause);
+        let linger = number(config, "linger.ms").map_or(0, |(linger, _)| linger);
+        cap(config, "request.timeout.ms", timeout.saturating_sub(linger), &cause);
     }
-    if is_transactional
-        || last_entry(&explicit, "enable.idempotence").is_some_and(|entry| entry.value == "true")
-    {
-        overlay(&mut config, defaults(DEFAULT, &[(IN_FLIGHT, "5")]));
+    if let Some((limit, cause)) = number(config, "buffer.memory") {
+        cap(config, "batch.size", limit, &cause);
     }
-    overlay(&mut config, explicit);
-    if let Some((entry, timeout)) =
-        ack_timeout.and_then(|entry| Some((entry, entry.value.parse().ok()?)))
-    {
-        cap(&mut config, "request.timeout.ms", timeout, &entry.location);
-    }
-    if let Some((delivery, timeout)) = last_entry(&config, "delivery.timeout.ms")
-        .cloned()
-        .zip(number(&config, "delivery.timeout.ms"))
-    {
-        // A request times out together with its first record, whereas the Java client rejects such
-        // a short delivery timeout.
-        cap(&mut config, "linger.ms", timeout.saturating_sub(1), &delivery.location);
-        let remaining = timeout.saturating_sub(number(&config, "linger.ms").unwrap_or(0));
-        cap(&mut config, "request.timeout.ms", remaining, &delivery.location);
-        // A record waits for metadata until its delivery timeout.
-        overlay(&mut config, vec![delivery.with_key("max.block.ms")]);
-    }
-    for key in ["max.request.size", "buffer.memory"] {
-        if let Some((entry, limit)) = last_entry(&config, key).cloned().zip(number(&config, key)) {
-            cap(&mut config, "batch.size", limit, &entry.location);
-        }
-    }
-    config
 }
 
-fn consumer(explicit: Vec<Entry>) -> Vec<Entry> {
-    let mut config = defaults(DEFAULT, &COMMON_DEFAULTS);
-    config.extend(defaults(
-        DEFAULT,
-        &[
-            ("isolation.level", "read_committed"),
-            ("check.crcs", "false"),
-            ("allow.auto.create.topics", "false"),
-        ],
-    ));
-    config.extend(defaults(
-        DEFAULT,
-        &[("enable.auto.commit", "true"), ("auto.offset.reset", "latest")],
-    ));
-    if is_classic(&explicit) {
-        config.extend(defaults(
-            DEFAULT,
-            &[
-                ("partition.assignment.strategy", "range,roundrobin"),
-                ("session.timeout.ms", "45000"),
-            ],
-        ));
+/// Adjusts the combination that librdkafka accepts and the Java consumer rejects.
+fn fit_java_consumer(config: &mut Vec<Entry>, notes: &mut Notes) {
+    const HEARTBEAT: &str = "heartbeat.interval.ms";
+    let Some(((session, cause), (_, heartbeat))) =
+        number(config, "session.timeout.ms").zip(number(config, HEARTBEAT))
+    else {
+        return;
+    };
+    if cap(config, HEARTBEAT, session.saturating_sub(1), &cause) {
+        let reason = "The consumer's session expires between its heartbeats, which is not \
+                      simulated. Use an interval below `session.timeout.ms`.";
+        notes.add_gap(if heartbeat.is_in_file() { &heartbeat } else { &cause }, HEARTBEAT, reason);
     }
-    overlay(&mut config, explicit);
-    config
-}
-
-fn commit_mode(
-    explicit: &[Entry],
-    store: Option<&Entry>,
-    file: &Location,
-    notes: &mut Notes,
-) -> Result<Option<&'static str>, Problem> {
-    if last_entry(explicit, "enable.auto.commit").is_some_and(|entry| entry.value == "false") {
-        return Ok(None);
-    }
-    if let Some(entry) = store {
-        notes.add_used(&entry.location, OFFSET_STORE);
-        match translate(OFFSET_STORE, entry).value.as_str() {
-            "true" => {}
-            "false" => {
-                notes.assume(format!(
-                    "{}: the application stores each offset after it has processed the record.",
-                    entry.location
-                ));
-                return Ok(None);
-            }
-            _ => {
-                let invalid = entry
-                    .location
-                    .error(format!("`{OFFSET_STORE}` is invalid"), "expected `true` or `false`");
-                return Err(settings::placeholder_error(entry).unwrap_or(invalid));
-            }
-        }
-    }
-    notes.assume(format!(
-        "{}: librdkafka commits in the background, so a crash can skip a record that is still \
-         being processed. To prevent that, set `{OFFSET_STORE}=false` and store each offset after \
-         processing.",
-        file.file
-    ));
-    Ok(Some(BACKGROUND_COMMIT))
 }

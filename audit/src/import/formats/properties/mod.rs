@@ -1,7 +1,8 @@
 //! Reads `server.properties` and the `.properties` files of clients.
 
+mod connect;
 pub(super) mod frameworks;
-mod library;
+pub(super) mod library;
 mod librdkafka;
 
 use java_properties::{LineContent, PropertiesIter};
@@ -10,7 +11,6 @@ use tribunal_core::config::Owner;
 use tribunal_core::config::known::{HIDDEN, is_password};
 use tribunal_core::sorted::SortedMap;
 
-use self::library::Scope;
 use crate::import::inventory::{
     ClientFile, Entry, Inventory, Location, ServerFile, last_entry, overlay,
 };
@@ -107,8 +107,8 @@ pub(super) fn read(
                 "import the files of one cluster at a time",
             ));
         }
-        if count(frameworks::is_connect_key) > 0 {
-            return frameworks::read_connect(&config, file, inventory);
+        if count(connect::is_connect_key) > 0 {
+            return connect::read(&config, file, inventory);
         }
         if count(frameworks::is_streams_key) > 0 {
             return frameworks::read_streams(&config, file, inventory);
@@ -135,10 +135,8 @@ pub(super) fn read(
 fn is_read_by(owner: Owner, key: &str) -> bool {
     let key =
         key.strip_prefix(owner.as_str()).and_then(|rest| rest.strip_prefix('.')).unwrap_or(key);
-    let key = library::without_topic_prefix(key);
     is_known(owner, key)
-        || library::scope(key)
-            .is_some_and(|scope| scope == Scope::AnyClient || scope == Scope::Only(owner))
+        || library::native_property(key).is_some_and(|property| property.is_read_by(Some(owner)))
 }
 
 fn is_client_key(key: &str) -> bool {
@@ -174,13 +172,24 @@ fn read_clients(
     report_unknown_prefixes(entries, notes);
     for &owner in owners {
         let config = client_entries(owner, entries, notes);
-        inventory.clients.push(if library::is_librdkafka(&config, file, variables, notes)? {
-            librdkafka::client(owner, &config, file, notes)?
-        } else {
-            ClientFile { owner, location: file.clone(), config, commit: None }
-        });
+        inventory.clients.push(client(owner, config, file, variables, notes)?);
     }
     Ok(kind)
+}
+
+/// Returns a producer or a consumer of the library that its settings suggest.
+pub(super) fn client(
+    owner: Owner,
+    config: Vec<Entry>,
+    file: &Location,
+    variables: &Variables,
+    notes: &mut Notes,
+) -> Result<ClientFile, Problem> {
+    if library::is_librdkafka(&config, file, variables, notes)? {
+        librdkafka::client(owner, &config, file, notes)
+    } else {
+        Ok(ClientFile::new(owner, file, config))
+    }
 }
 
 /// Returns the entries of one client, in a file of an application that may use the prefixes

@@ -120,7 +120,7 @@ pub(super) fn client_file(
     config: Config,
     commit: Option<&'static str>,
 ) -> ClientFile {
-    ClientFile { owner, location: origin.clone(), config: config.into_values().collect(), commit }
+    ClientFile { commit, ..ClientFile::new(owner, origin, config.into_values().collect()) }
 }
 
 fn section_config(section: &str, environment: &Environment) -> Config {

@@ -2,7 +2,7 @@
 
 use super::Findings;
 use super::binding::Config;
-use crate::import::formats::properties::frameworks::streams_clients;
+use crate::import::formats::properties::frameworks::{streams_clients, streams_gaps};
 use crate::import::inventory::{ClientFile, Entry, Location};
 use crate::import::variables::placeholder_in;
 
@@ -37,5 +37,8 @@ pub(super) fn clients(
         }
     }
     let config: Vec<Entry> = streams.iter().map(|(key, entry)| entry.with_key(key)).collect();
+    for (entry, reason) in streams_gaps(&config) {
+        findings.add_gap(&entry.location, &entry.key, reason);
+    }
     streams_clients(&config, origin)
 }

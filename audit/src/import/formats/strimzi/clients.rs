@@ -119,12 +119,7 @@ fn add_bridge(bridge: Resource<'_>, inventory: &mut Inventory) {
             let mut config = bridge.config(&format!("{path}/config"));
             // Each HTTP client chooses its consumer group.
             config.retain(|entry| entry.key != "group.id");
-            inventory.clients.push(ClientFile {
-                owner,
-                location: bridge.location(),
-                config,
-                commit: None,
-            });
+            inventory.clients.push(ClientFile::new(owner, &bridge.location(), config));
         }
     }
 }
