@@ -67,7 +67,7 @@ pub(super) fn evaluate(
         // Only the first seeds are certain to try every outage.
         command.args(["--allow", "unused"].iter().filter(|_| *first > 0));
         command
-            .arg("--")
+            .args(["--show-values", "--"])
             .args(&launcher.run)
             .args(exercise.lab.iter().flat_map(|lab| &lab.program));
         let (status, report) = finish(&mut command, TIME_MAX)?;

@@ -312,7 +312,6 @@ impl<'a> Tokenizer<'a> {
         self.current_line += u64::from(byte == b'\n');
         Some(byte)
     }
-
 }
 
 /// Parses a decimal integer. Returns `None` if the text is not an integer or does not fit in an

@@ -43,7 +43,8 @@ fn failover_times(fault: &str) -> Vec<u64> {
         let at_ms = 10_000 + seed * 41;
         let outcome = run(&format!("{{ at = \"{at_ms}ms\", {fault} }}"), seed);
         let at = Instant(at_ms * 1_000);
-        let next = elections(&outcome).find(|event| event.at >= at).expect("a successor is elected");
+        let next =
+            elections(&outcome).find(|event| event.at >= at).expect("a successor is elected");
         next.at.since(at).as_millis()
     };
     (1..=12).map(time).collect()
@@ -53,7 +54,10 @@ fn failover_times(fault: &str) -> Vec<u64> {
 fn assert_within(times: &[u64], usual: RangeInclusive<u64>) {
     let others = Vec::from_iter(times.iter().filter(|time| !usual.contains(time)));
     let split_vote = usual.start() + 1_000..=usual.end() + 2_000;
-    assert!(others.len() * 2 <= times.len() && others.iter().all(|time| split_vote.contains(time)), "{times:?}");
+    assert!(
+        others.len() * 2 <= times.len() && others.iter().all(|time| split_vote.contains(time)),
+        "{times:?}"
+    );
 }
 
 #[test]
@@ -69,7 +73,8 @@ fn shutdown_takes_at_most_backoff_of_second_successor() {
 }
 
 fn stop_time(outcome: &Outcome) -> Instant {
-    let is_stop = |event: &&Event| matches!(event.fact, Fact::World(WorldFact::ProcessStopped { .. }));
+    let is_stop =
+        |event: &&Event| matches!(event.fact, Fact::World(WorldFact::ProcessStopped { .. }));
     outcome.events().iter().find(is_stop).expect("the controller exits").at
 }
 
@@ -77,8 +82,9 @@ fn stop_time(outcome: &Outcome) -> Instant {
 fn leader_that_shuts_down_votes_for_its_successor() {
     let (leader, _) = leader_and_others(1);
     let follower = if leader == "k1" { "k2" } else { "k1" };
-    let faults =
-        format!(r#"{{ at = "8s", crash = "{follower}" }}, {{ at = "10s", shutdown = "{leader}" }}"#);
+    let faults = format!(
+        r#"{{ at = "8s", crash = "{follower}" }}, {{ at = "10s", shutdown = "{leader}" }}"#
+    );
     let outcome = run(&faults, 1);
     let elected_at = elections(&outcome).last().expect("a leader is elected").at;
     assert!((Instant(10_000_000)..stop_time(&outcome)).contains(&elected_at));
@@ -97,7 +103,8 @@ fn isolated_leader_shuts_down_after_five_seconds() {
 #[test]
 fn isolated_voter_starts_next_round_of_pre_votes_immediately() {
     let (leader, others) = leader_and_others(1);
-    let outcome = run(&format!(r#"{{ at = "8s", cut = ["{leader}", {others}], heal = "never" }}"#), 1);
+    let outcome =
+        run(&format!(r#"{{ at = "8s", cut = ["{leader}", {others}], heal = "never" }}"#), 1);
     let is_leader = |process: ProcessId| process.to_string() == leader;
     let mut unattached_at = None;
     let mut rounds = 0;

@@ -17,8 +17,8 @@ const WRITERS: [(&str, &str); 24] = [
     ("export tiny.toml --format text --output out", "out"),
     ("shrink failing.toml --output out", "out"),
     ("import server.properties --output out", "out"),
-    ("audit server.properties --runs 1 --no-fixes --markdown out", "out"),
-    ("audit server.properties --runs 1 --no-fixes --save out", "out"),
+    ("audit server.properties --runs 3 --only broker-crash --no-fixes --markdown out", "out"),
+    ("audit server.properties --runs 3 --only broker-crash --no-fixes --save out", "out"),
     ("replay saved.session --trace out", "out"),
     ("test --trace out -- true", "out"),
     ("test --session out -- true", "out"),
@@ -109,7 +109,7 @@ fn compressed_output_can_be_read_again() {
     let directory = directory();
     for (writer, file, reader) in [
         ("run tiny.toml --trace", "a.trace.gz", "check"),
-        ("run 03-replicas --history", "a.edn.gz", "check"),
+        ("run 01-one-log --history", "a.edn.gz", "check"),
         ("import server.properties --output", "a.toml.gz", "import server.properties --output"),
         ("shrink failing.toml --output", "b.toml.gz", "run"),
         ("serve --port 0 --session", "a.session.gz", "replay"),

@@ -93,7 +93,8 @@ fn show_values_keeps_values_in_unrequested_trace() {
 fn trace_of_kit_has_same_verdict_without_values() {
     let (directory, (_process, mut api)) = (Directory::empty(), fixture(&["--topic", "parcels"]));
     // The value and the header are `CANARY` in Base64.
-    let record = json!({ "value": "Q0FOQVJZ", "headers": [{ "key": "token", "value": "Q0FOQVJZ" }] });
+    let record =
+        json!({ "value": "Q0FOQVJZ", "headers": [{ "key": "token", "value": "Q0FOQVJZ" }] });
     api.ok(&json!({ "op": "produce", "topic": "orders", "records": [record] }));
     for (file, is_private) in [("traces/kit.trace", true), ("own.trace", false)] {
         let response = api.ok(&json!({
@@ -102,7 +103,10 @@ fn trace_of_kit_has_same_verdict_without_values() {
             "trace": directory.path(file),
             "private_trace": is_private,
         }));
-        assert!(response["passed"] == false && !response.to_string().contains(SECRET), "{response}");
+        assert!(
+            response["passed"] == false && !response.to_string().contains(SECRET),
+            "{response}"
+        );
     }
     assert_eq!(files_with_secret(&directory), [directory.path("own.trace")]);
     assert_private(&directory.path("traces/kit.trace"));

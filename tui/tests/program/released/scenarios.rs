@@ -15,9 +15,11 @@ fn is_edition_1(file: &StoredFile) -> bool {
     file.name.ends_with("-edition-1.toml")
 }
 
-/// The examples of old editions whose scripted times no longer fit today's Kafka exactly, each with
-/// the failures that it now shows. Both still fail a check that they failed before.
-const SHIFTED: [(&str, &[&str]); 2] = [
+/// The examples whose scripted times no longer fit today's Kafka exactly, each with the failures
+/// that it now shows.
+const SHIFTED: [(&str, &[&str]); 3] = [
+    // As in Kafka, k5 asks the other voters and follows k2 before k1 can ask it for a vote.
+    ("k3-two-majorities-edition-3.toml", &[]),
     // The request times out a second later, and thus after the end of the scripted part.
     ("p2-overtaken-edition-2.toml", &["offset-order", "records"]),
     // The controller fences the leader later, so the incomplete replica is no longer elected.

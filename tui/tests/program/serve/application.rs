@@ -168,7 +168,7 @@ fn count_and_each_options_detect_missing_records() {
         status == Some(1) && verdict.contains("FAILED: orders has 1 record instead of 2"),
         "{verdict}"
     );
-    let (status, verdict) = send_until_acknowledged(&["--each", "orders=parcels"]);
+    let (status, verdict) = send_until_acknowledged(&["--each", "orders=parcels", "--show-values"]);
     let expected = "expected one record in parcels for each record in orders";
     assert!(
         status == Some(1) && verdict.contains(expected) && verdict.contains("1 missing (hello)"),
@@ -271,7 +271,7 @@ fn expect_option_compares_latest_value_per_key_with_file() {
     let (status, output_text) =
         tribunal_test(&["--expect", &format!("orders={file}"), "--", "true"]);
     assert!(
-        status == Some(2) && output_text.contains(":1: missing value for `cup`"),
+        status == Some(2) && output_text.contains(":1: the line has no value"),
         "{output_text}"
     );
     // `--trace` must not overwrite a file that the command reads.

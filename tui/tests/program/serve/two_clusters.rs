@@ -16,6 +16,8 @@ use crate::serve::protocol::Client;
 use crate::support::directory::Directory;
 use crate::support::environment::program;
 use crate::support::process::PipedProcess;
+use tribunal_core::event::keys::escaped;
+use tribunal_core::trace::privacy::Values;
 
 /// The program, running in a directory that contains `west.toml` and `east.toml`. On drop, the
 /// process is killed and the directory is removed.
@@ -257,7 +259,8 @@ fn test_command_checks_both_clusters_and_detects_unmirrored_records() {
     let (status, output_text, _) = mirror("west-copier", &["one"]);
     assert!(
         status == Some(1)
-            && output_text.contains("1 missing (two)")
+            && output_text
+                .contains(&format!("1 missing ({})", escaped(&Values::Hidden.apply(b"two"))))
             && output_text.contains("FAILED: the test failed in cluster east"),
         "{output_text}"
     );

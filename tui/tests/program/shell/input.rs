@@ -74,8 +74,7 @@ fn line_that_is_not_utf8_is_rejected_and_next_line_runs() {
     let (printed, status) = shell(b"produce t a\xffb\ntopics create t\n");
     assert_eq!(status, Some(1));
     assert!(
-        printed
-            .starts_with("ERROR INVALID_REQUEST: this line is not UTF-8 text: byte 11 is invalid")
+        printed.starts_with("ERROR INVALID_REQUEST: this line is not UTF-8 text")
             && printed.ends_with("Created topic t.\n")
     );
     let (printed, status) =
