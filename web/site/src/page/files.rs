@@ -1,6 +1,5 @@
 //! The scenario files, traces and sessions that the user has opened in the web page.
 
-use std::io::Read as _;
 use std::sync::Arc;
 
 use base64::Engine as _;
