@@ -273,7 +273,7 @@ impl CombinedServer {
     fn step_without_broker(&mut self, input: Input, cx: &mut Context<'_>) {
         match &input {
             Input::Message(message) if is_for_controller(message) => {
-                self.controller.step(input, cx)
+                self.controller.step(input, cx);
             }
             Input::Deadline => self.controller.step(input, cx),
             _ => {}

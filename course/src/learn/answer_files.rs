@@ -100,7 +100,7 @@ pub fn write_starter(directory: &Path, exercise: &Exercise) -> io::Result<bool> 
         fs::create_dir_all(path.parent().unwrap_or(directory))?;
         create_new(&path, scenario)?;
     }
-    match create_new(&directory.join(exercise.file()), &text::starter(exercise)) {
+    match create_new(&directory.join(exercise.file()), text::starter(exercise)) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             let file = directory.join(exercise.file());

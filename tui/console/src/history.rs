@@ -114,12 +114,7 @@ fn print(
         counts.unknown,
         counts.read,
     );
-    output::line(&match evaluation.validity {
-        Validity::Valid | Validity::Invalid => {
-            format!("{} · {summary}", verdict.conclusion())
-        }
-        Validity::Untested(reason) => format!("NOT TESTED: {reason} · {summary}"),
-    })
+    output::line(&format!("{} · {summary}", verdict.conclusion()))
 }
 
 fn status_label(status: &Severity) -> (&'static str, Option<&str>) {

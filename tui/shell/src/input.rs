@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::io::{self, BufRead, Cursor, IsTerminal as _, Read as _};
 
 use tribunal_console::problem::Problem;
-use tribunal_files::{decode, read_text};
+use tribunal_files::{decode, read_text, with_line_feeds};
 
 use crate::prompt::PromptSession;
 
@@ -102,6 +102,13 @@ impl PipedLines {
             skip_line(pipe)?;
             return Ok(NextLine::TooLong);
         }
+        // No command starts with this byte, and reporting every later line would hide the cause.
+        if bytes.first() == Some(&0) {
+            return Err(Problem::with_help(
+                "the input is binary or UTF-16",
+                "pipe the input as UTF-8, or redirect it from a file",
+            ));
+        }
         Ok(to_line(&bytes))
     }
 }
@@ -138,7 +145,7 @@ fn open_input() -> Result<Box<dyn BufRead>, Problem> {
     }
     let text = read_text(io::stdin(), SKIP_MAX)
         .map_err(|error| Problem::new(format!("cannot read the standard input: {error}")))?;
-    Ok(Box::new(Cursor::new(text)))
+    Ok(Box::new(Cursor::new(with_line_feeds(&text).into_owned())))
 }
 
 fn to_line(bytes: &[u8]) -> NextLine {

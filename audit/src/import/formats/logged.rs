@@ -77,7 +77,7 @@ pub(super) fn read(
             _ => continue,
         };
         is_understood = true;
-        add(owner, location, config, is_spring, inventory);
+        add(owner, &location, config, is_spring, inventory);
     }
     if !is_understood {
         return Err(super::unknown_kind(file, "it logs no producer, consumer or server"));
@@ -87,7 +87,7 @@ pub(super) fn read(
 
 fn add(
     owner: Owner,
-    location: Location,
+    location: &Location,
     mut config: Vec<Entry>,
     is_spring: bool,
     inventory: &mut Inventory,
@@ -101,7 +101,7 @@ fn add(
         if config.iter().filter(|entry| entry.key == *key).count() != 1 {
             let reason = "The logged configuration lacks or repeats this key. Pass all of its \
                           lines, without those of other processes.";
-            inventory.notes.add_gap(&location, key, reason);
+            inventory.notes.add_gap(location, key, reason);
         }
     }
     let has = |key, value: &str| {
@@ -125,6 +125,6 @@ fn add(
     if owner == Owner::Broker {
         inventory.servers.push(ServerFile { config, ..ServerFile::default() });
     } else {
-        inventory.clients.push(ClientFile { commit, ..ClientFile::new(owner, &location, config) });
+        inventory.clients.push(ClientFile { commit, ..ClientFile::new(owner, location, config) });
     }
 }

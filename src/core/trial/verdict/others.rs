@@ -129,7 +129,7 @@ impl Verdict {
             verdict.detected.push(finding.with_detail(anomaly.sentence.to_owned()));
         }
         if let Validity::Untested(cause) = evaluation.validity {
-            verdict.add(Finding::new("history", Harm::NothingTested, cause));
+            verdict.add_doubt(Harm::NothingTested, cause.to_owned());
         }
         verdict.not_tested = evaluation.untested.iter().map(|name| (*name).to_owned()).collect();
         verdict

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tribunal_files::{compress, decode, is_gzip_name, read_bytes};
+use tribunal_files::{compress, decode, is_gzip_name, read_bytes, with_line_feeds};
 
 use crate::files::update;
 use crate::problem::Problem;
@@ -123,7 +123,7 @@ impl<'a> JournalReader<'a> {
         {
             bytes.truncate(error.valid_up_to());
         }
-        let text = decode(&bytes).map_err(io_error)?.into_owned();
+        let text = with_line_feeds(&decode(&bytes).map_err(io_error)?).into_owned();
         let is_plain = text.len() as u64 == length && text.as_bytes() == bytes;
         let can_be_continued = is_plain && text.ends_with('\n') && !is_gzip_name(path);
         Ok(Self { path, text, position: 0, can_be_continued, line_number: 0, incomplete_bytes: 0 })

@@ -77,20 +77,17 @@ fn exported_history_has_same_verdict_as_run() {
 }
 
 #[test]
-fn history_without_reads_is_reported_as_not_tested() {
+fn history_without_reads_has_no_verdict() {
     assert_eq!(tribunal(&["check", &file("clean.edn", CLEAN)]).0, Some(0));
     let (status, printed, _) = tribunal(&["check", &file("empty.edn", "")]);
-    assert_eq!(status, Some(1));
-    assert!(
-        printed.contains("NOT TESTED: the history contains no operations · 0 operations"),
-        "{printed}"
-    );
+    assert_eq!(status, Some(3));
+    assert!(printed.contains("NO VERDICT: the history contains no operations"), "{printed}");
     let sends: String = CLEAN.lines().take(2).collect();
     let (status, printed, _) = tribunal(&["check", &file("sends.edn", &sends), "--json"]);
     let analysis: Value = serde_json::from_str(&printed).expect("the output is one JSON object");
     assert_eq!(
         (status, &analysis["valid"], &analysis["untested_because"]),
-        (Some(1), &"unknown".into(), &"no records were read".into())
+        (Some(3), &"unknown".into(), &"no records were read".into())
     );
 }
 

@@ -18,7 +18,7 @@ const WRITERS: [(&str, &str); 24] = [
     ("shrink failing.toml --output out", "out"),
     ("import server.properties --output out", "out"),
     ("audit server.properties --runs 3 --only broker-crash --no-fixes --markdown out", "out"),
-    ("audit server.properties --runs 3 --only broker-crash --no-fixes --save out", "out"),
+    ("audit server.properties --replay broker-crash --seed 1 --save out", "out"),
     ("replay saved.session --trace out", "out"),
     ("test --trace out -- true", "out"),
     ("test --session out -- true", "out"),

@@ -197,5 +197,5 @@ fn incomplete_history_does_not_pass() {
     let mark = "{:process :nemesis, :type :info, :f :tribunal/incomplete}";
     directory.write("h.edn", directory.read("h.edn") + mark);
     let (status, text) = directory.run("check h.edn --json");
-    assert!(status == 1 && text.contains(r#""valid":"unknown""#), "{text}");
+    assert!(status == 3 && text.contains(r#""valid":"unknown""#), "{text}");
 }

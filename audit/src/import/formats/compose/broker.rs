@@ -598,11 +598,7 @@ fn kills_broker(Entry { key, value, .. }: &Entry) -> bool {
     if key == "stop_signal" {
         return is_listed("SIGKILL KILL 9", &value.to_uppercase());
     }
-    let seconds = match value.strip_suffix("ms") {
-        Some(millis) => millis.parse::<f64>().map(|millis| millis / 1_000.0),
-        None => value.trim_end_matches('s').parse(),
-    };
-    seconds.is_ok_and(|seconds| seconds < f64::from(GRACE_SECONDS_MIN))
+    humantime::parse_duration(value).is_ok_and(|time| time.as_secs() < GRACE_SECONDS_MIN.into())
 }
 
 /// Returns whether a command could change a simulated setting in a configuration file or in a start
