@@ -186,6 +186,20 @@ pub fn create_new(path: &Path, content: impl AsRef<[u8]>) -> io::Result<()> {
     write(path, Kind::Document, content).inspect_err(|_| drop(fs::remove_file(path)))
 }
 
+/// Only Unix has extended attributes, so no file has a mark on other systems.
+#[cfg(not(unix))]
+mod xattr {
+    use super::{ErrorKind, Path, io};
+
+    pub fn get(_: &Path, _: &str) -> io::Result<Option<Vec<u8>>> {
+        Ok(None)
+    }
+
+    pub fn set(_: &Path, _: &str, _: &[u8]) -> io::Result<()> {
+        Err(ErrorKind::Unsupported.into())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
