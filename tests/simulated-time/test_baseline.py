@@ -141,7 +141,7 @@ def test_external_state_must_be_reset(tmp_path):
 def test_duplicates_of_a_key_do_not_hide_its_missing_output():
     assert run(EACH, service("held")).status == 0
     assert run(f"{EACH} --allow duplicates", service("doubled")).status == 0
-    assert 'starting with {"id": 7}' in run(f"{EACH} --allow duplicates", service("doubled", "gap")).output
+    assert 'starting with {"id": 7}' in run(f"{EACH} --allow duplicates --show-values", service("doubled", "gap")).output
 
 
 @pytest.mark.parametrize(("design", "advice"), [("filter", "replace --each with --baseline"), ("count", "wrote to totals")])

@@ -182,9 +182,9 @@ def test_the_context_manager_checks_the_verdict_and_saves_the_trace(tmp_path: Pa
 
 def test_the_trace_and_the_report_have_no_values(tmp_path: Path) -> None:
     kafka = Cluster.start(topics=["orders", "parcels"], trace_dir=tmp_path)
+    kafka.expect_each("orders", "parcels")
     with pytest.raises(VerdictError) as raised, kafka:
         produce(kafka.bootstrap_servers, "orders", {"value": "CANARY", "headers": {"authorization": "CANARY"}})
-        kafka.expect_each("orders", "parcels")
     (trace,) = tmp_path.glob("*.trace")
     assert b"CANARY" not in trace.read_bytes() + str(raised.value).encode()
     assert (tmp_path / ".gitignore").read_text() == "*\n"

@@ -119,6 +119,8 @@ impl Verdict {
             let kind = FailureKey::violation(anomaly.name.to_owned());
             let invalid = Finding::new(anomaly.name, kind, "the history is invalid");
             let finding = match (&anomaly.standing, anomaly.damage) {
+                // Without the reads of a whole run, an unread record shows nothing.
+                (Severity::Bad, _) if evaluation.validity != Validity::Invalid => continue,
                 (Severity::Bad, _) => invalid,
                 (_, Some(harm)) => {
                     let check = harm.allow_name().unwrap_or(anomaly.name);
