@@ -2,7 +2,7 @@
 //!
 //! A secret is the value of an option, a variable or a header whose name suggests one, the password
 //! in a URL, or a word that looks like a generated token. A word with spaces can be the argument of
-//! `sh -c`, so it is searched as a command of its own.
+//! `sh -c`, so it is searched as a separate command.
 
 use std::path::Path;
 
