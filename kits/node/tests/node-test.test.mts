@@ -47,7 +47,7 @@ test("flawed tests fail for the right reasons and keep their traces", (t) => {
   assert.doesNotMatch(run.stdout, / tribunal watch /, "the command must work outside an npm script");
   const mentioned = new Set(run.stdout.match(/[\w-]+\.trace/g));
   assert.equal(mentioned.size, 12);
-  assert.deepEqual(new Set(readdirSync(traces)), mentioned);
+  assert.deepEqual(new Set(readdirSync(traces)), mentioned.add(".gitignore"));
 });
 
 test("an outage from `all` that hits no client skips the test", (t) => {
