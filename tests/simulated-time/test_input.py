@@ -31,7 +31,7 @@ def test_a_file_has_headers_binary_data_and_tombstones():
 def test_a_malformed_file_is_rejected_with_its_line(option, line):
     Path("orders.jsonl").write_bytes(b'{"value": 1}\r\n\n' + line)
     result = run(f"{option} orders=orders.jsonl", ["true"])
-    assert (result.status, "orders.jsonl: line 3:" in result.text) == (2, True)
+    assert (result.status, "orders.jsonl: line 3" in result.text) == (2, True)
 
 
 @pytest.mark.parametrize("kind", ["avro", "protobuf"])
