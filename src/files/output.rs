@@ -22,7 +22,7 @@ const ATTRIBUTE: &str = "user.tribunal.generated";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// A file that users edit or cannot produce again, such as a scenario, Markdown or a session.
-    /// It replaces nothing without a copy.
+    /// The previous file is always kept.
     Document,
     /// A text that can be generated again, such as `metrics`. It replaces an unedited text of the
     /// same kind.

@@ -33,7 +33,7 @@ impl Config {
             }
             for key in property.java_keys(owner) {
                 let value = to_java(key, self.effective(owner, property));
-                // Kafka differs: librdkafka waits for a response for `socket.timeout.ms`, and tells
+                // Kafka differs: librdkafka waits for a response for `socket.timeout.ms`, and asks
                 // the leader to wait for its followers for `request.timeout.ms`. The Java producer
                 // has one timeout for both. Either one causes a retry, so the shorter one applies.
                 let is_shorter =
